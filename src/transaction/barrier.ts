@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { Clock } from '../base/index.ts'
 import type { Branch } from './branch.ts'
-import type { StepOperation } from './core/index.ts'
+import { judgeMessage, marksOfMessage, type StepOperation } from './core/index.ts'
 import type { Database } from './database.ts'
 import { txError } from './errors.ts'
 import { withSession } from './session.ts'
@@ -54,9 +54,10 @@ export class Barrier {
 
   /** False if it was handled before. Fails with `TX_KEY_REUSED` if another message was, under this id. */
   async passMessage(branch: Branch, id: string, who: string, message: unknown): Promise<boolean> {
-    const added = await branch.query<{ op: string }>(PASS_SIGNED, [id, who, 'handled', digestOf(message)])
-    if (added.length === 0) return false
-    if (added.some(({ op }) => op === 'handled')) return true
+    const marks = marksOfMessage(digestOf(message))
+    const added = await branch.query<{ op: string }>(PASS_SIGNED, [id, who, ...marks])
+    const verdict = judgeMessage(added.map(({ op }) => op))
+    if (verdict !== 'reused') return verdict === 'do'
     const text = `${who} has handled another message with the id ${id} in ${this.database.name}: give this one an id of its own`
     throw txError('TX_KEY_REUSED', text)
   }

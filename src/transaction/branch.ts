@@ -195,7 +195,7 @@ export class Branch {
       }
       this.#finish()
       // Others see it already. The decision must not be forgotten before.
-      if (decision === 'commit') await this.#dialect.keep?.()
+      await this.#dialect.keep?.(decision)
       return true
     } catch (error) {
       this.problem = error

@@ -93,8 +93,8 @@ export interface Dialect {
   readonly letsGoOfPrepared: boolean
   /** Tells what is prepared how it ended. False if there is no such promise any more. */
   end(session: Session, part: Part, decision: 'commit' | 'rollback'): Promise<boolean>
-  /** Resolves when no crash can bring back a promise that was ended before; undefined if `end` waits for that. */
-  keep?(): Promise<void>
+  /** Resolves when the decision that `end` was told may be forgotten, whatever crashes; undefined if `end` waits for that. */
+  keep?(decision: 'commit' | 'rollback'): Promise<void>
   /** Commits the only part of a transaction. */
   commit(session: Session, part: Part): Promise<void>
   /** Asked on another connection when the answer to `commit` was lost; undefined if that is not known, or not yet. */

@@ -1,5 +1,7 @@
 import { claimMsOf } from './claim.ts'
+import { Relay } from './core/index.ts'
 import type { Database, TableSql } from './database.ts'
+import { promised, tell } from './promised.ts'
 import { withSession } from './session.ts'
 
 /** What is used of a topic of `fenbu/mq`. */
@@ -44,14 +46,16 @@ where message_id in (select message_id from due) returning message_id, topic, ev
 
 /** Sends what was published in committed transactions of one database, and forgets what the broker has. */
 export class Outbox {
-  /** Why the last events were not sent. */
-  problem: unknown
   readonly #database: Database
   readonly #topics: ReadonlyMap<string, EventTopic>
   readonly #statements: ReturnType<typeof statementsOf>
-  #isDue = false
-  #running: Promise<void> | undefined
-  #isClosed = false
+  readonly #relay = new Relay<Row>({
+    takenMax: SENDING_MAX,
+    take: (waiter) => tell(waiter, this.#query<Row>(this.#statements.take, [...this.#topics.keys()])),
+    publish: (row, waiter) => tell(waiter, this.#publish(row)),
+    forget: (rows, waiter) => tell(waiter, this.#change(this.#statements.sent, rows)),
+    postpone: (rows, waiter) => tell(waiter, this.#change(this.#statements.notSent, rows)),
+  })
 
   constructor(database: Database, topics: ReadonlyMap<string, EventTopic>, leaseMs: number) {
     this.#database = database
@@ -66,51 +70,27 @@ export class Outbox {
     )
   }
 
+  /** Why the last events were not sent. */
+  get problem(): unknown {
+    return this.#relay.problem
+  }
+
   /** There may be something to send. */
   wake(): void {
-    this.#isDue = true
-    this.#running ??= this.#run().finally(() => {
-      this.#running = undefined
-      if (this.#isDue && !this.#isClosed) this.wake()
-    })
+    this.#relay.wake()
   }
 
-  async close(): Promise<void> {
-    this.#isClosed = true
-    await this.#running
+  close(): Promise<void> {
+    return promised((waiter) => this.#relay.close(waiter))
   }
 
-  async #run(): Promise<void> {
-    while (this.#isDue && !this.#isClosed) {
-      this.#isDue = false
-      try {
-        this.problem = await this.#send()
-      } catch (error) {
-        this.problem = error
-      }
-    }
+  async #publish({ message_id: messageId, topic, event }: Row): Promise<void> {
+    await this.#topics.get(topic)!.publish(JSON.parse(event) as never, { messageId, timeoutMs: SEND_MS })
   }
 
-  /** Returns why some were not sent. A crash between sending and forgetting sends them again, under the same ids. */
-  async #send(): Promise<unknown> {
-    const rows = await this.#query<Row>(this.#statements.take, [...this.#topics.keys()])
-    const failures = new Map<string, unknown>()
-    const publish = async ({ message_id: messageId, topic, event }: Row): Promise<void> => {
-      try {
-        const options = { messageId, timeoutMs: SEND_MS }
-        await this.#topics.get(topic)!.publish(JSON.parse(event) as never, options)
-      } catch (error) {
-        failures.set(messageId, error)
-      }
-    }
-    await Promise.all(rows.map(publish))
-    const sent = rows.flatMap(({ message_id }) => (failures.has(message_id) ? [] : [message_id]))
-    if (sent.length > 0) await this.#query(this.#statements.sent, sent)
-    if (failures.size > 0) await this.#query(this.#statements.notSent, [...failures.keys()])
-    // There may be more; what failed waits for the next time.
-    if (rows.length === SENDING_MAX) this.#isDue = true
-    const [why] = failures.values()
-    return why
+  async #change(text: string, rows: readonly Row[]): Promise<void> {
+    const ids = rows.map(({ message_id }) => message_id)
+    await this.#query(text, ids)
   }
 
   #query<Row>(text: string, values: readonly string[]): Promise<readonly Row[]> {

@@ -2,7 +2,7 @@ import { parseTransactionId, type TransactionId } from '../../atomic-commit/inde
 import { isFenbuError } from '../../base/index.ts'
 import { isSqliteRefusal } from '../../engines/index.ts'
 import type { Dialect, Held, Look, Part, PartLimits, Prepared, Session, TableSql } from '../database.ts'
-import { redo } from './redo.ts'
+import { promised } from '../promised.ts'
 import { NOW_MS } from './schema.ts'
 import type { SqliteFile } from './sqlite-file.ts'
 import type { SqliteWork } from './sqlite-session.ts'
@@ -59,16 +59,11 @@ export class SqliteDialect implements Dialect {
   }
 
   end(_: Session, { transaction }: Part, decision: 'commit' | 'rollback'): Promise<boolean> {
-    return this.#file.write((connection) => {
-      const text = 'delete from fenbu_prepared where gid = $1 returning redo'
-      const [promised] = connection.query<{ redo: string }>(text, [transaction]).rows
-      if (promised && decision === 'commit') redo(connection, promised.redo)
-      return promised !== undefined
-    })
+    return promised((waiter) => this.#file.participant.end(transaction, decision, waiter))
   }
 
-  keep(): Promise<void> {
-    return this.#file.sync()
+  keep(decision: 'commit' | 'rollback'): Promise<void> {
+    return promised((waiter) => this.#file.participant.keep(decision, waiter))
   }
 
   async commit(session: Session): Promise<void> {

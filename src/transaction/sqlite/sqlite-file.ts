@@ -7,12 +7,13 @@ import {
   sqliteObstacles,
   sqliteOf,
 } from '../../engines/index.ts'
+import { FileParticipant, type FilePromises, Taken } from '../core/index.ts'
 import { txError } from '../errors.ts'
-import { pause } from '../world.ts'
+import { promised, tell } from '../promised.ts'
 import { onDisk } from './disk.ts'
 import { type FileWorld, NODE_FILE_WORLD } from './file-world.ts'
+import { redo } from './redo.ts'
 import { isHeldError, keepingTables, PREPARED } from './schema.ts'
-import { Turns } from './turns.ts'
 import { SqliteWriter } from './writer.ts'
 
 /** Statements on an SQLite file, in the manner of the package `pg`. */
@@ -30,9 +31,7 @@ export interface SqliteDatabase extends SqliteClient, AsyncClosable {
   readonly path: string
 }
 
-/** How long somebody may write until others, who only want to write something themselves, give up, ms. */
 const WAIT_MS = 5_000
-/** How often is looked whether another process has finished, ms. */
 const LOOK_MS = 2
 
 /**
@@ -58,8 +57,7 @@ export async function openSqlite(
 
 export class SqliteFile implements SqliteDatabase {
   readonly path: string
-  /** Of those in this process who want to write. */
-  readonly turns: Turns
+  readonly participant: FileParticipant<string>
   readonly world: FileWorld
   readonly writer: SqliteWriter
   /** For all that is done at once, beside the transaction that is under way. */
@@ -68,11 +66,21 @@ export class SqliteFile implements SqliteDatabase {
 
   constructor(path: string, connect: () => SqliteConnection, world: FileWorld) {
     this.world = world
-    this.turns = new Turns(world)
     this.path = path
     this.writer = new SqliteWriter(path, connect)
     this.#connection = onDisk(path, connect)
     this.#wal = world.walOf(path)
+    this.participant = new FileParticipant({
+      clock: world.clock,
+      timers: world.timers,
+      waitMs: WAIT_MS,
+      lookMs: LOOK_MS,
+      writer: this.writer,
+      attempt: (statements) => attempt(path, statements),
+      withPromises: (action) => withoutKeys(this.#connection, (connection) => action(promisesOf(connection))),
+      sync: (waiter) => tell(waiter, this.sync()),
+      conflict: (waitedMs, taken) => conflict(path, waitedMs, taken),
+    })
   }
 
   /** Tables of ours, unless they are there. */
@@ -83,9 +91,9 @@ export class SqliteFile implements SqliteDatabase {
   async query<Row>(text: string, values?: readonly unknown[]): Promise<SqliteResult<Row>> {
     if (/^\s*(select|pragma)\b/i.test(text))
       return this.#insist((connection) => connection.query<Row>(text, values))
-    const result = await this.#change((connection) => keepingTables<Row>(connection, text, values))
-    await this.sync()
-    return result
+    const change = () =>
+      atOnce(this.#connection, (connection) => keepingTables<Row>(connection, text, values))
+    return promised((waiter) => this.participant.change(change, waiter))
   }
 
   /** What it has that keeps it from taking part with others. */
@@ -108,30 +116,7 @@ export class SqliteFile implements SqliteDatabase {
    * whoever wanted it first.
    */
   write<Result>(action: (connection: SqliteConnection) => Result): Promise<Result> {
-    return this.#insist((connection) => {
-      connection.exec('pragma foreign_keys = off')
-      try {
-        return atOnce(connection, action)
-      } finally {
-        connection.exec('pragma foreign_keys = on')
-      }
-    })
-  }
-
-  /** Tries again as long as others write; then fails with `TX_CONFLICT`. */
-  async insist<Result>(untilMs: number, action: () => Result): Promise<Result> {
-    for (;;) {
-      try {
-        return onDisk(this.path, action)
-      } catch (cause) {
-        if (!isTaken(cause)) throw cause
-        if (this.world.clock.monotonicMs() >= untilMs)
-          throw txError('TX_CONFLICT', `others have kept ${this.path} for too long: ${shownError(cause)}`, {
-            cause,
-          })
-      }
-      await pause(this.world, LOOK_MS)
-    }
+    return this.#insist((connection) => withoutKeys(connection, action))
   }
 
   async close(): Promise<void> {
@@ -145,22 +130,27 @@ export class SqliteFile implements SqliteDatabase {
   }
 
   #insist<Result>(action: (connection: SqliteConnection) => Result): Promise<Result> {
-    return this.insist(this.world.clock.monotonicMs() + WAIT_MS, () => action(this.#connection))
+    return promised((waiter) => this.participant.insist(() => action(this.#connection), waiter))
   }
+}
 
-  /** Waits for its turn if others write. */
-  async #change<Result>(action: (connection: SqliteConnection) => Result): Promise<Result> {
-    try {
-      return onDisk(this.path, () => atOnce(this.#connection, action))
-    } catch (error) {
-      if (!isTaken(error)) throw error
-    }
-    const endTurn = await this.turns.take(WAIT_MS)
-    try {
-      return await this.#insist((connection) => atOnce(connection, action))
-    } finally {
-      endTurn?.()
-    }
+function promisesOf(connection: SqliteConnection): FilePromises<string> {
+  const remove = 'delete from fenbu_prepared where gid = $1 returning redo'
+  return {
+    remove: (gid) => connection.query<{ redo: string }>(remove, [gid]).rows[0]?.redo,
+    redo: (text) => redo(connection, text),
+  }
+}
+
+function withoutKeys<Result>(
+  connection: SqliteConnection,
+  action: (connection: SqliteConnection) => Result,
+): Result {
+  connection.exec('pragma foreign_keys = off')
+  try {
+    return atOnce(connection, action)
+  } finally {
+    connection.exec('pragma foreign_keys = on')
   }
 }
 
@@ -179,6 +169,20 @@ function atOnce<Result>(
   }
 }
 
-function isTaken(error: unknown): boolean {
-  return isSqliteBusy(error) || isHeldError(error)
+function attempt<Result>(path: string, statements: () => Result): Result | Taken {
+  try {
+    return onDisk(path, statements)
+  } catch (error) {
+    if (isSqliteBusy(error) || isHeldError(error)) return new Taken(error)
+    throw error
+  }
+}
+
+function conflict(path: string, waitedMs: number, taken: Taken | undefined): Error {
+  if (taken === undefined) {
+    const text = `others in this process have kept ${path} for ${waitedMs} ms; within a transaction, pass its tx on instead of running another`
+    return txError('TX_CONFLICT', text)
+  }
+  const { cause } = taken
+  return txError('TX_CONFLICT', `others have kept ${path} for too long: ${shownError(cause)}`, { cause })
 }

@@ -1,6 +1,8 @@
 import { statSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { shownError } from '../../base/index.ts'
+import { GroupSync } from '../core/index.ts'
+import { promised, tell } from '../promised.ts'
 import { fileFailed } from './disk.ts'
 
 /**
@@ -14,8 +16,8 @@ export class Wal {
   /** Known from the first sync on: a new database has no such file yet. */
   #walInode: bigint | undefined
   #file: FileHandle | undefined
-  #running: Promise<void> | undefined
-  #next: Promise<void> | undefined
+  readonly #group = new GroupSync((waiter) => tell(waiter, this.#sync()))
+  #last: Promise<void> | undefined
 
   /** Of a database that is open, and stays so until this is closed: otherwise the file is removed. */
   constructor(database: string) {
@@ -33,28 +35,13 @@ export class Wal {
 
   /** Resolves when all that was committed before, by anybody, is on disk. */
   sync(): Promise<void> {
-    if (this.#running === undefined) {
-      this.#running = this.#sync()
-      // What failed once has lost something: then nothing that comes after it can be kept.
-      this.#running.then(
-        () => {
-          this.#running = undefined
-        },
-        () => {},
-      )
-      return this.#running
-    }
-    // The one that is under way may not have all.
-    this.#next ??= this.#running.then(() => {
-      this.#next = undefined
-      return this.sync()
-    })
-    return this.#next
+    this.#last = promised((waiter) => this.#group.sync(waiter))
+    return this.#last
   }
 
   async close(): Promise<void> {
-    await this.#next?.catch(() => {})
-    await this.#running?.catch(() => {})
+    // Whoever asked for it hears of a failure.
+    await this.#last?.catch(() => {})
     await this.#file?.close()
   }
 

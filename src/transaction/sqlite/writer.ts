@@ -1,4 +1,5 @@
 import type { SqliteConnection, SqliteResult } from '../../engines/index.ts'
+import { type FileWriter, Taken } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import { onDisk } from './disk.ts'
 import { readRedo } from './redo.ts'
@@ -8,7 +9,7 @@ import { guardTables, heldError, isFree, recordChanges, type Schema, versionOf }
  * The connection with which this process writes to a file in transactions; one of them has it at a time. What a transaction
  * does is written down, so that it can be undone, promised and done again.
  */
-export class SqliteWriter {
+export class SqliteWriter implements FileWriter<string> {
   readonly #path: string
   readonly #connect: () => SqliteConnection
   #connection: SqliteConnection | undefined
@@ -22,32 +23,34 @@ export class SqliteWriter {
     this.#connect = connect
   }
 
-  /** Fails at once if others write, or if the file has promised something. */
-  begin(): void {
+  /** Fails at once if others write. */
+  lock(): undefined {
     this.#failure = undefined
-    for (;;) {
-      this.#connection ??= this.#connect()
-      const connection = this.#connection
-      connection.exec('begin immediate')
-      if (!isFree(connection)) {
-        connection.exec('rollback')
-        throw heldError()
+    this.#connection ??= this.#connect()
+    this.#connection.exec('begin immediate')
+  }
+
+  held(): Taken | undefined {
+    return isFree(this.#connection!) ? undefined : new Taken(heldError())
+  }
+
+  record(): boolean {
+    const connection = this.#connection!
+    try {
+      if (this.#schema?.version === versionOf(connection)) {
+        // Both are gone if somebody ends the transaction within it.
+        connection.exec('delete from fenbu_redo; savepoint fenbu_work; savepoint fenbu_look')
+        this.#changesBefore = this.#changes
+        return true
       }
-      try {
-        if (this.#schema?.version === versionOf(connection)) {
-          // Both are gone if somebody ends the transaction within it.
-          connection.exec('delete from fenbu_redo; savepoint fenbu_work; savepoint fenbu_look')
-          this.#changesBefore = this.#changes
-          return
-        }
-        guardTables(connection)
-        connection.exec('commit')
-        if (this.#schema) this.close()
-        else this.#schema = recordChanges(connection)
-      } catch (error) {
-        this.close()
-        throw error
-      }
+      guardTables(connection)
+      connection.exec('commit')
+      if (this.#schema) this.close()
+      else this.#schema = recordChanges(connection)
+      return false
+    } catch (error) {
+      this.close()
+      throw error
     }
   }
 
@@ -74,20 +77,18 @@ export class SqliteWriter {
     return this.query('select 1 from fenbu_redo limit 1').rowCount > 0
   }
 
-  /** Keeps nothing of the transaction but what it takes to do it again. */
-  prepare(gid: string, database: string): void {
+  takeBack(): string {
     const connection = this.#connection!
     this.#checkThatItCan()
-    onDisk(this.#path, () => {
-      const text = readRedo(connection, this.#schema!.shapes)
+    return onDisk(this.#path, () => {
+      const redo = readRedo(connection, this.#schema!.shapes)
       connection.exec('rollback to fenbu_work')
-      connection.query('insert into fenbu_prepared (gid, database, redo) values ($1, $2, $3)', [
-        gid,
-        database,
-        text,
-      ])
-      connection.exec('commit')
+      return redo
     })
+  }
+
+  promise(gid: string, database: string, redo: string): void {
+    this.query('insert into fenbu_prepared (gid, database, redo) values ($1, $2, $3)', [gid, database, redo])
   }
 
   commit(): void {
@@ -98,7 +99,6 @@ export class SqliteWriter {
     if (this.#connection?.isAtWork) this.#connection.exec('rollback')
   }
 
-  /** The next transaction gets another connection. */
   close(): void {
     this.#connection?.close()
     this.#connection = undefined
