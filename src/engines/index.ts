@@ -13,6 +13,7 @@ export { type Finding, whyUnfit } from './finding.ts'
 export { parseHosts } from './hosts.ts'
 export { openMysqlPool } from './mysql.ts'
 export { mysqlFindings } from './mysql-findings.ts'
+export { mysqlErrnoOf, mysqlRows, mysqlStatement } from './mysql-statements.ts'
 export { openCoordinationEngine, openMqEngine } from './open-engine.ts'
 export {
   isPostgresRefusal,

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import type { Clock } from '../base/index.ts'
+import { type Clock, invalidOption } from '../base/index.ts'
 import type { Branch } from './branch.ts'
 import { judgeMessage, marksOfMessage, type StepOperation } from './core/index.ts'
 import type { Database } from './database.ts'
@@ -7,14 +7,10 @@ import { txError } from './errors.ts'
 import { withSession } from './session.ts'
 import { calledTwice } from './steps/guard.ts'
 import type { RunningStep } from './steps/running-step.ts'
+import { KEY_BYTES_MAX } from './tables.ts'
 
-/** What is done, by whom, which of its steps. Waits for another transaction that is doing the same. */
-const PASS = `insert into fenbu_barrier (gid, branch, op) values ($1, $2, $3)
-on conflict do nothing returning gid`
-
-/** The same, and what tells it from others of that name: gives both rows if it is new, and none if it is a copy. */
-const PASS_SIGNED = `insert into fenbu_barrier (gid, branch, op) values ($1, $2, $3), ($1, $2, $4)
-on conflict do nothing returning op`
+/** What is done, by whom, which of its steps. */
+const KEY = ['gid', 'branch', 'op']
 
 const DAY_MS = 24 * 3_600_000
 const REMEMBERED_MS = 30 * DAY_MS
@@ -45,30 +41,43 @@ export class Barrier {
 
   /** False if the mark was there. Fails with `TX_STEP_TWICE` if another method has confirmed or cancelled the step. */
   async passStep(branch: Branch, step: RunningStep, mark: StepOperation): Promise<boolean> {
-    const values = [step.gid, String(step.number), mark]
-    if (mark === 'action' || step.method === undefined) return (await branch.query(PASS, values)).length > 0
-    const added = await branch.query(PASS_SIGNED, [...values, `${mark} by ${step.method}`])
+    const pass = (...marks: string[]) => this.#pass(branch, step.gid, String(step.number), marks)
+    if (mark === 'action' || step.method === undefined) return (await pass(mark)).length > 0
+    const added = await pass(mark, `${mark} by ${step.method}`)
     if (added.length === 1) throw calledTwice(step, this.database)
     return added.length > 0
   }
 
   /** False if it was handled before. Fails with `TX_KEY_REUSED` if another message was, under this id. */
   async passMessage(branch: Branch, id: string, who: string, message: unknown): Promise<boolean> {
-    const marks = marksOfMessage(digestOf(message))
-    const added = await branch.query<{ op: string }>(PASS_SIGNED, [id, who, ...marks])
-    const verdict = judgeMessage(added.map(({ op }) => op))
+    const verdict = judgeMessage(await this.#pass(branch, id, who, marksOfMessage(digestOf(message))))
     if (verdict !== 'reused') return verdict === 'do'
     const text = `${who} has handled another message with the id ${id} in ${this.database.name}: give this one an id of its own`
     throw txError('TX_KEY_REUSED', text)
   }
 
+  /** Returns the marks that are new. Waits for another transaction that is leaving the same. */
+  async #pass(
+    branch: Branch,
+    gid: string,
+    who: string,
+    marks: readonly string[],
+  ): Promise<readonly string[]> {
+    // MariaDB may cut it short, and then take another one for the same.
+    const long = [gid, who, ...marks].find((text) => Buffer.byteLength(text) > KEY_BYTES_MAX)
+    if (long !== undefined)
+      throw invalidOption(this.database.name, 'an id or a name', long, `up to ${KEY_BYTES_MAX} bytes`)
+    const rows = marks.map((op) => ({ gid, branch: who, op }))
+    return (await this.database.dialect.tables!.addNew(branch, 'fenbu_barrier', rows)).map(({ op }) => op)
+  }
+
   async #prepare(): Promise<void> {
-    const { nowMs, makeTable } = this.database.dialect.tables!
-    const columns = `gid text, branch text, op text, made_ms bigint not null default (${nowMs}),
-      primary key (gid, branch, op)`
+    const { nowMs, types, makeTable, removeWhere } = this.database.dialect.tables!
+    const columns = `${KEY.map((name) => `${name} ${types.key}`)}, made_ms bigint not null default (${nowMs}),
+      primary key (${KEY})`
     await withSession(this.database, async (session) => {
       await makeTable(session, 'fenbu_barrier', columns, '(made_ms)')
-      await session.query(`delete from fenbu_barrier where made_ms < ${nowMs} - ${REMEMBERED_MS}`)
+      await removeWhere(session, 'fenbu_barrier', KEY, `made_ms < ${nowMs} - ${REMEMBERED_MS}`)
     })
   }
 }

@@ -44,13 +44,6 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
   const resolved = resolveTransactionsOptions(options)
   const databases = databasesOf(resolved.databases)
   const all = [...databases.values()]
-  if (resolved.topics.length > 0 && !all.some(({ dialect }) => dialect.tables))
-    throw invalidOption(
-      'transaction connect',
-      'topics',
-      resolved.topics,
-      'none without a database of PostgreSQL or SQLite',
-    )
   checkThatLogIsApart(resolved)
   if (all.length > 1) await Promise.all(all.map(checkThatItPrepares))
   await Promise.all(all.map((each) => withSession(each, async (session) => each.dialect.mark?.(session))))

@@ -1,4 +1,5 @@
 import type { TransactionId } from '../atomic-commit/index.ts'
+import type { TableSql } from './tables.ts'
 
 /** Why the application may not work on a connection any more; undefined as long as it may. */
 export type Revocation = () => Error | undefined
@@ -54,24 +55,9 @@ export interface Look {
   readonly hasChanged: boolean
 }
 
-/**
- * Where the makes of database differ in what is said to tables of ours. They have in common: `$1`, `on conflict do nothing`,
- * `returning`, and one statement at a time.
- */
-export interface TableSql {
-  /** Now, in milliseconds since 1970. */
-  readonly nowMs: string
-  /** At the end of a query whose rows are to be changed: without those that others are changing. */
-  readonly free: string
-  /** The texts of a parameter that is a JSON list. */
-  texts(parameter: string): string
-  /** Makes a table and its index unless it is there: an application that may not make tables finds it made. */
-  makeTable(session: Session, name: string, columns: string, index: string): Promise<void>
-}
-
 /** How the databases of one make are told to take part. What fails has the error of the driver. */
 export interface Dialect {
-  /** How events and handled messages are kept in it; undefined if they cannot be. */
+  /** How events and handled messages are kept in it; undefined for the steps, which are no database. */
   readonly tables: TableSql | undefined
   /** What must be done before the server can take part with others; undefined if it can. */
   whyNot(session: Session): Promise<string | undefined>

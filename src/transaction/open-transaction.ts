@@ -82,7 +82,7 @@ export class OpenTransaction implements Transaction, Work {
     const text = JSON.stringify(event)
     if (text === undefined) throw invalidOption('tx.publish', 'event', event, 'what JSON can say')
     const messageId = `${this.gid}/${++this.#events}`
-    const databases = [...this.#databases.values()].filter(({ dialect }) => dialect.tables)
+    const databases = [...this.#databases.values()]
     // If it can be helped, no further database has to take part for the sake of an event.
     const database = databases.find(({ name }) => this.branches.has(name)) ?? databases[0]!
     this.publishedIn.add(database.name)

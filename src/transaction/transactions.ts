@@ -57,7 +57,7 @@ export class Transactions implements AsyncClosable {
     this.#steps = new Steps(decisions.sagas, options.timeoutMs, world)
     this.#offices = new Offices(decisions, [...all, this.#steps.database], options, world)
     this.#topics = new Map(options.topics.map((topic) => [topic.name, topic]))
-    const publishing = options.topics.length > 0 ? all.filter(({ dialect }) => dialect.tables) : []
+    const publishing = options.topics.length > 0 ? all : []
     this.#outboxes = new Map(
       publishing.map((database) => [database.name, new Outbox(database, this.#topics, options.leaseMs)]),
     )
@@ -92,13 +92,8 @@ export class Transactions implements AsyncClosable {
 
   #barrierOf(where: string, handle: DatabaseHandle): Barrier {
     const database = this.#databases.get(handle)
-    if (database?.dialect.tables) return new Barrier(database, this.#world.clock)
-    throw invalidOption(
-      where,
-      'database',
-      handle,
-      'a database of PostgreSQL or SQLite that connect() was given',
-    )
+    if (database) return new Barrier(database, this.#world.clock)
+    throw invalidOption(where, 'database', handle, 'what connect() was given under databases')
   }
 
   #start<Result>(work: (tx: OpenTransaction) => Promise<Result>): Promise<Result> {

@@ -107,7 +107,6 @@ describe('closing the shop', { timeout: 180_000 }, () => {
   test('databases, modes and shapes that do not go together are refused', () => {
     const read = (line: string) => () => readShopOptions(line.split(' '), new Date())
     expect(read('--mode 3pc')).toThrow('allowed: xa, tcc, saga, message')
-    expect(read('--mode saga --engines sqlite://a,mysql://b')).toThrow('with MariaDB, --mode is "saga"')
     expect(read('--shape monolith --cluster 3')).toThrow('leave one of them out')
     for (const engines of ['sqlite://a', 'sqlite://a,sqlite://a', 'mysql://a,postgres://b'])
       expect(read(`--engines ${engines}`)).toThrow('allowed: ')

@@ -21,7 +21,7 @@ describe('the shop with its orders in PostgreSQL and its stock in MariaDB', () =
   })
 
   test('sells while every process is killed and some are frozen, and both databases agree on what was sold', async () => {
-    const run = ['--run', 'killed', '--engines', `${postgres.url},${mariaDb.url}`]
+    const run = ['--run', 'killed', '--mode', 'xa', '--engines', `${postgres.url},${mariaDb.url}`]
     const ended = await runShop(folder.path, ...run, '--orders', '60', '--exit', '--chaos').ended
     expect(ended.code, ended.stdout).toBe(0)
     // One of each kind.

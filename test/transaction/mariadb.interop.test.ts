@@ -4,8 +4,11 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { connect, type Transaction, type Transactions } from '../../src/transaction/index.ts'
 import { MYSQLD, type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type Bank, type BankServer, startBankServer } from './bank.ts'
+import { openFileBank } from './file-bank.ts'
 import { connectImpatient } from './impatient.ts'
-import { interruptMysql, openMixedBank } from './mixed-bank.ts'
+import { itDoesStepsForOthers } from './market.ts'
+import { itKeepsMessages, itPassesOpenTransactions } from './messages-contract.ts'
+import { interruptMysql, makeMysqlDatabase, openMixedBank } from './mixed-bank.ts'
 
 let server: BankServer
 let mariadb: RealMariaDb
@@ -198,14 +201,37 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
     await transactions.run((tx) => addRight(tx, right, -1_000)).catch(() => {})
     expect(await settings()).toEqual(before)
   })
+})
 
-  it('keeps no events and no handled messages in MariaDB', async () => {
-    const { transactions, right, urls } = await openAccounts()
-    expect(() => transactions.idempotent('delivery', right, async () => {})).toThrow('PostgreSQL')
-    const topic = { name: 'created', publish: async () => {} }
-    const connecting = connect({ log: urls.left, databases: { right }, topics: [topic] })
-    await expect(connecting).rejects.toThrow('PostgreSQL')
+describe('a step in the MariaDB of another service', () => {
+  itDoesStepsForOthers(async () => {
+    const { transactions: seller, right, balances } = await openAccounts()
+    return {
+      buyer: await (await openFileBank()).start(),
+      seller,
+      database: right,
+      add: (tx, amount) => addRight(tx, right, amount),
+      balance: async () => (await balances())[1],
+    }
   })
+})
+
+describe.each([
+  ['as it comes', {}, 'do 0'],
+  [
+    'with unusual settings',
+    { charset: 'latin1', flags: ['-FOUND_ROWS'] },
+    `set autocommit = 0, sql_mode = 'NO_BACKSLASH_ESCAPES', time_zone = '+08:00', default_storage_engine = MyISAM`,
+  ],
+])('events and handled messages in MariaDB %s', (_, options, settings) => {
+  const open = async (): Promise<mysql.Pool> => {
+    const pool = mysql.createPool({ uri: await makeMysqlDatabase(mariadb.url), ...options })
+    pool.pool.on('connection', (connection) => connection.query(settings))
+    onTestFinished(() => pool.end())
+    return pool
+  }
+  itKeepsMessages(open)
+  itPassesOpenTransactions(open)
 })
 
 describe('a MariaDB that is killed with -9', () => {

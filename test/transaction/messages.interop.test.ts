@@ -3,6 +3,7 @@ import { connect as connectMq, type MessageHandler } from '../../src/mq/index.ts
 import { startServer } from '../../src/testing/index.ts'
 import { connect, type EventTopic, type Transactions } from '../../src/transaction/index.ts'
 import { type Bank, type BankServer, startBankServer } from './bank.ts'
+import { itKeepsMessages, itPassesOpenTransactions } from './messages-contract.ts'
 
 let server: BankServer
 beforeAll(async () => {
@@ -16,18 +17,6 @@ interface Created {
   readonly orderId: string
 }
 
-/** A topic whose broker is this test: it keeps what arrives, or fails as it is told. */
-class Topic implements EventTopic<Created> {
-  readonly name = 'order.created'
-  readonly sent: (readonly [orderId: string, messageId: string])[] = []
-  failure: Error | undefined
-
-  async publish({ orderId }: Created, { messageId }: { readonly messageId: string }): Promise<void> {
-    if (this.failure) throw this.failure
-    this.sent.push([orderId, messageId])
-  }
-}
-
 async function transactionsOf(bank: Bank, topic: EventTopic<Created>): Promise<Transactions> {
   const { urls, left, right } = bank
   const transactions = await connect({ log: urls.left, databases: { left, right }, topics: [topic] })
@@ -36,39 +25,17 @@ async function transactionsOf(bank: Bank, topic: EventTopic<Created>): Promise<T
 }
 
 describe('events of transactions', () => {
-  it('leave when the transaction has committed, and only then', async () => {
-    const bank = await server.open()
-    const topic = new Topic()
-    const transactions = await transactionsOf(bank, topic)
-    await expect(
-      transactions.run(async (tx) => {
-        await tx.publish(topic, { orderId: 'never' })
-        throw new Error('sold out')
-      }),
-    ).rejects.toThrow('sold out')
-    await transactions.run(async (tx) => {
-      await (await tx.use(bank.right)).query('update account set balance = 90')
-      await tx.publish(topic, { orderId: 'a' })
-      await tx.publish(topic, { orderId: 'b' })
-      expect(topic.sent).toEqual([])
-    })
-    await vi.waitFor(() => expect(topic.sent.map(([orderId]) => orderId).sort()).toEqual(['a', 'b']), WAIT)
-    const { rows } = await bank.right.query('select * from fenbu_outbox')
-    expect(rows).toEqual([])
-  })
+  itKeepsMessages(async () => (await server.open()).right)
+  itPassesOpenTransactions(async () => (await server.open()).right)
 
-  it('wait while the broker is away, and are sent by another process if theirs has ended', async () => {
+  it('are kept in a database that takes part anyway', async () => {
     const bank = await server.open()
-    const away = new Topic()
-    away.failure = new Error('the broker is away')
-    const first = await transactionsOf(bank, away)
-    await first.run((tx) => tx.publish(away, { orderId: 'a' }))
-    await vi.waitFor(() => expect(first.problems).toEqual([expect.stringContaining('broker is away')]), WAIT)
-    await first.close()
-    const topic = new Topic()
-    const second = await transactionsOf(bank, topic)
-    await vi.waitFor(() => expect(topic.sent.map(([orderId]) => orderId)).toEqual(['a']), WAIT)
-    expect(second.problems).toEqual([])
+    const away = { name: 'created', publish: () => Promise.reject(new Error('the broker is away')) }
+    await (await transactionsOf(bank, away)).run(async (tx) => {
+      await tx.use(bank.right)
+      await tx.publish(away, { orderId: 'a' })
+    })
+    expect((await bank.right.query('select * from fenbu_outbox')).rows).toHaveLength(1)
   })
 
   it('change something once, however often they arrive', async () => {

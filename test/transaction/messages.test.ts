@@ -1,20 +1,12 @@
-import { expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/mq/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { stepHandler } from '../../src/transaction/index.ts'
 import { add, openFileBank } from './file-bank.ts'
+import { itKeepsMessages } from './messages-contract.ts'
 
-it('another message under the id of one that was handled is refused each time, and not taken for a copy', async () => {
-  const { start, left, balances } = await openFileBank()
-  const pay = (await start()).idempotent('pay', left, (amount: number, tx) => add(tx, left, amount))
-  for (let times = 0; times < 2; times++) {
-    await pay(10, { messageId: 'bill-1' })
-    await expect(pay(20, { messageId: 'bill-1' })).rejects.toMatchObject({
-      code: 'TX_KEY_REUSED',
-      message: expect.stringContaining('bill-1 in left'),
-    })
-  }
-  expect(await balances()).toEqual([110, 100])
+describe('events and handled messages in an SQLite file', () => {
+  itKeepsMessages(async () => (await openFileBank()).right)
 })
 
 it('a step that is a message is done once, and not at all if its undoing has overtaken it', async () => {

@@ -4,14 +4,19 @@ import { type Bank, type BankServer, START } from './bank.ts'
 
 let databases = 0
 
-/** A bank whose right account is in a MariaDB. */
-export async function openMixedBank(server: BankServer, url: string): Promise<Bank<mysql.Pool>> {
-  const { left, urls, ...postgres } = await server.open()
+/** Returns the URL of a new database on that server. */
+export async function makeMysqlDatabase(url: string): Promise<string> {
   const name = `right_${databases++}`
   const admin = await mysql.createConnection(url)
   await admin.query(`create database ${name}`)
   await admin.end()
-  const rightUrl = url.replace(/mysql$/, name)
+  return url.replace(/mysql$/, name)
+}
+
+/** A bank whose right account is in a MariaDB. */
+export async function openMixedBank(server: BankServer, url: string): Promise<Bank<mysql.Pool>> {
+  const { left, urls, ...postgres } = await server.open()
+  const rightUrl = await makeMysqlDatabase(url)
   const right = mysqlPoolOf(rightUrl)
   await right.query('create table account (id int primary key, balance int not null check (balance >= 0))')
   await right.query(`insert into account values (1, ${START})`)

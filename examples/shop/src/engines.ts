@@ -34,7 +34,7 @@ export function readEngines(text: string): Engines {
   return { coordination: coordination[0], mq: mq[0], ...(databases && { databases }) }
 }
 
-/** Undefined if these cannot keep the books. Beside the orders lie events and decisions, which MariaDB does not keep. */
+/** Undefined if these cannot keep the books. Beside the orders lie the decisions, which MariaDB does not keep. */
 function databasesOf([orders, stock = orders, ...more]: readonly string[]): Databases | undefined {
   if (orders === undefined || stock === undefined || more.length > 0 || isMariaDb(orders)) return undefined
   return orders === stock && orders.startsWith('sqlite:') ? undefined : { orders, stock }

@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util'
-import { type Engines, isMariaDb, readEngines } from './engines.ts'
+import { type Engines, readEngines } from './engines.ts'
 import { MODE_NAMES, type ModeName } from './modes/mode.ts'
 
 const SHAPES = ['services', 'monolith'] as const
@@ -55,7 +55,7 @@ Options
                      server of its own does what is not named. Orders and stock are in two SQLite files of the run, or in
                      the two databases that are named (postgres://…, sqlite://FILE; the second, for the stock, may be
                      MariaDB: mysql://…), or in two schemas of a single postgres://…
-  --mode MODE        how an order and its goods are written together: xa, tcc, saga or message (saga; with MariaDB xa)
+  --mode MODE        how an order and its goods are written together: xa, tcc, saga or message (saga)
   --lock             each order holds the lock of its item, and the books check its fencing token
   --shape SHAPE      services: a process for each role (default); monolith: one for all of them and the server
   --cluster N        keep registry and locks on N fenbu servers, 3 or 5, which outlive the loss of 1 or 2; one more does
@@ -117,7 +117,7 @@ export function readShopOptions(args: readonly string[], now: Date): ShopOptions
     )
   return {
     engines,
-    mode: modeOf(values.mode, engines),
+    mode: oneOf('--mode', values.mode ?? 'saga', MODE_NAMES),
     lock: values.lock ?? false,
     shape,
     cluster,
@@ -145,12 +145,6 @@ export function oneOf<Word extends string>(name: string, text: string, words: re
   const word = words.find((one) => one === text)
   if (word === undefined) throw new Error(`${name} is ${JSON.stringify(text)}; allowed: ${words.join(', ')}`)
   return word
-}
-
-/** Steps and messages need tables beside the stock that `fenbu/transaction` keeps in PostgreSQL and SQLite only. */
-function modeOf(text: string | undefined, { databases }: Engines): ModeName {
-  if (databases && isMariaDb(databases.stock)) return oneOf('with MariaDB, --mode', text ?? 'xa', ['xa'])
-  return oneOf('--mode', text ?? 'saga', MODE_NAMES)
 }
 
 /** An even number outlives no more than the odd one below it. */

@@ -1,6 +1,7 @@
-import { mysqlFindings, whyUnfit } from '../../engines/index.ts'
+import { mysqlErrnoOf, mysqlFindings, whyUnfit } from '../../engines/index.ts'
 import type { Dialect, Part, PartLimits, Prepared, Session } from '../database.ts'
 import { checkHandover, hold, letGo } from './handover.ts'
+import { mariadbTables } from './tables.ts'
 import { partOf, type Recovered, xidOf } from './xid.ts'
 
 const NO_SUCH_TABLE = 1146
@@ -25,7 +26,7 @@ const settingsOf = new WeakMap<Session, Settings>()
  * MySQL is told the same: it can be set up to let go sooner, and nothing here relies on that.
  */
 export const mariadbDialect: Dialect = {
-  tables: undefined,
+  tables: mariadbTables,
   letsGoOfPrepared: false,
   queuesStatements: true,
 
@@ -81,7 +82,7 @@ export const mariadbDialect: Dialect = {
       await session.query(`xa ${decision} ${xidOf(part)}`)
     } catch (error) {
       // It is not known once it has ended, and as long as another connection has it.
-      if (errnoOf(error) !== UNKNOWN_XID || (await isPrepared(session, part))) throw error
+      if (mysqlErrnoOf(error) !== UNKNOWN_XID || (await isPrepared(session, part))) throw error
       wasThere = false
     }
     await restore(session, part)
@@ -118,7 +119,7 @@ async function identityIn(session: Session): Promise<string | undefined> {
     await session.query('commit')
     return row?.id
   } catch (error) {
-    if (errnoOf(error) !== NO_SUCH_TABLE) throw error
+    if (mysqlErrnoOf(error) !== NO_SUCH_TABLE) throw error
     return undefined
   }
 }
@@ -143,8 +144,4 @@ function set({ lockWait, tableWait, idle }: Settings): string {
 async function restore(session: Session, part: Part): Promise<void> {
   const settings = settingsOf.get(session)
   if (settings) await Promise.allSettled([session.query(set(settings)), session.query(letGo(part))])
-}
-
-function errnoOf(error: unknown): unknown {
-  return (error as { readonly errno?: unknown } | null)?.errno
 }

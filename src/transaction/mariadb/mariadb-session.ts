@@ -1,9 +1,10 @@
+import { mysqlRows, mysqlStatement } from '../../engines/index.ts'
 import type { Session } from '../database.ts'
 import type { MysqlPool } from '../handle.ts'
 import { revocable } from '../revocable.ts'
 
 interface PoolConnection {
-  query(text: string, values?: readonly unknown[]): Promise<readonly [rows: unknown, fields: unknown]>
+  query(text: string): Promise<readonly [rows: unknown, fields: unknown]>
   release(): void
   destroy(): void
 }
@@ -25,10 +26,9 @@ export async function mariadbSession(pool: MysqlPool): Promise<Session> {
             void answer.then(resolve, reject).then(() => unanswered.delete(refuse))
           }),
       ),
-    async query<Row>(text: string, values?: readonly unknown[]) {
-      const [rows] = await connection.query(text, values)
-      // Statements without a result have a header there.
-      return (Array.isArray(rows) ? rows : []) as readonly Row[]
+    async query<Row>(text: string, values: readonly unknown[] = []) {
+      const [result] = await connection.query(mysqlStatement(text, values))
+      return mysqlRows<Row>(result)
     },
     release(isLost) {
       if (!isLost) return connection.release()

@@ -10,7 +10,7 @@ export interface Recovered {
   readonly gtrid_length: number
   readonly bqual_length: number
   /** Both names, one after the other. */
-  readonly data: Uint8Array | string
+  readonly data: string
 }
 
 /** The name of a part in its database. */
@@ -21,10 +21,9 @@ export function xidOf({ transaction, database }: Part): string {
 
 /** Undefined if it is not ours, or that of a database with another name. */
 export function partOf(
-  { data, gtrid_length: length }: Recovered,
+  { data: text, gtrid_length: length }: Recovered,
   database: string,
 ): Omit<Prepared, 'sinceMs'> | undefined {
-  const text = typeof data === 'string' ? data : new TextDecoder().decode(data)
   const transaction = text.slice(0, length) as TransactionId
   const name = parseTransactionId(transaction)
   if (name === undefined || text.slice(length) !== database) return undefined

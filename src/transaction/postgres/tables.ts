@@ -1,6 +1,7 @@
-import type { TableSql } from '../database.ts'
+import { standardTables } from '../standard-tables.ts'
+import type { TableSql } from '../tables.ts'
 
-export const postgresTables: TableSql = {
+export const postgresTables: TableSql = standardTables({
   nowMs: '(extract(epoch from now()) * 1000)::bigint',
   free: 'for update skip locked',
   texts: (parameter) => `(select jsonb_array_elements_text(${parameter}::jsonb))`,
@@ -15,4 +16,4 @@ export const postgresTables: TableSql = {
 create table if not exists ${name} (${columns});
 create index if not exists ${name}_index on ${name} ${index}; commit`)
   },
-}
+})

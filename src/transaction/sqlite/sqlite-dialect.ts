@@ -1,8 +1,10 @@
 import { parseTransactionId, type TransactionId } from '../../atomic-commit/index.ts'
 import { isFenbuError } from '../../base/index.ts'
 import { isSqliteRefusal } from '../../engines/index.ts'
-import type { Dialect, Held, Look, Part, PartLimits, Prepared, Session, TableSql } from '../database.ts'
+import type { Dialect, Held, Look, Part, PartLimits, Prepared, Session } from '../database.ts'
 import { promised } from '../promised.ts'
+import { standardTables } from '../standard-tables.ts'
+import type { TableSql } from '../tables.ts'
 import { NOW_MS } from './schema.ts'
 import type { SqliteFile } from './sqlite-file.ts'
 import type { SqliteWork } from './sqlite-session.ts'
@@ -95,7 +97,7 @@ export class SqliteDialect implements Dialect {
   }
 }
 
-const TABLES: TableSql = {
+const TABLES = standardTables({
   nowMs: NOW_MS,
   // There is one who writes.
   free: '',
@@ -104,7 +106,7 @@ const TABLES: TableSql = {
     await session.query(`create table if not exists ${name} (${columns})`)
     await session.query(`create index if not exists ${name}_index on ${name} ${index}`)
   },
-}
+})
 
 /** All of them: in a file there is one who writes. */
 const HELD = `select name from sqlite_schema

@@ -1,0 +1,120 @@
+import { randomUUID } from 'node:crypto'
+import { mysqlErrnoOf } from '../../engines/index.ts'
+import type { Session } from '../database.ts'
+import { type EventRow, type EventTable, KEY_BYTES_MAX, type TableSql } from '../tables.ts'
+
+const DUPLICATE_KEY = 1062
+/** Rows that one statement removes. */
+const REMOVED_MAX = 200
+
+/** Whatever the time zone of the connection is. */
+const NOW_MS = `(timestampdiff(microsecond, '1970-01-01', utc_timestamp(3)) div 1000)`
+/** No collation that both MariaDB and MySQL have tells `a` from `A` and from `a ` too. */
+const TYPES = { key: `varbinary(${KEY_BYTES_MAX})`, text: 'longblob' }
+/**
+ * InnoDB locks every row that a change passes, and the gaps between them; a small table it likes to read whole. So rows are
+ * found by a plain read, which locks nothing, and changed by their keys.
+ */
+const BY_KEY = 'force index (primary)'
+
+/** There is no `update … returning`: `taker` says whose update has got a row. */
+const events: EventTable = {
+  columns: `message_id ${TYPES.key} primary key, topic ${TYPES.text} not null, event ${TYPES.text} not null,
+  due_ms bigint not null default (${NOW_MS}), taker varbinary(36)`,
+
+  async take(session, topics, most, claimMs) {
+    const due = await alone<Pick<EventRow, 'message_id'>>(
+      session,
+      `select message_id from fenbu_outbox where due_ms <= ${NOW_MS} and topic in $1 order by due_ms limit ${most}`,
+      [topics],
+    )
+    if (due.length === 0) return []
+    const values = [due.map((row) => row.message_id), randomUUID()]
+    const claim = `update fenbu_outbox ${BY_KEY} set due_ms = ${NOW_MS} + ${claimMs}, taker = $2
+      where message_id in $1 and due_ms <= ${NOW_MS}`
+    await session.query(claim, values)
+    const taken = 'select message_id, topic, event from fenbu_outbox where message_id in $1 and taker = $2'
+    return alone(session, taken, values)
+  },
+
+  async postpone(session, messageIds, delayMs) {
+    const text = `update fenbu_outbox ${BY_KEY} set due_ms = ${NOW_MS} + ${delayMs} where message_id in $1`
+    await alone(session, text, [messageIds])
+  },
+
+  async remove(session, messageIds) {
+    await remove(
+      session,
+      'fenbu_outbox',
+      ['message_id'],
+      messageIds.map((id) => [id]),
+    )
+  },
+}
+
+/** Tables of ours in MariaDB and MySQL. */
+export const mariadbTables: TableSql = {
+  nowMs: NOW_MS,
+  types: TYPES,
+  events,
+
+  async makeTable(session, name, columns, index) {
+    const text = `select 1 from information_schema.tables where table_schema = database() and table_name = '${name}'`
+    if ((await alone(session, text)).length > 0) return
+    await session.query(
+      `create table if not exists ${name} (${columns}, index ${index}) engine = InnoDB row_format = dynamic`,
+    )
+  },
+
+  /** `insert ignore` hides other errors too, and what `on duplicate key` counts depends on a flag of the connection. */
+  async addNew(session, table, rows) {
+    const added = []
+    for (const row of rows) {
+      try {
+        await session.query(`insert into ${table} (${Object.keys(row)}) values $1`, [Object.values(row)])
+        added.push(row)
+      } catch (error) {
+        if (mysqlErrnoOf(error) !== DUPLICATE_KEY) throw error
+      }
+    }
+    return added
+  },
+
+  async removeWhere(session, table, key, condition) {
+    for (;;) {
+      const rows = await alone<object>(
+        session,
+        `select ${key} from ${table} where ${condition} limit ${REMOVED_MAX}`,
+      )
+      if (rows.length === 0) return
+      await remove(session, table, key, rows.map(Object.values), condition)
+    }
+  },
+}
+
+/** By a join: for `delete … where key in (…)` MariaDB reads the whole table in spite of the hint. */
+async function remove(
+  session: Session,
+  table: string,
+  key: readonly string[],
+  rows: readonly (readonly unknown[])[],
+  condition = 'true',
+): Promise<void> {
+  const wanted = rows.map(
+    (_, row) => `select ${key.map((name, at) => `$${row * key.length + at + 1} as wanted_${name}`)}`,
+  )
+  const text = `delete ${table} from (${wanted.join(' union all ')}) as wanted straight_join ${table} ${BY_KEY}
+    on ${key.map((name) => `${name} = wanted_${name}`).join(' and ')} where ${condition}`
+  await alone(session, text, rows.flat())
+}
+
+/** Without `autocommit` a statement begins a transaction, which would go back to the pool with the connection. */
+async function alone<Row>(
+  session: Session,
+  text: string,
+  values?: readonly unknown[],
+): Promise<readonly Row[]> {
+  const rows = await session.query<Row>(text, values)
+  await session.query('commit')
+  return rows
+}

@@ -1,0 +1,51 @@
+import type { EventTable, TableSql } from './tables.ts'
+
+interface Words extends Pick<TableSql, 'nowMs' | 'makeTable'> {
+  /** At the end of a query whose rows are to be changed: without those that others are changing. */
+  readonly free: string
+  /** The texts of a parameter that is a JSON list. */
+  texts(parameter: string): string
+}
+
+/** For databases that have `on conflict` and `returning`, and lock no row that a statement only passes. */
+export function standardTables(words: Words): TableSql {
+  return {
+    nowMs: words.nowMs,
+    types: { key: 'text', text: 'text' },
+    makeTable: words.makeTable,
+    addNew(session, table, rows) {
+      const columns = Object.keys(rows[0]!)
+      const places = rows.map((_, row) => `(${columns.map((_, at) => `$${row * columns.length + at + 1}`)})`)
+      const text = `insert into ${table} (${columns}) values ${places} on conflict do nothing returning ${columns}`
+      return session.query(text, rows.flatMap(Object.values))
+    },
+    async removeWhere(session, table, _, condition) {
+      await session.query(`delete from ${table} where ${condition}`)
+    },
+    events: eventTable(words),
+  }
+}
+
+function eventTable({ nowMs, free, texts }: Words): EventTable {
+  return {
+    columns: `message_id text primary key, topic text not null, event text not null,
+  due_ms bigint not null default (${nowMs})`,
+    take(session, topics, most, claimMs) {
+      const text = `with due as (
+  select message_id from fenbu_outbox where due_ms <= ${nowMs} and topic in ${texts('$1')}
+  order by due_ms limit ${most} ${free}
+)
+update fenbu_outbox set due_ms = ${nowMs} + ${claimMs}
+where message_id in (select message_id from due) returning message_id, topic, event`
+      return session.query(text, [JSON.stringify(topics)])
+    },
+    async postpone(session, messageIds, delayMs) {
+      const text = `update fenbu_outbox set due_ms = ${nowMs} + ${delayMs} where message_id in ${texts('$1')}`
+      await session.query(text, [JSON.stringify(messageIds)])
+    },
+    async remove(session, messageIds) {
+      const text = `delete from fenbu_outbox where message_id in ${texts('$1')}`
+      await session.query(text, [JSON.stringify(messageIds)])
+    },
+  }
+}

@@ -1,0 +1,160 @@
+import { expect, it, onTestFinished } from 'vitest'
+import { databaseOf } from '../../src/transaction/handle.ts'
+import { connect, type DatabaseHandle } from '../../src/transaction/index.ts'
+import { withSession } from '../../src/transaction/session.ts'
+import { openFileBank } from './file-bank.ts'
+import { gate } from './impatient.ts'
+
+const DAY_MS = 24 * 3_600_000
+/** Some collation or some quoting takes two of these for the same, or for the end of a text. */
+const TEXTS = ['a', 'A', 'a ', 'á', '键', '盘', '😀', '😁', `'); --`, '\\', '$1', '?']
+
+/** A process with this one database, and a topic whose broker is the test. */
+async function start(database: DatabaseHandle, failure?: Error) {
+  const sent: unknown[] = []
+  const topic = {
+    name: '订单.created',
+    async publish(event: unknown): Promise<void> {
+      if (failure) throw failure
+      sent.push(event)
+    },
+  }
+  const { log } = await openFileBank()
+  const transactions = await connect({ log, databases: { database }, topics: [topic], lockTimeoutMs: 60_000 })
+  onTestFinished(() => transactions.close())
+  const handled: unknown[] = []
+  return {
+    transactions,
+    topic,
+    sent,
+    handled,
+    handle: transactions.idempotent('pay', database, async (message) => void handled.push(message)),
+    publish: (events: readonly unknown[]) =>
+      transactions.run(async (tx) => {
+        for (const event of events) await tx.publish(topic, event)
+      }),
+    age: (days: number) =>
+      transactions.run(async (tx) => {
+        const client = (await tx.use(database)) as { query(text: string): Promise<unknown> }
+        await client.query(`update fenbu_barrier set made_ms = made_ms - ${days * DAY_MS}`)
+      }),
+  }
+}
+
+/** On a connection that is not used again, whatever the read has begun there. */
+async function eventsIn(database: DatabaseHandle): Promise<number> {
+  const session = await databaseOf('database', database).open()
+  return (await session.query('select 1 from fenbu_outbox').finally(() => session.release(true))).length
+}
+
+/** What the outbox and the inbox do in every make of database. */
+export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
+  it('events leave as they were when the transaction has committed, and only then', async () => {
+    const database = await open()
+    const { transactions, topic, sent } = await start(database)
+    const failing = transactions.run(async (tx) => {
+      await tx.publish(topic, 'never')
+      throw new Error('sold out')
+    })
+    await expect(failing).rejects.toThrow('sold out')
+    const events = [...TEXTS, 'long'.repeat(20_000)]
+    await transactions.run(async (tx) => {
+      for (const event of events) await tx.publish(topic, event)
+      expect(sent).toEqual([])
+    })
+    await expect.poll(() => eventsIn(database)).toBe(0)
+    expect(sent.sort()).toEqual(events.sort())
+  })
+
+  it('events wait while the broker is away, and are sent by another process if theirs has ended', async () => {
+    const database = await open()
+    const first = await start(database, new Error('the broker is away'))
+    await first.publish(['a'])
+    await expect.poll(() => first.transactions.problems).toEqual([expect.stringContaining('broker is away')])
+    await first.transactions.close()
+    const second = await start(database)
+    await expect.poll(() => second.sent).toEqual(['a'])
+    expect(second.transactions.problems).toEqual([])
+  })
+
+  it('an event is taken by one of those who look at once, and by nobody who has not its topic', async () => {
+    const handle = await open()
+    const { transactions, topic } = await start(handle)
+    await transactions.run(async (tx) => {
+      const client = (await tx.use(handle)) as { query(text: string): Promise<unknown> }
+      await client.query(`insert into fenbu_outbox (message_id, topic, event) values ('1', 'other', '1')`)
+    })
+    const database = databaseOf('database', handle)
+    const takeAtOnce = async (name: string) => {
+      const { take } = database.dialect.tables!.events
+      const taking = [1, 2, 3].map(() =>
+        withSession(database, (session) => take(session, [name], 10, DAY_MS)),
+      )
+      return (await Promise.all(taking)).flat()
+    }
+    expect(await takeAtOnce(topic.name)).toEqual([])
+    expect(await takeAtOnce('other')).toEqual([{ message_id: '1', topic: 'other', event: '1' }])
+  })
+
+  it('a message is handled once, and told from others by every byte of its id', async () => {
+    const { handle, handled } = await start(await open())
+    const ids = [...TEXTS, `${'x'.repeat(799)}1`, `${'x'.repeat(799)}2`]
+    for (const messageId of ids) await Promise.all([1, 2, 3].map(() => handle(messageId, { messageId })))
+    expect(handled).toEqual(ids)
+    await expect(handle(1, { messageId: '键'.repeat(267) })).rejects.toThrow('up to 800 bytes')
+  })
+
+  it('another message under the id of one that was handled is refused each time, and not taken for a copy', async () => {
+    const { handle, handled } = await start(await open())
+    for (let times = 0; times < 2; times++) {
+      await handle(10, { messageId: 'bill-1' })
+      await expect(handle(20, { messageId: 'bill-1' })).rejects.toMatchObject({
+        code: 'TX_KEY_REUSED',
+        message: expect.stringContaining('bill-1 in database'),
+      })
+    }
+    expect(handled).toEqual([10])
+  })
+
+  it('a message is remembered for 30 days', async () => {
+    const database = await open()
+    const first = await start(database)
+    await first.handle('old', { messageId: 'old' })
+    await first.age(2)
+    await first.handle('young', { messageId: 'young' })
+    await first.age(29)
+    const { handle, handled } = await start(database)
+    for (const messageId of ['old', 'young']) await handle(messageId, { messageId })
+    expect(handled).toEqual(['old'])
+  })
+}
+
+/** The same, where several write at a time. */
+export function itPassesOpenTransactions(open: () => Promise<DatabaseHandle>): void {
+  it('a transaction that has not ended holds up neither other events nor other messages', async () => {
+    const database = await open()
+    const first = await start(database)
+    for (const messageId of TEXTS) await first.handle(1, { messageId })
+    await first.age(31)
+    const [begun, over] = [gate(), gate()]
+    const slow = first.transactions.run(async (tx) => {
+      const client = (await tx.use(database)) as { query(text: string): Promise<unknown> }
+      await client.query(`insert into fenbu_barrier (gid, branch, op) values ('b', 'pay', 'handled')`)
+      await tx.publish(first.topic, 'slow')
+      begun.open()
+      await over.opened
+    })
+    await begun.opened
+    try {
+      // It finds the tables in use, and marks that are too old.
+      const second = await start(database)
+      await second.handle(1, { messageId: 'a' })
+      await second.publish(TEXTS)
+      await expect.poll(() => eventsIn(database)).toBe(0)
+      expect([...first.sent, ...second.sent].sort()).toEqual([...TEXTS].sort())
+    } finally {
+      over.open()
+    }
+    await slow
+  })
+}
