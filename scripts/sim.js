@@ -4,7 +4,15 @@ import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
 import { MODELS } from '../dist/models/index.js'
-import { describeMoment, drawPlan, PROFILES, Simulation, shrink, Tally } from '../dist/sim/index.js'
+import {
+  describeMoment,
+  drawPlan,
+  PROFILES,
+  Simulation,
+  shortfallsOf,
+  shrink,
+  Tally,
+} from '../dist/sim/index.js'
 
 /** What a worker does between two reports. */
 const SEEDS_AT_ONCE = 20
@@ -28,7 +36,7 @@ ${MODELS.map(({ name, about }) => `                     ${name}: ${about}`).join
   --profile P      what goes wrong (swarm):
 ${PROFILE_LINES.join('\n')}
   --settings JSON  of the model, instead of those that each seed draws
-  --covered        fail also if none of the runs has seen what some of them must
+  --covered        fail also if none of the runs has seen what some of them must, or they miss the model's quota
   --shrink         reduce the first run that fails to what it takes, and write that to a file
   --replay FILE    run such a file and tell what happens
   --jobs N         threads (one for each core)
@@ -96,14 +104,14 @@ async function simulate(model, options) {
   const before = process.cpuUsage()
   const summary = await runAll(model, options)
   const speeds = speedsOf(summary.events, performance.now() - startedMs, process.cpuUsage(before))
-  const { coverage, violations } = summary
+  const { violations } = summary
   if (!json) tell(model, profile, summary)
   const [first] = violations
   if (options.shrink && first) reduce(model, drawPlan(model, profile, first.seed, settings), json)
-  const unseen = covered ? Object.keys(coverage).filter((counter) => coverage[counter] === 0) : []
-  for (const counter of unseen) console.error(`${model.name}: no run has seen "${counter}"`)
+  const shortfalls = covered ? shortfallsOf(model, summary) : []
+  for (const shortfall of shortfalls) console.error(`${model.name}: ${shortfall}`)
   console.log(JSON.stringify({ protocol: model.name, ...speeds, ...summary }))
-  return violations.length === 0 && unseen.length === 0
+  return violations.length === 0 && shortfalls.length === 0
 }
 
 /** The second is the same on a machine that does other work too: it counts the time of all cores together. */

@@ -1,5 +1,6 @@
 import type { Model } from '../sim/index.ts'
 import { threePhaseCommitModel, twoPhaseCommitModel } from './atomic-commit/commit-model.ts'
+import { outboxModel, sqliteModel } from './files/files-model.ts'
 import { mqModel } from './mq/mq-model.ts'
 import { paxosModel } from './paxos/paxos-model.ts'
 import { raftLeasesModel, raftModel } from './raft/raft-model.ts'
@@ -28,7 +29,6 @@ export { paxosModel } from './paxos/paxos-model.ts'
 export { raftLeasesModel, raftModel } from './raft/raft-model.ts'
 export { registerModel } from './register/register.ts'
 export type { Register, RegisterBug } from './register/register-types.ts'
-export { sagaModel, tccModel } from './saga/saga-model.ts'
 export { sharedOfficeModel } from './shared-office/office-model.ts'
 export { treeModel } from './tree/tree-model.ts'
 
@@ -44,5 +44,7 @@ export const MODELS: readonly Model[] = [
   mqModel,
   sagaModel,
   tccModel,
+  sqliteModel,
+  outboxModel,
   treeModel,
 ]

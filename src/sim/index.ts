@@ -50,7 +50,7 @@ export { PROFILES, type Profile, SURVIVABLE } from './run/profile.ts'
 export { recordRun } from './run/record.ts'
 export { type Shrunk, shrink } from './run/shrink.ts'
 export { type RunResult, Simulation, type SimulationOptions, type Violation } from './run/simulation.ts'
-export { Tally, type TallySummary } from './run/tally.ts'
+export { shortfallsOf, Tally, type TallySummary } from './run/tally.ts'
 export { type DiskCounts, type Mount, VirtualDisk, type VirtualDiskOptions } from './virtual-disk.ts'
 export { PAGE_BYTES, SECTOR_BYTES } from './virtual-file.ts'
 export {

@@ -29,6 +29,8 @@ export interface Model<T extends ModelTypes = ModelTypes> {
   readonly profiles?: Readonly<Record<string, Profile>>
   /** What must happen in some runs, so that the others mean something. */
   readonly counters: readonly string[]
+  /** The least that many runs must show: inputs on average, and by counter the share of the runs that have seen it. */
+  readonly quota?: { readonly eventsPerRun: number; readonly shares: Readonly<Record<string, number>> }
   /** Draws what differs from run to run; plain JSON. */
   settings(random: Draws, nodes: number): T['settings']
   /** Draws what a client asks for; plain JSON. `number` counts the operations of a run: unique values are made of it. */

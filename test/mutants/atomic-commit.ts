@@ -80,6 +80,14 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     ...played('2pc-late-request'),
   },
   {
+    id: '2pc: commit told twice is carried out twice',
+    file: `${PARTICIPANT}/duties.ts`,
+    find: "else if (isConcerned) this.branches.decide(branch, 'committed', out)",
+    replace: "else if (branch.phase !== 'aborted') this.branches.decide(branch, 'committed', out)",
+    why: 'Its redo would come again, over the work of a later transaction.',
+    ...CRASHES,
+  },
+  {
     id: '2pc: commit told twice is not acknowledged twice',
     file: `${PARTICIPANT}/open-questions.ts`,
     find: "else out.sendAfter(RECOVERED, name.coordinator, { type: 'acknowledge', transaction, claim: 'durable' })",

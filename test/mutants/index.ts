@@ -17,6 +17,7 @@ import { SERVER_MUTANTS } from './server.ts'
 import { SIM_MUTANTS } from './sim.ts'
 import { STORAGE_MUTANTS } from './storage.ts'
 import { TRANSACTION_MUTANTS } from './transaction.ts'
+import { TRANSACTION_CORE_MUTANTS } from './transaction-cores.ts'
 
 export const MUTANTS: readonly Mutant[] = [
   ...STORAGE_MUTANTS,
@@ -37,4 +38,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...ATOMIC_COMMIT_MUTANTS,
   ...PAXOS_MUTANTS,
   ...TRANSACTION_MUTANTS,
+  ...TRANSACTION_CORE_MUTANTS,
 ]

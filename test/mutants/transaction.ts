@@ -6,7 +6,7 @@ const DISK_TESTS = ['test/transaction/sqlite-promises.test.ts']
 const REDO_TESTS = ['test/transaction/sqlite-redo.test.ts']
 const STEPS = { tests: ['test/transaction/steps.test.ts'] }
 const SAGA_LOG = { tests: ['test/transaction/saga-log.test.ts'] }
-const SAGAS = { tests: ['test/transaction/sagas.sim.test.ts'] }
+const SAGAS = { tests: ['test/transaction/cores.sim.test.ts'], title: 'steps' }
 const CORE = 'src/transaction/core'
 
 export const TRANSACTION_MUTANTS: readonly Mutant[] = [

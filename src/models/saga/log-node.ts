@@ -8,7 +8,8 @@ export class LogNode implements ModelNode<SagaTypes> {
   /** What it has in memory, of which the end may not be on disk yet. */
   readonly #tables: SagaDisk
   readonly #connection: number
-  readonly #heard = new Set<string>()
+  /** The copy of a message is the same object. */
+  readonly #heard = new Set<SagaTypes['message']>()
   #writes = 0
 
   constructor(host: Host<SagaTypes>, disk: SagaDisk, connection: number) {
@@ -24,9 +25,8 @@ export class LogNode implements ModelNode<SagaTypes> {
   receive(from: number, message: SagaTypes['message']): void {
     if (message.type !== 'ask') return
     const { id, question } = message
-    const name = `${from}.${id}`
-    if (this.#heard.has(name)) return
-    this.#heard.add(name)
+    if (this.#heard.has(message)) return
+    this.#heard.add(message)
     const connection = this.#connection
     if (message.connection !== connection) {
       this.#host.send(from, { type: 'tell', id, connection, knowledge: undefined })

@@ -38,6 +38,8 @@ export class ProcessNode implements ModelNode<SagaTypes> {
   readonly #around: ProcessSurroundings
   readonly #provider: Provider
   readonly #random: Draws
+  /** Of the steps: one for each provider. */
+  readonly #names: readonly string[]
   /** Whoever waits for an answer. */
   readonly #waiting = new Map<number, (answer: LogKnowledge | boolean | undefined) => void>()
   #lastQuestion: number
@@ -50,14 +52,14 @@ export class ProcessNode implements ModelNode<SagaTypes> {
     this.#around = around
     this.#provider = new Provider(host, disk, (counter) => this.#saw(counter))
     this.#random = seededRandom(host.seed)
+    this.#names = Array.from({ length: around.providers }, (_, at) => String(at + 1))
     this.#lastQuestion = around.incarnation * QUESTIONS_MAX
   }
 
   tick(): void {
     if (this.#host.monotonicMs - this.#lookedMs < LOOK_MS) return
     this.#lookedMs = this.#host.monotonicMs
-    const names = Array.from({ length: this.#around.providers }, (_, at) => String(at + 1))
-    this.#ask({ type: 'take', names }, (knowledge) => {
+    this.#ask({ type: 'take', names: this.#names }, (knowledge) => {
       for (const saga of knowledge?.claimed ?? []) this.#goOn(saga)
       for (const gid of knowledge?.left ?? []) this.#decide(gid, 'cancel', () => this.#saw('taken over'))
     })
@@ -87,7 +89,7 @@ export class ProcessNode implements ModelNode<SagaTypes> {
       })
     const { providers, hasConfirm } = this.#around
     const steps = order.providers.map((provider, at) => {
-      return { number: at + 1, name: String(1 + (provider % providers)), input: '', hasConfirm }
+      return { number: at + 1, name: this.#names[provider % providers]!, input: '', hasConfirm }
     })
     const goOn = (number: number): void => {
       const step = steps[number - 1]
@@ -141,9 +143,14 @@ export class ProcessNode implements ModelNode<SagaTypes> {
     this.#host.send(LOG, { type: 'ask', id, connection: this.#connection, question })
   }
 
-  #call({ name }: SagaStep, call: StepCall, isPossible: boolean, answered: (isDone: boolean) => void): void {
+  #call(
+    { name }: SagaStep,
+    { gid, number, operation }: StepCall,
+    isPossible: boolean,
+    answered: (isDone: boolean) => void,
+  ): void {
     const id = this.#wait((answer) => answered(answer === true))
-    this.#host.send(Number(name), { type: 'call', id, isPossible, ...call })
+    this.#host.send(Number(name), { type: 'call', id, isPossible, gid, number, operation })
   }
 
   #wait(answered: (answer: LogKnowledge | boolean | undefined) => void): number {

@@ -28,8 +28,8 @@ export class SagaLedger {
     const entry = this.#entries.get(gid)
     const isOpen = entry !== undefined && entry.decision === undefined
     if (steps.length === 1 ? entry !== undefined : !isOpen) return false
-    const begun = { sinceMs: nowMs, decision: undefined, attempt: 0, dueMs: 0 }
-    this.#entries.set(gid, { ...begun, ...entry, steps })
+    const sinceMs = entry?.sinceMs ?? nowMs
+    this.#entries.set(gid, { sinceMs, steps, decision: undefined, attempt: 0, dueMs: 0 })
     return true
   }
 
@@ -40,16 +40,19 @@ export class SagaLedger {
   }
 
   take(names: readonly string[], nowMs: number): readonly Saga[] {
-    return [...this.#entries].flatMap(([gid, entry]) => {
+    const taken: Saga[] = []
+    for (const [gid, entry] of this.#entries) {
       const { decision, dueMs, steps } = entry
-      const isDue = dueMs <= nowMs && steps.every(({ name }) => names.includes(name))
-      return decision && isDue ? [this.#claim(gid, entry, decision, nowMs)] : []
-    })
+      if (decision && dueMs <= nowMs && steps.every(({ name }) => names.includes(name)))
+        taken.push(this.#claim(gid, entry, decision, nowMs))
+    }
+    return taken
   }
 
   postpone({ gid, attempt }: Pick<Saga, 'gid' | 'attempt'>, steps: readonly SagaStep[], dueMs: number): void {
     const entry = this.#entries.get(gid)
-    if (entry?.attempt === attempt) this.#entries.set(gid, { ...entry, steps, dueMs })
+    if (entry?.attempt !== attempt) return
+    this.#entries.set(gid, { sinceMs: entry.sinceMs, steps, decision: entry.decision, attempt, dueMs })
   }
 
   forget(gid: string): void {

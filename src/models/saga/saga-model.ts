@@ -5,6 +5,13 @@ import type { SagaTypes } from './saga-types.ts'
 const STEPS_MAX = 4
 /** More than there are providers. */
 const PROVIDERS = 12
+const SHARES = {
+  'taken over': 0.6,
+  'told again': 0.8,
+  'came twice': 0.8,
+  'too late': 0.3,
+  'called off before it came': 0.9,
+}
 
 export const sagaModel: Model<SagaTypes> = sagasWith(
   'saga',
@@ -28,11 +35,13 @@ function sagasWith(name: string, about: string, hasConfirm: boolean): Model<Saga
     chaosMs: 3_000,
     recoveryMs: 10_000,
     messageTypes: ['ask', 'tell', 'call', 'called'],
-    counters: ['taken over', 'told again', 'came twice', 'too late', 'called off before it came'],
+    counters: Object.keys(SHARES),
+    quota: { eventsPerRun: 2_000, shares: SHARES },
     probe: { providers: [0, 1] },
     settings: () => ({ hasConfirm }),
     operation(random) {
-      const providers = Array.from({ length: 1 + below(random, STEPS_MAX) }, () => below(random, PROVIDERS))
+      const providers: number[] = []
+      for (let left = 1 + below(random, STEPS_MAX); left > 0; left--) providers.push(below(random, PROVIDERS))
       const impossible = 1 + below(random, providers.length)
       return chance(random, 0.2) ? { providers, impossible } : { providers }
     },

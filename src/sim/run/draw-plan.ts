@@ -69,12 +69,15 @@ function drawFaults(random: Draws, kind: FaultKind, scene: Scene, { patienceMs, 
 
 function drawOperations(random: Draws, model: Model, nodes: number, settings: unknown): PlannedOperation[] {
   const everyMs = model.chaosMs / OPERATIONS
-  return Array.from({ length: OPERATIONS }, (_, number) => ({
-    atMs: Math.floor(number * everyMs + below(random, Math.ceil(everyMs))),
-    client: below(random, CLIENTS),
-    ...(chance(random, 0.4) && { node: below(random, nodes) }),
-    operation: model.operation(random, number, settings),
-  }))
+  const operations: PlannedOperation[] = []
+  for (let number = 0; number < OPERATIONS; number++) {
+    const atMs = Math.floor(number * everyMs + below(random, Math.ceil(everyMs)))
+    const client = below(random, CLIENTS)
+    const node = chance(random, 0.4) ? below(random, nodes) : undefined
+    const operation = model.operation(random, number, settings)
+    operations.push(node === undefined ? { atMs, client, operation } : { atMs, client, node, operation })
+  }
+  return operations
 }
 
 /** As many nodes as the others can do without. */

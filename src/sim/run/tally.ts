@@ -58,6 +58,27 @@ export class Tally {
   }
 }
 
+/** Why these runs show less than they must; empty if they do not. */
+export function shortfallsOf(
+  { quota }: Pick<Model, 'quota'>,
+  { seeds, events, coverage }: Pick<TallySummary, 'seeds' | 'events' | 'coverage'>,
+): readonly string[] {
+  const shortfalls: string[] = []
+  for (const [counter, runs] of Object.entries(coverage)) {
+    const share = quota?.shares[counter] ?? 0
+    if (runs === 0) shortfalls.push(`no run has seen "${counter}"`)
+    else if (runs < share * seeds)
+      shortfalls.push(
+        `below its quota: ${runs} of ${seeds} runs have seen "${counter}", not ${Math.round(100 * share)} %`,
+      )
+  }
+  if (quota && events < quota.eventsPerRun * seeds)
+    shortfalls.push(
+      `below its quota: ${Math.floor(events / seeds)} events per run, not ${quota.eventsPerRun}`,
+    )
+  return shortfalls
+}
+
 function addTo(sums: Record<string, number>, more: Readonly<Record<string, number>>): void {
   for (const [name, count] of Object.entries(more)) sums[name] = (sums[name] ?? 0) + count
 }

@@ -1,0 +1,93 @@
+import { before, Relay, type RelayHost, type Waiter } from '../../transaction/core/index.ts'
+import { BROKER } from './files-types.ts'
+import type { Life } from './life.ts'
+import type { OpenFile } from './open-file.ts'
+import { type OutboxRow, withOutbox } from './tables.ts'
+
+/** As where it ships, a claim may end while its events are still being sent. */
+const CLAIM_MS = 80
+const SEND_MS = 100
+const POSTPONED_MS = 30
+/** How often events are looked for that others have left. */
+const POLL_MS = 200
+
+/** The table and the broker, as the shipped relay of one process has them. */
+export class FileOutbox implements RelayHost<number> {
+  readonly takenMax = 6
+  readonly relay: Relay<number> = new Relay(this)
+  readonly #life: Life
+  readonly #file: OpenFile
+  readonly #unconfirmed = new Map<number, Waiter>()
+  #sentMs = 0
+  #polledMs = 0
+
+  constructor(life: Life, file: OpenFile) {
+    this.#life = life
+    this.#file = file
+  }
+
+  tick(): void {
+    const nowMs = this.#nowMs
+    if (this.#unconfirmed.size > 0 && nowMs - this.#sentMs >= SEND_MS) {
+      const waiters = [...this.#unconfirmed.values()]
+      this.#unconfirmed.clear()
+      for (const waiter of waiters) waiter.reject('no answer')
+    }
+    if (nowMs - this.#polledMs < POLL_MS) return
+    this.#polledMs = nowMs
+    this.relay.wake()
+  }
+
+  confirmed(id: number): void {
+    const waiter = this.#unconfirmed.get(id)
+    this.#unconfirmed.delete(id)
+    waiter?.resolve()
+  }
+
+  take(waiter: Waiter<readonly number[]>): void {
+    let taken: number[] = []
+    const claim = (rows: readonly OutboxRow[]): readonly OutboxRow[] => {
+      const nowMs = this.#nowMs
+      taken = []
+      for (const { id, dueMs } of rows) if (dueMs <= nowMs && taken.push(id) === this.takenMax) break
+      return taken.length === 0 ? rows : dueAt(rows, taken, nowMs + CLAIM_MS)
+    }
+    this.#change(
+      claim,
+      before(waiter, () => waiter.resolve(taken)),
+    )
+  }
+
+  publish(id: number, waiter: Waiter): void {
+    this.#unconfirmed.set(id, waiter)
+    this.#sentMs = this.#nowMs
+    if (this.#life.reaches()) this.#life.machine.host.send(BROKER, { type: 'publish', id })
+  }
+
+  forget(ids: readonly number[], waiter: Waiter): void {
+    if (ids.length === this.takenMax) this.#life.saw('full batch')
+    this.#change((rows) => rows.filter(({ id }) => !ids.includes(id)), waiter)
+  }
+
+  postpone(ids: readonly number[], waiter: Waiter): void {
+    this.#life.saw('event postponed')
+    this.#change((rows) => dueAt(rows, ids, this.#nowMs + POSTPONED_MS), waiter)
+  }
+
+  get #nowMs(): number {
+    return this.#life.machine.host.monotonicMs
+  }
+
+  #change(change: (rows: readonly OutboxRow[]) => readonly OutboxRow[], waiter: Waiter): void {
+    const statement = () =>
+      this.#file.update((tables) => {
+        const rows = change(tables.outbox)
+        return rows === tables.outbox ? tables : withOutbox(tables, rows)
+      })
+    this.#file.participant.change(statement, waiter)
+  }
+}
+
+function dueAt(rows: readonly OutboxRow[], ids: readonly number[], dueMs: number): readonly OutboxRow[] {
+  return rows.map((row) => (ids.includes(row.id) ? { id: row.id, dueMs } : row))
+}

@@ -1,0 +1,109 @@
+import type { TransactionEnd, TransactionId, Vote } from '../../atomic-commit/index.ts'
+import { below } from '../../sim/index.ts'
+import { FilePart } from '../../transaction/core/index.ts'
+import type { Deeds } from './audit.ts'
+import type { Life } from './life.ts'
+import { DISK_FULL, type OpenFile } from './open-file.ts'
+import type { Tables } from './tables.ts'
+
+/** The function of an application. */
+export interface Work {
+  /** In the order in which it uses them. */
+  readonly files: readonly number[]
+  /** The same tables if it only reads; undefined if it throws. */
+  change(file: number, tables: Tables): Tables | undefined
+  ended(isCommitted: boolean): void
+}
+
+/** What a file says to the coordinator. */
+export type Answer = Vote | 'forgotten' | 'acknowledge'
+
+const LOCK_TIMEOUT_MS = 60
+/** The work in one file takes less. */
+const WORK_MS = 3
+
+/** One transaction with its shipped parts. */
+export class FileTransaction {
+  readonly #work: Work
+  readonly #life: Life
+  readonly #files: readonly OpenFile[]
+  readonly #deeds: Deeds
+  /** By file, those that have begun. */
+  readonly #parts: (FilePart<Tables> | undefined)[]
+  #hasEnded = false
+
+  constructor(gid: TransactionId, work: Work, life: Life, files: readonly OpenFile[]) {
+    this.#work = work
+    this.#life = life
+    this.#files = files
+    this.#parts = files.map(() => undefined)
+    this.#deeds = life.machine.audit.begun(gid)
+  }
+
+  /** Works in one file after the other. */
+  perform(performed: (isDone: boolean) => void, at = 0): void {
+    const file = this.#work.files[at]
+    if (this.#hasEnded || file === undefined) {
+      performed(!this.#hasEnded)
+      return
+    }
+    const part = new FilePart(this.#files[file]!.participant)
+    part.begin(LOCK_TIMEOUT_MS, {
+      resolve: () => {
+        this.#parts[file] = part
+        if (this.#hasEnded) part.rollBack()
+        else if (!this.#change(file)) performed(false)
+        else
+          this.#life.after(below(this.#life.machine.random, WORK_MS), () => this.perform(performed, at + 1))
+      },
+      reject() {
+        part.leave(true)
+        performed(false)
+      },
+    })
+  }
+
+  /** The only part commits instead. */
+  prepare(file: number, answer: (answer: Answer) => void): void {
+    const part = this.#parts[file]!
+    if (part.state !== 'open') return
+    const { tables, committed } = this.#files[file]!
+    const isAlone = this.#work.files.length === 1
+    const success = isAlone ? 'acknowledge' : tables === committed.tables ? 'read-only' : 'yes'
+    const waiter = { resolve: () => answer(success), reject: () => answer('forgotten') }
+    try {
+      if (success === 'yes') part.prepare(this.#deeds.gid, String(file), waiter)
+      else part.commit(waiter)
+    } catch (error) {
+      if (error !== DISK_FULL) throw error
+      part.rollBack()
+      answer('no')
+    }
+  }
+
+  /** The file has heard the decision, or could not take it. */
+  leave(file: number): void {
+    this.#parts[file]!.rollBack()
+  }
+
+  ended({ type }: TransactionEnd): void {
+    this.#hasEnded = true
+    if (!this.#life.reaches()) return
+    this.#deeds.end = type
+    if (type !== 'committed') for (const part of this.#parts) part?.rollBack()
+    this.#work.ended(type === 'committed')
+  }
+
+  #change(file: number): boolean {
+    const open = this.#files[file]!
+    const tables = this.#work.change(file, open.tables)
+    if (tables === undefined) return false
+    if (tables !== open.tables) this.#deeds.written.push(tables.last!)
+    else if (tables.last) {
+      this.#deeds.read.push(tables.last)
+      if (this.#life.machine.isDirty(file)) this.#life.saw('read before its sync')
+    }
+    open.tables = tables
+    return true
+  }
+}

@@ -1,0 +1,65 @@
+import { type ModelNode, pick } from '../../sim/index.ts'
+import { type FilesTypes, type Letter, PROCESSES, type Rush } from './files-types.ts'
+import type { Machine } from './machine.ts'
+import { ShopProcess } from './shop-process.ts'
+
+/** Processes that share files. What the simulator calls a crash of the node is a loss of power. */
+export class MachineNode implements ModelNode<FilesTypes> {
+  readonly machine: Machine
+  readonly #hasBroker: boolean
+  readonly #processes: ShopProcess[]
+
+  constructor(machine: Machine, hasBroker: boolean) {
+    this.machine = machine
+    this.#hasBroker = hasBroker
+    this.#processes = Array.from(
+      { length: PROCESSES },
+      (_, number) => new ShopProcess(machine, number, hasBroker),
+    )
+  }
+
+  get isSettled(): boolean {
+    const { machine } = this
+    return (
+      machine.files.every(
+        ({ promise, tables }, file) => !promise && tables.outbox.length === 0 && !machine.isLocked(file),
+      ) && this.#processes.every(({ office }) => office?.isFinished)
+    )
+  }
+
+  tick(): void {
+    this.machine.writeBack()
+    this.#processes.forEach((shop, number) => {
+      if (shop.life.isDead) {
+        this.machine.run.saw('process died')
+        this.#processes[number] = new ShopProcess(this.machine, number, this.#hasBroker)
+      } else if (!shop.life.isFrozen) shop.tick()
+    })
+  }
+
+  receive(_from: number, letter: Letter): void {
+    if (letter.type === 'confirm')
+      for (const { life, outbox } of this.#processes) life.take(() => outbox!.confirmed(letter.id))
+    else {
+      const shop = pick(this.machine.random, this.#processes)
+      shop.life.take(() => shop.handle(letter))
+    }
+  }
+
+  written(): void {
+    this.machine.written()
+  }
+
+  request(request: number, { sales, trouble }: Rush): void {
+    if (trouble) this.#processes[trouble.process]!.life.suffer(trouble)
+    let left = sales.length
+    const ended = (isCommitted: boolean): void => {
+      if (!isCommitted || --left === 0)
+        this.machine.host.answer(request, isCommitted ? 'executed' : 'unknown')
+    }
+    for (const sale of sales) {
+      const shop = this.#processes[sale.process]!
+      shop.life.take(() => shop.sell(sale, ended))
+    }
+  }
+}

@@ -1,0 +1,86 @@
+import { judgeMessage, marksOfMessage } from '../../transaction/core/index.ts'
+import { FileOffice } from './file-office.ts'
+import { FileOutbox } from './file-outbox.ts'
+import { BROKER, FILES, type Letter, type Sale } from './files-types.ts'
+import { Life } from './life.ts'
+import type { Machine } from './machine.ts'
+import { OpenFile } from './open-file.ts'
+import { kindsOf, type Tables, withOutbox, withRow } from './tables.ts'
+
+const OUTBOX = 0
+const INBOX = 1
+/** One message in so many is handled with a second file, and so by two-phase commit. */
+const TWO_FILES_EVERY = 5
+
+/** An application: it sells, publishes that, and delivers what was sold. */
+export class ShopProcess {
+  readonly life: Life
+  readonly outbox: FileOutbox | undefined
+  /** Once what the last process of its number has decided is on disk. */
+  office: FileOffice | undefined
+
+  constructor(machine: Machine, number: number, hasBroker: boolean) {
+    const life = new Life(machine)
+    const files = Array.from({ length: FILES }, (_, file) => new OpenFile(life, file))
+    const log = new OpenFile(life, FILES + number)
+    this.life = life
+    this.outbox = hasBroker ? new FileOutbox(life, files[OUTBOX]!) : undefined
+    log.sync({
+      resolve: () => {
+        this.office = new FileOffice(`${machine.host.node}.${number}`, life, files, log)
+      },
+      reject: () => life.die(),
+    })
+  }
+
+  tick(): void {
+    this.office?.tick()
+    this.outbox?.tick()
+  }
+
+  sell({ files, read, publishes, fails }: Sale, ended: (isCommitted: boolean) => void): void {
+    const id = this.life.machine.audit.nextSale()
+    if (this.office === undefined) ended(false)
+    this.office?.run({
+      files,
+      change(file, tables) {
+        if (fails && file === files.at(-1)) return undefined
+        if (publishes && file === OUTBOX)
+          return withOutbox(withRow(tables, id, 'published'), [...tables.outbox, { id, dueMs: 0 }])
+        return file === read ? tables : withRow(tables, id, 'sale')
+      },
+      ended: (isCommitted) => {
+        if (isCommitted && publishes) this.outbox!.relay.wake()
+        ended(isCommitted)
+      },
+    })
+  }
+
+  handle({ type, id }: Letter): void {
+    const { host, run } = this.life.machine
+    const files = id % TWO_FILES_EVERY === 0 ? [INBOX, INBOX + 1] : [INBOX]
+    let isNew = false
+    const pass = (tables: Tables): Tables | undefined => {
+      const there = kindsOf(tables, id)
+      const added = marksOfMessage(type).filter((mark) => !there.includes(mark))
+      const verdict = judgeMessage(added)
+      isNew = verdict === 'do'
+      if (!isNew) this.life.saw(verdict === 'skip' ? 'came twice' : 'id reused')
+      return verdict === 'reused'
+        ? undefined
+        : added.reduce((marked, mark) => withRow(marked, id, mark), tables)
+    }
+    this.office?.run({
+      files,
+      change(file, found) {
+        const tables = file === INBOX ? pass(found) : found
+        return tables && isNew && file === files.at(-1) ? withRow(tables, id, 'delivery') : tables
+      },
+      ended(isCommitted) {
+        if (!isCommitted) return
+        if (type === 'reuse') run.violated('another message under the same id is refused', `sale ${id}`)
+        else host.send(BROKER, { type: 'acknowledge', id })
+      },
+    })
+  }
+}

@@ -1,0 +1,17 @@
+import { expect, it } from 'vitest'
+import { shortfallsOf } from '../../../src/sim/index.ts'
+
+const model = { quota: { eventsPerRun: 2_000, shares: { doubt: 0.5 } } }
+const enough = { seeds: 10, events: 20_000, coverage: { doubt: 5, restart: 1 } }
+
+it('runs that just meet their quota fall short of nothing', () => {
+  expect(shortfallsOf(model, enough)).toEqual([])
+})
+
+it('runs say what they have seen never or too seldom, and that they were too short', () => {
+  expect(shortfallsOf(model, { seeds: 10, events: 19_999, coverage: { doubt: 4, restart: 0 } })).toEqual([
+    'below its quota: 4 of 10 runs have seen "doubt", not 50 %',
+    'no run has seen "restart"',
+    'below its quota: 1999 events per run, not 2000',
+  ])
+})

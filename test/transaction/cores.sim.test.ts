@@ -1,0 +1,26 @@
+import { expect, it } from 'vitest'
+import { outboxModel, sqliteModel } from '../../src/models/files/files-model.ts'
+import { sagaModel, tccModel } from '../../src/models/saga/saga-model.ts'
+import { drawPlan, type Model, Simulation, Tally } from '../../src/sim/index.ts'
+import { effort, firstSeed } from '../effort.ts'
+
+const SEEDS = Math.ceil(100 * effort)
+
+it.each<[string, Model]>([
+  ['steps of a saga end as a whole, each once', sagaModel],
+  ['steps that reserve first end as a whole, each once', tccModel],
+  ['files commit all or none, and keep what was committed', sqliteModel],
+  ['events of commits are handled once, and no others', outboxModel],
+])('%s, whatever befalls processes, disks and network', (_, model) => {
+  const tally = new Tally(model)
+  for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
+    const result = new Simulation(model, drawPlan(model, 'swarm', seed)).run()
+    expect(
+      result.violation,
+      `npm run sim -- --protocol ${model.name} --seed ${seed} --shrink`,
+    ).toBeUndefined()
+    tally.add(seed, result)
+  }
+  const { coverage } = tally.summary()
+  for (const counter of model.counters) expect(coverage[counter], counter).toBeGreaterThan(0)
+})
