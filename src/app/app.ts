@@ -5,6 +5,7 @@ import type { FencedLease, Lease, Locks } from '../lock/index.ts'
 import type { MqClient, MqClientStatus } from '../mq/client/index.ts'
 import type { Registry, RegistryStatus } from '../registry/index.ts'
 import type { MethodGovernance, ProvidedMethodStatus, RpcClient, RpcServer } from '../rpc/index.ts'
+import type { Transactions } from '../transaction/index.ts'
 
 /** How the engines of an application are, at one moment. */
 export interface AppStatus {
@@ -71,6 +72,13 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
   readonly idSources: IdSources
   /** Snowflakes: they grow with time, and are made without asking anybody. */
   readonly ids: IdSources['snowflakes']
+  /**
+   * Transactions over several databases, their steps and idempotent handlers. Using them fails with `APP_NOT_CONNECTED` if
+   * connect() was not given the option `transactions`. They end with the application.
+   */
+  readonly transactions: Transactions
+  /** All that the function does, or none of it; under a key, once. */
+  readonly transaction: Transactions['run']
   readonly registry: Registry
   /**
    * The client of the message broker, for what `queue` and `topic` do not cover. Using it fails with `APP_NOT_CONNECTED`

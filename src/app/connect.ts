@@ -16,6 +16,7 @@ import { EmbeddedServers } from './embedded-servers.ts'
 import { appError } from './errors.ts'
 import { type ConnectOptions, type ResolvedConnectOptions, resolveConnectOptions } from './options.ts'
 import { type ConnectTargets, type LockLeaseOf, type ResolvedTargets, resolveTargets } from './targets.ts'
+import { openTransactions } from './transactions.ts'
 import { whyUnreachable } from './why-unreachable.ts'
 
 /**
@@ -83,7 +84,10 @@ async function open(
 
   const engines = { coordination, registry, locks: locks || undefined, mq: mq || undefined }
   await waitForAll(targets, engines, options)
-  return new ConnectedApp({ options, embedded, ...engines })
+  const transactions =
+    options.transactions && (await openTransactions(options.transactions, engines.mq?.client))
+  if (transactions) opened.push(() => transactions.client.close())
+  return new ConnectedApp({ options, embedded, transactions, ...engines })
 }
 
 /** `amqp:` is plain, whatever the others speak. */

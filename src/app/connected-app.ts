@@ -3,7 +3,7 @@ import type { BrokerEngine, ZooKeeperEngine } from '../engines/index.ts'
 import { type RuleSource, rulesFromTree } from '../governance/index.ts'
 import { IdSources } from '../id/index.ts'
 import type { FencedLease, Locks } from '../lock/index.ts'
-import type { MqClient } from '../mq/client/index.ts'
+import type { MqClient, Topic, TopicOptions } from '../mq/client/index.ts'
 import type { Registry } from '../registry/index.ts'
 import {
   createRpcClient,
@@ -14,6 +14,7 @@ import {
   type RpcServer,
   runningCall,
 } from '../rpc/index.ts'
+import type { Transactions } from '../transaction/index.ts'
 import type { App, AppStatus } from './app.ts'
 import { closeAll } from './close-all.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
@@ -22,6 +23,7 @@ import { idMetrics } from './id-metrics.ts'
 import { mqMetrics } from './mq-metrics.ts'
 import type { ResolvedConnectOptions } from './options.ts'
 import { coordinationStatus, notesOn, notesOnMq, notesOnRules } from './status.ts'
+import type { AppTransactions } from './transactions.ts'
 
 /** Those that connect() was given. */
 export interface Engines {
@@ -35,6 +37,7 @@ export interface Engines {
 export interface AppParts extends Engines {
   readonly options: ResolvedConnectOptions
   readonly embedded: EmbeddedServers
+  readonly transactions: AppTransactions | undefined
 }
 
 export class ConnectedApp implements App {
@@ -72,7 +75,11 @@ export class ConnectedApp implements App {
     this.provide = (async (...given: Parameters<RpcServer['provide']>) =>
       (await this.#provider()).provide(...given)) as RpcServer['provide']
     this.queue = (...given) => this.mq.queue(...given)
-    this.topic = (...given) => this.mq.topic(...given)
+    this.topic = <Event>(name: string, options?: TopicOptions<Event>) => {
+      const declared =
+        options === undefined && parts.transactions?.topics.find((topic) => topic.name === name)
+      return declared ? (declared as Topic<Event>) : this.mq.topic(name, options)
+    }
   }
 
   get coordination(): CoordinationClient {
@@ -106,6 +113,20 @@ export class ConnectedApp implements App {
   get ids(): IdSources['snowflakes'] {
     const { idSources } = this
     return (...asked) => idSources.snowflakes(...asked)
+  }
+
+  get transactions(): Transactions {
+    if (this.#parts.transactions === undefined)
+      throw appError(
+        'APP_NOT_CONNECTED',
+        'this application has no transactions: name them in connect(URL, { transactions: { log, databases } })',
+      )
+    return this.#parts.transactions.client
+  }
+
+  get transaction(): Transactions['run'] {
+    const { transactions } = this
+    return transactions.run.bind(transactions)
   }
 
   get mq(): MqClient {
@@ -147,6 +168,7 @@ export class ConnectedApp implements App {
         ...notesOn(coordination, registry),
         ...notesOnRules(coordination, this.#rules),
         ...notesOnMq(mq),
+        ...(this.#parts.transactions?.client.problems ?? []).map((problem) => `transactions: ${problem}`),
       ],
     }
   }
@@ -200,11 +222,13 @@ export class ConnectedApp implements App {
 
   /** From the outside in: who calls us is sent away first, what our handlers need goes last. */
   async #close(): Promise<void> {
-    const { embedded } = this.#parts
+    const { embedded, transactions } = this.#parts
     const failures = await closeAll([
       async () => (await this.#server?.catch(() => undefined))?.close(),
+      async () => transactions?.client.flush(),
       // Handlers of messages may call services, and those of calls have sent their messages.
       async () => this.#parts.mq?.close(),
+      async () => transactions?.client.close(),
       () => this.#client.close(),
       async () => {
         if (this.#parts.options.rules !== this.#rules) await this.#rules?.close()

@@ -4,6 +4,7 @@ import type { RuleSource } from '../governance/index.ts'
 import type { MqClientOptions } from '../mq/client/index.ts'
 import type { RegistryOptions } from '../registry/index.ts'
 import type { CompressionOptions, RpcClientOptions, RpcServerOptions } from '../rpc/index.ts'
+import type { AppTransactionsOptions } from './transactions.ts'
 
 export interface ConnectOptions {
   /** Name of the application; it names the registry's cache file, and without one there is none. */
@@ -38,6 +39,8 @@ export interface ConnectOptions {
   }
   /** Of queues and topics: how long sends wait, how much may wait. */
   readonly mq?: Omit<MqClientOptions, 'name' | 'tls'>
+  /** The log and the databases of `app.transaction`. The databases stay open when the application is closed. */
+  readonly transactions?: AppTransactionsOptions
   /** Of the registry: its cache file, its times. */
   readonly registry?: Omit<RegistryOptions, 'app' | 'coordination' | 'sessionTimeoutMs'>
 }
@@ -52,6 +55,7 @@ export interface ResolvedConnectOptions {
   readonly consume: Omit<RpcClientOptions, 'registry'>
   readonly rules: RuleSource | 'tree' | 'none'
   readonly mq: Omit<MqClientOptions, 'name' | 'tls'>
+  readonly transactions: AppTransactionsOptions | undefined
   readonly registry: Omit<RegistryOptions, 'app' | 'coordination' | 'sessionTimeoutMs'>
 }
 
@@ -65,6 +69,7 @@ export const CONNECT_DEFAULTS: ResolvedConnectOptions = {
   consume: {},
   rules: 'tree',
   mq: {},
+  transactions: undefined,
   registry: {},
 }
 
@@ -88,6 +93,8 @@ export function resolveConnectOptions(options: ConnectOptions = {}): ResolvedCon
     consume: { ...compression, ...objectOption('consume', options.consume) },
     rules: rulesOption(options.governance),
     mq: objectOption('mq', options.mq),
+    transactions:
+      options.transactions === undefined ? undefined : objectOption('transactions', options.transactions),
     registry: objectOption('registry', options.registry),
   }
 }

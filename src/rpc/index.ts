@@ -27,6 +27,8 @@ export {
   type ServiceMode,
   type ServiceOptions,
 } from './client/index.ts'
+/** @internal */
+export { codecNamed } from './codecs.ts'
 export { COMPRESSION_DEFAULTS, type CompressionOptions } from './compression-options.ts'
 export {
   type AnyErrorDefinition,

@@ -4,39 +4,27 @@ import type { Branch } from './branch.ts'
 import { judgeMessage, marksOfMessage, type StepOperation } from './core/index.ts'
 import type { Database } from './database.ts'
 import { txError } from './errors.ts'
-import { withSession } from './session.ts'
+import { ExpiringTable } from './expiring-table.ts'
 import { calledTwice } from './steps/guard.ts'
 import type { RunningStep } from './steps/running-step.ts'
 import { KEY_BYTES_MAX } from './tables.ts'
 
-/** What is done, by whom, which of its steps. */
-const KEY = ['gid', 'branch', 'op']
-
-const DAY_MS = 24 * 3_600_000
-const REMEMBERED_MS = 30 * DAY_MS
+/** The key says what is done, by whom, which of its steps. */
+const TABLE = {
+  name: 'fenbu_barrier',
+  key: ['gid', 'branch', 'op'],
+  values: [],
+  retentionMs: 30 * 24 * 3_600_000,
+}
 
 /** Remembers what was done, in the transaction that does it: so it is done once, however often it is asked for. */
 export class Barrier {
   readonly database: Database
-  readonly #clock: Clock
-  #open: { readonly sinceMs: number; readonly done: Promise<void> } | undefined
+  readonly table: ExpiringTable
 
   constructor(database: Database, clock: Clock) {
     this.database = database
-    this.#clock = clock
-  }
-
-  /** Before a transaction: the table is there, and without what is too old to come again. */
-  async open(): Promise<void> {
-    const nowMs = this.#clock.monotonicMs()
-    if (this.#open === undefined || nowMs - this.#open.sinceMs > DAY_MS)
-      this.#open = { sinceMs: nowMs, done: this.#prepare() }
-    try {
-      await this.#open.done
-    } catch (error) {
-      this.#open = undefined
-      throw error
-    }
+    this.table = new ExpiringTable(database, TABLE, clock)
   }
 
   /** False if the mark was there. Fails with `TX_STEP_TWICE` if another method has confirmed or cancelled the step. */
@@ -68,17 +56,7 @@ export class Barrier {
     if (long !== undefined)
       throw invalidOption(this.database.name, 'an id or a name', long, `up to ${KEY_BYTES_MAX} bytes`)
     const rows = marks.map((op) => ({ gid, branch: who, op }))
-    return (await this.database.dialect.tables!.addNew(branch, 'fenbu_barrier', rows)).map(({ op }) => op)
-  }
-
-  async #prepare(): Promise<void> {
-    const { nowMs, types, makeTable, removeWhere } = this.database.dialect.tables!
-    const columns = `${KEY.map((name) => `${name} ${types.key}`)}, made_ms bigint not null default (${nowMs}),
-      primary key (${KEY})`
-    await withSession(this.database, async (session) => {
-      await makeTable(session, 'fenbu_barrier', columns, '(made_ms)')
-      await removeWhere(session, 'fenbu_barrier', KEY, `made_ms < ${nowMs} - ${REMEMBERED_MS}`)
-    })
+    return (await this.database.dialect.tables!.addNew(branch, TABLE.name, rows)).map(({ op }) => op)
   }
 }
 

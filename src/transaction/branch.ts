@@ -19,7 +19,7 @@ export class Branch {
   readonly over: Promise<void>
   /** Why it could not commit, or not be told to. */
   problem: unknown
-  /** Its promise was gone when it was first told how the transaction ended. */
+  /** Its promise was gone when it was told how the transaction ended, and not by an earlier attempt to tell it. */
   wasGone = false
   /** What the application works with. */
   handle: unknown
@@ -31,6 +31,8 @@ export class Branch {
   #state: State
   /** The coordinator has spoken: the connection is no longer that of the application. */
   #isRevoked = false
+  /** The answer to a decision was lost. Databases keep no trace of a promise that has ended. */
+  #mayHaveHeard = false
   #session: Session | undefined
   #look: Look | undefined
   #last: Promise<unknown> = Promise.resolve()
@@ -190,8 +192,7 @@ export class Branch {
     try {
       if (this.#state !== 'over') {
         const wasThere = await this.#dialect.end(await this.#opened(), this.#part, decision)
-        // An attempt that seemed to fail may have ended it.
-        this.wasGone = !wasThere && this.problem === undefined
+        this.wasGone = !wasThere && !this.#mayHaveHeard
       }
       this.#finish()
       // Others see it already. The decision must not be forgotten before.
@@ -199,6 +200,7 @@ export class Branch {
       return true
     } catch (error) {
       this.problem = error
+      this.#mayHaveHeard ||= this.#session !== undefined && !this.#dialect.isRefusal(error)
       this.#release(!this.#dialect.isRefusal(error) || !this.#dialect.letsGoOfPrepared)
       return false
     }

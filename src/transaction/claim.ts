@@ -1,7 +1,15 @@
 /** Below this, a step or a broker that is only slow would be asked by several processes at once. */
 const CLAIM_MS_MIN = 5_000
+const CLAIM_MS_MAX = 120_000
+/** No claim and no pause between attempts is so long: what is due later is from before the clock was set back. */
+const AHEAD_MS_MAX = 180_000
 
 /** How long others leave steps and events to the process that has taken them; after that it may be dead. */
 export function claimMsOf(leaseMs: number): number {
-  return Math.max(CLAIM_MS_MIN, 3 * leaseMs)
+  return Math.min(CLAIM_MS_MAX, Math.max(CLAIM_MS_MIN, 3 * leaseMs))
+}
+
+/** The condition under which a row with the column `due_ms` may be claimed. */
+export function dueSql(nowMs: string): string {
+  return `(due_ms <= ${nowMs} or due_ms > ${nowMs} + ${AHEAD_MS_MAX})`
 }

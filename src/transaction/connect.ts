@@ -38,7 +38,8 @@ const LOOK_MS = 20
  * ```
  *
  * Fails with `TX_PREPARE_DISABLED` if a server does not prepare transactions, with `TX_WRONG_DATABASE` if the log knows
- * another database under one of the names, and with `ENGINE_…` if the log is out of reach.
+ * another database under one of the names, with `TX_LOG_COPIED` if the log is a copy of one that may be in use, and with
+ * `ENGINE_…` if it is out of reach.
  */
 export async function connect(options: TransactionsOptions): Promise<Transactions> {
   const resolved = resolveTransactionsOptions(options)
@@ -47,7 +48,7 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
   checkThatLogIsApart(resolved)
   if (all.length > 1) await Promise.all(all.map(checkThatItPrepares))
   await Promise.all(all.map((each) => withSession(each, async (session) => each.dialect.mark?.(session))))
-  const reach = await reachOf(all)
+  const reach = await reachOf(resolved.log, all)
   const decisions = await openDecisions(resolved.log, reach, resolved.leaseMs)
   const transactions = new Transactions(decisions, databases, resolved, NODE_WORLD)
   try {

@@ -18,6 +18,8 @@ export interface Session {
 export interface Database {
   readonly name: string
   readonly dialect: Dialect
+  /** Its path, if it is a file that a transaction has for itself. */
+  readonly file?: string
   open(): Promise<Session>
 }
 

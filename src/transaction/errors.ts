@@ -6,12 +6,14 @@ export type TransactionErrorCode =
   | 'TX_OUTCOME_UNKNOWN'
   | 'TX_ENDED_WITHIN'
   | 'TX_OVER'
+  | 'TX_NESTED'
   | 'TX_UNAVAILABLE'
   | 'TX_PREPARE_DISABLED'
   | 'TX_DISK_FULL'
   | 'TX_FILE_FAILED'
   | 'TX_LOG_LOST'
   | 'TX_WRONG_DATABASE'
+  | 'TX_LOG_COPIED'
   | 'TX_PART_FORGOTTEN'
   | 'TX_KEY_REUSED'
   | 'TX_NO_STEP'
@@ -38,8 +40,7 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
     outcome: 'unknown',
     meaning:
       'The decision was not heard of in time. It is the same everywhere, and is carried out without you.',
-    remedy:
-      'Read later what the transaction would have written, by a key of your own; do not just run it again.',
+    remedy: 'If it had a key, run it again with that. If not, read later what it would have written.',
   },
   TX_ENDED_WITHIN: {
     outcome: 'unknown',
@@ -51,6 +52,13 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
     outcome: 'not-executed',
     meaning: 'A database or a step was used in a transaction that had ended.',
     remedy: 'Await everything in the function that is given to run().',
+  },
+  TX_NESTED: {
+    outcome: 'not-executed',
+    meaning:
+      'A transaction was begun within one that it cannot join, or that holds the SQLite file which it needs.',
+    remedy:
+      'Give all databases to one connect() and the key to the outermost run; the message names other ways.',
   },
   TX_UNAVAILABLE: {
     outcome: 'not-executed',
@@ -88,6 +96,13 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
     remedy:
       'Check the path or URL. If the other one is gone for good, say so: fenbu tx resolve --replaced NAME.',
   },
+  TX_LOG_COPIED: {
+    outcome: 'not-executed',
+    meaning:
+      'The log is a copy of one that was not closed: two coordinators with one identity would undo what the other commits.',
+    remedy:
+      'Name the original. If that is gone for good and the copy lacks nothing, say so: fenbu tx resolve --replaced :log.',
+  },
   TX_PART_FORGOTTEN: {
     outcome: 'unknown',
     meaning:
@@ -97,8 +112,8 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   },
   TX_KEY_REUSED: {
     outcome: 'not-executed',
-    meaning: 'An idempotent handler got a message under the id of another one that it has handled.',
-    remedy: 'Give each message an id of its own, and the same one only to its copies.',
+    meaning: 'A request came under the key of another one, or a message under the id of another one.',
+    remedy: 'Give each its own, and the same one only to its repetitions.',
   },
   TX_NO_STEP: {
     outcome: 'not-executed',
@@ -129,6 +144,11 @@ export const txError: (
   details?: ErrorDetails,
 ) => FenbuError<TransactionErrorCode> = errorFactory(TX_ERRORS)
 
+export function partForgotten(gid: string, databases: readonly string[]): Error {
+  const text = `${gid} is committed, but its promise was gone in ${databases.join(', ')}: look for its changes there`
+  return txError('TX_PART_FORGOTTEN', text)
+}
+
 /** Nothing has changed in any database. With `TX_CONFLICT` the same transaction may succeed at once. */
 export class TxAborted extends FenbuError<'TX_ABORTED' | 'TX_CONFLICT'> {
   /** Names the transaction in the logs of the databases. */
@@ -149,4 +169,15 @@ export class TxOutcomeUnknown extends FenbuError<'TX_OUTCOME_UNKNOWN'> {
     super('TX_OUTCOME_UNKNOWN', 'unknown', message, { cause })
     this.gid = gid
   }
+}
+
+/** A lock that others held for too long, a deadlock, and a snapshot that others have overtaken, as the drivers name them. */
+const CONFLICTS = [
+  ...['55P03', '40P01', '40001'],
+  'TX_CONFLICT',
+  ...['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_DEADLOCK', 'ER_XA_RBDEADLOCK', 'ER_CHECKREAD'],
+]
+
+export function isConflict(error: unknown): boolean {
+  return CONFLICTS.includes(String((error as { readonly code?: unknown } | null)?.code))
 }

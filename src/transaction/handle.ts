@@ -62,7 +62,12 @@ type ClientOfOverloaded<Pool> = Pool extends {
 /** Knows by what a database was handed in how to speak to it. */
 export function databaseOf(name: string, handle: DatabaseHandle): Database {
   if (handle instanceof SqliteFile)
-    return { name, dialect: new SqliteDialect(handle), open: async () => sqliteSession(handle) }
+    return {
+      name,
+      file: handle.path,
+      dialect: new SqliteDialect(handle),
+      open: async () => sqliteSession(handle),
+    }
   if ('connection' in handle && typeof handle.connection === 'function')
     return { name, dialect: postgresDialect, open: () => kyselySession(handle) }
   if ('getConnection' in handle && typeof handle.getConnection === 'function')

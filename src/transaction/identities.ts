@@ -1,19 +1,29 @@
 import type { Database } from './database.ts'
 import type { Holder } from './decisions.ts'
 import { txError } from './errors.ts'
+import { identityOfLog } from './open-decisions.ts'
+import type { TransactionsOptions } from './options.ts'
 import { withSession } from './session.ts'
+
+/** No database has such a name. */
+const LOG = ':log'
 
 /**
  * What a process can reach, as the log keeps it with an office: each database as `NAME` and as `NAME@IDENTITY`. Only who
  * reaches all of that takes the office. Another database of the same name has none of its promises, and would seem to have
- * kept them.
+ * kept them. The log itself is among them: with a copy of it, two processes would hold one office.
  */
-export async function reachOf(databases: readonly Database[]): Promise<readonly string[]> {
+export async function reachOf(
+  log: TransactionsOptions['log'],
+  databases: readonly Database[],
+): Promise<readonly string[]> {
   const reached = databases.map(async (database) => {
     const identity = await withSession(database, (session) => database.dialect.identity(session))
     return identity === undefined ? [database.name] : [database.name, `${database.name}@${identity}`]
   })
-  return (await Promise.all(reached)).flat()
+  const names = (await Promise.all(reached)).flat()
+  const identity = await identityOfLog(log)
+  return identity === undefined ? names : [...names, `${LOG}@${identity}`]
 }
 
 /** The names of the databases that the office has, and whoever looks has not. */
@@ -21,9 +31,18 @@ export function missingNames({ missing }: Holder): readonly string[] {
   return [...new Set(missing.map((each) => each.split('@')[0]!))]
 }
 
-/** Fails with `TX_WRONG_DATABASE` if somebody who may have left something knows another database under one of the names. */
+/**
+ * Fails if somebody who may have left something has another log (`TX_LOG_COPIED`), or knows another database under one of
+ * the names (`TX_WRONG_DATABASE`).
+ */
 export function checkIdentities(holders: readonly Holder[], reach: readonly string[]): void {
   const unfinished = holders.filter(({ isFinished }) => !isFinished)
+  const twin = unfinished.find((holder) => missingNames(holder).includes(LOG))
+  if (twin) {
+    const databases = reach.filter((each) => !each.includes('@')).join(', ')
+    const text = `the log is a copy, and ${twin.name}/${twin.epoch}/… in ${databases} may be decided in the original: name that; if it is gone for good, run fenbu tx resolve --replaced ${LOG}`
+    throw txError('TX_LOG_COPIED', text)
+  }
   const name = unfinished.flatMap(missingNames).find((each) => reach.includes(each))
   if (name === undefined) return
   throw txError(

@@ -40,7 +40,7 @@ type Targets = Pick<TransactionsOptions, 'log' | 'databases'>
 /** What databases have promised, oldest first, and what the log says to that. Changes nothing. */
 export async function listInDoubt({ log, databases }: Targets): Promise<readonly InDoubt[]> {
   const all = [...databasesOf(databases).values()]
-  const reach = await reachOf(all)
+  const reach = await reachOf(log, all)
   const answers = await Promise.all(all.map(preparedIn))
   const found = new Map<TransactionId, { databases: readonly string[]; sinceMs: number | undefined }>()
   for (const { transaction, database, sinceMs } of answers.flat()) {

@@ -12,10 +12,10 @@ export {
   rollBackUnknown,
 } from './in-doubt.ts'
 export type { Transaction } from './open-transaction.ts'
-export type { TransactionsOptions } from './options.ts'
+export type { KeysOptions, RunOptions, TransactionsOptions } from './options.ts'
 export type { EventTopic } from './outbox.ts'
 export { openSqlite, type SqliteClient, type SqliteDatabase } from './sqlite/sqlite-file.ts'
-export type { StepCall } from './steps/running-step.ts'
+export { currentStep, type StepCall } from './steps/running-step.ts'
 export type { Step, StepFunctions } from './steps/step.ts'
 export { stepHandler } from './steps/step-handler.ts'
 export { STUCK_CHANNEL, type StuckStep } from './steps/steps.ts'

@@ -14,7 +14,7 @@ import { Branch } from './branch.ts'
 import type { Database } from './database.ts'
 import { DecisionWriter } from './decision-writer.ts'
 import type { HeldOffice } from './decisions.ts'
-import { txError } from './errors.ts'
+import { partForgotten, txError } from './errors.ts'
 import { type TransactionWorld, within } from './world.ts'
 
 export interface OfficeOptions {
@@ -38,6 +38,7 @@ interface Open {
 const NO_WORK = new Uint8Array(0)
 /** How long a connection may take to be given back when the office is left, ms. */
 const LEAVE_MS = 2_000
+const FORGOTTEN_MAX = 1_000
 
 /**
  * Drives the coordinator of two-phase commit over real databases. They are its participants: they keep their promises by
@@ -45,6 +46,8 @@ const LEAVE_MS = 2_000
  */
 export class Office {
   readonly name: string
+  /** Committed transactions of which a database has lost its part: that may show long after `run` has returned. */
+  readonly forgotten: Map<TransactionId, Error> = new Map()
   readonly #held: HeldOffice
   readonly #databases: ReadonlyMap<string, Database>
   readonly #world: TransactionWorld
@@ -202,6 +205,11 @@ export class Office {
     }
   }
 
+  async #noteForgotten(id: TransactionId, databases: readonly string[]): Promise<void> {
+    if ((await this.isSurelyHeld()) && this.forgotten.size < FORGOTTEN_MAX)
+      this.forgotten.set(id, partForgotten(id, databases))
+  }
+
   #refused(id: WriteId): void {
     this.#machine.step({ type: 'refused', id }, this.#out)
     this.#isLost = this.#machine.status().isSuperseded
@@ -260,7 +268,11 @@ export class Office {
     open.hasEnded = true
     const branches = [...open.branches.values()]
     if (end.type !== 'committed') for (const branch of branches) void branch.letGo()
-    void Promise.all(branches.map(({ over }) => over)).then(() => this.#open.delete(id))
+    void Promise.all(branches.map(({ over }) => over)).then(() => {
+      this.#open.delete(id)
+      const goneIn = branches.filter(({ wasGone }) => wasGone).map(({ database }) => database)
+      if (end.type === 'committed' && goneIn.length > 0) void this.#noteForgotten(id, goneIn)
+    })
     const isUncertain = end.type === 'aborted' && this.#writer.isUncertain(id)
     open.end(isUncertain ? { type: 'unknown', reason: end.reason } : end)
   }

@@ -80,6 +80,7 @@ export class Offices {
     const problems = new Map(this.#unseen)
     const unwritten = this.#present?.problem
     if (unwritten !== undefined) problems.set('decisions wait', unwritten)
+    for (const [gid, error] of this.#present?.forgotten ?? []) problems.set(`${gid} needs repair`, error)
     for (const { stuck } of this.#offices.values())
       for (const { database, problem } of stuck)
         problems.set(`${database} does not end what it has prepared`, problem)

@@ -2,8 +2,10 @@ import { openPostgres, type PostgresClient } from '../engines/index.ts'
 import type { Decisions, DecisionView } from './decisions.ts'
 import type { TransactionsOptions } from './options.ts'
 import { PostgresDecisions, PostgresView } from './postgres/postgres-decisions.ts'
+import { IDENTITY } from './postgres/postgres-dialect.ts'
+import { identityOfFile } from './sqlite/log-identity.ts'
 import { SqliteDecisions } from './sqlite/sqlite-decisions.ts'
-import { SqliteFile } from './sqlite/sqlite-file.ts'
+import { openSqlite, SqliteFile } from './sqlite/sqlite-file.ts'
 
 type Log = TransactionsOptions['log']
 
@@ -24,6 +26,19 @@ export async function viewDecisions(log: Log): Promise<DecisionView> {
   const file = fileOf(log)
   if (file !== undefined) return SqliteDecisions.open(file, [], 0)
   return new PostgresView(await openPostgres(log as string | PostgresClient))
+}
+
+/** Tells a log from its copies; undefined where nothing does. */
+export async function identityOfLog(log: Log): Promise<string | undefined> {
+  const file = fileOf(log)
+  if (file instanceof SqliteFile) return identityOfFile(file)
+  if (file !== undefined) {
+    const opened = await openSqlite(file)
+    return identityOfFile(opened).finally(() => opened.close())
+  }
+  const engine = await openPostgres(log as string | PostgresClient)
+  const [row] = await engine.query<{ id: string }>(IDENTITY).finally(() => engine.close())
+  return row!.id
 }
 
 /** Undefined if it is a PostgreSQL database. */

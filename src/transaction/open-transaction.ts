@@ -1,9 +1,11 @@
 import type { TransactionId } from '../atomic-commit/index.ts'
-import { invalidOption } from '../base/index.ts'
+import { invalidOption, shownError } from '../base/index.ts'
 import { Branch, type Work } from './branch.ts'
+import { inContext, NO_CONTEXT } from './context.ts'
 import type { Database, PartLimits } from './database.ts'
-import { txError } from './errors.ts'
+import { isConflict, TxAborted, txError } from './errors.ts'
 import type { DatabaseHandle, SessionOf } from './handle.ts'
+import { checkNotHeld } from './nesting.ts'
 import type { Office } from './office.ts'
 import { type EventTopic, KEEP_EVENT } from './outbox.ts'
 import { callsOf } from './steps/saga-database.ts'
@@ -35,6 +37,8 @@ export interface Transaction {
 export class OpenTransaction implements Transaction, Work {
   readonly gid: TransactionId
   isOver = false
+  /** Its function has returned in time, after all that have joined it. */
+  hasSucceeded = false
   /** By database; also those whose connection is still being made. */
   readonly branches: Map<string, Promise<Branch>> = new Map()
   /** The databases that have events to send when this has committed. */
@@ -50,6 +54,10 @@ export class OpenTransaction implements Transaction, Work {
   readonly #steps: Steps
   readonly #limits: PartLimits
   #isCutOff = false
+  /** Functions of nested runs that have not ended. */
+  #joined = 0
+  /** What the first of them to fail has thrown. */
+  #failure: { readonly cause: unknown } | undefined
   /** Each refuses somebody who may still be waiting for a connection. */
   readonly #waiting: (() => void)[] = []
 
@@ -100,7 +108,7 @@ export class OpenTransaction implements Transaction, Work {
     return new Promise((resolve, reject) => {
       const refuse = (): void =>
         reject(txError('TX_OVER', `${this.gid} ended before it got ${database.name}`))
-      if (this.isOver || this.#isCutOff) return refuse()
+      if (!this.isWorking) return refuse()
       const branch = this.branches.get(database.name) ?? this.#begin(database)
       if (this.#begun.length < this.branches.size) this.#waiting.push(refuse)
       branch.then(resolve, reject)
@@ -113,6 +121,33 @@ export class OpenTransaction implements Transaction, Work {
     for (const refuse of this.#waiting) refuse()
   }
 
+  get isWorking(): boolean {
+    return !this.isOver && !this.#isCutOff
+  }
+
+  /** Whether its function is at work in the SQLite file of this path. */
+  holds(path: string): boolean {
+    const databases = [...this.#databases.values()]
+    return this.isWorking && databases.some(({ name, file }) => file === path && this.branches.has(name))
+  }
+
+  /** Runs the function of a nested `run`. If that fails nothing commits: half of its work cannot be taken back alone. */
+  async join<Result>(work: (tx: Transaction) => Promise<Result>): Promise<Result> {
+    if (!this.isWorking) {
+      const text = `${this.gid} was rolled back before a run could join it: say { independent: true } if that is to commit by itself`
+      throw txError('TX_OVER', text)
+    }
+    this.#joined++
+    try {
+      return await work(this)
+    } catch (cause) {
+      this.#failure ??= { cause }
+      throw cause
+    } finally {
+      this.#joined--
+    }
+  }
+
   /** Runs the function of the application. */
   async perform<Result>(work: (tx: OpenTransaction) => Promise<Result>): Promise<Result> {
     let result: Result
@@ -121,6 +156,8 @@ export class OpenTransaction implements Transaction, Work {
     } finally {
       this.isOver = true
     }
+    this.#checkJoined()
+    this.hasSucceeded = !this.#isCutOff
     // It may have asked for a database, and not waited for it.
     if (this.#begun.length < this.branches.size) await Promise.allSettled(this.branches.values())
     return result
@@ -138,8 +175,18 @@ export class OpenTransaction implements Transaction, Work {
     return this.#begun.filter(({ wasGone }) => wasGone).map(({ database }) => database)
   }
 
+  #checkJoined(): void {
+    if (this.#failure === undefined && this.#joined === 0) return
+    const cause = this.#failure?.cause
+    const why = this.#failure ? `failed: ${shownError(cause)}` : 'was not awaited'
+    const code = isConflict(cause) ? 'TX_CONFLICT' : 'TX_ABORTED'
+    throw new TxAborted(code, this.gid, `${this.gid} was rolled back: a nested run ${why}`, cause)
+  }
+
   #begin(database: Database): Promise<Branch> {
-    const branch = Branch.begin(database, this.gid, this, this.#limits)
+    checkNotHeld(database)
+    // A connection that the pool makes now outlives this transaction, and calls back in the context that it was made in.
+    const branch = inContext(NO_CONTEXT, () => Branch.begin(database, this.gid, this, this.#limits))
     this.branches.set(database.name, branch)
     // If the transaction has ended meanwhile, the office ends this part too.
     branch.then(

@@ -1,4 +1,4 @@
-import { checkKnownOptions, invalidOption, wholeNumberOption } from '../base/index.ts'
+import { booleanOption, checkKnownOptions, invalidOption, wholeNumberOption } from '../base/index.ts'
 import type { PostgresClient } from '../engines/index.ts'
 import type { DatabaseHandle } from './handle.ts'
 import type { EventTopic } from './outbox.ts'
@@ -20,6 +20,8 @@ export interface TransactionsOptions {
   readonly databases: Readonly<Record<string, DatabaseHandle>>
   /** Topics of `fenbu/mq` that `tx.publish` can be given. This process also sends what others have left for them. */
   readonly topics?: readonly EventTopic[]
+  /** Where idempotency keys are kept; without this, `run` takes none. */
+  readonly keys?: KeysOptions
   /** How long the function of a transaction may take. Default 30 000. Too large: one that hangs holds its locks as long. */
   readonly timeoutMs?: number
   /**
@@ -39,15 +41,41 @@ export interface TransactionsOptions {
   readonly leaseMs?: number
 }
 
-export type ResolvedTransactionsOptions = Required<TransactionsOptions>
+/** The same in every process that may get the same request. */
+export interface KeysOptions {
+  /** One of `databases`. It takes part in every transaction that has a key, as the first: best one that does anyway. */
+  readonly database: DatabaseHandle
+  /** How long a key is kept at least. Default 86 400 000, a day. Too small: a late repetition takes effect again. */
+  readonly retentionMs?: number
+}
+
+/** Of one transaction. */
+export interface RunOptions {
+  /**
+   * An idempotency key of up to 200 characters. Of all runs with it, in whatever process, one commits; the others wait for
+   * that, and get its result without calling their function. The result is plain data, as in RPC, of up to 1 MiB.
+   */
+  readonly key?: string
+  /** What is asked for under the key, as plain data. Anything else under the same key fails with `TX_KEY_REUSED`. */
+  readonly request?: unknown
+  /** Within another transaction it does not join that, and commits whatever becomes of it. Default false. */
+  readonly independent?: boolean
+}
+
+export interface ResolvedTransactionsOptions extends Required<Omit<TransactionsOptions, 'keys'>> {
+  readonly keys?: Required<KeysOptions>
+}
 
 const WHERE = 'transaction connect'
 const TIMES = { timeoutMs: 30_000, lockTimeoutMs: 3_000, commitTimeoutMs: 10_000, leaseMs: 10_000 }
 /** PostgreSQL takes 200 bytes for the name of a prepared transaction. */
 const NAME = /^[\w-]{1,60}$/
+/** Without what databases refuse or change: control characters, and halves of surrogate pairs. */
+const KEY = /^[^\p{Cc}\p{Cs}]{1,200}$/u
+const DAY_MS = 24 * 3_600_000
 
 export function resolveTransactionsOptions(options: TransactionsOptions): ResolvedTransactionsOptions {
-  checkKnownOptions(WHERE, options, ['log', 'databases', 'topics', ...Object.keys(TIMES)])
+  checkKnownOptions(WHERE, options, ['log', 'databases', 'topics', 'keys', ...Object.keys(TIMES)])
   const { log, databases, topics = [] } = options
   if (typeof log !== 'string' && typeof log?.query !== 'function')
     throw invalidOption(
@@ -69,9 +97,31 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     log,
     databases,
     topics,
+    ...(options.keys !== undefined && { keys: resolveKeys(options.keys, databases) }),
     timeoutMs: time('timeoutMs', 1),
     lockTimeoutMs: time('lockTimeoutMs', 1),
     commitTimeoutMs: time('commitTimeoutMs', 1),
     leaseMs: time('leaseMs', 100),
   }
+}
+
+function resolveKeys(keys: KeysOptions, databases: TransactionsOptions['databases']): Required<KeysOptions> {
+  checkKnownOptions(`${WHERE}: keys`, keys, ['database', 'retentionMs'])
+  const { database, retentionMs } = keys
+  if (!Object.values(databases).includes(database))
+    throw invalidOption(WHERE, 'keys.database', database, 'one of those under databases')
+  return {
+    database,
+    retentionMs: wholeNumberOption(WHERE, 'keys.retentionMs', retentionMs, DAY_MS, 1_000, 3_650 * DAY_MS),
+  }
+}
+
+export function checkRunOptions(options: RunOptions): RunOptions {
+  checkKnownOptions('run', options, ['key', 'request', 'independent'])
+  const { key, independent } = options
+  booleanOption('run', 'independent', independent, false)
+  // `{ key: undefined }` is a header that was missing, and would take effect each time.
+  if (('key' in options || 'request' in options) && (typeof key !== 'string' || !KEY.test(key)))
+    throw invalidOption('run', 'key', key, 'a text of 1 to 200 printable characters')
+  return options
 }

@@ -69,6 +69,10 @@ export class Outbox {
     this.#relay.wake()
   }
 
+  flush(): Promise<void> {
+    return promised((waiter) => this.#relay.flush(waiter))
+  }
+
   close(): Promise<void> {
     return promised((waiter) => this.#relay.close(waiter))
   }

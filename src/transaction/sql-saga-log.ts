@@ -1,4 +1,4 @@
-import { claimMsOf } from './claim.ts'
+import { claimMsOf, dueSql } from './claim.ts'
 import type { Decision, Saga, SagaStep } from './core/index.ts'
 import type { SagaLog, WaitingSaga } from './saga-log.ts'
 
@@ -70,7 +70,7 @@ export class SqlSagaLog implements SagaLog {
 
   async take(names: readonly string[]): Promise<readonly Saga[]> {
     const due = await this.#query<Row>(
-      `select ${this.#columns} from fenbu_saga where due_ms <= ${this.#sql.nowMs}
+      `select ${this.#columns} from fenbu_saga where ${dueSql(this.#sql.nowMs)}
       order by due_ms, gid limit ${PAGE} offset $1`,
       [this.#skipped],
     )

@@ -1,3 +1,4 @@
+import { dueSql } from './claim.ts'
 import type { EventTable, TableSql } from './tables.ts'
 
 interface Words extends Pick<TableSql, 'nowMs' | 'makeTable'> {
@@ -32,7 +33,7 @@ function eventTable({ nowMs, free, texts }: Words): EventTable {
   due_ms bigint not null default (${nowMs})`,
     take(session, topics, most, claimMs) {
       const text = `with due as (
-  select message_id from fenbu_outbox where due_ms <= ${nowMs} and topic in ${texts('$1')}
+  select message_id from fenbu_outbox where ${dueSql(nowMs)} and topic in ${texts('$1')}
   order by due_ms limit ${most} ${free}
 )
 update fenbu_outbox set due_ms = ${nowMs} + ${claimMs}

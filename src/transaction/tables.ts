@@ -36,7 +36,7 @@ export interface EventRow {
 /** `fenbu_outbox`. Its column `due_ms` says from when on an event may be sent. No list is empty. */
 export interface EventTable {
   readonly columns: string
-  /** The oldest events that are due. No lock is kept: nobody else gets them for `claimMs`, and after that others do. */
+  /** The oldest events that are due. No lock is kept: nobody else gets them for `claimMs`, which `claimMsOf` gives. */
   take(
     session: Session,
     topics: readonly string[],

@@ -1,15 +1,24 @@
 import type { TransactionEnd } from '../atomic-commit/index.ts'
-import { type AsyncClosable, invalidOption, isFenbuError, shownError, type Timer } from '../base/index.ts'
+import {
+  type AsyncClosable,
+  checkFunction,
+  invalidOption,
+  isFenbuError,
+  shownError,
+  type Timer,
+} from '../base/index.ts'
 import { Barrier } from './barrier.ts'
 import type { Branch } from './branch.ts'
 import type { Database } from './database.ts'
 import type { Decisions } from './decisions.ts'
-import { TxAborted, TxOutcomeUnknown, txError } from './errors.ts'
+import { isConflict, partForgotten, TxAborted, TxOutcomeUnknown, txError } from './errors.ts'
 import type { DatabaseHandle } from './handle.ts'
+import { Keys } from './keys.ts'
+import { enclose, transactionToJoin } from './nesting.ts'
 import type { Begun, Office } from './office.ts'
 import { Offices } from './offices.ts'
 import { OpenTransaction, type Transaction } from './open-transaction.ts'
-import type { ResolvedTransactionsOptions } from './options.ts'
+import { checkRunOptions, type ResolvedTransactionsOptions, type RunOptions } from './options.ts'
 import { type EventTopic, Outbox } from './outbox.ts'
 import { alone, isWanted } from './steps/guard.ts'
 import { runningStep } from './steps/running-step.ts'
@@ -17,16 +26,12 @@ import type { Step, StepFunctions } from './steps/step.ts'
 import { Steps } from './steps/steps.ts'
 import { type TransactionWorld, within } from './world.ts'
 
-/** A lock that others held for too long, a deadlock, and a snapshot that others have overtaken, as the drivers name them. */
-const CONFLICTS = [
-  ...['55P03', '40P01', '40001'],
-  'TX_CONFLICT',
-  ...['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_DEADLOCK', 'ER_XA_RBDEADLOCK', 'ER_CHECKREAD'],
-]
 /** What is decided is carried out whatever happens; this long `run` waits to see it, ms. */
 const SETTLE_MS = 2_000
 /** How often events are looked for that other processes have left, ms. */
 const POLL_MS = 1_000
+
+type Work<Result> = (tx: Transaction) => Promise<Result>
 
 /** Transactions over several databases; see `connect`. */
 export class Transactions implements AsyncClosable {
@@ -36,6 +41,7 @@ export class Transactions implements AsyncClosable {
   readonly #world: TransactionWorld
   readonly #offices: Offices
   readonly #steps: Steps
+  readonly #keys: Keys | undefined
   readonly #topics: ReadonlyMap<string, EventTopic>
   /** By database; none where nothing is published. */
   readonly #outboxes: ReadonlyMap<string, Outbox>
@@ -56,6 +62,8 @@ export class Transactions implements AsyncClosable {
     const all = [...databases.values()]
     this.#steps = new Steps(decisions.sagas, options.timeoutMs, world)
     this.#offices = new Offices(decisions, [...all, this.#steps.database], options, world)
+    const { keys, timeoutMs } = options
+    this.#keys = keys && new Keys(databases.get(keys.database)!, keys.retentionMs, timeoutMs, world.clock)
     this.#topics = new Map(options.topics.map((topic) => [topic.name, topic]))
     const publishing = options.topics.length > 0 ? all : []
     this.#outboxes = new Map(
@@ -81,13 +89,25 @@ export class Transactions implements AsyncClosable {
 
   /**
    * Runs the function and commits what it has done in all databases, or in none. Resolves with what it returned once all
-   * have committed. What the function throws comes back as it is, after everything was rolled back.
+   * have committed. What the function throws comes back as it is, after everything was rolled back. Within the function of
+   * another `run` it joins that transaction, and commits only with it.
    *
    * Fails with `TX_ABORTED` or `TX_CONFLICT` (`TxAborted`: nothing was changed), `TX_OUTCOME_UNKNOWN`
-   * (`TxOutcomeUnknown`: all or none, but not known which), `TX_ENDED_WITHIN`, `TX_PART_FORGOTTEN` or `TX_UNAVAILABLE`.
+   * (`TxOutcomeUnknown`: all or none, but not known which), `TX_KEY_REUSED`, `TX_NESTED`, `TX_ENDED_WITHIN`,
+   * `TX_PART_FORGOTTEN` or `TX_UNAVAILABLE`.
    */
-  run<Result>(work: (tx: Transaction) => Promise<Result>): Promise<Result> {
-    return this.#start(work)
+  run<Result>(work: Work<Result>): Promise<Result>
+  run<Result>(options: RunOptions, work: Work<Result>): Promise<Result>
+  async run<Result>(...given: [Work<Result>] | [RunOptions, Work<Result>]): Promise<Result> {
+    const [options, work] = given.length === 1 ? [{}, given[0]] : given
+    checkFunction('run', 'its last argument', work)
+    const { key, request, independent } = checkRunOptions(options)
+    const outer = independent ? undefined : transactionToJoin(this, this.#databases, key)
+    if (outer) return outer.join(work)
+    if (key === undefined) return this.#start(work)
+    if (this.#keys === undefined)
+      throw invalidOption('run', 'key', key, 'none, unless connect() is given keys: { database }')
+    return this.#keys.once(key, request, work, (attempt) => this.#start(attempt))
   }
 
   #barrierOf(where: string, handle: DatabaseHandle): Barrier {
@@ -125,7 +145,7 @@ export class Transactions implements AsyncClosable {
       const { messageId } = context
       if (messageId === undefined)
         throw invalidOption(name, 'messageId', messageId, 'an id that stays when the message is sent again')
-      await barrier.open()
+      await barrier.table.open()
       await this.#start(async (tx) => {
         const branch = await tx.branch(barrier.database)
         if (await barrier.passMessage(branch, messageId, name, message)) await handler(message, tx, context)
@@ -163,7 +183,7 @@ export class Transactions implements AsyncClosable {
     return async (...values) => {
       const step = runningStep()
       if (step === undefined) throw txError('TX_NO_STEP', 'a guarded function was called outside of a step')
-      await barrier.open()
+      await barrier.table.open()
       return alone(step, barrier.database, () =>
         this.#start(async (tx) => {
           const branch = await tx.branch(barrier.database)
@@ -173,6 +193,13 @@ export class Transactions implements AsyncClosable {
         }),
       )
     }
+  }
+
+  /** Waits for the transactions that are running, and for a moment for their events to leave: before a broker is closed. */
+  async flush(): Promise<void> {
+    await Promise.allSettled(this.#running)
+    const sent = Promise.all([...this.#outboxes.values()].map((outbox) => outbox.flush()))
+    await within<unknown>(this.#world, SETTLE_MS, sent, () => {})
   }
 
   /** Waits for what is running. The databases that were handed in stay open. */
@@ -221,10 +248,7 @@ export class Transactions implements AsyncClosable {
     await this.#settled(transaction)
     for (const name of transaction.publishedIn) this.#outboxes.get(name)!.wake()
     const { goneIn } = transaction
-    if (goneIn.length > 0 && (await office.isSurelyHeld())) {
-      const text = `${begun.id} is committed, but its promise was gone in ${goneIn.join(', ')}: look for its changes there`
-      throw txError('TX_PART_FORGOTTEN', text)
-    }
+    if (goneIn.length > 0 && (await office.isSurelyHeld())) throw partForgotten(begun.id, goneIn)
     return result
   }
 
@@ -245,7 +269,7 @@ export class Transactions implements AsyncClosable {
         let isWorking = true
         // To make an error takes longer than all else that is done here.
         void begun.ended.then((end) => isWorking && reject(errorOf(begun, end, [], office)))
-        transaction.perform(work).then((result) => {
+        enclose(this, transaction, () => transaction.perform(work)).then((result) => {
           isWorking = false
           resolve(result)
         }, reject)
@@ -280,10 +304,6 @@ export class Transactions implements AsyncClosable {
   }
 }
 
-function isConflict(error: unknown): boolean {
-  return CONFLICTS.includes(String((error as { readonly code?: unknown } | null)?.code))
-}
-
 function errorOf({ id }: Begun, end: TransactionEnd, branches: readonly Branch[], office: Office): Error {
   const reason = end.type === 'committed' ? 'it has ended' : end.reason
   const problem = branches.find((branch) => branch.problem !== undefined)?.problem ?? office.problem
@@ -292,5 +312,9 @@ function errorOf({ id }: Begun, end: TransactionEnd, branches: readonly Branch[]
   if (end.type === 'unknown')
     return new TxOutcomeUnknown(id, `whether ${id} was committed is not known: ${because}`, problem)
   const code = isConflict(problem) ? 'TX_CONFLICT' : 'TX_ABORTED'
-  return new TxAborted(code, id, `${id} was rolled back: ${because}`, problem)
+  const where = branches.map(({ database }) => database).join(', ') || 'its databases'
+  const advice = office.isLost
+    ? `; this process was silent for leaseMs, and nothing is changed in ${where}: run it again`
+    : ''
+  return new TxAborted(code, id, `${id} was rolled back: ${because}${advice}`, problem)
 }

@@ -6,6 +6,7 @@ import { MYSQLD, type RealMariaDb, startRealMariaDb } from '../interop/real-mari
 import { type Bank, type BankServer, startBankServer } from './bank.ts'
 import { openFileBank } from './file-bank.ts'
 import { connectImpatient } from './impatient.ts'
+import { itKeepsKeys } from './key-behaviour.ts'
 import { itDoesStepsForOthers } from './market.ts'
 import { itKeepsMessages, itPassesOpenTransactions } from './messages-contract.ts'
 import { interruptMysql, makeMysqlDatabase, openMixedBank } from './mixed-bank.ts'
@@ -126,7 +127,8 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
     const { transactions, right, move, balances } = await openAccounts({ lockTimeoutMs: 1_000 })
     await transactions.run(async (tx) => {
       await addRight(tx, right, 1)
-      await expect(move()).rejects.toMatchObject({ code: 'TX_CONFLICT', outcome: 'not-executed' })
+      const other = transactions.run({ independent: true }, () => move())
+      await expect(other).rejects.toMatchObject({ code: 'TX_CONFLICT', outcome: 'not-executed' })
     })
     expect(await balances()).toEqual([100, 101])
   })
@@ -232,6 +234,31 @@ describe.each([
   }
   itKeepsMessages(open)
   itPassesOpenTransactions(open)
+})
+
+describe.each([
+  ['PostgreSQL', 'left'],
+  ['MariaDB', 'right'],
+] as const)('a key in %s', (_, side) => {
+  itKeepsKeys(async () => {
+    const { urls, left, right, balances } = await openMixedBank(server, mariadb.url)
+    const databases = { left, right }
+    return {
+      balances,
+      async start(options) {
+        const transactions = await connect({
+          log: urls.left,
+          databases,
+          keys: { database: databases[side] },
+          ...options,
+        })
+        onTestFinished(() => transactions.close())
+        return transactions
+      },
+      move: (tx) => addLeft(tx, left, -10).then(() => addRight(tx, right, 10)),
+      query: (text) => (side === 'left' ? left.query(text) : right.query(text)),
+    }
+  })
 })
 
 describe('a MariaDB that is killed with -9', () => {

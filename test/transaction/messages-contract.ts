@@ -1,4 +1,5 @@
 import { expect, it, onTestFinished } from 'vitest'
+import { claimMsOf } from '../../src/transaction/claim.ts'
 import { databaseOf } from '../../src/transaction/handle.ts'
 import { connect, type DatabaseHandle } from '../../src/transaction/index.ts'
 import { withSession } from '../../src/transaction/session.ts'
@@ -88,7 +89,7 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
     const takeAtOnce = async (name: string) => {
       const { take } = database.dialect.tables!.events
       const taking = [1, 2, 3].map(() =>
-        withSession(database, (session) => take(session, [name], 10, DAY_MS)),
+        withSession(database, (session) => take(session, [name], 10, claimMsOf(DAY_MS))),
       )
       return (await Promise.all(taking)).flat()
     }

@@ -276,6 +276,22 @@ describe('a transaction over two PostgreSQL databases', () => {
     await start(other)
   })
 
+  it('refuses a copy of its log, and waits for no lease from before the clock was set back', async () => {
+    const { urls, left, right } = await server.open()
+    const start = async (log: string): Promise<void> =>
+      (await connect({ log, databases: { left, right } })).close()
+    await start(urls.left)
+    await left.query(`update fenbu_coordinator set lease_ends = now() + interval '1 h'`)
+    const { rows } = await left.query('select name, epoch, databases, lease_ends from fenbu_coordinator')
+    await start(urls.left)
+    const late = await left.query(`select from fenbu_coordinator where lease_ends > now() + interval '10 s'`)
+    expect(late.rowCount).toBe(0)
+
+    await start(urls.right)
+    await right.query('insert into fenbu_coordinator values ($1, $2, $3, $4)', Object.values(rows[0]))
+    await expect(start(urls.right)).rejects.toMatchObject({ code: 'TX_LOG_COPIED' })
+  })
+
   it('ends a deadlock that neither database can see, and one that is run again succeeds', async () => {
     const bank = await server.open()
     const transactions = await transactionsOf(bank, { lockTimeoutMs: 300 })

@@ -86,7 +86,7 @@ describe('a coordinator of two SQLite files that is killed with -9', () => {
 
     const log = await openSqlite(bank.log)
     onTestFinished(() => log.close())
-    await log.query('update fenbu_coordinator set lease_ends_ms = lease_ends_ms + 600000')
+    await log.query('update fenbu_coordinator set lease_ends_ms = lease_ends_ms + 600000, lease_ms = 600000')
     const seen = bank.start({ leaseMs: 400, commitTimeoutMs: 600_000 }).then(bank.balances)
     // It has founded an office of its own, since the lease of the dead one lasts.
     await expect.poll(async () => (await log.query('select * from fenbu_coordinator')).rowCount).toBe(2)

@@ -84,6 +84,22 @@ describe('transactions over several databases', () => {
     await buy(transactions, shop, 'tea')
     await vi.waitFor(() => expect(shop.stock.notes).toEqual(['tea']), WAIT)
     await vi.waitFor(() => expect([...shop.decisions.offices.values()][0]!.commits.size).toBe(0), WAIT)
+    expect(transactions.problems).toEqual([])
+  })
+
+  it('name a database that forgets its promise while it refuses to commit, also after run has returned', async () => {
+    const shop = openShop()
+    const transactions = await shop.start()
+    shop.stock.onStatement = (statement) => {
+      if (statement.startsWith('commit prepared'))
+        throw Object.assign(new Error('read only'), { code: '25006' })
+    }
+    await buy(transactions, shop, 'tea')
+    shop.stock.prepared.clear()
+    shop.stock.onStatement = () => {}
+    await expect
+      .poll(() => transactions.problems, WAIT)
+      .toEqual([expect.stringMatching(/TX_PART_FORGOTTEN: \S+\/1 is committed, .* gone in stock: look/)])
   })
 
   it('do not end early or late because somebody sets the clock of the machine', async () => {
@@ -143,7 +159,13 @@ describe('transactions over several databases', () => {
     })
     shop.decisions.onWrite = (records) => (isCommit(records) ? sleep : undefined)
     const buying = buy(slow, shop, 'tea')
-    const refused = expect(buying).rejects.toMatchObject({ code: 'TX_ABORTED', outcome: 'not-executed' })
+    const refused = expect(buying).rejects.toMatchObject({
+      code: 'TX_ABORTED',
+      outcome: 'not-executed',
+      message: expect.stringMatching(
+        /\/1 .*another coordinator is in office.* in orders, stock: run it again/,
+      ),
+    })
     await vi.waitFor(
       () => expect([shop.orders.prepared.size, shop.stock.prepared.size]).toEqual([1, 1]),
       WAIT,

@@ -86,7 +86,10 @@ export function txCommand(): Command {
           '--commit-unknown <transaction>',
           'commit one that this log has never heard of: only if another database has',
         )
-        .option('--replaced <name>', 'the database that had this name is gone for good, with its promises')
+        .option(
+          '--replaced <name>',
+          'the database that had this name is gone for good, with its promises; :log for the original of a copied log',
+        )
         .option('--steps-done <transaction>', 'forget its steps: you have done by hand what they could not')
         .action((flags: ResolveFlags) => withPools(flags, (targets) => resolve(targets, flags))),
     )

@@ -1,3 +1,4 @@
+import { AsyncResource } from 'node:async_hooks'
 import { type FenbuError, isFenbuError, shownError, type Timer } from '../../base/index.ts'
 import { mqError } from '../core/index.ts'
 import type { BrokerLink } from './broker-link.ts'
@@ -38,6 +39,8 @@ export interface ConsumptionCounters {
 const TROUBLE_DELAY_MS = 1_000
 /** At least so many attempts are remembered after they ended: their acknowledgement may not have arrived. */
 const REMEMBERED_MIN = 5_000
+/** A handler works for its message, not for the call or transaction in which its connection happened to be made. */
+const HANDLERS = new AsyncResource('FenbuHandlers')
 
 /** Takes messages out of a queue for as long as it is not closed, over however many connections. */
 export class Consumption implements Tenant {
@@ -178,7 +181,7 @@ export class Consumption implements Tenant {
       const delivery = this.#ready.shift()
       if (delivery === undefined) return
       this.#running++
-      void this.#take(delivery).finally(() => {
+      void HANDLERS.runInAsyncScope(this.#take, this, delivery).finally(() => {
         this.#running--
         if (this.#running === 0) this.#idle?.()
         this.#next()

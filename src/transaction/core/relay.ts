@@ -22,6 +22,7 @@ export class Relay<Event> {
   problem: unknown
   readonly #host: RelayHost<Event>
   readonly #closing: Waiter[] = []
+  readonly #flushing: Waiter[] = []
   #isDue = false
   #isSending = false
 
@@ -38,6 +39,12 @@ export class Relay<Event> {
     const ended = (problem: unknown): void => this.#ended(problem)
     const batch = { resolve: ended, reject: ended }
     this.#host.take(before(batch, (events) => this.#publish(events, batch)))
+  }
+
+  /** Resolves when all that it was woken for has been tried. */
+  flush(waiter: Waiter): void {
+    if (this.#isSending) this.#flushing.push(waiter)
+    else waiter.resolve()
   }
 
   /** Resolves when the batch that is under way has ended; none follows. */
@@ -85,5 +92,6 @@ export class Relay<Event> {
     this.#isSending = false
     for (const waiter of this.#closing) waiter.resolve()
     if (this.#isDue) this.wake()
+    for (const waiter of this.#flushing.splice(0)) this.flush(waiter)
   }
 }

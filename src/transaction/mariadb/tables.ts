@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { mysqlErrnoOf } from '../../engines/index.ts'
+import { dueSql } from '../claim.ts'
 import type { Session } from '../database.ts'
 import { type EventRow, type EventTable, KEY_BYTES_MAX, type TableSql } from '../tables.ts'
 
@@ -25,13 +26,13 @@ const events: EventTable = {
   async take(session, topics, most, claimMs) {
     const due = await alone<Pick<EventRow, 'message_id'>>(
       session,
-      `select message_id from fenbu_outbox where due_ms <= ${NOW_MS} and topic in $1 order by due_ms limit ${most}`,
+      `select message_id from fenbu_outbox where ${dueSql(NOW_MS)} and topic in $1 order by due_ms limit ${most}`,
       [topics],
     )
     if (due.length === 0) return []
     const values = [due.map((row) => row.message_id), randomUUID()]
     const claim = `update fenbu_outbox ${BY_KEY} set due_ms = ${NOW_MS} + ${claimMs}, taker = $2
-      where message_id in $1 and due_ms <= ${NOW_MS}`
+      where message_id in $1 and ${dueSql(NOW_MS)}`
     await session.query(claim, values)
     const taken = 'select message_id, topic, event from fenbu_outbox where message_id in $1 and taker = $2'
     return alone(session, taken, values)

@@ -64,6 +64,7 @@ export class PostgresDecisions implements Decisions {
   }
 
   async takeAbandoned(names: readonly string[], own: readonly string[]): Promise<readonly HeldOffice[]> {
+    await this.#engine.query(statements.CAP_LEASES)
     const values = [this.#databases, this.#leaseMs, names, own]
     const rows = await this.#engine.query<OfficeRow>(statements.TAKE_ABANDONED, values)
     return Promise.all(rows.map((row) => this.#held(row)))

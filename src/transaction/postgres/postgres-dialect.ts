@@ -28,7 +28,7 @@ const SERVER = `concat(extract(epoch from pg_postmaster_start_time()), '/',
   extract(epoch from pg_stat_get_bgwriter_stat_reset_time()))`
 
 /** The same on a standby, which has the promises too; another one in what was restored from a dump, which has not. */
-const IDENTITY = `select concat(system_identifier, '/', oid) as id
+export const IDENTITY = `select concat(system_identifier, '/', oid) as id
 from pg_control_system(), pg_database where datname = current_database()`
 
 /** Those of ours; a server lists the transactions of all its databases, and each must be ended in its own. */

@@ -7,7 +7,8 @@ create table if not exists fenbu_coordinator (
   name text primary key check (name ~ '^\\w+$'),
   epoch bigint not null,
   databases text[] not null,
-  lease_ends timestamptz
+  lease_ends timestamptz,
+  lease_ms bigint
 );
 create table if not exists fenbu_decision (
   transaction text primary key,
@@ -41,7 +42,7 @@ function taking(which: string): string {
   return `with free as (
   select name from fenbu_coordinator where databases <@ $1 and ${which} for update skip locked
 )
-update fenbu_coordinator as office set epoch = epoch + 1, databases = $1, lease_ends = ${LEASE_ENDS}
+update fenbu_coordinator as office set epoch = epoch + 1, databases = $1, lease_ends = ${LEASE_ENDS}, lease_ms = $2::bigint
 from free where office.name = free.name returning office.name, epoch, ${ON_DISK}`
 }
 
@@ -55,7 +56,11 @@ export const TAKE_ABANDONED: string = taking(
 
 /** Databases, lease in ms. */
 export const FOUND: string = `insert into fenbu_coordinator
-values (replace(gen_random_uuid()::text, '-', ''), 1, $1, ${LEASE_ENDS}) returning name, epoch, ${ON_DISK}`
+values (replace(gen_random_uuid()::text, '-', ''), 1, $1, ${LEASE_ENDS}, $2::bigint) returning name, epoch, ${ON_DISK}`
+
+/** A lease of which more is left than it is long was given before the clock was set back. */
+export const CAP_LEASES = `update fenbu_coordinator set lease_ends = clock_timestamp() + lease_ms * interval '1 ms'
+where lease_ends > clock_timestamp() + lease_ms * interval '1 ms'`
 
 /** Names. */
 export const KNOWN = 'select name from fenbu_coordinator where name = any($1::text[])'

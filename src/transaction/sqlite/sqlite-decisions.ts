@@ -10,7 +10,7 @@ import { openSqlite, type SqliteFile } from './sqlite-file.ts'
 
 /** A coordinator without `lease_ends_ms` was left in good order. Lists are JSON. */
 const SCHEMA = `create table if not exists fenbu_coordinator (
-  name text primary key, epoch integer not null, databases text not null, lease_ends_ms integer
+  name text primary key, epoch integer not null, databases text not null, lease_ends_ms integer, lease_ms integer
 );
 create table if not exists fenbu_decision (
   gid text primary key, coordinator text not null references fenbu_coordinator (name), databases text not null,
@@ -27,7 +27,7 @@ const LEASE_ENDS = `${NOW_MS} + $2`
  * an office can finish its work.
  */
 function taking(which: string, most = -1): string {
-  return `update fenbu_coordinator set epoch = epoch + 1, databases = $1, lease_ends_ms = ${LEASE_ENDS}
+  return `update fenbu_coordinator set epoch = epoch + 1, databases = $1, lease_ends_ms = ${LEASE_ENDS}, lease_ms = $2
 where name in (
   select name from fenbu_coordinator as office where ${which} and not exists (
     select 1 from json_each(office.databases) where value not in (select value from json_each($1))
@@ -42,9 +42,13 @@ const TAKE_ANY = taking(`(lease_ends_ms is null or lease_ends_ms < ${NOW_MS})`, 
 const TAKE_ABANDONED = taking(`(lease_ends_ms < ${NOW_MS}
   or (lease_ends_ms is null and name in (select value from json_each($3)))) and name not in (select value from json_each($4))`)
 
+/** A lease of which more is left than it is long was given before the clock was set back. */
+const CAP_LEASES = `update fenbu_coordinator set lease_ends_ms = ${NOW_MS} + lease_ms
+where lease_ends_ms > ${NOW_MS} + lease_ms`
+
 /** Databases, lease in ms, name. */
-const FOUND = `insert into fenbu_coordinator (name, epoch, databases, lease_ends_ms) values ($3, 1, $1, ${LEASE_ENDS})
-returning name, epoch`
+const FOUND = `insert into fenbu_coordinator (name, epoch, databases, lease_ends_ms, lease_ms)
+values ($3, 1, $1, ${LEASE_ENDS}, $2) returning name, epoch`
 
 /** Databases: offices, and which others whoever takes one must know. */
 const HOLDERS = `select name, epoch, coalesce(lease_ends_ms > ${NOW_MS}, 0) as lives,
@@ -114,6 +118,7 @@ export class SqliteDecisions implements Decisions, DecisionView {
   async takeAbandoned(names: readonly string[], own: readonly string[]): Promise<readonly HeldOffice[]> {
     const values = [this.#databases, this.#leaseMs, JSON.stringify(names), JSON.stringify(own)]
     const held = await this.#file.write((connection) => {
+      connection.query(CAP_LEASES)
       const { rows } = connection.query<OfficeRow>(TAKE_ABANDONED, values)
       return rows.map((row) => this.#held(row, connection))
     })

@@ -1,6 +1,7 @@
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { runningCall } from '../../rpc/index.ts'
+import { currentContext, inContext } from '../context.ts'
 import type { StepOperation } from '../core/index.ts'
+import { txError } from '../errors.ts'
 
 /** What is being done for a transaction, as the databases remember it. */
 export interface RunningStep {
@@ -23,26 +24,36 @@ export interface StepCall {
 const KEY = 'fenbu-step'
 const NAME = /^(action|confirm|cancel) ([1-9]\d*) (\S+)$/
 
-/** `call`: the one that was being handled when the step began. */
-const running = new AsyncLocalStorage<{ readonly step: RunningStep; readonly call: unknown }>()
 const stepsOfCalls = new WeakMap<object, RunningStep>()
 
 export function runStep<Result>(
   step: RunningStep,
   action: (call: StepCall) => Promise<Result>,
 ): Promise<Result> {
-  const { gid, number, operation } = step
-  return running.run({ step, call: runningCall() }, () =>
-    action({ metadata: { [KEY]: `${operation} ${number} ${gid}` } }),
-  )
+  // Only an action is called by the function of its transaction.
+  const enclosing = step.operation === 'action' ? currentContext().enclosing : []
+  return inContext({ step, enclosing }, () => action(callOf(step)))
+}
+
+/**
+ * The step that the running code works for, also in a method of a service or a `stepHandler`: to hand it on to a further
+ * service, `warehouse.with(currentStep()).take(sku)`. Fails with `TX_NO_STEP` if there is none.
+ */
+export function currentStep(): StepCall {
+  const step = runningStep()
+  if (step === undefined) throw txError('TX_NO_STEP', 'currentStep() was called outside of a step')
+  return callOf(step)
+}
+
+function callOf({ gid, number, operation }: RunningStep): StepCall {
+  return { metadata: { [KEY]: `${operation} ${number} ${gid}` } }
 }
 
 /** In this process, or for a call from another one: the same object as long as that runs. Undefined if this is no step. */
 export function runningStep(): RunningStep | undefined {
-  const here = running.getStore()
+  const here = currentContext().step
+  if (here) return here
   const call = runningCall()
-  // A call from this very process may be handled in the wake of any other step: only the call knows its own.
-  if (here && (call === undefined || call === here.call)) return here.step
   const step = call && stepIn(call.metadata)
   if (!call || !step) return undefined
   if (!stepsOfCalls.has(call)) stepsOfCalls.set(call, { ...step, method: `${call.service}.${call.method}` })

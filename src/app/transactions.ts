@@ -1,0 +1,34 @@
+import { invalidOption } from '../base/index.ts'
+import type { MqClient, Topic, TopicOptions } from '../mq/client/index.ts'
+import type { Transactions, TransactionsOptions } from '../transaction/index.ts'
+import { appError } from './errors.ts'
+
+/** What `connect` of `fenbu/transaction` takes, but for the topics: there are no handles of them yet. */
+export interface AppTransactionsOptions extends Omit<TransactionsOptions, 'topics'> {
+  /** Those that `tx.publish` can be given, by name or with their options. `app.topic(name)` gives their handles. */
+  readonly topics?: readonly (string | ({ readonly name: string } & TopicOptions))[]
+}
+
+export interface AppTransactions {
+  readonly client: Transactions
+  readonly topics: readonly Topic<unknown>[]
+}
+
+/** Loads the area only now: most applications have no use for it. */
+export async function openTransactions(
+  { topics: wanted = [], ...options }: AppTransactionsOptions,
+  mq: MqClient | undefined,
+): Promise<AppTransactions> {
+  if (!Array.isArray(wanted)) throw invalidOption('connect', 'transactions.topics', wanted, 'a list of names')
+  const topics = wanted.map((topic) => {
+    if (mq === undefined)
+      throw appError(
+        'APP_NOT_CONNECTED',
+        'transactions.topics need a message broker: name it in connect({ mq: URL, … })',
+      )
+    const { name, ...more } = typeof topic === 'string' ? { name: topic } : { ...topic }
+    return mq.topic(name, more)
+  })
+  const { connect } = await import('../transaction/index.ts')
+  return { client: await connect({ ...options, topics }), topics }
+}

@@ -1,0 +1,109 @@
+import { createHash } from 'node:crypto'
+import { type Clock, invalidOption, shownError } from '../base/index.ts'
+import { ByteWriter } from '../bytes/index.ts'
+import { codecNamed } from '../rpc/index.ts'
+import type { Branch } from './branch.ts'
+import type { Database } from './database.ts'
+import { isConflict, TxAborted, TxOutcomeUnknown, txError } from './errors.ts'
+import { ExpiringTable } from './expiring-table.ts'
+import type { OpenTransaction } from './open-transaction.ts'
+
+const TABLE = { name: 'fenbu_key', key: ['name'], values: ['request', 'gid', 'result'] }
+/** Key. */
+const READ = 'select request, gid, result from fenbu_key where name = $1'
+/** Key, result. */
+const ANSWER = 'update fenbu_key set result = $2 where name = $1'
+
+const RESULT_BYTES_MAX = 1024 * 1024
+const CODEC = codecNamed('messagepack')
+
+interface Row {
+  readonly request: string
+  readonly gid: string
+  /** MessagePack in base64. */
+  readonly result: string
+}
+
+type Work<Result> = (tx: OpenTransaction) => Promise<Result>
+
+/** Idempotency keys. Each is a row that its transaction writes before all else: it is there if and only if that has committed. */
+export class Keys {
+  readonly #database: Database
+  readonly #table: ExpiringTable
+  readonly #timeoutMs: number
+  readonly #clock: Clock
+
+  /** `timeoutMs`: how long a repetition waits for the transaction that has its key. */
+  constructor(database: Database, retentionMs: number, timeoutMs: number, clock: Clock) {
+    this.#database = database
+    this.#table = new ExpiringTable(database, { ...TABLE, retentionMs }, clock)
+    this.#timeoutMs = timeoutMs
+    this.#clock = clock
+  }
+
+  /** The result of the one transaction that commits under the key. `run` runs a transaction; `work` is called once at most. */
+  async once<Result>(
+    key: string,
+    request: unknown,
+    work: Work<Result>,
+    run: (work: Work<Result>) => Promise<Result>,
+  ): Promise<Result> {
+    const digest = createHash('sha256').update(encoded('request', request)).digest('base64url')
+    const untilMs = this.#clock.monotonicMs() + this.#timeoutMs
+    let isClaimed = false
+    const attempt: Work<Result> = async (tx) => {
+      await this.#table.open()
+      const branch = await tx.branch(this.#database)
+      const first = await this.#claim(branch, key, digest, tx.gid)
+      if (first) return decoded(first.result)
+      isClaimed = true
+      const result = kept(await work(tx))
+      await branch.query(ANSWER, [key, result])
+      return decoded(result)
+    }
+    for (;;) {
+      try {
+        return await run(attempt)
+      } catch (error) {
+        if (isClaimed || !(error instanceof TxAborted)) throw error
+        if (isConflict(error) && this.#clock.monotonicMs() < untilMs) continue
+        // This attempt has changed nothing, but the caller must not take the request for undone.
+        const text = `another transaction may have the key ${key} in ${this.#database.name}: run it again with the same key (${error.message})`
+        throw new TxOutcomeUnknown(error.gid, text, error)
+      }
+    }
+  }
+
+  /** Undefined if the key is now that of this transaction; else what was committed under it. */
+  async #claim(branch: Branch, key: string, digest: string, gid: string): Promise<Row | undefined> {
+    const row = { name: key, request: digest, gid }
+    if ((await this.#database.dialect.tables!.addNew(branch, TABLE.name, [row])).length > 0) return undefined
+    const [first] = await branch.query<Row>(READ, [key])
+    if (first === undefined) throw txError('TX_CONFLICT', `the key ${key} has just expired`)
+    if (first.request === digest) return first
+    const text = `${first.gid} has committed another request under the key ${key} in ${this.#database.name}: give this one a key of its own`
+    throw txError('TX_KEY_REUSED', text)
+  }
+}
+
+function kept(result: unknown): string {
+  const bytes = encoded('the result', result)
+  if (bytes.length > RESULT_BYTES_MAX)
+    throw invalidOption('run', 'the size of the result', bytes.length, `up to ${RESULT_BYTES_MAX} bytes`)
+  return Buffer.from(bytes).toString('base64')
+}
+
+function encoded(name: string, value: unknown): Uint8Array {
+  const writer = new ByteWriter()
+  try {
+    CODEC.encode(writer, value)
+  } catch (error) {
+    throw invalidOption('run', name, value, `plain data, since there is a key (${shownError(error)})`)
+  }
+  return writer.view()
+}
+
+function decoded<Result>(text: string): Result {
+  const bytes = Buffer.from(text, 'base64')
+  return CODEC.decode(bytes, 0, bytes.length) as Result
+}

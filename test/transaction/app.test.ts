@@ -1,0 +1,86 @@
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { connect } from '../../src/index.ts'
+import { startServer } from '../../src/testing/index.ts'
+import { currentStep, stepHandler, type Transaction } from '../../src/transaction/index.ts'
+import { add, openFileBank } from './file-bank.ts'
+
+async function openApp() {
+  const bank = await openFileBank()
+  const { log, left, right } = bank
+  const server = await startServer()
+  onTestFinished(() => server.close())
+  const app = await connect(server.url, {
+    transactions: { log, databases: { left, right }, keys: { database: left }, topics: ['moved'] },
+    consume: { timeoutMs: 60_000 },
+  })
+  onTestFinished(() => app.close())
+  return { ...bank, app, url: server.amqpUrl }
+}
+
+describe('the transactions of an application', () => {
+  it('commit once under a key, and their events leave before it is closed', async () => {
+    const { app, url, left, right, balances } = await openApp()
+    const other = await connect(url)
+    onTestFinished(() => other.close())
+    const heard: unknown[] = []
+    await other
+      .topic('moved')
+      .subscribe('audit', (event, { messageId }) => void heard.push([event, messageId]))
+    const move = async (tx: Transaction): Promise<string> => {
+      await add(tx, left, -10)
+      await add(tx, right, 10)
+      await tx.publish(app.topic<number>('moved'), 10)
+      return tx.gid
+    }
+    const [gid, again] = await Promise.all([
+      app.transaction({ key: 'a' }, move),
+      app.transaction({ key: 'a' }, move),
+      app.close(),
+    ])
+    expect([again, await balances()]).toEqual([gid, [90, 110]])
+    await expect.poll(() => heard).toEqual([[10, `${gid}/1`]])
+    await expect(app.transaction(move)).rejects.toMatchObject({ code: 'TX_UNAVAILABLE' })
+    expect(() => other.transaction).toThrow(expect.objectContaining({ code: 'APP_NOT_CONNECTED' }))
+  })
+
+  it('carry a step through a call, a message and another call, and so its undoing', async () => {
+    const { app, right, balances } = await openApp()
+    interface Account {
+      add(amount: number): Promise<void>
+    }
+    const [counter, vault] = [app.service<Account>('counter'), app.service<Account>('vault')]
+    const slips = app.queue<number>('slips')
+    await app.provide('counter', {
+      add: (amount: number) => slips.send(amount, { headers: currentStep().metadata }),
+    })
+    await slips.consume(stepHandler((amount) => vault.with(currentStep()).add(amount)))
+    await app.provide('vault', {
+      add: app.transactions.guarded(right, (tx, amount: number) => add(tx, right, amount)),
+    })
+    const credit = app.transactions.step('credit', {
+      action: (amount: number, call) => counter.with(call).add(amount),
+      cancel: (amount, call) => counter.with(call).add(-amount),
+    })
+    const run = app.transaction(async (tx) => {
+      await tx.call(credit, 10)
+      await expect.poll(balances).toEqual([100, 110])
+      expect((await right.query('select gid from fenbu_barrier')).rows).toEqual([{ gid: tx.gid }])
+      throw new Error('sold out')
+    })
+    await expect(run).rejects.toThrow('sold out')
+    await expect.poll(balances).toEqual([100, 100])
+    await expect(counter.add(1)).rejects.toMatchObject({ code: 'TX_NO_STEP' })
+  })
+
+  it('are not joined by handlers of calls and messages, wherever those were set up', async () => {
+    const { app } = await openApp()
+    const own = (): Promise<string> => app.transaction(async ({ gid }) => gid)
+    const gids = await app.transaction(async ({ gid }) => {
+      const questions = app.queue<number, string>('questions')
+      await questions.consume(own)
+      await app.provide('service', { own })
+      return [gid, await questions.request(1), await app.service<{ own: typeof own }>('service').own()]
+    })
+    expect(new Set(gids).size).toBe(3)
+  })
+})

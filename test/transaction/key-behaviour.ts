@@ -1,0 +1,75 @@
+import { expect, it, vi } from 'vitest'
+import type { Transaction, Transactions, TransactionsOptions } from '../../src/transaction/index.ts'
+import { gate } from './impatient.ts'
+
+/** Two accounts of 100 in two databases, one of which has the keys. */
+export interface KeyedBank {
+  /** One more process. */
+  start(options?: Partial<TransactionsOptions>): Promise<Transactions>
+  /** 10 from left to right. */
+  move(tx: Transaction): Promise<unknown>
+  balances(): Promise<readonly number[]>
+  /** A statement in the database of the keys. */
+  query(text: string): Promise<unknown>
+}
+
+/** What idempotency keys do, whatever make of database has them. */
+export function itKeepsKeys(open: () => Promise<KeyedBank>): void {
+  it('takes effect once and gives all the first result, however many processes get it at a time', async () => {
+    const { start, move, balances } = await open()
+    const processes = [await start(), await start()]
+    const receipt = { number: 2n ** 60n, at: new Date(0), item: 'HHKB键盘'.repeat(10_000) }
+    const work = vi.fn((tx: Transaction) => move(tx).then(() => ({ ...receipt, gid: tx.gid })))
+    const ask = (each: Transactions) => each.run({ key: '订单 1', request: { amount: 10 } }, work)
+    const results = await Promise.all([...processes, ...processes].map(ask))
+    results.push(await ask(processes[1]!))
+    expect(work).toHaveBeenCalledOnce()
+    expect(results).toEqual(Array(5).fill({ ...receipt, gid: work.mock.calls[0]![0].gid }))
+    expect(await balances()).toEqual([90, 110])
+  })
+
+  it('is free again after a rollback, refused for another request, and forgotten after a day', async () => {
+    const { start, move, balances, query } = await open()
+    const work = (tx: Transaction): Promise<string> => move(tx).then(() => tx.gid)
+    const transactions = await start()
+    const failing = transactions.run({ key: 'a' }, (tx) =>
+      move(tx).then(() => Promise.reject(new Error('no'))),
+    )
+    await expect(failing).rejects.toThrow('no')
+    const gid = await transactions.run({ key: 'a', request: 10 }, work)
+    await expect(transactions.run({ key: 'a', request: 20 }, work)).rejects.toMatchObject({
+      code: 'TX_KEY_REUSED',
+      outcome: 'not-executed',
+      message: expect.stringMatching(`^${gid} .* the key a in (left|right): give this one a key of its own`),
+    })
+    for (const key of ['A', 'a ', '😀'.repeat(200)])
+      expect(await transactions.run({ key }, async () => key)).toBe(key)
+
+    await query(`update fenbu_key set made_ms = made_ms - ${23 * 3_600_000}`)
+    expect(await (await start()).run({ key: 'a', request: 10 }, work)).toBe(gid)
+    expect(await balances()).toEqual([90, 110])
+    await query(`update fenbu_key set made_ms = made_ms - ${2 * 3_600_000}`)
+    expect(await (await start()).run({ key: 'a', request: 10 }, work)).not.toBe(gid)
+  })
+
+  it('is waited for longer than a lock, and never called undone while another transaction has it', async () => {
+    const { start } = await open()
+    const [patient, hasty] = [
+      await start({ lockTimeoutMs: 20 }),
+      await start({ lockTimeoutMs: 20, timeoutMs: 200 }),
+    ]
+    const [claimed, end] = [gate(), gate()]
+    const first = patient.run({ key: 'a' }, async () => {
+      claimed.open()
+      await end.opened
+      return 'first'
+    })
+    await claimed.opened
+    const second = patient.run({ key: 'a' }, async () => 'second')
+    await expect(hasty.run({ key: 'a' }, async () => 'third').finally(end.open)).rejects.toMatchObject({
+      code: 'TX_OUTCOME_UNKNOWN',
+      message: expect.stringContaining('run it again with the same key'),
+    })
+    expect(await Promise.all([first, second])).toEqual(['first', 'first'])
+  })
+}
