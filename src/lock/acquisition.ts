@@ -69,7 +69,7 @@ async function wait(
 ): Promise<void> {
   const ended = new AbortController()
   const unsubscribe = session.onEnd((reason) => ended.abort(reason))
-  const signal = AbortSignal.any([patience.signal, ended.signal])
+  const signal = AbortSignal.any([patience.limit.signal, ended.signal])
   let places = entered
   try {
     for (;;) {

@@ -9,6 +9,7 @@ const REFUSALS_MAX = 120
 
 /** What an election needs of the locks. */
 export interface Office {
+  readonly ttlMs: number
   /** For one election. */
   patience(): Patience
   take(patience: Patience): Promise<FencedLease>
@@ -20,6 +21,9 @@ export class Candidate {
   readonly #world: LockWorld
   /** None until the engine has let it stand once: a wrong password or a missing driver is told at once. */
   #refusalsLeft = 0
+  readonly #resigned = new AbortController()
+  /** The work of the present term, or of the last. */
+  #working: Promise<unknown> | undefined
 
   constructor(office: Office, world: LockWorld) {
     this.#office = office
@@ -30,13 +34,19 @@ export class Candidate {
     work: (term: FencedLease) => Promise<Result>,
     stop: AbortSignal | undefined,
   ): Promise<Result> {
+    const stops = stop ? [stop, this.#resigned.signal] : [this.#resigned.signal]
     for (;;) {
       const lease = await this.#elected()
       this.#refusalsLeft = REFUSALS_MAX
-      const term = stop ? termUntil(stop, lease) : lease
+      const term = termUntil(stops, lease)
       try {
-        term.signal.throwIfAborted()
-        const result = await work(term)
+        // Noted before it begins: its first line may close the locks.
+        const working = Promise.resolve().then(() => {
+          term.signal.throwIfAborted()
+          return work(term)
+        })
+        this.#working = working
+        const result = await working
         if (term.isHeld()) return result
       } catch (error) {
         // What fails because its term is over is begun again by whoever is elected next.
@@ -45,6 +55,21 @@ export class Candidate {
         await lease.close()
       }
     }
+  }
+
+  /**
+   * Ends the term, and waits for its work. Work that goes on regardless, or itself waits for this, gets the time that a
+   * frozen leader gets.
+   */
+  resign(reason: Error): Promise<void> {
+    this.#resigned.abort(reason)
+    return new Promise((resolve) => {
+      const limit = this.#world.timers.after(this.#office.ttlMs, resolve)
+      void Promise.allSettled([this.#working]).then(() => {
+        limit.cancel()
+        resolve()
+      })
+    })
   }
 
   async #elected(): Promise<FencedLease> {
@@ -76,13 +101,14 @@ function isSilence(cause: unknown): boolean {
 }
 
 /** Over for the work as soon as it is told to stop, while the lock keeps successors out until it has. */
-function termUntil(stop: AbortSignal, lease: FencedLease): FencedLease {
+function termUntil(stops: readonly AbortSignal[], lease: FencedLease): FencedLease {
+  const signal = AbortSignal.any([lease.signal, ...stops])
   return {
     name: lease.name,
     token: lease.token,
-    signal: AbortSignal.any([lease.signal, stop]),
-    isHeld: () => !stop.aborted && lease.isHeld(),
-    remainingMs: () => (stop.aborted ? 0 : lease.remainingMs()),
+    signal,
+    isHeld: () => !signal.aborted && lease.isHeld(),
+    remainingMs: () => (signal.aborted ? 0 : lease.remainingMs()),
     close: () => lease.close(),
     [Symbol.asyncDispose]: () => lease.close(),
   }

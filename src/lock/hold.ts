@@ -1,4 +1,5 @@
 import type { FencingToken, Place } from './core/index.ts'
+import { Ending } from './ending.ts'
 import { lockError } from './errors.ts'
 import type { KeptSession } from './kept-session.ts'
 import type { FencedLease } from './lease.ts'
@@ -77,20 +78,22 @@ export class Hold {
 class HeldLease implements FencedLease {
   readonly name: string
   readonly token!: FencingToken
-  readonly signal: AbortSignal
   readonly #hold: Hold
-  readonly #end = new AbortController()
+  readonly #end = new Ending()
   #closing: Promise<void> | undefined
 
   constructor(name: string, hold: Hold) {
     this.name = name
     if (hold.token !== undefined) this.token = hold.token
-    this.signal = this.#end.signal
     this.#hold = hold
   }
 
+  get signal(): AbortSignal {
+    return this.#end.signal
+  }
+
   isHeld(): boolean {
-    return !this.signal.aborted && this.#hold.alive
+    return !this.#end.hasCome && this.#hold.alive
   }
 
   remainingMs(): number {
@@ -99,12 +102,12 @@ class HeldLease implements FencedLease {
 
   /** The lock is lost. */
   end(reason: Error): void {
-    this.#end.abort(reason)
+    this.#end.come(() => reason)
   }
 
   close(): Promise<void> {
     if (this.#closing === undefined) {
-      this.#end.abort(lockError('LOCK_RELEASED', `the lease of ${this.name} was closed`))
+      this.#end.come(() => lockError('LOCK_RELEASED', `the lease of ${this.name} was closed`))
       this.#closing = this.#hold.release(this)
     }
     return this.#closing

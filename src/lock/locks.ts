@@ -75,6 +75,9 @@ export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
   counter(name: string): SharedCounter
   /** Resolves once the engine has answered; fails with `LOCK_UNREACHABLE`. */
   ready(options?: { readonly timeoutMs?: number; readonly signal?: AbortSignal }): Promise<void>
-  /** Releases everything that is held, ends all waiting. */
+  /**
+   * Ends all waiting and every term of `lead`, waits until their `work` has ended (for `ttlMs` at most), then releases
+   * everything that is held.
+   */
   close(): Promise<void>
 }

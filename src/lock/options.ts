@@ -59,7 +59,8 @@ export function resolveLockOptions(
   defaults: ResolvedLocksOptions,
 ): ResolvedLockOptions {
   checkKnownOptions(what, options, ['ttlMs', 'timeoutMs', 'signal', 'owner'])
-  return { ...durations(what, options, defaults), signal: options.signal, owner: options.owner }
+  const { ttlMs, timeoutMs } = durations(what, options, defaults)
+  return { ttlMs, timeoutMs, signal: options.signal, owner: options.owner }
 }
 
 /** Any text that a person may choose, up to a length that every engine can keep. */

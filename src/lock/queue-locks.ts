@@ -1,10 +1,10 @@
-import { randomBytes } from 'node:crypto'
-import { setMaxListeners } from 'node:events'
+import { randomUUID } from 'node:crypto'
 import { checkFunction, checkOptions, invalidOption, wholeNumberOption } from '../base/index.ts'
 import { runningCall } from '../rpc/index.ts'
 import { acquire } from './acquisition.ts'
 import { Candidate } from './candidate.ts'
 import type { PlaceKind } from './core/index.ts'
+import { Ending } from './ending.ts'
 import { lockError } from './errors.ts'
 import { Hold } from './hold.ts'
 import { jointLease } from './joint-lease.ts'
@@ -29,7 +29,6 @@ import { type LockWorld, NODE_WORLD } from './world.ts'
 
 const PERMITS_MAX = 1_000
 const NAMES_MAX = 100
-const PLACE_ID_BYTES = 8
 const WORKERS_DEFAULT = 1_024
 const WORKERS_MAX = 2 ** 22
 
@@ -51,7 +50,8 @@ export class QueueLocks implements Locks<FencedLease> {
   readonly #holds = new Set<Hold>()
   readonly #owned = new OwnedHolds()
   readonly #additions: Additions = new Map()
-  readonly #end = new AbortController()
+  readonly #end = new Ending()
+  readonly #candidates = new Set<Candidate>()
   #closing: Promise<void> | undefined
 
   constructor(engine: LockEngine, options: ResolvedLocksOptions, world: LockWorld = NODE_WORLD) {
@@ -59,8 +59,6 @@ export class QueueLocks implements Locks<FencedLease> {
     this.#options = options
     this.#world = world
     this.#sessions = new Sessions(engine, world)
-    // Everybody who waits listens.
-    setMaxListeners(0, this.#end.signal)
   }
 
   async lock(name: string, options?: LockOptions): Promise<FencedLease> {
@@ -118,14 +116,18 @@ export class QueueLocks implements Locks<FencedLease> {
     const resolved = resolveLockOptions(asked.what, options, this.#options)
     const timeoutMs = options.timeoutMs ?? Number.POSITIVE_INFINITY
     const office = {
+      ttlMs: resolved.ttlMs,
       patience: () => this.#patience({ ...resolved, timeoutMs }, asked.what),
       take: (patience: Patience) => this.#leaseWithin(asked, resolved, patience),
     }
+    const candidate = new Candidate(office, this.#world)
+    this.#candidates.add(candidate)
     // In an outage there is no connection that would.
     const letGo = this.#world.keepAlive()
     try {
-      return await new Candidate(office, this.#world).lead(work, resolved.signal)
+      return await candidate.lead(work, resolved.signal)
     } finally {
+      this.#candidates.delete(candidate)
       letGo()
     }
   }
@@ -174,7 +176,10 @@ export class QueueLocks implements Locks<FencedLease> {
   }
 
   async #close(): Promise<void> {
-    this.#end.abort(lockError('LOCK_CLOSED', 'the locks were closed'))
+    const reason = lockError('LOCK_CLOSED', 'the locks were closed')
+    this.#end.come(() => reason)
+    // Before any lock goes: a leader's work may hold others.
+    await Promise.all([...this.#candidates].map((candidate) => candidate.resign(reason)))
     await Promise.all([...this.#holds].map((hold) => hold.close()))
     await this.#sessions.close()
     await this.#engine.close()
@@ -193,7 +198,7 @@ export class QueueLocks implements Locks<FencedLease> {
   /** Of whichever session is alive when they are used: what they say outlives it. */
   #records(what: string, ttlMs: number): Records & { there(): Promise<Records> } {
     const there = async (): Promise<Records> => {
-      this.#end.signal.throwIfAborted()
+      this.#end.throwIfCome()
       const { records } = (await this.#sessions.get(ttlMs)).engine
       if (records) return records
       throw lockError('LOCK_NOT_FENCED', `${what}: ${this.#engine.url} can forget what it confirmed`)
@@ -208,10 +213,10 @@ export class QueueLocks implements Locks<FencedLease> {
   /** Whoever waits within a handler waits no longer than the call that is handled. */
   #patience({ timeoutMs, signal }: ResolvedLockOptions, what: string): Patience {
     const call = runningCall()
-    const signals = [this.#end.signal, signal, call?.signal].filter((each) => each !== undefined)
+    const signals = [signal, call?.signal].filter((each) => each !== undefined)
     const leftMs = Math.max(1, call?.remainingMs() ?? timeoutMs)
     const limitMs = Math.min(timeoutMs, leftMs)
-    return new Patience(this.#world, limitMs, signals, (queued) =>
+    return new Patience(this.#world, limitMs, this.#end, signals, (queued) =>
       queued
         ? lockError('LOCK_TIMEOUT', `${what}: others held it for ${limitMs} ms`)
         : lockError('LOCK_UNREACHABLE', `${what}: ${this.#engine.url} did not answer within ${limitMs} ms`),
@@ -228,12 +233,12 @@ export class QueueLocks implements Locks<FencedLease> {
   /** In another session if one ends meanwhile. */
   async #hold({ what, queue, kind, permits }: Asked, ttlMs: number, patience: Patience): Promise<Hold> {
     for (;;) {
-      patience.signal.throwIfAborted()
+      patience.limit.throwIfCome()
       const session = await patience.await(this.#sessions.get(ttlMs))
-      const place = { id: randomBytes(PLACE_ID_BYTES).toString('hex'), kind }
+      const place = { id: newPlaceId(), kind }
       try {
         const entered = await acquire(session, { what, queue, place, permits }, patience, this.#world)
-        if (!session.alive || patience.signal.aborted) {
+        if (!session.alive || patience.limit.hasCome) {
           void session.leave(queue, place)
           continue
         }
@@ -243,7 +248,7 @@ export class QueueLocks implements Locks<FencedLease> {
         hold.onLeft(() => this.#holds.delete(hold))
         return hold
       } catch (error) {
-        if (session.alive || patience.signal.aborted) throw error
+        if (session.alive || patience.limit.hasCome) throw error
       }
     }
   }
@@ -258,6 +263,12 @@ function askedFor(method: string, name: string, kind: PlaceKind, permits = 1): A
     kind,
     permits,
   }
+}
+
+/** 64 random bits in hex. Node draws entropy for many UUIDs at once, and for `randomBytes` each time. */
+function newPlaceId(): string {
+  const uuid = randomUUID()
+  return uuid.slice(0, 8) + uuid.slice(-8)
 }
 
 function hasDoubles(names: readonly string[]): boolean {

@@ -29,7 +29,7 @@ export async function takeWorkerNumber(
   const first = world.draw(count)
   for (;;) {
     for (let step = 0; step < count; step++) {
-      patience.signal.throwIfAborted()
+      patience.limit.throwIfCome()
       const taken = await tryNumber(locks, space, (first + step) % count, world)
       if (taken !== undefined) return taken
     }

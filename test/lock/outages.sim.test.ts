@@ -189,3 +189,41 @@ describe('a counter', () => {
     expect(await stage.settled(counter.add(1))).toBe(1)
   })
 })
+
+describe('a leader whose locks are closed', () => {
+  it('is told, and has no successor before its work has ended', async () => {
+    const stage = new Stage()
+    const { locks } = stage.join()
+    const story: string[] = []
+    const leading = locks.lead('office', async (term) => {
+      await untilOver(term)
+      story.push(term.signal.reason.code)
+      await stage.sleep(TTL_MS * 0.8)
+      story.push('work ends')
+    })
+    await stage.run(TTL_MS)
+    const next = stage.join().locks.lead('office', async () => story.push('successor'))
+    await stage.run(TTL_MS)
+    const [end] = await stage.settled(Promise.allSettled([leading, locks.close(), next]))
+    expect(story).toEqual(['LOCK_CLOSED', 'work ends', 'successor'])
+    expect(end).toMatchObject({ reason: { code: 'LOCK_CLOSED' } })
+  })
+
+  it('by its own work does not wait for itself for ever', async () => {
+    const stage = new Stage()
+    const { locks } = stage.join()
+    const leading = locks.lead('office', () => locks.close())
+    await expect(stage.settled(leading)).rejects.toMatchObject({ code: 'LOCK_CLOSED' })
+  })
+})
+
+it('a lease whose signal is first asked for after its end says why it ended', async () => {
+  const stage = new Stage()
+  const { process, locks } = stage.join()
+  const leases = await stage.settled(Promise.all([locks.lock('closed'), locks.lock('lost')]))
+  await stage.settled(leases[0].close())
+  process.freeze(2 * TTL_MS)
+  await stage.run(3 * TTL_MS)
+  await stage.settled(leases[1].close())
+  expect(leases.map(({ signal }) => signal.reason.code)).toEqual(['LOCK_RELEASED', 'LOCK_LOST'])
+})

@@ -100,4 +100,13 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     tests: ['test/lock/outages.sim.test.ts'],
     title: 'stands again after an outage',
   },
+  {
+    id: 'lock is closed under a leader at work',
+    file: 'src/lock/candidate.ts',
+    find: '[this.#working]',
+    replace: '[]',
+    why: 'Two leaders would work at once whenever one shuts down.',
+    tests: ['test/lock/outages.sim.test.ts'],
+    title: 'whose locks are closed',
+  },
 ]

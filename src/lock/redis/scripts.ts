@@ -5,10 +5,11 @@ import { type RedisScript, redisScript } from '../../engines/index.ts'
  * server), and those that have passed on. The keys go with the last place. Each script drops the places of the dead
  * first; a message on the channel of a place tells whoever waits for it.
  */
-const BEGIN = `
+const NOW = `
 local places, ends, passed = KEYS[1], KEYS[2], KEYS[3]
 local time = redis.call('TIME')
-local now = time[1] * 1000 + math.floor(time[2] / 1000)
+local now = time[1] * 1000 + math.floor(time[2] / 1000)`
+const SWEEP = `
 local function drop(place)
   redis.call('ZREM', places, place)
   redis.call('ZREM', ends, place)
@@ -21,9 +22,17 @@ local function keep()
 end
 for _, dead in ipairs(redis.call('ZRANGEBYSCORE', ends, '-inf', now)) do drop(dead) end
 `
+const BEGIN = `${NOW}${SWEEP}`
 
-/** Arguments: the place, its life in ms. Gives all places in order of arrival. */
-export const ENTER: RedisScript = redisScript(`${BEGIN}
+/** Arguments: the place, its life in ms. Gives all places in order of arrival. A free lock takes half the commands. */
+export const ENTER: RedisScript = redisScript(`${NOW}
+if redis.call('EXISTS', places, ends) == 0 then
+  redis.call('ZADD', places, '1', ARGV[1])
+  redis.call('ZADD', ends, now + ARGV[2], ARGV[1])
+  redis.call('PEXPIREAT', places, now + ARGV[2])
+  redis.call('PEXPIREAT', ends, now + ARGV[2])
+  return {ARGV[1]}
+end${SWEEP}
 if not redis.call('ZSCORE', places, ARGV[1]) then
   local last = redis.call('ZRANGE', places, -1, -1, 'WITHSCORES')[2] or 0
   redis.call('ZADD', places, last + 1, ARGV[1])
@@ -45,8 +54,10 @@ end
 keep()
 return gone`)
 
-/** Argument: the place. */
-export const LEAVE: RedisScript = redisScript(`${BEGIN}
+/** Argument: the place. The only one of a queue has nobody to tell. */
+export const LEAVE: RedisScript = redisScript(`
+local first = redis.call('ZRANGE', KEYS[1], '0', '1')
+if #first == 1 and first[1] == ARGV[1] then return redis.call('DEL', unpack(KEYS)) end${BEGIN}
 drop(ARGV[1])`)
 
 /** Argument: the place. */

@@ -102,7 +102,7 @@ export const create2: WriteOperation<CreateRequest, Create2Reply> & {
       return {
         what,
         as: operationOf(options),
-        request: requestOf(what, { ...options, path, data }, paths),
+        request: requestOf(what, { path, data, ...options }, paths),
         options,
         result: (reply) => ({ path: paths.outside(reply.path), stat: reply.stat }),
       }
