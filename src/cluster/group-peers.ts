@@ -42,6 +42,9 @@ export interface GroupOwner {
   ): void
   request(request: LeaderRequest, ended: (end: ProposalEnd) => void): void
   snapshotArrived(snapshot: ArrivedSnapshot): void
+  leader(): NodeId | undefined
+  /** Counts something that a peer sent and that was not taken. */
+  dropped(reason: string): void
   fail(error: unknown): void
 }
 

@@ -55,6 +55,8 @@ export interface ReplicaSetup<Output> {
   readonly machine: ReplicatedStateMachine<Output>
   /** Handed to every `apply`. */
   readonly output: Output
+  /** Becomes `ignored`, for an `output` that counts there too. */
+  readonly ignored?: Map<string, number>
   /** The other nodes; none where one is enough. */
   readonly peers?: ReplicaPeers
   /** A peer's snapshot took the place of the state: what happened in between was not told to `output`. */
@@ -80,7 +82,7 @@ export interface ReplicaSetup<Output> {
  */
 export class Replica<Output> implements AsyncClosable {
   /** Inputs that the log had no use for, by reason. */
-  readonly ignored: Map<string, number> = new Map()
+  readonly ignored: Map<string, number>
   readonly #setup: ReplicaSetup<Output>
   readonly #options: Required<ReplicaOptions>
   readonly #stream: LogStream
@@ -107,6 +109,7 @@ export class Replica<Output> implements AsyncClosable {
   private constructor(setup: ReplicaSetup<Output>, stream: LogStream, recovered: RecoveredState) {
     const { machine, snapshots, peers, world } = setup
     this.#setup = setup
+    this.ignored = setup.ignored ?? new Map()
     this.#options = resolveReplicaOptions(setup.options, peers !== undefined)
     this.#stream = stream
     this.#applied = new AppliedIndex(recovered.snapshotIndex)
@@ -128,6 +131,8 @@ export class Replica<Output> implements AsyncClosable {
         input: (input) => this.#input(input),
         request: (request, ended) => this.#askedByPeer(request, ended),
         snapshotArrived: (snapshot) => void this.#snapshotArrived(snapshot),
+        leader: () => this.status().leader,
+        dropped: (reason) => this.#out.dropped(reason),
         fail,
       },
     })

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import { effort, firstSeed } from '../effort.ts'
 import { runChaos } from './simulation/chaos.ts'
+import { runDiskChaos } from './simulation/disk-chaos.ts'
 
 const GIVEN = process.env['FENBU_SEED']
 const SEEDS = GIVEN === undefined ? Math.max(4, Math.round(24 * effort)) : 1
@@ -23,7 +24,8 @@ const SHARES: Readonly<Record<string, number>> = {
 test('whatever befalls three servers, nothing acknowledged is lost, and the map is linearizable', async () => {
   const shares = new Map<string, number>()
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++)
-    for (const what of await ran(seed)) shares.set(what, (shares.get(what) ?? 0) + 1)
+    for (const what of await ran(seed, runChaos(seed, ['a', 'b', 'c'])))
+      shares.set(what, (shares.get(what) ?? 0) + 1)
   if (GIVEN !== undefined) return
   // Allowing for chance where there are few runs.
   const scarce = Object.entries(SHARES).filter(([what, share]) => {
@@ -33,9 +35,37 @@ test('whatever befalls three servers, nothing acknowledged is lost, and the map 
   expect(scarce, `in ${SEEDS} seeds from ${firstSeed}`).toEqual([])
 }, 600_000)
 
-async function ran(seed: number): Promise<ReadonlySet<string>> {
+const DAMAGE = [
+  'bit rot',
+  'bad sector',
+  'misdirected write',
+  'damaged log detected',
+  'damaged snapshot detected',
+]
+const TEARS = ['torn tail', 'lost write', 'reordered sectors']
+const ERRORS = ['failed datasync', 'failed write', 'failed read', 'stopped for an error of the disk']
+/** What has not happened in so many runs is not tested. */
+const DISK_SEEDS_MAX = 300
+
+test.each([
+  [
+    'one decays, the others go on with all that was acknowledged',
+    1,
+    [...TEARS, ...ERRORS, '2 go on', '3 go on'],
+  ],
+  ['all decay, each server has what it acknowledged or names the damage', 3, ['a majority refuses to start']],
+])('where disks tear and fail, and %s', async (_, decayingDisks, wanted) => {
+  const missing = new Set(GIVEN === undefined ? ['put ok', 'get ok', ...DAMAGE, ...wanted] : [])
+  for (let runs = 0; runs < SEEDS / 3 || (missing.size > 0 && runs < DISK_SEEDS_MAX); runs++) {
+    const seed = firstSeed + runs
+    for (const what of await ran(seed, runDiskChaos(seed, decayingDisks))) missing.delete(what)
+  }
+  expect([...missing], `in the seeds from ${firstSeed}`).toEqual([])
+})
+
+async function ran(seed: number, run: Promise<ReadonlySet<string>>): Promise<ReadonlySet<string>> {
   try {
-    return await runChaos(seed, ['a', 'b', 'c'])
+    return await run
   } catch (cause) {
     throw new Error(`FENBU_SEED=${seed} repeats it: ${cause}`, { cause })
   }

@@ -87,7 +87,7 @@ it('a stranger with another state than the members is no reason for a node to st
     level: 1,
     snapshots: {} as SnapshotStore,
     world: { clock: time.clock, timers: time.timers },
-    owner: { input: () => undefined } as unknown as GroupOwner,
+    owner: { input: () => undefined, dropped: () => undefined } as unknown as GroupOwner,
   })
   replica.members([attacked!.member, honest!.member])
   replica.applied(512, () => 1)
@@ -107,11 +107,24 @@ it('a stranger with another state than the members is no reason for a node to st
 })
 
 it('a hello that would fill the memory is refused before it is remembered', async () => {
-  const { listener } = await PeerNode.open('attacked')
+  const { listener, peers } = await PeerNode.open('attacked')
   const socket = connect(listener.address.port)
   socket.write(Buffer.concat([peerProtocol.preface, frameOf({ ...HELLO, life: 'x'.repeat(1_000_000) })]))
   const answer = Buffer.concat(await socket.toArray()).toString('latin1')
   expect(answer).toContain('CLUSTER_PROTOCOL_VIOLATION')
+  expect([...peers.refused]).toEqual([['CLUSTER_PROTOCOL_VIOLATION', 1]])
+})
+
+it.each([
+  ['another cluster', { lane: 0, clusterId: 'other' }, 'CLUSTER_FOREIGN'],
+  ['an older format', { versionMin: 0, versionMax: 0 }, 'CLUSTER_VERSION_MISMATCH'],
+])('a node of %s is refused and counted', async (_, fields, code) => {
+  const { listener, peers } = await PeerNode.open('attacked')
+  const socket = connect(listener.address.port)
+  const proof = frameOf({ type: 'proof', proof: new Uint8Array(0) })
+  socket.write(Buffer.concat([peerProtocol.preface, frameOf({ ...HELLO, ...fields }), proof]))
+  await socket.toArray()
+  expect([...peers.refused]).toEqual([[code, 1]])
 })
 
 it('a visitor who names address after address does not make a node connect to all of them', async () => {

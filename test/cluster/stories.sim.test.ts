@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { isFenbuError } from '../../src/base/index.ts'
 import { refoundGroup } from '../../src/cluster/index.ts'
+import { decodeGroupFrame, encodeGroupFrame } from '../../src/cluster/peers/group/group-frames.ts'
 import type { MapResult } from '../../src/kv/core/index.ts'
 import { openMapGroup } from '../../src/kv/server/index.ts'
 import { restoredLog } from '../../src/server/restoration.ts'
@@ -274,4 +275,72 @@ test('the lead is handed to who has it already, since another group of that serv
   const leader = cluster.leader!
   for (const node of cluster.nodes) await cluster.settled(node.map!.replica.transfer(leader.member.id))
   expect(cluster.leader).toBe(leader)
+})
+
+test('an entry that the map cannot read is counted by every server, and stops none', async () => {
+  const cluster = await started(['a', 'b', 'c'])
+  await cluster.settled(cluster.leader!.map!.replica.propose(Uint8Array.of(0, 0, 0, 1, 99)))
+  for (const node of cluster.nodes) {
+    await cluster.settled(put(node, 'key', 'later'))
+    expect(node.map!.replica.ignored.get('an entry that this version cannot read')).toBe(1)
+  }
+})
+
+test('a node that knows the secret and is no member can neither propose nor send a snapshot', async () => {
+  const cluster = await started(['a', 'b', 'c'])
+  const { member, map } = cluster.leader!
+  const { epoch, lastIndex } = map!.status()
+  const stranger = cluster.newcomer('stranger', 'x')
+  stranger.start()
+  await cluster.until(() => stranger.map !== undefined)
+  await cluster.settled(stranger.map!.close())
+  const way = stranger.peers!.group('kv hosts', { message: () => undefined, request: () => undefined })
+  way.members([member])
+  await cluster.until(() => stranger.peers!.status()[0]!.connected)
+  for (const frame of [
+    { type: 'propose', epoch, data: Uint8Array.of(1) },
+    { type: 'part', offset: 0, bytes: Uint8Array.of(1) },
+  ] as const) {
+    const answer = await cluster.settled(
+      new Promise<Uint8Array | undefined>((resolve) =>
+        way.request(member.id, encodeGroupFrame(frame), resolve),
+      ),
+    )
+    expect(decodeGroupFrame(answer!)).toMatchObject({ reason: expect.stringContaining('x is no member') })
+  }
+  expect([map!.replica.ignored.get('request of a stranger'), map!.status().lastIndex]).toEqual([2, lastIndex])
+})
+
+test('a server that was away follows a leader that joined meanwhile, and takes its snapshot', async () => {
+  const cluster = await started(['a', 'b', 'c'], 20)
+  await cluster.settled(put(cluster.leader!, 'key', 'first'))
+  const away = follower(cluster)
+  away.kill(false)
+  const newcomer = cluster.newcomer('away', 'd')
+  newcomer.start()
+  const { replica } = cluster.leader!.map!
+  await cluster.settled(
+    replica.changeMembers(
+      cluster.nodes.map(({ member }) => member),
+      [],
+    ),
+  )
+  await cluster.settled(replica.transfer(newcomer.member.id))
+  for (let i = 0; i < 150; i++) await cluster.settled(put(newcomer, 'key', `${i}`))
+  away.start()
+  await cluster.until(() => away.map?.appliedIndex === newcomer.map!.appliedIndex, 3_000)
+  expect([away.snapshotsInstalled, cluster.leader!.member.id, cluster.problems]).toEqual([1, 'd', []])
+})
+
+test('a leader whose snapshot has decayed stops with file and offset, instead of sending it for ever', async () => {
+  const cluster = await started(['a', 'b', 'c'], 20)
+  const [leader, late] = [cluster.leader!, follower(cluster)]
+  late.kill(false)
+  for (let i = 0; i < 90; i++) await cluster.settled(put(leader, `key ${i}`, 'x'))
+  await cluster.run(200)
+  const file = `kv/snapshots/${leader.disk.list('kv/snapshots').at(-1)}`
+  leader.disk.flipBit(file, 100)
+  late.start()
+  await cluster.until(() => cluster.problems.length > 0, 5_000)
+  expect(leader.map!.replica.failure?.message).toContain(`${file}: damaged at byte`)
 })

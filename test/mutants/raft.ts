@@ -565,4 +565,22 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     tests: SIMULATION,
     title: 'raft-leases swarm',
   },
+  {
+    id: 'Raft: a stranger deposes a leader that is well',
+    file: 'src/consensus/raft/sender-rules.ts',
+    find: 'objectionToStranger(message, isLoyal)',
+    replace: 'undefined',
+    why: 'A server that was removed and forgotten could keep the others from working.',
+    tests: ['test/consensus/raft/scenarios.golden.test.ts'],
+    title: 'stranger deposes nobody',
+  },
+  {
+    id: 'Raft: any term of a member is believed',
+    file: 'src/consensus/raft/sender-rules.ts',
+    find: 'isLoyal || !showsElection(message)',
+    replace: 'isLoyal',
+    why: 'One damaged number would use up the terms of a cluster for good.',
+    tests: ['test/consensus/raft/scenarios.golden.test.ts'],
+    title: 'far ahead without leader',
+  },
 ]

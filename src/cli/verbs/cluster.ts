@@ -114,10 +114,13 @@ function show(report: NodeReport): void {
     connectionOf(member, report, group),
   ])
   process.stdout.write(formatTable(COLUMNS, rows, process.stdout.isTTY === true))
-  for (const { name, ignored = {} } of report.groups) {
-    const counts = Object.entries(ignored).map(([reason, count]) => `${reason} (${count})`)
-    if (counts.length > 0) process.stderr.write(`${name} has ignored: ${counts.join(', ')}\n`)
-  }
+  for (const { name, ignored } of report.groups) showCounts(`${name} has ignored`, ignored)
+  showCounts('connections refused', report.refused)
+}
+
+function showCounts(what: string, byReason: Readonly<Record<string, number>> = {}): void {
+  const counts = Object.entries(byReason).map(([reason, count]) => `${reason} (${count})`)
+  if (counts.length > 0) process.stderr.write(`${what}: ${counts.join(', ')}\n`)
 }
 
 /** In the middle of a change those who leave still vote. */

@@ -132,6 +132,7 @@ export class ClusterNode implements AsyncClosable {
       founders: this.#founders,
       groups: [...this.#groups].map(([name, replica]) => groupReport(name, replica)),
       peers: this.peers.status(),
+      refused: Object.fromEntries(this.peers.refused),
     }
   }
 

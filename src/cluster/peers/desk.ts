@@ -25,6 +25,8 @@ export interface NodeReport {
   readonly founders: readonly NodeName[]
   readonly groups: readonly GroupReport[]
   readonly peers: readonly PeerStatus[]
+  /** Connections of nodes that it has refused since it started, by the code of the error. */
+  readonly refused?: Readonly<Record<string, number>>
 }
 
 /** One replicated log, as this server sees it. */
@@ -39,7 +41,7 @@ export interface GroupReport {
   readonly voters: readonly NodeName[]
   readonly outgoing: readonly NodeName[]
   readonly learners: readonly NodeName[]
-  /** Messages that the log had no use for since this server started, by reason; late ones come with every election. */
+  /** Messages and entries that were of no use since this server started, by reason; late ones come with every election. */
   readonly ignored: Readonly<Record<string, number>>
 }
 

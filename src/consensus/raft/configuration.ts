@@ -33,6 +33,11 @@ export class Configuration {
     return this.#pending.length === 0
   }
 
+  /** Whether it takes part, or does so until its removal is committed. */
+  knows(id: NodeId): boolean {
+    return isOneOf(this.latest.members, id) || isOneOf(this.#committed.members, id)
+  }
+
   isVoter(id: NodeId): boolean {
     return isVoterOf(this.latest.members, id)
   }
@@ -101,4 +106,9 @@ export function everyone({ voters, outgoing, learners }: Members): readonly Memb
 
 function isVoterOf(members: Members, id: NodeId): boolean {
   return votingGroups(members).some((group) => group.some((member) => member.id === id))
+}
+
+function isOneOf({ voters, outgoing, learners }: Members, id: NodeId): boolean {
+  const isIt = (member: Member): boolean => member.id === id
+  return voters.some(isIt) || outgoing.some(isIt) || learners.some(isIt)
 }

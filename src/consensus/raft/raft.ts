@@ -8,7 +8,7 @@
 //   §3.10         leadership transfer            leader.ts
 //   §4.1, §4.3    members, joint consensus       configuration.ts, members-change.ts, members-changer.ts
 //   §4.2.1        catching up new servers        catch-up.ts
-//   §4.2.3, §9.6  disruptive servers, pre-vote   election.ts
+//   §4.2.3, §9.6  disruptive servers, pre-vote   election.ts, sender-rules.ts
 //   §5            snapshots                      replication.ts, follower.ts
 //   §6.2          a leader without a majority    leader.ts
 //   §6.4          reads, leases                  read-batches.ts, follower-reads.ts, lease.ts
@@ -39,6 +39,7 @@ import type { RaftMessage } from './messages.ts'
 import { type About, NodeState, type RaftOutput } from './node-state.ts'
 import { type RaftOptions, resolveRaftOptions } from './options.ts'
 import { rejectProposal } from './proposals.ts'
+import { objectionToSender } from './sender-rules.ts'
 
 export interface RaftSetup {
   readonly id: NodeId
@@ -64,8 +65,6 @@ export interface RaftFingerprint {
 
 /** A deposed leader learns the end of its proposals from the next one; after this many election time-outs it gives up. */
 const PROPOSAL_PATIENCE = 8
-/** More elections than a node misses while all members that it knows are replaced. */
-const STRANGER_TERMS_AHEAD_MAX = 2 ** 16
 
 /**
  * One node of a group that agrees on a log by Raft (Ongaro, Consensus: Bridging Theory and Practice, 2014). This class
@@ -235,7 +234,7 @@ export class Raft implements ReplicatedLog<RaftMessage> {
   }
 
   #receive(from: NodeId, message: RaftMessage, out: RaftOutput): void {
-    const objection = objectionTo(message) ?? this.#objectionToTerm(from, message)
+    const objection = this.#objectionTo(from, message)
     if (objection) out.dropped(objection)
     else if (message.term < this.#state.term) this.#answerOutdated(from, message, out)
     else if (isDisturbance(message) && this.#isLoyal) out.dropped('loyal to the leader')
@@ -247,16 +246,8 @@ export class Raft implements ReplicatedLog<RaftMessage> {
     }
   }
 
-  /**
-   * A term is never taken back, so a stranger must not use them all up. Members are believed, or they might never meet in
-   * one term again; and so is anybody by a newcomer, who knows neither members nor how far they have come.
-   */
-  #objectionToTerm(from: NodeId, { term }: RaftMessage): string | undefined {
-    if (term - this.#state.term <= STRANGER_TERMS_AHEAD_MAX) return undefined
-    const known = everyone(this.#state.members)
-    return known.length === 0 || known.some(({ id }) => id === from)
-      ? undefined
-      : 'a stranger too many terms ahead'
+  #objectionTo(from: NodeId, message: RaftMessage): string | undefined {
+    return objectionTo(message) ?? objectionToSender(from, message, this.#state, this.#isLoyal)
   }
 
   /** A candidate does not wait again: it could not win because it was behind. */
@@ -329,7 +320,7 @@ export class Raft implements ReplicatedLog<RaftMessage> {
   }
 
   #snapshotArrived(from: NodeId, offer: RaftMessage, snapshot: SnapshotPosition, out: RaftOutput): void {
-    const objection = objectionTo(offer) ?? this.#objectionToTerm(from, offer)
+    const objection = this.#objectionTo(from, offer)
     if (offer.type !== 'snapshot-offer') out.dropped('a snapshot without an offer')
     else if (objection) out.dropped(objection)
     else if (snapshot.epoch > offer.term) out.dropped('a snapshot of a later term than its sender')

@@ -6,6 +6,8 @@ import { type Consistency, kvError, type MapEntry, MapMachine, type MapOutput } 
 import { type ChangeListener, type MapChange, MapProposer } from './map-proposer.ts'
 
 const STREAM = 'kv'
+/** One reason for all: those of the machine hold numbers from the entry, so there is no end of them. */
+const UNREADABLE = 'an entry that this version cannot read'
 /** Below the root of the server's data; snapshots go here. */
 const FOLDER = 'kv'
 /** More than the servers can hold ends them, and after a restart they end again: the data is the same. */
@@ -63,6 +65,7 @@ export class ReplicatedMap implements AsyncClosable {
   static async open(setup: ReplicatedMapSetup): Promise<ReplicatedMap> {
     const { world, wal, createLog, peers, onReplaced, onFailure, replica: options } = setup
     const machine = new MapMachine()
+    const ignored = new Map<string, number>()
     let replica: Replica<MapOutput> | undefined
     const proposer = new MapProposer(() => replica!, world.random.split('kv'))
     replica = await Replica.open<MapOutput>({
@@ -72,9 +75,10 @@ export class ReplicatedMap implements AsyncClosable {
       snapshots: await SnapshotStore.open(world, `${FOLDER}/snapshots`),
       createLog,
       machine,
+      ignored,
       output: {
         changed: (ticket, result) => proposer.applied(ticket, result),
-        ignored: () => undefined,
+        ignored: () => void ignored.set(UNREADABLE, (ignored.get(UNREADABLE) ?? 0) + 1),
       },
       ...(peers && { peers }),
       ...(onReplaced && { onReplaced }),

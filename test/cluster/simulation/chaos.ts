@@ -9,7 +9,7 @@ import type { VirtualNode } from './virtual-node.ts'
 
 const CLIENTS = 4
 /** After the last fault everything must work again within this time. */
-const RECOVERY_MS = 15_000
+export const RECOVERY_MS = 15_000
 
 /** One cluster under one seed: clients write and read, nodes die and are cut off; then all heals, and must agree. */
 export async function runChaos(seed: number, names: readonly string[]): Promise<ReadonlySet<string>> {
@@ -31,17 +31,26 @@ export async function runChaos(seed: number, names: readonly string[]): Promise<
   for (const node of cluster.nodes) if (!node.isUp) node.start()
   await cluster.until(() => cluster.isWell, RECOVERY_MS)
   await cluster.settled(Promise.all(running))
+  await checkAgreement(cluster, history)
+  checkHistory(cluster, history)
+  note(cluster, history, seen)
+  return seen
+}
+
+/** All nodes answer, and come to one state. */
+export async function checkAgreement(cluster: VirtualCluster<MapNode>, history: History): Promise<void> {
   await readAll(cluster, history)
   const applied = (): Set<number> => new Set(cluster.nodes.map(({ map }) => map!.appliedIndex))
   await cluster.until(() => applied().size === 1, RECOVERY_MS)
-  const problems = [...cluster.problems]
   const digests = new Set(cluster.nodes.map(({ map }) => map!.replica.digest()))
-  if (digests.size !== 1) problems.push(`the nodes have ${digests.size} states`)
+  if (digests.size !== 1) throw new Error(`the nodes have ${digests.size} states`)
+}
+
+export function checkHistory(cluster: VirtualCluster<MapNode>, history: History): void {
+  const problems = [...cluster.problems]
   const found = checkLinearizability(history.events, mapEntry)
   if (found.verdict !== 'legal') problems.push(JSON.stringify(found))
   if (problems.length > 0) throw new Error(problems.map(String).join('\n'))
-  note(cluster, history, seen)
-  return seen
 }
 
 /** Something happens to a node, or is mended. */
@@ -71,7 +80,7 @@ export function misfortune(cluster: VirtualCluster<VirtualNode>, random: Random,
 }
 
 /** Does one thing after another, at nodes that it chooses at random. */
-async function runClient(
+export async function runClient(
   cluster: VirtualCluster<MapNode>,
   history: History,
   random: Random,
@@ -90,7 +99,7 @@ async function runClient(
   }
 }
 
-function pause(cluster: VirtualCluster<MapNode>, ms: number): Promise<void> {
+export function pause(cluster: VirtualCluster<MapNode>, ms: number): Promise<void> {
   return new Promise((resolve) => void cluster.time.after(ms, resolve))
 }
 

@@ -75,6 +75,11 @@ export abstract class VirtualNode<P extends Part = Part> {
 
   protected abstract openPart(setup: PartSetup): Promise<P>
 
+  /** Something has failed that a server stops for. */
+  protected failed(error: unknown): void {
+    this.#plan.failed(error)
+  }
+
   /** Where the part keeps its snapshots. */
   protected abstract readonly snapshots: string
 
@@ -91,7 +96,7 @@ export abstract class VirtualNode<P extends Part = Part> {
     )
     this.#process = process
     this.#open(process).catch((error: unknown) => {
-      if (process.isAlive) this.#plan.failed(error)
+      if (process.isAlive) this.failed(error)
     })
   }
 
@@ -153,7 +158,7 @@ export abstract class VirtualNode<P extends Part = Part> {
     })
     // As a server does: the others are heard while it still reads what it has.
     this.#listen(process, addressOf(this.member), peers.service())
-    const { snapshotAfterEntries, firstMembers, failed } = this.#plan
+    const { snapshotAfterEntries, firstMembers } = this.#plan
     const part = await this.openPart({
       world,
       wal,
@@ -163,7 +168,7 @@ export abstract class VirtualNode<P extends Part = Part> {
           { id, life: world.random.uint32(), options: RAFT_OPTIONS, ...(firstMembers && { firstMembers }) },
           recovered,
         ),
-      onFailure: failed,
+      onFailure: (error) => this.failed(error),
       replica: { snapshotAfterEntries },
     })
     if (!process.isAlive) return

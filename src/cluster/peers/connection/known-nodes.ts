@@ -22,7 +22,7 @@ const NODES_MAX = 1_000
  * removed, a second one under the same identity, and one whose disk has forgotten what it once had.
  *
  * A node that nobody told this one of is let in: it may have joined while this one was away, and be the leader now
- * (Raft thesis §4.1, servers outside the configuration).
+ * (Raft thesis §4.1, servers outside the configuration). What it may say is up to each group (ADR 0130).
  */
 export class KnownNodes {
   readonly #self: NodeIdentity

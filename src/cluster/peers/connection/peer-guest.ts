@@ -31,6 +31,8 @@ export interface Host {
   message(guest: Guest, group: string, payload: Uint8Array): void
   request(guest: Guest, group: string, payload: Uint8Array, answer: (payload: Uint8Array) => void): void
   heardOf(guest: Guest, written: number): void
+  /** A connection is ended for what came over it. */
+  refused(code: string): void
   /** Everything it sent was taken, and no more will come over this connection. */
   left(guest: Guest, connection: Connection): void
 }
@@ -71,6 +73,7 @@ export class PeerGuest implements ConnectionHandler {
   }
 
   refused({ code, message }: FenbuError): void {
+    this.#host.refused(code)
     this.#write({ type: 'refusal', code, message })
   }
 

@@ -68,6 +68,8 @@ const STRANGERS_MAX = 16
 
 /** The other members of a cluster: many groups over one connection to each, and a second one for snapshots. */
 export class Peers implements AsyncClosable {
+  /** Connections that were ended for what came over them, by the code of the error. */
+  readonly refused: Map<string, number> = new Map()
   readonly #setup: PeersSetup
   readonly #options: ResolvedPeerOptions
   readonly #dialler: Dialler
@@ -120,6 +122,7 @@ export class Peers implements AsyncClosable {
         this.#groups.get(group)?.listener.message(guest.nodeId as NodeId, payload),
       request: (guest, group, payload, answer) => this.#request(guest, group, payload, answer),
       heardOf: (guest, written) => this.#known.heardOf(guest.nodeId, written),
+      refused: (code) => void this.refused.set(code, (this.refused.get(code) ?? 0) + 1),
       left: ({ lane, nodeId }, connection) => {
         if (lane === 'log' && this.#known.isVoiceOf(nodeId, connection)) this.#leftBy(nodeId as NodeId)
       },

@@ -69,3 +69,7 @@ export function decodeGroupFrame(bytes: Uint8Array): GroupFrame {
     throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `a peer's frame cannot be read: ${why}`, { cause })
   }
 }
+
+export function refusal(reason: string): GroupFrame {
+  return { type: 'ended', end: ENDS.indexOf('rejected'), index: 0, reason }
+}

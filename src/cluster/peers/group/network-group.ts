@@ -2,7 +2,7 @@ import type { Message, NodeId, ProposalEnd, WriteId } from '../../../consensus/i
 import type { GroupOwner, GroupPeers, GroupSetup, LeaderRequest, ReplicaPeers } from '../../group-peers.ts'
 import type { PeerGroup, Peers } from '../connection/peers.ts'
 import { DIGEST_EVERY, DigestComparison } from './digest-comparison.ts'
-import { decodeGroupFrame, ENDS, encodeGroupFrame, type GroupFrame } from './group-frames.ts'
+import { decodeGroupFrame, ENDS, encodeGroupFrame, type GroupFrame, refusal } from './group-frames.ts'
 import { SnapshotReceiver } from './snapshot-receiver.ts'
 import { SnapshotSender } from './snapshot-sender.ts'
 
@@ -148,16 +148,20 @@ class NetworkGroup implements GroupPeers {
   }
 
   #heard(from: NodeId, frame: GroupFrame): void {
-    // Whoever is no member may say what he likes: it is no reason to stop.
-    if (frame.type === 'digest') {
-      if (this.#others.includes(from)) this.#digests.heard(from, frame.index, frame.digest)
-    } else if (frame.type === 'level') {
-      this.#levels.set(from, frame.level)
-      if (frame.asks === 1) this.#tellLevel(from, 0)
-    }
+    if (frame.type === 'level' && frame.asks === 1) this.#tellLevel(from, 0)
+    // It is asked for its level again once it is a member.
+    if (!this.#others.includes(from)) this.#owner.dropped('report of a stranger')
+    else if (frame.type === 'digest') this.#digests.heard(from, frame.index, frame.digest)
+    else if (frame.type === 'level') this.#levels.set(from, frame.level)
   }
 
   #asked(from: NodeId, frame: GroupFrame, answer: (frame: GroupFrame) => void): void {
+    // A leader that this node does not know as a member yet has to bring it up to date.
+    if (!this.#others.includes(from) && from !== this.#owner.leader()) {
+      this.#owner.dropped('request of a stranger')
+      answer(refusal(`${from} is no member, as far as ${this.self} knows`))
+      return
+    }
     // An offer that cannot be read ends the connection, before anything is sent for it.
     if (frame.type === 'snapshot') this.#codec.decode(frame.offer)
     if (frame.type === 'snapshot' || frame.type === 'part') this.#receiver.take(from, frame, answer)

@@ -1,7 +1,7 @@
 import { isFenbuError } from '../../../base/index.ts'
 import type { NodeId, SnapshotPosition } from '../../../consensus/index.ts'
 import type { SnapshotArrival, SnapshotStore } from '../../../storage/index.ts'
-import { ENDS, type GroupFrame, type GroupFrameOf } from './group-frames.ts'
+import { type GroupFrame, type GroupFrameOf, refusal } from './group-frames.ts'
 
 /** A snapshot that is here as a whole, with the offer as it came. */
 export interface ReceivedSnapshot {
@@ -95,10 +95,6 @@ export class SnapshotReceiver {
       return false
     }
   }
-}
-
-function refusal(reason: string): GroupFrame {
-  return { type: 'ended', end: ENDS.indexOf('rejected'), index: 0, reason }
 }
 
 /** The offer may differ: terms go on. */

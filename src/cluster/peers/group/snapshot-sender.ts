@@ -83,10 +83,16 @@ export class SnapshotSender {
         await this.#pause()
         continue
       }
-      if (answer.type !== 'wanted' || answer.offset >= offer.bytes) return
+      if (answer.type !== 'wanted') return await this.#refused(next)
+      if (answer.offset >= offer.bytes) return
       if (next.type === 'part') retries = 0
       next = { type: 'part', offset: answer.offset, bytes: await file.read(answer.offset, PART_BYTES) }
     }
+  }
+
+  /** The file may have decayed here, and would be sent for ever: reading it rejects with file and offset then. */
+  async #refused({ type }: GroupFrame): Promise<void> {
+    if (type === 'part') await this.#snapshots.load({ add: () => undefined, finish: () => undefined })
   }
 
   #answer(to: NodeId, frame: GroupFrame): Promise<GroupFrame | undefined> {

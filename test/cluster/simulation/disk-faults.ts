@@ -1,0 +1,141 @@
+import type { Random } from '../../../src/base/index.ts'
+import { below, chance, pick } from '../../../src/sim/index.ts'
+import { SECTOR_BYTES } from '../../../src/sim/virtual-file.ts'
+import type { AilingNode } from './ailing-node.ts'
+import type { VirtualCluster } from './virtual-cluster.ts'
+
+interface Scene {
+  readonly cluster: VirtualCluster<AilingNode>
+  readonly node: AilingNode
+  readonly random: Random
+  /** What has really happened, not what was intended. */
+  readonly seen: Set<string>
+}
+
+export type DiskTrouble = (scene: Scene) => Promise<void>
+
+/** How long a fault waits for an operation to befall. */
+const AMBUSH_MS = 300
+/** In this time the log notes that its last batch was durable; damage to it is a torn write before (ADR 0002). */
+const MARK_MS = 30
+
+/** What leaves everything acknowledged as it is: any number of servers may suffer it. */
+export const MISHAPS: readonly DiskTrouble[] = [
+  tornWrite,
+  tornWrite,
+  (scene) => failure(scene, 'datasync'),
+  (scene) => failure(scene, 'write'),
+  (scene) => {
+    // Most is read at the start.
+    scene.node.kill(false)
+    scene.node.start()
+    return failure(scene, 'read')
+  },
+]
+
+/** What destroys acknowledged data. */
+export const DAMAGES: readonly DiskTrouble[] = [bitRot, badSector, misdirectedWrite]
+
+/** The power goes between a large write to the log and its sync. */
+async function tornWrite(scene: Scene): Promise<void> {
+  const { cluster, node, seen } = scene
+  let before: Uint8Array | undefined
+  await ambush(scene, (operation, path) => {
+    if (!path.endsWith('.wal')) return undefined
+    if (operation === 'write') before = node.disk.contents(path)
+    if (operation !== 'datasync' || !before) return undefined
+    const meant = node.disk.contents(path)!
+    const written = differingSectors(before, meant)
+    if (written.length < 4) return undefined
+    cluster.time.after(0, () => {
+      node.kill(true)
+      const lost = differingSectors(meant, node.disk.contents(path)!).filter((at) => written.includes(at))
+      const kept = written.filter((at) => !lost.includes(at))
+      if (lost.length > 0) seen.add(kept.length > 0 ? 'torn tail' : 'lost write')
+      if (Math.max(...kept) > Math.min(...lost)) seen.add('reordered sectors')
+    })
+    return 'none'
+  })
+}
+
+function failure(scene: Scene, failing: 'datasync' | 'write' | 'read'): Promise<void> {
+  let spared = below(scene.random, 8)
+  return ambush(scene, (operation, path) => {
+    if (operation !== failing || spared-- > 0) return undefined
+    scene.node.failing.add(path)
+    scene.seen.add(`failed ${failing}`)
+    return 'error'
+  })
+}
+
+function misdirectedWrite(scene: Scene): Promise<void> {
+  const { node, random, seen } = scene
+  return ambush(scene, (operation, path) => {
+    if (operation !== 'write' || !path.endsWith('.wal')) return undefined
+    node.disk.misdirectNext(path, pick(random, [-8, -1, 1, 8]) * SECTOR_BYTES)
+    node.damaged.add(path)
+    seen.add('misdirected write')
+    return 'none'
+  })
+}
+
+/** While the server is down: one that runs soon writes another. */
+export function rotSnapshot({ node, random }: Scene): void {
+  const [path, bytes] = [...node.copyOfDisk()].findLast(([name]) => name.endsWith('.snapshot')) ?? []
+  if (!path || !bytes) return
+  node.disk.flipBit(path, below(random, bytes.length))
+  node.damaged.add(path)
+}
+
+function bitRot(scene: Scene): Promise<void> {
+  return decay(scene, 'bit rot', (path, offset) => scene.node.disk.flipBit(path, offset))
+}
+
+function badSector(scene: Scene): Promise<void> {
+  return decay(scene, 'bad sector', (path, offset) => {
+    scene.node.disk.spoil(path, offset)
+    scene.node.failing.add(path)
+  })
+}
+
+/** Somewhere in what is written of the log or of the newest snapshot. */
+async function decay(
+  { cluster, node, random, seen }: Scene,
+  what: string,
+  damage: (path: string, offset: number) => void,
+): Promise<void> {
+  if (!node.map) return
+  const files = [...node.copyOfDisk()]
+  const snapshot = files.findLast(([path]) => path.endsWith('.snapshot'))
+  const segments = files.filter(([path]) => path.endsWith('.wal'))
+  const [path, bytes] = snapshot && chance(random, 0.5) ? snapshot : pick(random, segments)
+  damage(path, below(random, bytes.findLastIndex((byte) => byte !== 0) + 1))
+  node.damaged.add(path)
+  seen.add(what)
+  await cluster.run(MARK_MS)
+}
+
+/** Shows `strike` the operations of the disk until it says what one of them meets. */
+async function ambush(
+  { cluster, node }: Scene,
+  strike: (operation: string, path: string) => 'none' | 'error' | undefined,
+): Promise<void> {
+  const untilMs = cluster.time.nowMs + AMBUSH_MS
+  let isOver = false
+  node.disk.fault = (operation, path) => {
+    const fault = isOver ? undefined : strike(operation, path)
+    isOver ||= fault !== undefined
+    return fault ?? 'none'
+  }
+  await cluster.until(() => isOver || cluster.time.nowMs >= untilMs)
+  isOver = true
+  await cluster.run(MARK_MS)
+}
+
+function differingSectors(one: Uint8Array, other: Uint8Array): number[] {
+  const offsets: number[] = []
+  for (let at = 0; at < one.length; at += SECTOR_BYTES)
+    if (Buffer.compare(one.subarray(at, at + SECTOR_BYTES), other.subarray(at, at + SECTOR_BYTES)) !== 0)
+      offsets.push(at)
+  return offsets
+}
