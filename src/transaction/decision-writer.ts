@@ -5,6 +5,8 @@ import type { HeldOffice } from './decisions.ts'
 import { pause, type TransactionWorld } from './world.ts'
 
 const RETRY_MS = 200
+/** Decisions in one write: a replicated log takes no more than 1 MB at a time. */
+const DECISIONS_MAX = 200
 
 interface Waiting {
   readonly write: WriteId
@@ -76,8 +78,8 @@ export class DecisionWriter {
 
   async #run(): Promise<void> {
     while (this.#queue.length > 0 && !this.#isClosed) {
-      const batch = this.#queue
-      this.#queue = []
+      const next = this.#queue.filter(({ forced }) => forced)[DECISIONS_MAX]
+      const batch = this.#queue.splice(0, next ? this.#queue.indexOf(next) : this.#queue.length)
       const isAccepted = await this.#insist(batch.flatMap(({ records }) => records))
       if (isAccepted === undefined) return
       for (const { id } of batch) this.#answered(id, isAccepted)

@@ -12,6 +12,7 @@ export type TransactionErrorCode =
   | 'TX_DISK_FULL'
   | 'TX_FILE_FAILED'
   | 'TX_LOG_LOST'
+  | 'TX_LOG_FULL'
   | 'TX_WRONG_DATABASE'
   | 'TX_LOG_COPIED'
   | 'TX_PART_FORGOTTEN'
@@ -89,6 +90,12 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
       'A database has promised something to a process that the log does not know: that is lost, or another one.',
     remedy:
       'Name the right log. If it is gone, look what the other databases have done, and say so with fenbu tx resolve.',
+  },
+  TX_LOG_FULL: {
+    outcome: 'not-executed',
+    meaning:
+      'A replicated log does not take a step: the inputs are too large, or the steps of too many transactions wait.',
+    remedy: 'Give steps keys instead of documents; fenbu tx list shows which wait, and why.',
   },
   TX_WRONG_DATABASE: {
     outcome: 'not-executed',

@@ -1,4 +1,4 @@
-import { openPostgres, type PostgresClient } from '../engines/index.ts'
+import { type CoordinationClient, openPostgres, type PostgresClient } from '../engines/index.ts'
 import type { Decisions, DecisionView } from './decisions.ts'
 import type { TransactionsOptions } from './options.ts'
 import { PostgresDecisions, PostgresView } from './postgres/postgres-decisions.ts'
@@ -6,6 +6,7 @@ import { IDENTITY } from './postgres/postgres-dialect.ts'
 import { identityOfFile } from './sqlite/log-identity.ts'
 import { SqliteDecisions } from './sqlite/sqlite-decisions.ts'
 import { openSqlite, SqliteFile } from './sqlite/sqlite-file.ts'
+import { TreeDecisions } from './tree/tree-decisions.ts'
 
 type Log = TransactionsOptions['log']
 
@@ -15,6 +16,8 @@ export function openDecisions(
   databases: readonly string[],
   leaseMs: number,
 ): Promise<Decisions & Pick<DecisionView, 'holders'>> {
+  const tree = treeOf(log)
+  if (tree !== undefined) return TreeDecisions.open(tree, databases, leaseMs)
   const file = fileOf(log)
   return file === undefined
     ? PostgresDecisions.open(log as string | PostgresClient, databases, leaseMs)
@@ -23,6 +26,8 @@ export function openDecisions(
 
 /** The same, for those who only look. */
 export async function viewDecisions(log: Log): Promise<DecisionView> {
+  const tree = treeOf(log)
+  if (tree !== undefined) return TreeDecisions.view(tree)
   const file = fileOf(log)
   if (file !== undefined) return SqliteDecisions.open(file, [], 0)
   return new PostgresView(await openPostgres(log as string | PostgresClient))
@@ -30,6 +35,7 @@ export async function viewDecisions(log: Log): Promise<DecisionView> {
 
 /** Tells a log from its copies; undefined where nothing does. */
 export async function identityOfLog(log: Log): Promise<string | undefined> {
+  if (treeOf(log) !== undefined) return undefined
   const file = fileOf(log)
   if (file instanceof SqliteFile) return identityOfFile(file)
   if (file !== undefined) {
@@ -39,6 +45,12 @@ export async function identityOfLog(log: Log): Promise<string | undefined> {
   const engine = await openPostgres(log as string | PostgresClient)
   const [row] = await engine.query<{ id: string }>(IDENTITY).finally(() => engine.close())
   return row!.id
+}
+
+/** Undefined if it is a database. */
+function treeOf(log: Log): string | CoordinationClient | undefined {
+  if (typeof log === 'string') return /^(fenbu|zookeeper|embedded):/.test(log) ? log : undefined
+  return 'multi' in log ? log : undefined
 }
 
 /** Undefined if it is a PostgreSQL database. */

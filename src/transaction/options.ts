@@ -1,5 +1,5 @@
 import { booleanOption, checkKnownOptions, invalidOption, wholeNumberOption } from '../base/index.ts'
-import type { PostgresClient } from '../engines/index.ts'
+import type { CoordinationClient, PostgresClient } from '../engines/index.ts'
 import type { DatabaseHandle } from './handle.ts'
 import type { EventTopic } from './outbox.ts'
 import type { SqliteDatabase } from './sqlite/sqlite-file.ts'
@@ -9,9 +9,10 @@ export interface TransactionsOptions {
   /**
    * Where the decisions are kept: the URL of a PostgreSQL database (it may be one of those below) or of an SQLite file
    * (`sqlite:data/decisions.db`, which must be none of them); or a connected client of `pg` that nobody else uses, or
-   * what `openSqlite` gives. All processes that share databases name the same one.
+   * what `openSqlite` gives. Replicated: the URL of a cluster (`fenbu://a,b,c/shop`, `zookeeper://a,b,c/shop`), or a client
+   * of it such as `app.coordination`. All processes that share databases name the same one.
    */
-  readonly log: string | PostgresClient | SqliteDatabase
+  readonly log: string | PostgresClient | SqliteDatabase | CoordinationClient
   /**
    * Those that can take part, each under a name: pools of `pg` or `mysql2`, instances of Kysely, or
    * what `openSqlite` gives. Names are letters, digits, `_` and
@@ -77,12 +78,12 @@ const DAY_MS = 24 * 3_600_000
 export function resolveTransactionsOptions(options: TransactionsOptions): ResolvedTransactionsOptions {
   checkKnownOptions(WHERE, options, ['log', 'databases', 'topics', 'keys', ...Object.keys(TIMES)])
   const { log, databases, topics = [] } = options
-  if (typeof log !== 'string' && typeof log?.query !== 'function')
+  if (typeof log !== 'string' && !['query', 'multi'].some((method) => method in Object(log)))
     throw invalidOption(
       WHERE,
       'log',
       log,
-      'the URL of a PostgreSQL database or an SQLite file, or a connected client of pg',
+      'the URL of a PostgreSQL database or an SQLite file, of fenbu or ZooKeeper, or a client of one of them',
     )
   const names = Object.keys(databases ?? {})
   if (names.length === 0) throw invalidOption(WHERE, 'databases', databases, '{ name: pool, … }')

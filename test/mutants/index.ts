@@ -3,6 +3,7 @@ import { CHECKER_MUTANTS } from './checkers.ts'
 import { CLUSTER_MUTANTS } from './cluster.ts'
 import { CONNECTION_MUTANTS } from './connection.ts'
 import { COORDINATION_MUTANTS } from './coordination.ts'
+import { DECISION_MUTANTS } from './decisions.ts'
 import { GOVERNANCE_MUTANTS } from './governance.ts'
 import { ID_MUTANTS } from './id.ts'
 import { LOCK_MUTANTS } from './lock.ts'
@@ -37,6 +38,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MQ_CLIENT_MUTANTS,
   ...ATOMIC_COMMIT_MUTANTS,
   ...PAXOS_MUTANTS,
+  ...DECISION_MUTANTS,
   ...TRANSACTION_MUTANTS,
   ...TRANSACTION_CORE_MUTANTS,
 ]

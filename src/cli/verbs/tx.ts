@@ -97,7 +97,7 @@ export function txCommand(): Command {
 
 function withTargets(verb: Command): Command {
   return verb
-    .requiredOption('--log <url>', 'the database in which decisions are kept')
+    .requiredOption('--log <url>', 'where decisions are kept: a database, fenbu:// or zookeeper://')
     .requiredOption('--database <name=url>', 'one that takes part; may be given several times', collect)
 }
 

@@ -45,6 +45,10 @@ export class ClusterProcesses {
     return join(this.folder, `disk-${server}`, 'data')
   }
 
+  pid(server: number): number | undefined {
+    return this.#children[server]?.pid
+  }
+
   isUp(server: number): boolean {
     return this.#children[server] !== undefined
   }

@@ -1,0 +1,100 @@
+import { expect, it, onTestFinished } from 'vitest'
+import type { CoordinatorRecord, TransactionId } from '../../src/atomic-commit/index.ts'
+import type { NodeId } from '../../src/consensus/index.ts'
+import type { Decisions, DecisionView, HeldOffice } from '../../src/transaction/decisions.ts'
+import type { TransactionsOptions } from '../../src/transaction/index.ts'
+import { openDecisions, viewDecisions } from '../../src/transaction/open-decisions.ts'
+
+type Log = TransactionsOptions['log']
+
+/** No test lasts so long. */
+export const LEASE_MS = 3_600_000
+const REACH = ['left', 'left@1', 'right', 'right@2']
+
+/** One more process that is connected to the log. */
+export async function join(log: Log, reach = REACH, leaseMs = LEASE_MS): Promise<Decisions> {
+  const decisions = await openDecisions(log, reach, leaseMs)
+  onTestFinished(() => decisions.close())
+  return decisions
+}
+
+export async function viewOf(log: Log): Promise<DecisionView> {
+  const view = await viewDecisions(log)
+  onTestFinished(() => view.close())
+  return view
+}
+
+export function commitOf({ name }: HeldOffice, number: number): CoordinatorRecord & { type: 'commit' } {
+  const transaction = `${name}/1/${number}` as TransactionId
+  return { type: 'commit', transaction, participants: ['left', 'right'] as NodeId[] }
+}
+
+/** What every log of decisions does. `later` lets so much time pass for it. */
+export function itIsALogOfDecisions(
+  open: () => Promise<{ readonly log: Log; later(ms: number): Promise<unknown> }>,
+): void {
+  it('gives the next holder all that was decided, and takes nothing more from the last one', async () => {
+    const { log, later } = await open()
+    const [first, next] = [await (await join(log)).take(), await join(log)]
+    const [early, late] = [commitOf(first, 1), commitOf(first, 2)]
+    expect([await first.write([early]), await first.write([early])]).toEqual([true, true])
+    await later(LEASE_MS + 1)
+    const [second] = await next.takeAbandoned([], [])
+    expect(second).toMatchObject({ name: first.name, records: [{ type: 'office', epoch: 1 }, early] })
+    expect([await first.write([late]), await first.write([early]), await first.renew()]).toEqual([
+      false,
+      false,
+      false,
+    ])
+    await first.leave(true)
+    const view = await viewOf(log)
+    expect(await view.committed([early.transaction, late.transaction])).toEqual([early.transaction])
+    expect(await view.holders(REACH)).toEqual([
+      { name: first.name, epoch: 2, lives: true, isFinished: false, missing: [] },
+    ])
+  })
+
+  it('leaves an office to who renews it, and then gives it to one of those who ask', async () => {
+    const { log, later } = await open()
+    const [a, b, c] = [await join(log), await join(log), await join(log)]
+    const office = await a.take()
+    await later(LEASE_MS + 1)
+    expect(await office.renew()).toBe(true)
+    expect(await b.takeAbandoned([office.name], [])).toEqual([])
+    await later(LEASE_MS + 1)
+    expect(await a.takeAbandoned([], [office.name])).toEqual([])
+    expect((await Promise.all([b, c].map((each) => each.takeAbandoned([], [])))).flat()).toHaveLength(1)
+    expect((await a.take()).name).not.toBe(office.name)
+    expect(await a.known(['stranger', office.name])).toEqual([office.name])
+  })
+
+  it('does not grow: it forgets what has ended, and uses offices again', async () => {
+    const decisions = await join((await open()).log)
+    const office = await decisions.take()
+    const commits = Array.from({ length: 150 }, (_, at) => commitOf(office, at + 1))
+    await office.write(commits)
+    for (const ended of [commits.slice(1), commits.slice(0, 1)])
+      await office.write(ended.map(({ transaction }) => ({ type: 'end', transaction })))
+    await office.leave(true)
+    expect(await decisions.takeAbandoned([], [])).toEqual([])
+    const [asked] = await decisions.takeAbandoned([office.name], [])
+    await asked!.leave(true)
+    expect(await decisions.take()).toMatchObject({
+      name: office.name,
+      records: [{ type: 'office', epoch: 2 }],
+    })
+  })
+
+  it('gives an office only to who has its very databases, until one is said to be replaced', async () => {
+    const { log, later } = await open()
+    await (await join(log)).take()
+    const reach = ['left', 'left@1', 'right', 'right@3']
+    const [other, view] = [await join(log, reach), await viewOf(log)]
+    await view.forgetIdentity('right')
+    await later(LEASE_MS + 1)
+    expect(await view.holders(reach)).toMatchObject([{ lives: false, missing: ['right@2'] }])
+    expect(await other.takeAbandoned([], [])).toEqual([])
+    await view.forgetIdentity('right')
+    expect(await other.takeAbandoned([], [])).toHaveLength(1)
+  })
+}

@@ -1,0 +1,162 @@
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import type { WriteId } from '../../src/consensus/index.ts'
+import { coordinationError } from '../../src/coordination/core/index.ts'
+import type { CoordinationClient } from '../../src/coordination/index.ts'
+import { startServer, type TestServer } from '../../src/testing/index.ts'
+import { DecisionWriter } from '../../src/transaction/decision-writer.ts'
+import { listInDoubt, openSqlite } from '../../src/transaction/index.ts'
+import { HOLDERS, SAGAS } from '../../src/transaction/tree/log-tree.ts'
+import { NODE_WORLD } from '../../src/transaction/world.ts'
+import { commitOf, itIsALogOfDecisions, join, LEASE_MS, viewOf } from './decisions-contract.ts'
+import { add, move, openFileBank } from './file-bank.ts'
+import { altered, itKeepsALogInItsTree, openTree } from './tree-log.ts'
+
+let server: TestServer
+beforeAll(async () => {
+  server = await startServer({ only: ['coordination'], tickMs: 2_000 })
+})
+afterAll(() => server.close())
+
+const STEP = { number: 1, name: 'take', input: '1', hasConfirm: false }
+
+describe('the log in an SQLite file', () => {
+  itIsALogOfDecisions(async () => {
+    const log = await openSqlite((await openFileBank()).log)
+    onTestFinished(() => log.close())
+    return {
+      log,
+      later: (ms) => log.query('update fenbu_coordinator set lease_ends_ms = lease_ends_ms - $1', [ms]),
+    }
+  })
+})
+
+describe('the log in the tree of fenbu', () => {
+  itKeepsALogInItsTree(() => server.url)
+
+  it('commits once where the answer to the decision is lost', async () => {
+    const [bank, { log }] = [await openFileBank(), openTree(server.url)]
+    const multi = vi.fn(log.multi)
+    const transactions = await bank.start({ log: altered(log, { multi }) })
+    multi.mockClear().mockImplementationOnce(async (steps) => {
+      await log.multi(steps)
+      throw coordinationError('COORDINATION_CONNECTION_LOSS', 'the connection ended before the reply')
+    })
+    await move(transactions, bank)
+    expect([multi.mock.calls.length, await bank.balances()]).toEqual([2, [90, 110]])
+  })
+
+  it('does not believe a server that lags that there is no such saga', async () => {
+    const { log } = openTree(server.url)
+    const { client, moveOn } = lagging(log)
+    const { sagas } = await join(client)
+    await sagas.add('a/1/1', [STEP])
+    moveOn()
+    expect(await sagas.decide('a/1/1', 'confirm')).toMatchObject({ decision: 'confirm' })
+    moveOn()
+    expect(await sagas.decisionOf('a/1/1')).toBe('confirm')
+  })
+
+  it('takes over nothing with what a new session has read from a server that lags', async () => {
+    const { log, later } = openTree(server.url)
+    const office = await (await join(log)).take()
+    await office.write([commitOf(office, 1)])
+    await later(LEASE_MS + 1)
+    const { client, moveOn } = lagging(log)
+    const children: CoordinationClient['children'] = (path) => {
+      if (path.endsWith(office.name)) moveOn()
+      return client.children(path)
+    }
+    const next = await join(altered(client, { children }))
+    await expect(next.takeAbandoned([], [])).rejects.toMatchObject({ code: 'TX_UNAVAILABLE' })
+  })
+
+  it('lists an office that changes hands while it is read', async () => {
+    const { log } = openTree(server.url)
+    const decisions = await join(log)
+    await (await decisions.take()).leave(false)
+    const get = vi.fn(log.get).mockImplementationOnce((path) => decisions.take().then(() => log.get(path)))
+    expect(await (await viewOf(altered(log, { get }))).holders([])).toMatchObject([{ epoch: 2 }])
+  })
+
+  it('has one holder of an office also when a backup gives the same epoch again', async () => {
+    const { log } = openTree(server.url)
+    const decisions = await join(log)
+    const holder = async (): Promise<string> => `${HOLDERS}/${(await log.children(HOLDERS)).children[0]}`
+    await (await decisions.take()).leave(true)
+    const backup = { path: await holder(), ...(await log.get(await holder())) }
+    const before = await decisions.take()
+    await log.delete(await holder())
+    await log.create(backup.path, backup.data)
+    expect((await decisions.take()).records).toEqual(before.records)
+    expect(await before.write([commitOf(before, 1)])).toBe(false)
+  })
+
+  it('ends nothing that was promised when it is lost, and says so', async () => {
+    const [bank, { log }] = [await openFileBank(), openTree(server.url)]
+    const transactions = await bank.start({ log })
+    const moved = transactions.run(async (tx) => {
+      await add(tx, bank.left, -10)
+      await add(tx, bank.right, 10)
+      await removeAll(log, '/fenbu')
+    })
+    await expect(moved).rejects.toMatchObject({ code: 'TX_ABORTED' })
+    await expect(move(transactions, bank)).rejects.toThrow('there is no log of decisions')
+    const targets = { log, databases: { left: bank.left, right: bank.right } }
+    await expect(listInDoubt(targets)).rejects.toMatchObject({ code: 'TX_LOG_LOST' })
+    expect((await bank.start({ log })).problems.join()).toContain('which the log does not know')
+    expect(await listInDoubt(targets)).toMatchObject([{ state: 'unknown', databases: ['left', 'right'] }])
+  })
+
+  it('takes more decisions at a time than a packet holds', async () => {
+    const office = await (await join(openTree(server.url).log)).take()
+    const participants = Array(20).fill('d'.repeat(60))
+    const answers: boolean[] = []
+    const writer = new DecisionWriter(office, NODE_WORLD, (_, isAccepted) => answers.push(isAccepted))
+    onTestFinished(async () => void (await writer.close()))
+    for (let id = 1; id <= 1_000; id++)
+      writer.write({ id: id as WriteId, forced: true, records: [{ ...commitOf(office, id), participants }] })
+    await vi.waitUntil(() => answers.length === 1_000 || writer.problem, { timeout: 60_000 })
+    expect(answers).toEqual(Array(1_000).fill(true))
+  })
+
+  it('refuses steps that are too large or too many to be read again', async () => {
+    const { log } = openTree(server.url)
+    const { sagas } = await join(log)
+    const full = { code: 'TX_LOG_FULL', outcome: 'not-executed' }
+    await expect(sagas.add('a/1/1', [{ ...STEP, input: 'x'.repeat(600_000) }])).rejects.toMatchObject(full)
+    const another = {
+      type: 'create',
+      path: `${SAGAS}/`,
+      data: new Uint8Array(),
+      mode: 'persistent-sequential',
+    }
+    for (let thousands = 0; thousands < 10; thousands++) await log.multi(Array(1_000).fill(another))
+    await expect(sagas.add('a/1/1', [STEP])).rejects.toMatchObject(full)
+  })
+})
+
+/** After `moveOn` the client has a new session, with a server that knows no node until something is written through it. */
+function lagging(log: CoordinationClient): { readonly client: CoordinationClient; moveOn(): void } {
+  let [id, lags] = [1n, false]
+  return {
+    client: altered(log, {
+      get session() {
+        return { id, timeoutMs: 10_000, count: Number(id) }
+      },
+      get: (path) => log.get(lags ? '/not-yet' : path),
+      set(...values) {
+        lags = false
+        return log.set(...values)
+      },
+    }),
+    moveOn() {
+      id++
+      lags = true
+    },
+  }
+}
+
+async function removeAll(client: CoordinationClient, path: string): Promise<void> {
+  for (const name of (await client.children(path)).children) await removeAll(client, `${path}/${name}`)
+  await client.delete(path)
+}

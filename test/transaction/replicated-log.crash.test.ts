@@ -1,0 +1,75 @@
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { fenbu } from '../cli/command-line.ts'
+import { ClusterProcesses } from '../cluster/processes/cluster-processes.ts'
+import { loopbackPlaces } from '../cluster/processes/places.ts'
+import { type FileBank, move, openFileBank } from './file-bank.ts'
+
+const WAIT = { timeout: 60_000, interval: 200 }
+const [UNDONE, DONE] = [
+  [100, 100],
+  [90, 110],
+]
+
+let cluster: ClusterProcesses
+beforeAll(async () => {
+  cluster = await ClusterProcesses.start(await loopbackPlaces(3))
+})
+afterAll(() => cluster?.close())
+
+describe('a log on three servers, whose leader is killed with -9 together with the coordinator', () => {
+  it.each([
+    ['before', 'the decision is sent', [UNDONE]],
+    ['while', 'the decision is on its way', [UNDONE, DONE]],
+  ])('keeps the books %s %s, and takes the next one', async (when, _, ends) => {
+    const bank = await crash(when)
+    const transactions = await bank.start({ log: bank.log })
+    await vi.waitFor(async () => expect(await bank.prepared()).toBe(0), WAIT)
+    const [left, right] = await bank.balances()
+    expect(ends).toContainEqual([left, right])
+    await move(transactions, bank)
+    expect(await bank.balances()).toEqual([left - 10, right + 10])
+  })
+
+  it('has a decision that it has confirmed, which fenbu tx shows and carries out', async () => {
+    const { log, folder, balances } = await crash('after')
+    const files = ['left', 'right'].flatMap((name) => ['--database', `${name}=sqlite:${folder}/${name}.db`])
+    const tx = async (...words: string[]): Promise<string> =>
+      (await fenbu('tx', ...words, '--log', log, ...files)).stdout
+    const [{ gid }] = JSON.parse(await tx('list', '--json'))
+    expect(await tx('show', gid)).toContain('is committed')
+    expect(await tx('resolve')).toBe('1 finished\n')
+    expect(await balances()).toEqual(DONE)
+  })
+
+  it('is called unfit by fenbu doctor when the majority is gone', async () => {
+    expect((await fenbu('doctor', urlOf('any'))).stdout).toContain(': well')
+    const leader = await cluster.leader('coordination')
+    await Promise.all([leader, (leader + 1) % 3].map((server) => cluster.kill(server)))
+    expect((await fenbu('doctor', urlOf('any'), '--timeout-ms', '1500')).stdout).toContain('UNFIT')
+  })
+})
+
+function urlOf(path: string): string {
+  return `fenbu://${cluster.places.addresses.join()}/${path}`
+}
+
+/** Both files have promised. The server stays dead until the test is over. */
+async function crash(when: string): Promise<FileBank> {
+  const bank = { ...(await openFileBank()), log: urlOf(when) }
+  const leader = await cluster.leader('coordination')
+  const child = fork('test/transaction/dying-with-leader.mjs', [
+    bank.folder,
+    bank.log,
+    when,
+    `${cluster.pid(leader)}`,
+  ])
+  onTestFinished(() => void child.kill('SIGKILL'))
+  expect(await once(child, 'exit')).toEqual([null, 'SIGKILL'])
+  await cluster.ended(leader)
+  onTestFinished(() => cluster.start(leader))
+  await cluster.leader('coordination')
+  expect([await bank.prepared(), await bank.balances()]).toEqual([2, UNDONE])
+  return bank
+}
