@@ -85,7 +85,18 @@ function unfit(what: string, todo: string): Finding {
 async function examineCoordination(url: string, { tls, ...options }: ExaminationOptions): Promise<Answer> {
   const engine = await openCoordinationEngine(url, tls && { tls })
   try {
-    return { version: await engine.version(options), findings: [] }
+    const version = await engine.version(options)
+    // One server says what it is; a session takes a majority.
+    const findings = await engine.ready(options).then(
+      () => [],
+      (error) => [
+        unfit(
+          `it opens no session: ${shownError(error)}`,
+          'start a majority of its servers; check the credentials',
+        ),
+      ],
+    )
+    return { version, findings }
   } finally {
     await engine.close()
   }
