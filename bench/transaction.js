@@ -19,6 +19,7 @@ const AT_A_TIME = [1, 16]
 const ACCOUNTS = 16_000
 const WAYS = {
   fenbu: 'fenbu',
+  lastAgent: 'fenbu with `lastAgent`: one is prepared',
   raw: '2PC by hand, decisions in a file',
   plain: 'two plain commits, not atomic',
 }
@@ -55,8 +56,8 @@ async function openPools(urlOf) {
   return pools
 }
 
-async function fenbuTransfers(log, [left, right]) {
-  const transactions = await connect({ log, databases: { left, right } })
+async function fenbuTransfers(log, [left, right], lastAgent) {
+  const transactions = await connect({ log, databases: { left, right }, lastAgent })
   const text = 'update account set balance = balance + $1 where id = $2'
   const transfer = (account) =>
     transactions.run((tx) =>
@@ -86,9 +87,15 @@ export async function run({ log, quick }) {
     const pools = await openPools(postgres.urlOf)
     closing.push(...pools.map((pool) => () => pool.end()))
     const fenbu = await fenbuTransfers(postgres.urlOf('left'), pools)
+    const last = await fenbuTransfers(postgres.urlOf('left'), pools, 'left')
     const raw = await rawTwoPhase(pools, join(folder, 'decisions'))
-    closing.unshift(fenbu.close, raw.close)
-    const ways = { fenbu: fenbu.transfer, raw: raw.transfer, plain: plainCommits(pools) }
+    closing.unshift(fenbu.close, last.close, raw.close)
+    const ways = {
+      fenbu: fenbu.transfer,
+      lastAgent: last.transfer,
+      raw: raw.transfer,
+      plain: plainCommits(pools),
+    }
     const rates = Object.fromEntries(Object.keys(ways).map((way) => [way, { 1: [], 16: [] }]))
     for (let round = 0; round <= rounds; round++) {
       log(round === 0 ? 'warming up' : `round ${round} of ${rounds}`)
@@ -106,6 +113,8 @@ export async function run({ log, quick }) {
       ratios: {
         raw2pc1: ratio('raw', 1),
         raw2pc16: ratio('raw', 16),
+        lastAgent1: ratio('lastAgent', 1),
+        lastAgent16: ratio('lastAgent', 16),
         plain1: ratio('plain', 1),
         plain16: ratio('plain', 16),
       },
@@ -135,7 +144,8 @@ export function report({ ratios, perSecond, versions }) {
   return `${table(head, rows)}
 
 An update in each of two databases of one PostgreSQL, which syncs what it confirms. The goal is 0.95 of what two-phase commit by
-hand does, whose decisions are synced into a file that no other process reads: after a crash nobody finishes them.
+hand does, whose decisions are synced into a file that no other process reads: after a crash nobody finishes them. Both
+prepare both databases.
 
 pg ${versions.pg}`
 }

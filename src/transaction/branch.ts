@@ -1,6 +1,7 @@
 import type { TransactionId, Vote } from '../atomic-commit/index.ts'
 import type { Database, Dialect, Look, Part, PartLimits, Session } from './database.ts'
 import { txError } from './errors.ts'
+import type { LastAgent } from './last-agent.ts'
 
 /** The application's own function, which works on the connections of a transaction. */
 export interface Work {
@@ -111,6 +112,42 @@ export class Branch {
         if (isPrepared) this.#release(true)
         else await this.#rollBack()
         return isPrepared ? 'forgotten' : 'no'
+      }
+    })
+  }
+
+  /** The last agent promises nothing: its `yes` leaves the part open for `commitLast`. Undefined if it was asked before. */
+  standBy(agent: LastAgent): Promise<Vote | undefined> {
+    return this.#inTurn(async () => {
+      if (this.#look !== undefined || this.#state !== 'working') return undefined
+      try {
+        this.#look = await agent.look(this.#session!, this.#part)
+        if (this.#look.hasChanged) return 'yes'
+        await this.#dialect.commit(this.#session!, this.#part)
+        this.#finish()
+        return 'read-only'
+      } catch (error) {
+        this.problem = error
+        await this.#rollBack()
+        return 'no'
+      }
+    })
+  }
+
+  /** Ends the part of the last agent. False if the database has refused, undefined if it has not answered. */
+  commitLast(commit: (session: Session) => Promise<void>): Promise<boolean | undefined> {
+    return this.#inTurn(async () => {
+      if (this.#state !== 'working') return false
+      try {
+        await commit(this.#session!)
+        this.#finish()
+        return true
+      } catch (error) {
+        this.problem = error
+        const isRefused = this.#dialect.isRefusal(error)
+        if (isRefused) await this.#rollBack()
+        else this.#finish(true)
+        return isRefused ? false : undefined
       }
     })
   }

@@ -49,7 +49,8 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
   if (all.length > 1) await Promise.all(all.map(checkThatItPrepares))
   await Promise.all(all.map((each) => withSession(each, async (session) => each.dialect.mark?.(session))))
   const reach = await reachOf(resolved.log, all)
-  const decisions = await openDecisions(resolved.log, reach, resolved.leaseMs)
+  const lastAgent = all.find(({ name }) => name === resolved.lastAgent)
+  const decisions = await openDecisions(resolved.log, reach, resolved.leaseMs, lastAgent)
   const transactions = new Transactions(decisions, databases, resolved, NODE_WORLD)
   try {
     const holders = await decisions.holders(reach)

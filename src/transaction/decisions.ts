@@ -1,5 +1,6 @@
 import type { CoordinatorRecord } from '../atomic-commit/index.ts'
 import type { AsyncClosable } from '../base/index.ts'
+import type { LastAgent } from './last-agent.ts'
 import type { SagaLog } from './saga-log.ts'
 
 /**
@@ -48,6 +49,8 @@ export interface HeldOffice {
   readonly name: string
   /** All that earlier holders have written. */
   readonly records: readonly CoordinatorRecord[]
+  /** Where one of the databases commits with the decision. */
+  readonly lastAgent?: LastAgent | undefined
   /** Why nothing can be kept any more, where that shows without a write. */
   readonly loss?: Error | undefined
   /** Writes all of them or none; false if somebody else holds the office, and then none. May be called again with the same. */

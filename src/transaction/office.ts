@@ -1,6 +1,8 @@
 import {
+  type CommitWrite,
   type Coordinator,
   type CoordinatorOutput,
+  type CoordinatorRecord,
   RECOVERED,
   type TransactionEnd,
   type TransactionId,
@@ -10,6 +12,7 @@ import {
 } from '../atomic-commit/index.ts'
 import { assert } from '../base/index.ts'
 import type { NodeId, RequestId, WriteId } from '../consensus/index.ts'
+import { AgentWriter } from './agent-writer.ts'
 import { Branch } from './branch.ts'
 import type { Database } from './database.ts'
 import { DecisionWriter } from './decision-writer.ts'
@@ -53,6 +56,7 @@ export class Office {
   readonly #world: TransactionWorld
   readonly #machine: Coordinator<TwoPhaseMessage>
   readonly #writer: DecisionWriter
+  readonly #agentWriter: AgentWriter | undefined
   readonly #requests = new Map<
     RequestId,
     { begun(id: TransactionId): void; rejected(reason: string): void }
@@ -86,10 +90,14 @@ export class Office {
     this.#writer = new DecisionWriter(held, world, (id, isAccepted) =>
       isAccepted ? this.#machine.step({ type: 'written', id }, this.#out) : this.#refused(id),
     )
+    this.#agentWriter = held.lastAgent && new AgentWriter(held.lastAgent, commitTimeoutMs, world)
     this.#out = {
-      persist: (write) => this.#writer.write(write),
+      persist: (write) => this.#persist(write),
       sendNow: (to, message) => void this.#tell(to, message),
-      sendAfter: (write, to, message) => this.#writer.after(write, () => void this.#tell(to, message)),
+      sendAfter: (write, to, message) => {
+        const tell = (): void => void this.#tell(to, message)
+        if (!this.#agentWriter?.after(message.transaction, tell)) this.#writer.after(write, tell)
+      },
       begun: (request, id) => this.#requests.get(request)!.begun(id),
       rejected: (request, reason) => this.#requests.get(request)!.rejected(reason),
       outcome: (id, end) => this.#ended(id, end),
@@ -118,6 +126,11 @@ export class Office {
   /** Parts that keep their rows locked because they could not be told how it ended. They are told again. */
   get stuck(): readonly Branch[] {
     return [...this.#branches(), ...this.#found.values()].filter(({ isStuck }) => isStuck)
+  }
+
+  /** Transactions of which it is not known whether the last agent has committed them, and why. It is asked again. */
+  get unanswered(): ReadonlyMap<TransactionId, unknown> {
+    return this.#agentWriter?.problems ?? new Map()
   }
 
   /** Fails with `TX_UNAVAILABLE`. */
@@ -188,6 +201,7 @@ export class Office {
   /** Gives back the connections, and leaves what is not finished to others. */
   async leave(): Promise<void> {
     const { isFinished, isLost } = this
+    this.#agentWriter?.close()
     const isWritten = await this.#writer.close()
     const free = Promise.all(this.#branches().map((branch) => branch.letGo())).then(() => {})
     await within(this.#world, LEAVE_MS, free, () => {})
@@ -210,6 +224,17 @@ export class Office {
       this.forgotten.set(id, partForgotten(id, databases))
   }
 
+  #persist(write: CommitWrite<CoordinatorRecord>): void {
+    const [id, record] = [write.id, write.records[0]!]
+    if (this.#agentWriter?.takes(record)) {
+      const branch = this.#branch(record.transaction, this.#agentWriter.agent.database as NodeId)
+      void this.#agentWriter.write(record, branch, (outcome) => {
+        if (outcome === 'superseded') this.#refused(id)
+        else this.#machine.step({ type: outcome === 'committed' ? 'written' : outcome, id }, this.#out)
+      })
+    } else this.#writer.write(write)
+  }
+
   #refused(id: WriteId): void {
     this.#machine.step({ type: 'refused', id }, this.#out)
     this.#isLost = this.#machine.status().isSuperseded
@@ -230,9 +255,14 @@ export class Office {
     if (message.type === 'abort') await branch.abort()
     else if (message.type === 'commit') this.#heard(to, transaction, (await branch.commit()) || undefined)
     else if (message.type === 'prepare') {
-      if (message.participants.length > 1) this.#vote(to, transaction, await branch.prepare())
+      if (message.participants.length > 1) this.#vote(to, transaction, await this.#prepare(branch))
       else this.#heard(to, transaction, await branch.commitAlone())
     } else assert(false, `a database is told no ${message.type}`)
+  }
+
+  #prepare(branch: Branch): Promise<Vote | 'forgotten' | undefined> {
+    const { lastAgent } = this.#held
+    return lastAgent?.database === branch.database ? branch.standBy(lastAgent) : branch.prepare()
   }
 
   #vote(from: NodeId, transaction: TransactionId, vote: Vote | 'forgotten' | undefined): void {
@@ -273,7 +303,8 @@ export class Office {
       const goneIn = branches.filter(({ wasGone }) => wasGone).map(({ database }) => database)
       if (end.type === 'committed' && goneIn.length > 0) void this.#noteForgotten(id, goneIn)
     })
-    const isUncertain = end.type === 'aborted' && this.#writer.isUncertain(id)
+    const isUncertain =
+      end.type === 'aborted' && (this.#writer.isUncertain(id) || this.#agentWriter?.isUncertain(id))
     open.end(isUncertain ? { type: 'unknown', reason: end.reason } : end)
   }
 }

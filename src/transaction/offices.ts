@@ -81,6 +81,8 @@ export class Offices {
     const unwritten = this.#present?.problem
     if (unwritten !== undefined) problems.set('decisions wait', unwritten)
     for (const [gid, error] of this.#present?.forgotten ?? []) problems.set(`${gid} needs repair`, error)
+    for (const [gid, why] of this.#present?.unanswered ?? [])
+      problems.set(`${gid} waits for the last agent`, why)
     for (const { stuck } of this.#offices.values())
       for (const { database, problem } of stuck)
         problems.set(`${database} does not end what it has prepared`, problem)

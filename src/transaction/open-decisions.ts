@@ -1,6 +1,8 @@
 import { type CoordinationClient, openPostgres, type PostgresClient } from '../engines/index.ts'
+import type { Database } from './database.ts'
 import type { Decisions, DecisionView } from './decisions.ts'
 import type { TransactionsOptions } from './options.ts'
+import { noLastAgent } from './postgres/postgres-agent.ts'
 import { PostgresDecisions, PostgresView } from './postgres/postgres-decisions.ts'
 import { IDENTITY } from './postgres/postgres-dialect.ts'
 import { identityOfFile } from './sqlite/log-identity.ts'
@@ -15,12 +17,13 @@ export function openDecisions(
   log: Log,
   databases: readonly string[],
   leaseMs: number,
+  lastAgent?: Database,
 ): Promise<Decisions & Pick<DecisionView, 'holders'>> {
-  const tree = treeOf(log)
+  const [tree, file] = [treeOf(log), fileOf(log)]
+  if (lastAgent && (tree ?? file)) throw noLastAgent(lastAgent.name)
   if (tree !== undefined) return TreeDecisions.open(tree, databases, leaseMs)
-  const file = fileOf(log)
   return file === undefined
-    ? PostgresDecisions.open(log as string | PostgresClient, databases, leaseMs)
+    ? PostgresDecisions.open(log as string | PostgresClient, databases, leaseMs, lastAgent)
     : SqliteDecisions.open(file, databases, leaseMs)
 }
 

@@ -19,6 +19,11 @@ export interface TransactionsOptions {
    * `-`, and the same in every process, since whoever recovers a transaction finds its databases by them.
    */
   readonly databases: Readonly<Record<string, DatabaseHandle>>
+  /**
+   * The name of the PostgreSQL database in which the log lies. Its part is then not prepared, and commits with the decision:
+   * two forced writes less. Its role must be allowed to write to the log. Default: none.
+   */
+  readonly lastAgent?: string | undefined
   /** Topics of `fenbu/mq` that `tx.publish` can be given. This process also sends what others have left for them. */
   readonly topics?: readonly EventTopic[]
   /** Where idempotency keys are kept; without this, `run` takes none. */
@@ -63,7 +68,9 @@ export interface RunOptions {
   readonly independent?: boolean
 }
 
-export interface ResolvedTransactionsOptions extends Required<Omit<TransactionsOptions, 'keys'>> {
+export interface ResolvedTransactionsOptions
+  extends Required<Omit<TransactionsOptions, 'keys' | 'lastAgent'>> {
+  readonly lastAgent?: string | undefined
   readonly keys?: Required<KeysOptions>
 }
 
@@ -76,8 +83,15 @@ const KEY = /^[^\p{Cc}\p{Cs}]{1,200}$/u
 const DAY_MS = 24 * 3_600_000
 
 export function resolveTransactionsOptions(options: TransactionsOptions): ResolvedTransactionsOptions {
-  checkKnownOptions(WHERE, options, ['log', 'databases', 'topics', 'keys', ...Object.keys(TIMES)])
-  const { log, databases, topics = [] } = options
+  checkKnownOptions(WHERE, options, [
+    'log',
+    'databases',
+    'lastAgent',
+    'topics',
+    'keys',
+    ...Object.keys(TIMES),
+  ])
+  const { log, databases, lastAgent, topics = [] } = options
   if (typeof log !== 'string' && !['query', 'multi'].some((method) => method in Object(log)))
     throw invalidOption(
       WHERE,
@@ -90,6 +104,8 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
   for (const name of names)
     if (!NAME.test(name))
       throw invalidOption(WHERE, 'the name of a database', name, 'up to 60 letters, digits, _ and -')
+  if (lastAgent !== undefined && !names.includes(lastAgent))
+    throw invalidOption(WHERE, 'lastAgent', lastAgent, `one of ${names.join(', ')}`)
   if (!Array.isArray(topics) || topics.some((topic) => typeof topic?.publish !== 'function'))
     throw invalidOption(WHERE, 'topics', topics, 'a list of topics of fenbu/mq')
   const time = (name: keyof typeof TIMES, min: number): number =>
@@ -97,6 +113,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
   return {
     log,
     databases,
+    lastAgent,
     topics,
     ...(options.keys !== undefined && { keys: resolveKeys(options.keys, databases) }),
     timeoutMs: time('timeoutMs', 1),

@@ -57,6 +57,22 @@ describe('a coordinator', () => {
     expect(out.of(core, { type: 'written', id: 1 as WriteId })).toEqual(['begun c/1/1'])
   })
 
+  test('takes back a decision whose last agent has rolled back, and never one that is durable', () => {
+    commit(A, B)
+    for (const node of [A, B]) hear(node, yes)
+    const [id, durable] = [2 as WriteId, core.clone()]
+    expect(out.of(core, { type: 'rolled-back', id })).toMatchInlineSnapshot(`
+      [
+        "abort to a",
+        "abort to b",
+        "c/1/1 aborted: the last agent did not commit",
+      ]
+    `)
+    expect(core.status()).toMatchObject({ undecided: [], unacknowledged: [] })
+    out.of(durable, { type: 'written', id })
+    expect(() => out.of(durable, { type: 'rolled-back', id })).toThrow('not durable')
+  })
+
   test('aborts what was left open, and what is given up', () => {
     out.of(core, { type: 'begin', request, nowMs: 0 })
     expect(out.of(core, { type: 'tick', nowMs: 60_000 })).toEqual([

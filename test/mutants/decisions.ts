@@ -1,6 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const TREE = ['test/transaction/decisions.test.ts']
+const AGENT = ['test/transaction/last-agent.interop.test.ts']
 
 export const DECISION_MUTANTS: readonly Mutant[] = [
   {
@@ -65,5 +66,50 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     why: 'After a burst nothing would ever be decided again.',
     tests: TREE,
     title: 'than a packet',
+  },
+  {
+    id: 'last agent of the decision log commits for a former holder',
+    file: 'src/transaction/postgres/postgres-agent.ts',
+    find: "' and epoch =",
+    replace: "' and epoch >=",
+    why: 'It would commit what the next holder has rolled back elsewhere.',
+    tests: AGENT,
+    title: 'takeover: read committed',
+  },
+  {
+    id: 'last agent of the decision log believes its snapshot of the office',
+    file: 'src/transaction/postgres/postgres-agent.ts',
+    find: ' for key share))',
+    replace: '))',
+    why: 'In repeatable read it would not see that another has taken over.',
+    tests: AGENT,
+    title: 'takeover: repeatable read',
+  },
+  {
+    id: 'last agent of the decision log is given up while its commit is under way',
+    file: 'src/transaction/postgres/postgres-agent.ts',
+    find: 'if (!part!.ended) return undefined',
+    replace: '',
+    why: 'The others would be rolled back, and it would commit after all.',
+    tests: AGENT,
+    title: 'is waited for',
+  },
+  {
+    id: 'last agent of the decision log is called aborted when its decision is forgotten',
+    file: 'src/transaction/postgres/postgres-agent.ts',
+    find: "else 'superseded'",
+    replace: "else 'rolled-back'",
+    why: 'Whoever runs it again would buy twice.',
+    tests: AGENT,
+    title: 'finished and forgotten',
+  },
+  {
+    id: 'last agent of the decision log lets the others commit before it has',
+    file: 'src/transaction/agent-writer.ts',
+    find: 'this.#uncertain.set(transaction, waiting)',
+    replace: 'this.#written.add(transaction)',
+    why: 'A deferred constraint would roll back one half.',
+    tests: AGENT,
+    title: 'rolls the others back',
   },
 ]

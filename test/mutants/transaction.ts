@@ -13,8 +13,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'transaction tells a decision before it is written',
     file: 'src/transaction/office.ts',
-    find: 'this.#writer.after(write, () => void this.#tell(to, message))',
-    replace: 'void this.#tell(to, message)',
+    find: 'this.#writer.after(write, tell)',
+    replace: 'tell()',
     why: 'After a crash the next coordinator would roll back what one database has committed already.',
     tests: TESTS,
   },

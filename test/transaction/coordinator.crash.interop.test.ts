@@ -22,6 +22,7 @@ interface CrashPoint {
   readonly when: 'before' | 'sent' | 'after'
   /** A statement that is never sent. */
   readonly holds?: string
+  readonly lastAgent?: 'left'
   /** Whose account is held until somebody recovers. */
   readonly locked: readonly ('left' | 'right')[]
   /** What plain reads see until then. */
@@ -70,6 +71,23 @@ const POINTS: readonly CrashPoint[] = [
   },
 ]
 
+const LAST = { lastAgent: 'left', dies: '^insert into public.fenbu_decision', locked: ['right'] } as const
+
+const LAST_AGENT_POINTS: readonly CrashPoint[] = [
+  { ...LAST, after: 'all but the last agent have promised', when: 'before', ends: 'aborted' },
+  { ...LAST, after: 'the last agent was told to commit', when: 'sent', seen: [90, 100], ends: 'committed' },
+  { ...LAST, after: 'the last agent has committed', when: 'after', seen: [90, 100], ends: 'committed' },
+  {
+    ...LAST,
+    after: 'the other one has followed the last agent',
+    dies: COMMIT.right,
+    when: 'after',
+    locked: [],
+    seen: [90, 110],
+    ends: 'committed',
+  },
+]
+
 type AnyBank = Bank<DatabaseHandle>
 
 const BANKS = [
@@ -78,7 +96,9 @@ const BANKS = [
 ] as const
 
 describe.each(BANKS)('a coordinator of %s that is killed with -9', (_, open) => {
-  const titled = POINTS.map((point) => [`after ${point.after}: ${point.ends}`, point] as const)
+  const titled = [...POINTS, ...LAST_AGENT_POINTS].map(
+    (point) => [`after ${point.after}: ${point.ends}`, point] as const,
+  )
   it.each(titled)('leaves nothing in doubt, %s', async (_, point) => {
     const bank = await open()
     await crash(bank, point)
@@ -112,10 +132,13 @@ describe.each(BANKS)('a coordinator of %s that is killed with -9', (_, open) => 
 })
 
 describe('a decision', () => {
-  it('is on disk also where the database says so before it is', async () => {
+  it.each([
+    ['by itself', { dies: DECIDE }],
+    ['with the last agent', LAST],
+  ])('is on disk %s also where the database says so before it is', async (_, plan) => {
     const bank = await server.open()
     await bank.left.query(`alter database ${bank.urls.left.split('/').at(-1)} set synchronous_commit = off`)
-    await crash(bank, { dies: DECIDE, when: 'after' })
+    await crash(bank, { ...plan, when: 'after' })
     await server.restart()
     await outliveLeases(bank)
     await recovered(bank)
@@ -141,6 +164,27 @@ describe.each(BANKS)('a coordinator of %s that is frozen', (_, open) => {
     slow.kill('SIGCONT')
     expect(await said).toEqual(['TX_ABORTED', undefined])
     expect(await bank.balances()).toEqual([100, 100])
+  })
+})
+
+describe('a coordinator that is frozen, and whose last agent', () => {
+  it.each([
+    ['is not told to commit yet', 'before', [100, 100], ['TX_ABORTED']],
+    ['was just told to commit', 'sent', [90, 110], ['committed', 'TX_OUTCOME_UNKNOWN']],
+  ] as const)('%s, keeps nobody from taking over', async (_, when, balances, answers) => {
+    const bank = await server.open()
+    const slow = start(bank, { ...LAST, when, signal: 'SIGSTOP' })
+    onTestFinished(() => void slow.kill('SIGKILL'))
+    const said = once(slow, 'message')
+    await vi.waitFor(async () => {
+      expect(await readFile(`/proc/${slow.pid}/stat`, 'utf8')).toContain(') T ')
+      expect((await bank.balances())[0]).toBe(balances[0])
+    }, WAIT)
+    await outliveLeases(bank)
+    await recovered(bank)
+    slow.kill('SIGCONT')
+    expect(answers).toContain((await said)[0])
+    expect(await bank.balances()).toEqual(balances)
   })
 })
 
@@ -220,7 +264,7 @@ async function expectSales(bank: Bank, expected: readonly string[]): Promise<voi
   }
 }
 
-type Plan = Pick<CrashPoint, 'dies' | 'when' | 'holds'> & {
+type Plan = Pick<CrashPoint, 'dies' | 'when' | 'holds' | 'lastAgent'> & {
   readonly signal?: 'SIGSTOP'
   readonly timeoutMs?: number
 }

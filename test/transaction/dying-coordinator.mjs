@@ -6,7 +6,7 @@ import pg from 'pg'
 import { connect } from '../../dist/transaction/index.js'
 
 const [leftUrl, rightUrl, plan] = process.argv.slice(2)
-const { dies, when, holds, signal = 'SIGKILL', timeoutMs = 30_000, by } = JSON.parse(plan)
+const { dies, when, holds, signal = 'SIGKILL', timeoutMs = 30_000, by, lastAgent } = JSON.parse(plan)
 let isDead = false
 const kill = () => {
   isDead = true
@@ -45,7 +45,7 @@ function poolOf(url) {
 }
 
 const [left, right] = [leftUrl, rightUrl].map(poolOf)
-const transactions = await connect({ log: leftUrl, databases: { left, right }, timeoutMs })
+const transactions = await connect({ log: leftUrl, databases: { left, right }, timeoutMs, lastAgent })
 const adds = (pool, amount) =>
   transactions.guarded(pool, async (tx) => {
     await (await tx.use(pool)).query('update account set balance = balance + $1', [amount])

@@ -191,11 +191,15 @@ describe('a transaction over two PostgreSQL databases', () => {
     expect([await limit(), await limit()]).toEqual(['50s', '50s'])
   })
 
-  it('takes Kysely beside a pool', async () => {
+  it.each([undefined, 'right'] as const)('takes Kysely beside a pool; last agent: %s', async (lastAgent) => {
     const bank = await server.open()
     const { Kysely, PostgresDialect } = (await clientOfOthers('kysely')) as KyselyPackage
     const right = new Kysely({ dialect: new PostgresDialect({ pool: bank.right }) })
-    const transactions = await connect({ log: bank.urls.left, databases: { left: bank.left, right } })
+    const transactions = await connect({
+      log: bank.urls[lastAgent ?? 'left'],
+      databases: { left: bank.left, right },
+      lastAgent,
+    })
     onTestFinished(() => transactions.close())
     await transactions.run(async (tx) => {
       await add(tx, bank.left, -10)

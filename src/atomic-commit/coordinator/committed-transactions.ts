@@ -1,3 +1,4 @@
+import { assert } from '../../base/index.ts'
 import type { NodeId, WriteId } from '../../consensus/index.ts'
 import { RECOVERED } from '../atomic-commit.ts'
 import type { CommitMessage } from '../messages.ts'
@@ -67,6 +68,17 @@ export class CommittedTransactions {
     if (id === undefined) return
     this.#recording.delete(write)
     out.outcome(id, { type: 'committed' })
+  }
+
+  /** Nobody has heard of a decision that was never durable, so it can be taken back. */
+  rolledBack(write: WriteId, out: Output): void {
+    const transaction = this.#recording.get(write)
+    assert(transaction !== undefined, 'only a decision that is not durable is taken back')
+    const { unacknowledged } = this.#transactions.get(transaction)!
+    this.#recording.delete(write)
+    this.forget(transaction)
+    for (const node of unacknowledged) out.sendNow(node, { type: 'abort', transaction })
+    out.outcome(transaction, { type: 'aborted', reason: 'the last agent did not commit' })
   }
 
   acknowledged(from: NodeId, id: TransactionId, out: Output): void {

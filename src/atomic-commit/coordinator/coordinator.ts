@@ -41,6 +41,11 @@ export type CoordinatorInput<M extends Message> =
   /** An operator knows that it will never come back: what it has not acknowledged need not be remembered for it. */
   | { readonly type: 'forget-participant'; readonly node: NodeId }
   | { readonly type: 'written'; readonly id: WriteId }
+  /**
+   * Only in two-phase commit: a decision was to be written with the commit of a participant, the last agent, and that has
+   * surely rolled back.
+   */
+  | { readonly type: 'rolled-back'; readonly id: WriteId }
   /** A shared store did not take the write, because another coordinator of this id is in office. */
   | { readonly type: 'refused'; readonly id: WriteId }
   | { readonly type: 'message'; readonly from: NodeId; readonly nowMs: number; readonly message: M }

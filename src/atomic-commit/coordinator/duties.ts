@@ -87,6 +87,9 @@ export class CoordinatorDuties {
         this.undecided.written(out)
         this.committed.written(input.id, out)
         break
+      case 'rolled-back':
+        this.committed.rolledBack(input.id, out)
+        break
       case 'refused':
         this.office.leave()
         this.undecided.leave(OUT_OF_OFFICE, out)

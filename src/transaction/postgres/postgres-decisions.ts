@@ -1,9 +1,12 @@
 import type { CoordinatorRecord, TransactionId } from '../../atomic-commit/index.ts'
 import type { NodeId } from '../../consensus/index.ts'
 import { openPostgres, type PostgresClient, type PostgresEngine } from '../../engines/index.ts'
+import type { Database } from '../database.ts'
 import type { Decisions, DecisionView, HeldOffice, Holder } from '../decisions.ts'
+import type { LastAgent } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
 import { SqlSagaLog } from '../sql-saga-log.ts'
+import { type AgentPlace, agentPlaceOf, PostgresAgent } from './postgres-agent.ts'
 import { SeveralConnections } from './several-connections.ts'
 import * as statements from './statements.ts'
 
@@ -24,13 +27,16 @@ export class PostgresDecisions implements Decisions {
   readonly #others: SeveralConnections
   readonly #databases: readonly string[]
   readonly #leaseMs: number
+  readonly #agent: AgentPlace | undefined
 
   private constructor(
     engine: PostgresEngine,
     others: SeveralConnections,
     databases: readonly string[],
     leaseMs: number,
+    agent: AgentPlace | undefined,
   ) {
+    this.#agent = agent
     this.sagas = sagasOf(others, leaseMs)
     this.#engine = engine
     this.#others = others
@@ -43,13 +49,15 @@ export class PostgresDecisions implements Decisions {
     to: string | PostgresClient,
     databases: readonly string[],
     leaseMs: number,
+    lastAgent?: Database,
   ): Promise<PostgresDecisions> {
     const engine = await openPostgres(to)
     try {
       // An application that may not make tables finds them made.
       const [found] = await engine.query<{ there: boolean }>(statements.IS_THERE)
       if (!found!.there) await engine.query(statements.SCHEMA)
-      return new PostgresDecisions(engine, await SeveralConnections.open(to), databases, leaseMs)
+      const agent = lastAgent && (await agentPlaceOf(engine, lastAgent))
+      return new PostgresDecisions(engine, await SeveralConnections.open(to), databases, leaseMs, agent)
     } catch (error) {
       await engine.close()
       throw error
@@ -96,7 +104,7 @@ export class PostgresDecisions implements Decisions {
     const records = decided.map(({ transaction, databases }): CoordinatorRecord => {
       return { type: 'commit', transaction, participants: databases }
     })
-    return new PostgresOffice(this.#engine, name, Number(epoch), records, this.#leaseMs)
+    return new PostgresOffice(this.#engine, name, Number(epoch), records, this.#leaseMs, this.#agent)
   }
 }
 
@@ -140,6 +148,7 @@ function sagasOf(connections: Pick<PostgresEngine, 'query'>, leaseMs: number): S
 class PostgresOffice implements HeldOffice {
   readonly name: string
   readonly records: readonly CoordinatorRecord[]
+  readonly lastAgent: LastAgent | undefined
   readonly #engine: PostgresEngine
   readonly #leaseMs: number
   readonly #epoch: number
@@ -152,8 +161,10 @@ class PostgresOffice implements HeldOffice {
     epoch: number,
     decided: readonly CoordinatorRecord[],
     leaseMs: number,
+    agent: AgentPlace | undefined,
   ) {
     this.name = name
+    this.lastAgent = agent && new PostgresAgent(engine, agent, name, epoch)
     // The coordinator takes the next epoch, which is this one: it was raised when the office was taken.
     this.records = [{ type: 'office', epoch: epoch - 1 }, ...decided]
     this.#engine = engine

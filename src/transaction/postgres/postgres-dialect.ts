@@ -64,8 +64,7 @@ export const postgresDialect: Dialect = {
     )
     const { xid, begun, server } = row!
     if (begun) return { hasChanged: xid !== null, xid, server }
-    const text = `the transaction in ${part.database} was ended by a commit or rollback within it`
-    throw txError('TX_ENDED_WITHIN', text)
+    throw endedWithin(part)
   },
 
   async prepareIfChanged(session: PostgresSession, part: Part): Promise<boolean> {
@@ -138,6 +137,13 @@ prepare transaction '${gid}'`)
     const [held] = await session.query<Held>(HELD, [gidOf(part)])
     return held
   },
+}
+
+export function endedWithin({ database }: Part): Error {
+  return txError(
+    'TX_ENDED_WITHIN',
+    `the transaction in ${database} was ended by a commit or rollback within it`,
+  )
 }
 
 function codeOf(error: unknown): unknown {

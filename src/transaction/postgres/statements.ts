@@ -1,6 +1,6 @@
 import { SAGA_COLUMNS, type SagaSql } from '../sql-saga-log.ts'
 
-/** A coordinator without `lease_ends` was left in good order. */
+/** A coordinator without `lease_ends` was left in good order. The unique index makes the epoch a key for row locks. */
 export const SCHEMA: string = `begin;
 select pg_advisory_xact_lock(hashtext('fenbu_coordinator'));
 create table if not exists fenbu_coordinator (
@@ -10,6 +10,7 @@ create table if not exists fenbu_coordinator (
   lease_ends timestamptz,
   lease_ms bigint
 );
+create unique index if not exists fenbu_coordinator_epoch on fenbu_coordinator (name, epoch);
 create table if not exists fenbu_decision (
   transaction text primary key,
   coordinator text not null,
@@ -21,10 +22,10 @@ create table if not exists fenbu_saga (${SAGA_COLUMNS});
 create index if not exists fenbu_saga_due on fenbu_saga (due_ms);
 commit`
 
-export const IS_THERE = `select to_regclass('fenbu_saga_due') is not null as there`
+export const IS_THERE = `select to_regclass('fenbu_coordinator_epoch') is not null as there`
 
 /** Databases may be set up to say that something is written before it is; a decision is not forgotten in a crash. */
-const ON_DISK = `case current_setting('synchronous_commit') when 'off'
+export const ON_DISK = `case current_setting('synchronous_commit') when 'off'
   then set_config('synchronous_commit', 'local', true) end as on_disk`
 
 export const SAGA_SQL: SagaSql = {

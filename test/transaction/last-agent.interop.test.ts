@@ -1,0 +1,197 @@
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { connect, type Transactions, type TransactionsOptions } from '../../src/transaction/index.ts'
+import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from './bank.ts'
+
+let server: BankServer
+beforeAll(async () => {
+  server = await startBankServer()
+})
+afterAll(() => server?.stop())
+
+const WAIT = { timeout: 30_000 }
+const DECIDE = /^insert into public.fenbu_decision/
+const [UNDONE, DONE] = [
+  [100, 100],
+  [90, 110],
+]
+const TAKE = 'update account set balance = balance - 10'
+const GIVE = 'update account set balance = balance + 10'
+const RENEW = `update fenbu_coordinator set lease_ends = now() + interval '1 h'`
+
+interface AgentBank extends Bank {
+  readonly transactions: Transactions
+  /** Does this on the left, and adds 10 on the right. */
+  move(text?: string): Promise<void>
+  /** The balances, once nothing is prepared. */
+  settled(): Promise<readonly number[]>
+  /** Another process takes the office, and finishes what it finds. */
+  takeOver(): Promise<void>
+}
+
+async function open(options: Partial<TransactionsOptions> = {}): Promise<AgentBank> {
+  const bank = await server.open()
+  const { urls, left, right } = bank
+  const common = { log: urls.left, databases: { left, right }, leaseMs: 3_600_000, lockTimeoutMs: 60_000 }
+  const transactions = await connect({ ...common, lastAgent: 'left', commitTimeoutMs: 60_000, ...options })
+  onTestFinished(() => transactions.close())
+  const settled = (): Promise<readonly number[]> =>
+    vi.waitUntil(async () => (await bank.prepared()) === 0 && bank.balances(), WAIT)
+  return {
+    ...bank,
+    transactions,
+    settled,
+    move: (text = TAKE) =>
+      transactions.run(async (tx) => {
+        await (await tx.use(left)).query(text)
+        await (await tx.use(right)).query(GIVE)
+      }),
+    async takeOver() {
+      await left.query(`update fenbu_coordinator set lease_ends = now() - interval '1 s'`)
+      const other = await connect({ ...common, leaseMs: 400 })
+      onTestFinished(() => other.close())
+      await settled()
+      await vi.waitUntil(async () => (await left.query('table fenbu_decision')).rowCount === 0, WAIT)
+    },
+  }
+}
+
+describe('the last agent', () => {
+  it.each([
+    [
+      undefined,
+      ['prepare transaction', 'prepare transaction', 'insert into', 'commit prepared', 'commit prepared'],
+    ],
+    ['left', ['prepare transaction', 'insert into', 'commit prepared']],
+  ])('saves two of five forced writes: lastAgent is %s', async (lastAgent, forced) => {
+    const { move, settled, transactions, left } = await open({ lastAgent })
+    const query = vi.spyOn(pg.Client.prototype, 'query')
+    onTestFinished(() => query.mockRestore())
+    await move()
+    expect(await settled()).toEqual(DONE)
+    const sent = JSON.stringify(query.mock.calls.map(([statement]) => statement))
+    expect(sent.match(/prepare transaction|insert into|commit prepared/g)).toEqual(forced)
+    await transactions.close()
+    expect((await left.query('table fenbu_decision')).rows).toEqual([])
+  })
+
+  it('rolls the others back if it cannot commit, and is rolled back if one of them cannot', async () => {
+    const { move, left, right, settled } = await open()
+    for (const [pool, balance] of [
+      [left, 90],
+      [right, 110],
+    ] as const) {
+      await pool.query(`alter table account add constraint once unique (balance) deferrable initially deferred;
+        create function twin() returns trigger language plpgsql as 'begin insert into account values (2, ${balance}); return new; end';
+        create trigger twin after update on account execute function twin()`)
+      await expect(move()).rejects.toMatchObject({ code: 'TX_ABORTED', cause: { constraint: 'once' } })
+      expect(await settled()).toEqual(UNDONE)
+      await pool.query('drop trigger twin on account')
+    }
+    await expect(move(`${TAKE}; rollback`)).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
+    expect(await settled()).toEqual(UNDONE)
+  })
+
+  it('finds the log from any search_path, and leaves the decision to it where it has only read', async () => {
+    const { move, settled } = await open()
+    await move(`${TAKE}; set local search_path = ''`)
+    await move('set transaction read only')
+    expect(await settled()).toEqual([90, 120])
+  })
+
+  it.each(['read committed', 'repeatable read', 'serializable'])(
+    'commits after a renewal of the lease, and not after a takeover: %s',
+    async (level) => {
+      const { move, left, settled, takeOver } = await open()
+      for (const client of await Promise.all(Array.from({ length: 10 }, () => left.connect()))) {
+        await client.query(`set default_transaction_isolation = '${level}'`)
+        client.release()
+      }
+      const renewal = interrupt(DECIDE, 'before', async () => {
+        await left.query(`begin isolation level read committed; ${RENEW}; commit`)
+      })
+      await move()
+      expect([renewal.hasHappened, await settled()]).toEqual([true, DONE])
+      vi.restoreAllMocks()
+      interrupt(DECIDE, 'before', takeOver)
+      await expect(move()).rejects.toMatchObject({
+        code: 'TX_ABORTED',
+        message: expect.stringMatching(/in office$/),
+      })
+      expect(await settled()).toEqual(DONE)
+    },
+  )
+
+  it.each([
+    ['before', 'TX_ABORTED', UNDONE],
+    ['lost', 'committed', DONE],
+  ] as const)(
+    'is asked how it ended when its server was killed with -9 (%s): %s',
+    async (when, end, balances) => {
+      // The other part loses its connection, too, and is ended when it is next looked for.
+      const { move, settled } = await open({ leaseMs: 1_000 })
+      const killed = interrupt(DECIDE, when, server.restart)
+      expect(
+        await move().then(
+          () => 'committed',
+          ({ code }) => code,
+        ),
+      ).toBe(end)
+      expect([killed.hasHappened, await settled()]).toEqual([true, balances])
+    },
+  )
+
+  it('is waited for while a commit without an answer is still under way', async () => {
+    const { move, left, transactions, settled, prepared } = await open({ commitTimeoutMs: 2_000 })
+    const obstacle = await left.connect()
+    onTestFinished(() => obstacle.release(true))
+    await obstacle.query('begin; lock fenbu_decision in exclusive mode')
+    const moved = move().then(
+      () => 'committed',
+      ({ code }) => code,
+    )
+    await vi.waitFor(() => expect(transactions.problems.join()).toContain('in left is still open'), WAIT)
+    expect(await prepared()).toBe(1)
+    await obstacle.query('rollback')
+    expect(await settled()).toEqual(DONE)
+    expect(['committed', 'TX_OUTCOME_UNKNOWN']).toContain(await moved)
+    expect(transactions.problems).toEqual([])
+  })
+
+  it('is not said to have rolled back what another process has finished and forgotten', async () => {
+    const { move, settled, takeOver } = await open()
+    interrupt(DECIDE, 'lost', takeOver)
+    await expect(move()).rejects.toMatchObject({ code: 'TX_OUTCOME_UNKNOWN' })
+    expect(await settled()).toEqual(DONE)
+  })
+
+  it('decides for steps, too', async () => {
+    const { urls, left, balances } = await server.open()
+    const transactions = await connect({ log: urls.left, databases: { left }, lastAgent: 'left' })
+    onTestFinished(() => transactions.close())
+    const [action, confirm, cancel] = [vi.fn(async () => {}), vi.fn(async () => {}), vi.fn(async () => {})]
+    const step = transactions.step('pay', { action, confirm, cancel })
+    const decision = interrupt(DECIDE, 'lost', async () => {})
+    await transactions.run(async (tx) => {
+      await tx.call(step, {})
+      await (await tx.use(left)).query(TAKE)
+    })
+    await vi.waitFor(() => expect(confirm).toHaveBeenCalled(), WAIT)
+    expect([decision.hasHappened, await balances()]).toEqual([true, [90, 100]])
+  })
+
+  it('is refused unless the log lies in it, and its role may write there', async () => {
+    const { urls, left, right } = await server.open()
+    const options = { log: urls.left, databases: { left, right }, lastAgent: 'left' }
+    await expect(connect({ ...options, lastAgent: 'middle' })).rejects.toThrow('one of left, right')
+    for (const log of [urls.right, 'fenbu://localhost'])
+      await expect(connect({ ...options, log })).rejects.toThrow('in which the log lies')
+    await left.query('create role clerk login')
+    const asClerk = { ...options, databases: { left: poolOf(urls.left.replace('postgres@', 'clerk@')) } }
+    await expect(connect(asClerk)).rejects.toThrow('whose role may insert into fenbu_decision')
+    await left.query(
+      'grant insert on fenbu_decision to clerk; grant select, update on fenbu_coordinator to clerk',
+    )
+    await (await connect(asClerk)).close()
+  })
+})
