@@ -2,6 +2,7 @@ export {
   type CoordinationClient,
   type CoordinationClientOptions,
   completeCoordinationUrl,
+  operations as coordinationOperations,
 } from '../coordination/client/index.ts'
 export { checkClientTls, nodeClock, nodeTimers, nodeUpkeep, type TlsOptions } from '../host/index.ts'
 export type { BrokerEngine } from './broker.ts'

@@ -9,6 +9,11 @@ export function claimMsOf(leaseMs: number): number {
   return Math.min(CLAIM_MS_MAX, Math.max(CLAIM_MS_MIN, 3 * leaseMs))
 }
 
+/** Whether what is due then may be claimed now. */
+export function isDue(dueMs: number, nowMs: number): boolean {
+  return dueMs <= nowMs || dueMs > nowMs + AHEAD_MS_MAX
+}
+
 /** The condition under which a row with the column `due_ms` may be claimed. */
 export function dueSql(nowMs: string): string {
   return `(due_ms <= ${nowMs} or due_ms > ${nowMs} + ${AHEAD_MS_MAX})`

@@ -8,6 +8,7 @@ import { IDENTITY } from './postgres/postgres-dialect.ts'
 import { identityOfFile } from './sqlite/log-identity.ts'
 import { SqliteDecisions } from './sqlite/sqlite-decisions.ts'
 import { openSqlite, SqliteFile } from './sqlite/sqlite-file.ts'
+import { LogTree } from './tree/log-tree.ts'
 import { TreeDecisions } from './tree/tree-decisions.ts'
 
 type Log = TransactionsOptions['log']
@@ -38,7 +39,12 @@ export async function viewDecisions(log: Log): Promise<DecisionView> {
 
 /** Tells a log from its copies; undefined where nothing does. */
 export async function identityOfLog(log: Log): Promise<string | undefined> {
-  if (treeOf(log) !== undefined) return undefined
+  const tree = treeOf(log)
+  if (tree !== undefined) {
+    const opened = await LogTree.open(tree)
+    await opened.close()
+    return opened.identity
+  }
   const file = fileOf(log)
   if (file instanceof SqliteFile) return identityOfFile(file)
   if (file !== undefined) {

@@ -68,6 +68,15 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     title: 'than a packet',
   },
   {
+    id: 'replicated decision log goes on in a backup',
+    file: 'src/transaction/tree/log-tree.ts',
+    find: 'identity !== this.identity',
+    replace: 'false',
+    why: 'What was decided after the backup would be rolled back.',
+    tests: TREE,
+    title: 'restored under it',
+  },
+  {
     id: 'last agent of the decision log commits for a former holder',
     file: 'src/transaction/postgres/postgres-agent.ts',
     find: "' and epoch =",

@@ -68,6 +68,16 @@ export function itIsALogOfDecisions(
     expect(await a.known(['stranger', office.name])).toEqual([office.name])
   })
 
+  it('waits no longer than a lease after its clock was set back', async () => {
+    const { log, later } = await open()
+    const decisions = await join(log)
+    await decisions.take()
+    await later(-24 * LEASE_MS)
+    expect(await decisions.takeAbandoned([], [])).toEqual([])
+    await later(LEASE_MS + 1)
+    expect(await decisions.takeAbandoned([], [])).toHaveLength(1)
+  })
+
   it('does not grow: it forgets what has ended, and uses offices again', async () => {
     const decisions = await join((await open()).log)
     const office = await decisions.take()

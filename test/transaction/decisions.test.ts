@@ -91,6 +91,23 @@ describe('the log in the tree of fenbu', () => {
     expect(await before.write([commitOf(before, 1)])).toBe(false)
   })
 
+  it('takes over nothing once a backup was restored under it', async () => {
+    const { log } = openTree(server.url)
+    const call = vi.fn(log.call.bind(log))
+    const decisions = await join(altered(log, { call: call as never }))
+    call.mockResolvedValue({ stat: { dataLength: 0, mzxid: 1n << 52n } })
+    await expect(decisions.takeAbandoned([], [])).rejects.toMatchObject({ code: 'TX_LOG_COPIED' })
+  })
+
+  it('hands on steps that were claimed before the clock was set back', async () => {
+    const { log, later } = openTree(server.url)
+    const { sagas } = await join(log)
+    await sagas.add('a/1/1', [STEP])
+    await sagas.decide('a/1/1', 'cancel')
+    await later(-LEASE_MS)
+    expect(await sagas.take([STEP.name])).toHaveLength(1)
+  })
+
   it('ends nothing that was promised when it is lost, and says so', async () => {
     const [bank, { log }] = [await openFileBank(), openTree(server.url)]
     const transactions = await bank.start({ log })

@@ -2,6 +2,7 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, type Transactions, type TransactionsOptions } from '../../src/transaction/index.ts'
 import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from './bank.ts'
+import { openFileBank } from './file-bank.ts'
 
 let server: BankServer
 beforeAll(async () => {
@@ -116,7 +117,7 @@ describe('the last agent', () => {
       interrupt(DECIDE, 'before', takeOver)
       await expect(move()).rejects.toMatchObject({
         code: 'TX_ABORTED',
-        message: expect.stringMatching(/in office$/),
+        message: expect.stringMatching(/another coordinator is in office(?!:)/),
       })
       expect(await settled()).toEqual(DONE)
     },
@@ -184,7 +185,7 @@ describe('the last agent', () => {
     const { urls, left, right } = await server.open()
     const options = { log: urls.left, databases: { left, right }, lastAgent: 'left' }
     await expect(connect({ ...options, lastAgent: 'middle' })).rejects.toThrow('one of left, right')
-    for (const log of [urls.right, 'fenbu://localhost'])
+    for (const log of [urls.right, (await openFileBank()).log])
       await expect(connect({ ...options, log })).rejects.toThrow('in which the log lies')
     await left.query('create role clerk login')
     const asClerk = { ...options, databases: { left: poolOf(urls.left.replace('postgres@', 'clerk@')) } }

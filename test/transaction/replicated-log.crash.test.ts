@@ -1,6 +1,8 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { reachOf } from '../../src/transaction/identities.ts'
+import { TreeDecisions } from '../../src/transaction/tree/tree-decisions.ts'
 import { fenbu } from '../cli/command-line.ts'
 import { ClusterProcesses } from '../cluster/processes/cluster-processes.ts'
 import { loopbackPlaces } from '../cluster/processes/places.ts'
@@ -43,11 +45,20 @@ describe('a log on three servers, whose leader is killed with -9 together with t
     expect(await balances()).toEqual(DONE)
   })
 
-  it('is called unfit by fenbu doctor when the majority is gone', async () => {
+  it('is called unfit by fenbu doctor when the majority is gone, and refused when it is restored from a backup', async () => {
+    const inUse = await TreeDecisions.open(urlOf('any'), await reachOf(urlOf('any'), []), 1_000)
+    await inUse.take()
+    await inUse.close()
     expect((await fenbu('doctor', urlOf('any'))).stdout).toContain(': well')
     const leader = await cluster.leader('coordination')
     await Promise.all([leader, (leader + 1) % 3].map((server) => cluster.kill(server)))
     expect((await fenbu('doctor', urlOf('any'), '--timeout-ms', '1500')).stdout).toContain('UNFIT')
+
+    await cluster.kill((leader + 2) % 3)
+    await fenbu('cluster', 'restore', cluster.data(leader), '--address', cluster.places.addresses[leader]!)
+    await cluster.start(leader)
+    const { start } = await openFileBank()
+    await expect(start({ log: urlOf('any') })).rejects.toMatchObject({ code: 'TX_LOG_COPIED' })
   })
 })
 

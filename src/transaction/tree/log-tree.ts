@@ -1,5 +1,10 @@
 import { isFenbuError } from '../../base/index.ts'
-import { type CoordinationClient, openCoordinationEngine, type ZooKeeperEngine } from '../../engines/index.ts'
+import {
+  type CoordinationClient,
+  coordinationOperations,
+  openCoordinationEngine,
+  type ZooKeeperEngine,
+} from '../../engines/index.ts'
 import { txError } from '../errors.ts'
 
 /** The last part is the version of all that is below it; docs/internals/decision-log.md. */
@@ -27,20 +32,23 @@ export interface Found<Value> {
 /** The part of a coordination tree in which a log of decisions lies. */
 export class LogTree {
   readonly client: CoordinationClient
+  /** Another one after a backup was restored; undefined where that does not show. */
+  readonly identity: string | undefined
   /** Undefined if the client was handed in. */
   readonly #engine: ZooKeeperEngine | undefined
 
-  private constructor(client: CoordinationClient, engine?: ZooKeeperEngine) {
+  private constructor(client: CoordinationClient, identity: string | undefined, engine?: ZooKeeperEngine) {
+    this.identity = identity
     this.client = client
     this.#engine = engine
   }
 
   static async open(to: string | CoordinationClient): Promise<LogTree> {
-    if (typeof to !== 'string') return new LogTree(to)
+    if (typeof to !== 'string') return new LogTree(to, await identityOf(to))
     const engine = await openCoordinationEngine(to)
     try {
       await engine.ready()
-      return new LogTree(engine.client, engine)
+      return new LogTree(engine.client, await identityOf(engine.client), engine)
     } catch (error) {
       await engine.close()
       throw error
@@ -62,7 +70,12 @@ export class LogTree {
     const clock = await unless(['COORDINATION_NO_NODE'], this.client.set(CLOCK, NO_DATA))
     if (clock === undefined)
       throw txError('TX_LOG_LOST', `there is no log of decisions in ${this.#engine?.url ?? 'this tree'}`)
-    const result = await read(clock.mtimeMs)
+    const [result, identity] = await Promise.all([read(clock.mtimeMs), identityOf(this.client)])
+    if (identity !== this.identity)
+      throw txError(
+        'TX_LOG_COPIED',
+        'the log was restored from a backup while this process was connected, and may lack decisions',
+      )
     if (this.client.session?.id === session) return result
     throw txError('TX_UNAVAILABLE', 'the session was lost while the log of decisions was read')
   }
@@ -88,6 +101,15 @@ export class LogTree {
   async close(): Promise<void> {
     await this.#engine?.close()
   }
+}
+
+/** A restore of fenbu changes this empty node (ADR 86). An ensemble of ZooKeeper lists its servers there, which may change. */
+async function identityOf(client: CoordinationClient): Promise<string | undefined> {
+  const { stat } = await client.call(coordinationOperations.exists, {
+    path: '/zookeeper/config',
+    watch: false,
+  })
+  return stat.dataLength === 0 ? `${stat.mzxid}` : undefined
 }
 
 /** How a conditional write is refused when somebody else was faster. */

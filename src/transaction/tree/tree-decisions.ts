@@ -20,6 +20,8 @@ import { TreeSagaLog } from './tree-saga-log.ts'
 
 interface FoundHolder extends Found<Tenure> {
   readonly lives: boolean
+  /** Its lease begins in the future: the clock was set back. */
+  readonly isAhead: boolean
 }
 
 type Change = Parameters<CoordinationClient['multi']>[0][number]
@@ -125,7 +127,7 @@ export class TreeDecisions implements Decisions, DecisionView {
       for (let round = 0; round < ROUNDS_MAX; round++) {
         const nodes = await this.#tree.readAll<Tenure>(HOLDERS)
         if (nodes.includes(undefined)) continue
-        return nodes.flatMap((node) => (node ? [{ ...node, lives: isLeased(node, nowMs) }] : []))
+        return nodes.filter((node) => node !== undefined).map((node) => judged(node, nowMs))
       }
       throw txError(
         'TX_UNAVAILABLE',
@@ -136,7 +138,11 @@ export class TreeDecisions implements Decisions, DecisionView {
 
   /** Only who knows all databases of an office can finish its work. */
   async #free(): Promise<readonly FoundHolder[]> {
-    return (await this.#holders()).filter(
+    const holders = await this.#holders()
+    // Such a lease is counted from now on.
+    for (const { name, value, version } of holders.filter(({ isAhead }) => isAhead))
+      await unless(OVERTAKEN, this.#tree.client.set(`${HOLDERS}/${name}`, encoded(value), { version }))
+    return holders.filter(
       ({ value, lives }) => !lives && value.databases.every((each) => this.#databases.includes(each)),
     )
   }
@@ -156,6 +162,8 @@ export class TreeDecisions implements Decisions, DecisionView {
   }
 }
 
-function isLeased({ value: { leaseMs }, changedMs }: Found<Tenure>, nowMs: number): boolean {
-  return leaseMs !== null && leaseMs > 0 && nowMs < changedMs + leaseMs
+function judged(node: Found<Tenure>, nowMs: number): FoundHolder {
+  const leaseMs = node.value.leaseMs ?? 0
+  const lives = leaseMs > 0 && nowMs < node.changedMs + leaseMs
+  return { ...node, lives, isAhead: lives && nowMs < node.changedMs - leaseMs }
 }

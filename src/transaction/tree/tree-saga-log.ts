@@ -1,4 +1,4 @@
-import { claimMsOf } from '../claim.ts'
+import { claimMsOf, isDue } from '../claim.ts'
 import type { Decision, Saga, SagaStep } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import type { SagaLog, WaitingSaga } from '../saga-log.ts'
@@ -65,7 +65,8 @@ export class TreeSagaLog implements SagaLog {
   async take(names: readonly string[]): Promise<readonly Saga[]> {
     const { nodes, nowMs } = await this.#all()
     const due = nodes
-      .filter((node) => dueMsOf(node) <= nowMs && node.value.steps.every(({ name }) => names.includes(name)))
+      .filter((node) => node.value.decision !== undefined && isDue(dueMsOf(node), nowMs))
+      .filter(({ value }) => value.steps.every(({ name }) => names.includes(name)))
       .sort((a, b) => dueMsOf(a) - dueMsOf(b))
       .slice(0, TAKEN_MAX)
     const taken: Saga[] = []
@@ -141,7 +142,7 @@ function nameOf(gid: string): string {
 }
 
 function dueMsOf({ changedMs, value }: Found<Stored>): number {
-  return changedMs + (value.dueInMs ?? Number.POSITIVE_INFINITY)
+  return changedMs + value.dueInMs!
 }
 
 function sagaOf(
