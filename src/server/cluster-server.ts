@@ -4,7 +4,7 @@ import { ClusterNode, networkPeers } from '../cluster/peers/index.ts'
 import type { NodeId, RecoveredState } from '../consensus/index.ts'
 import { decodeRaftMessage, encodeRaftMessage, Raft } from '../consensus/raft/index.ts'
 import { CoordinationServer } from '../coordination/server/index.ts'
-import { Listener, nodeClock, nodeDialWorld, nodeRandom, nodeTimers } from '../host/index.ts'
+import { Listener, nodeClock, nodeDialWorld, nodeRandom, nodeTimers, type Service } from '../host/index.ts'
 import { mapService, ReplicatedMap } from '../kv/server/index.ts'
 import type { ResolvedClusterOptions } from './cluster-options.ts'
 import { COORDINATION_FOLDER, type DataFolder } from './data-folder.ts'
@@ -52,7 +52,7 @@ export class ClusterServer extends ServerShell {
     this.#node = node
     const { port, coordination } = this.options
     const tree = CoordinationServer.serviceOf(() => this.#coordination)
-    const services = [node.service(), tree, mapService(() => this.#map)]
+    const services = [node.service(), tree, this.#mapService()]
     this.listener = await Listener.open({ ...this.admission, port, services })
     await this.openZookeeperPort(tree)
     if (isNew)
@@ -78,6 +78,17 @@ export class ClusterServer extends ServerShell {
     node.addGroup('coordination', this.#coordination.replica)
     node.addGroup('kv', this.#map.replica)
     await Promise.all([this.#caughtUp(this.#coordination.replica), this.#caughtUp(this.#map.replica)])
+  }
+
+  /** The protocol of the map has no passwords: it must not be the open door of a server that asks for them. */
+  #mapService(): Service {
+    const { coordination, tls } = this.options
+    if (coordination.requireAuth === undefined || tls?.requireClientCertificate)
+      return mapService(() => this.#map)
+    return mapService(
+      () => undefined,
+      'a server with requireAuth serves the map only if it requires client certificates',
+    )
   }
 
   #openNode(written: () => number, onFailure: (error: FenbuError) => void): ClusterNode {

@@ -26,7 +26,7 @@ export interface ServerOptions {
    * ever opened again, nothing of it is synced. Default false.
    */
   readonly temporary?: boolean
-  /** Default 127.0.0.1; anything wider needs `tls` with client certificates, or `insecure`. */
+  /** Default 127.0.0.1; anything wider needs `tls` with client certificates, `coordination.requireAuth`, or `insecure`. */
   readonly host?: string
   /** Default 7430; 0 chooses a free one. */
   readonly port?: number

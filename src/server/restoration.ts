@@ -1,14 +1,16 @@
-import type { World } from '../base/index.ts'
+import { resolve, sep } from 'node:path'
+import { invalidOption, type World } from '../base/index.ts'
 import { type RefoundingSetup, refoundGroup } from '../cluster/index.ts'
 import type { Member, NodeId } from '../consensus/index.ts'
 import { encodeHardState } from '../consensus/raft/index.ts'
 import { openCoordinationGroup } from '../coordination/server/index.ts'
 import { formatAddress, nodeClock, nodeRandom, nodeTimers, parseAddress } from '../host/index.ts'
 import { openMapGroup } from '../kv/server/index.ts'
-import { COORDINATION_FOLDER, openDataFolder } from './data-folder.ts'
+import { COORDINATION_FOLDER, type DataFolder, openDataFolder } from './data-folder.ts'
 import { serverError } from './errors.ts'
 import { newIdentity, replaceIdentity, type ServerIdentity } from './identity.ts'
 import { openServerLog } from './open-log.ts'
+import { withLedger } from './restore-ledger.ts'
 
 /** More elections than a lost cluster has held after its backup. */
 const EPOCH_LEAP = 2 ** 20
@@ -16,12 +18,18 @@ const EPOCH_LEAP = 2 ** 20
 const EPOCH_MAX = 2 ** 31 - EPOCH_LEAP
 /** The clock counts an epoch a second from here, which lasts until 2093. */
 const CLOCK_ORIGIN_MS = Date.UTC(2025, 0, 1)
-/** In this time it passes the epoch of a restore and that of its first leader: the next restore begins behind both. */
-const CLOCK_PASSES_MS = 2_000
 
 /** What `restoreData` does. */
-export async function restored(path: string, address: string): Promise<ServerIdentity> {
+export async function restored(path: string, address: string, ledger: string): Promise<ServerIdentity> {
   const reachedAt = formatAddress(parseAddress(address))
+  // In the copy it would be forgotten with it.
+  if (typeof ledger !== 'string' || ledger === '' || (resolve(ledger) + sep).startsWith(resolve(path) + sep))
+    throw invalidOption(
+      'restoreData',
+      'ledger',
+      ledger,
+      'a folder outside the copy, the same for every restore',
+    )
   const folder = await openDataFolder(path)
   try {
     if (folder.isNew || folder.identity.founders === undefined)
@@ -32,21 +40,38 @@ export async function restored(path: string, address: string): Promise<ServerIde
     const world: World = { clock: nodeClock, timers: nodeTimers, random: nodeRandom, files: folder.files }
     const identity = newIdentity()
     const founder: Member = { id: identity.nodeId as NodeId, address: reachedAt }
-    const wal = await openServerLog(world, folder)
-    const beginning = restoredLog(founder, world.clock.wallMs())
-    try {
-      await refoundGroup({ ...(await openCoordinationGroup(world, COORDINATION_FOLDER)), wal, ...beginning })
-      await refoundGroup({ ...(await openMapGroup(world)), wal, ...beginning })
-    } finally {
-      await wal.close()
-    }
+    await withLedger(ledger, (notedEpoch) => refoundGroups(world, folder, founder, notedEpoch))
     const restored = { ...identity, founders: [founder] }
     await replaceIdentity(folder.files, restored)
-    await new Promise<void>((resolve) => void world.timers.after(CLOCK_PASSES_MS, resolve))
     return restored
   } finally {
     await folder.close()
   }
+}
+
+/** Gives the highest epoch that a group begins with. */
+async function refoundGroups(
+  world: World,
+  folder: DataFolder,
+  founder: Member,
+  notedEpoch: number,
+): Promise<number> {
+  const log = restoredLog(founder, world.clock.wallMs())
+  const epochs: number[] = []
+  const epochAfter = (lastEpoch: number): number => {
+    const epoch = log.epochAfter(Math.max(lastEpoch, notedEpoch))
+    epochs.push(epoch)
+    return epoch
+  }
+  const wal = await openServerLog(world, folder)
+  const beginning = { ...log, epochAfter, wal }
+  try {
+    await refoundGroup({ ...(await openCoordinationGroup(world, COORDINATION_FOLDER)), ...beginning })
+    await refoundGroup({ ...(await openMapGroup(world)), ...beginning })
+  } finally {
+    await wal.close()
+  }
+  return Math.max(...epochs)
 }
 
 /** How the log of a group begins that is restored at `wallMs`. */
@@ -66,8 +91,9 @@ export function restoredLog(
 }
 
 /**
- * A leap ahead of the copy, whatever the clock says. Only the clock tells two restores of one copy apart, so where it is not
- * that far, whole leaps are added to it: the greater of the two would be the same both times.
+ * A leap ahead of the copy, whatever the clock says. Should the ledger be lost, only the clock tells two restores of
+ * one copy apart; so where it is not that far, whole leaps are added to it: the greater of the two
+ * would be the same both times.
  */
 function restoredEpoch(lastEpoch: number, wallMs: number): number {
   const byClock = Math.floor((wallMs - CLOCK_ORIGIN_MS) / 1_000)

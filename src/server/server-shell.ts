@@ -103,6 +103,8 @@ export abstract class ServerShell implements FenbuServer {
     return {
       host,
       insecure,
+      // Clients of the broker and members of a cluster always have to say who they are.
+      authenticated: this.options.coordination.requireAuth !== undefined,
       maxConnections,
       ...(tls && { tls }),
       ...(maxConnectionsPerPeer !== undefined && { maxConnectionsPerPeer }),

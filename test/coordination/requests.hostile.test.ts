@@ -353,3 +353,22 @@ describe('a hostile client', () => {
     )
   })
 })
+
+it('what clients are refused is counted by its reason', async () => {
+  const port = await start()
+  const { client, answer } = await RawClient.join(port)
+  await RawClient.join(port, { sessionId: answer.sessionId })
+  const ahead = await RawClient.open(port)
+  ahead.hello({ lastZxidSeen: 2n ** 60n })
+  await ahead.closed
+  await answerTo(port, 'dump')
+  for (const code of [op.getData.code, op.setData.code, 9_999]) client.sendBody(1, code)
+  await client.closed
+  expect((await answerTo(port, 'mntr')).match(/(?<=^zk_refused_).*/gm)).toEqual([
+    'session_or_password\t1',
+    'client_ahead\t1',
+    'word\t1',
+    'malformed_request\t2',
+    'unknown_operation\t1',
+  ])
+})

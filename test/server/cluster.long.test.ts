@@ -143,7 +143,17 @@ it('the copy of a member is restored as a cluster of its own, whose versions are
   const { stat: lostStat } = await lostTree.create('/lost', bytes(''))
   await lostTree.close()
   await longer.close()
-  expect(await fenbu('cluster', 'restore', join(folder, 'copy'), '--address', addresses[1]!)).toMatchObject({
+  expect(
+    await fenbu(
+      'cluster',
+      'restore',
+      join(folder, 'copy'),
+      '--address',
+      addresses[1]!,
+      '--ledger',
+      join(folder, 'restores'),
+    ),
+  ).toMatchObject({
     exitCode: 0,
     stderr: expect.stringContaining(
       `--host ${addresses[1]!.replace(':', ' --port ')} --cluster ${addresses[1]}`,

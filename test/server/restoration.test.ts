@@ -1,6 +1,14 @@
-import { expect, test } from 'vitest'
+import { cp, mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { basename, join } from 'node:path'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import type { NodeId } from '../../src/consensus/index.ts'
+import { connect } from '../../src/coordination/index.ts'
+import { nodeClock } from '../../src/host/index.ts'
+import { restoreData, startServer } from '../../src/server/index.ts'
 import { restoredLog } from '../../src/server/restoration.ts'
+import { withLedger } from '../../src/server/restore-ledger.ts'
+import { freePort } from '../free-port.ts'
 
 const NOW_MS = Date.UTC(2030, 0)
 const HOUR_MS = 3_600_000
@@ -27,4 +35,48 @@ test('no restore begins with an epoch that a zxid has no room for', () => {
   expect(() => epochAfter(7, Date.UTC(2094, 0))).toThrow(
     expect.objectContaining({ code: 'SERVER_EPOCHS_EXHAUSTED' }),
   )
+})
+
+async function newFolder(): Promise<string> {
+  const folder = await mkdtemp(join(tmpdir(), 'fenbu-restores-'))
+  onTestFinished(() => rm(folder, { recursive: true }))
+  return folder
+}
+
+test('tokens rise over restores of one backup at the same moment, and with a clock that was set back', async () => {
+  const folder = await newFolder()
+  const port = await freePort()
+  const address = `127.0.0.1:${port}`
+  const tokenOf = async (data: string): Promise<bigint> => {
+    const server = await startServer({ data, port, cluster: { members: [address] } })
+    const tree = connect(server.url)
+    const { stat } = await tree.create('/lock', new Uint8Array(), { mode: 'ephemeral' })
+    await tree.close()
+    await server.close()
+    return stat.czxid
+  }
+  let last = await tokenOf(join(folder, 'backup'))
+  for (const [i, wallMs] of [NOW_MS, NOW_MS, NOW_MS - HOUR_MS].entries()) {
+    const copy = join(folder, `copy ${i}`)
+    await cp(join(folder, 'backup'), copy, {
+      recursive: true,
+      filter: (path) => !basename(path).startsWith('lock.'),
+    })
+    const clock = vi.spyOn(nodeClock, 'wallMs').mockReturnValue(wallMs)
+    await restoreData(copy, address, join(folder, 'ledger')).finally(() => clock.mockRestore())
+    const token = await tokenOf(copy)
+    expect(token).toBeGreaterThan(last)
+    last = token
+  }
+})
+
+test('a ledger serves one restore at a time, and does not lie in the copy', async () => {
+  const folder = await newFolder()
+  await withLedger(folder, async () => {
+    await expect(withLedger(folder, async () => 2)).rejects.toMatchObject({ code: 'FILE_LOCKED' })
+    return 1
+  })
+  await expect(restoreData(folder, 'a:1', join(folder, 'ledger'))).rejects.toMatchObject({
+    code: 'OPTION_INVALID',
+  })
 })

@@ -26,7 +26,8 @@ Examples:
   fenbu cluster add 10.0.0.4:7430 --server 10.0.0.1:7430        takes in a server that waits with an empty folder
   fenbu cluster remove 5f0c8a9e2b7d4c11 --server 10.0.0.1:7430  a member that is gone for good
   fenbu cluster transfer 9a1b… --server 10.0.0.1:7430           hands the lead to it, before the leader is stopped
-  fenbu cluster restore backup/data --address 10.0.0.9:7430     begins a new cluster with the copy of a member's folder
+  fenbu cluster restore backup/data --address 10.0.0.9:7430 --ledger backup/restores
+                                                                begins a new cluster with the copy of a member's folder
 
 Any member can be asked. A server that lost its data folder is a new one: remove the old member, then add it.`
 
@@ -62,9 +63,13 @@ function restoreCommand(): Command {
     .description("Make the copy of one member's data folder the beginning of a new cluster.")
     .argument('<folder>', 'the copy; no server may be using it')
     .requiredOption('--address <host:port>', 'where its server will be reached')
-    .action(async (folder: string, { address }: { readonly address: string }) => {
+    .requiredOption(
+      '--ledger <folder>',
+      'where restores are noted, so that no fencing token comes twice: always the same, kept with the backups',
+    )
+    .action(async (folder: string, { address, ledger }: Readonly<Record<'address' | 'ledger', string>>) => {
       const { restoreData } = await import('../../server/index.ts')
-      const { clusterId } = await restoreData(folder, address)
+      const { clusterId } = await restoreData(folder, address, ledger)
       const { isLoopback, parseAddress } = await import('../../host/index.ts')
       const { host, port } = parseAddress(address)
       const start = `fenbu server --data ${folder} --host ${host} --port ${port} --cluster ${address}`

@@ -28,6 +28,7 @@ interface ServerFlags extends TlsFlags {
   readonly words?: string
   readonly maxTreeBytes?: number
   readonly superDigest?: string
+  readonly requireAuth?: string
   readonly amqp?: number
   readonly amqpUsers?: string
   readonly amqpMemoryBytes?: number
@@ -99,6 +100,10 @@ export function serverCommand(): Command {
       '--super-digest <user:hash>',
       'who may do everything with any node; the hash is Base64 of the SHA-1 of user:password',
     )
+    .option(
+      '--require-auth <user:hash,…>',
+      'only these users are served by the coordinator; hashes as for --super-digest',
+    )
     .option('--amqp <port>', 'a port for AMQP alone, beside the common one', wholeNumber(0, 65_535))
     .option(
       '--amqp-users <file>',
@@ -161,12 +166,13 @@ async function serve(flags: ServerFlags): Promise<void> {
 }
 
 function coordinationOptions(flags: ServerFlags): CoordinationServerOptions {
-  const { tickMs, words, maxTreeBytes, superDigest } = flags
+  const { tickMs, words, maxTreeBytes, superDigest, requireAuth } = flags
   return {
     tickMs,
     ...(words !== undefined && { fourLetterWords: words.split(',') }),
     ...(maxTreeBytes !== undefined && { maxTreeBytes }),
     ...(superDigest !== undefined && { superDigest }),
+    ...(requireAuth !== undefined && { requireAuth: requireAuth.split(',') }),
   }
 }
 

@@ -154,8 +154,9 @@ export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   },
   COORDINATION_SASL_REQUIRED: {
     outcome: 'not-executed',
-    meaning: 'The server requires SASL authentication (-124).',
-    remedy: 'Connect with SASL credentials.',
+    meaning: 'The server serves only clients that have authenticated (-124).',
+    remedy:
+      'For a fenbu server put user:password@ into the URL. A ZooKeeper may want SASL, which this client does not speak.',
   },
   COORDINATION_QUOTA_EXCEEDED: {
     outcome: 'not-executed',

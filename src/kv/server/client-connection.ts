@@ -18,14 +18,17 @@ const REQUESTS_MAX = 4096
 const FLUSH_BYTES = 64 * 1024
 
 /**
- * The map for a listener, alone or beside other protocols on the same port. While there is none yet, clients are told
- * to try again.
+ * The map for a listener, alone or beside other protocols on the same port. While there is none, clients are told
+ * `absence`.
  */
-export function mapService(map: () => ReplicatedMap | undefined): Service {
+export function mapService(
+  map: () => ReplicatedMap | undefined,
+  absence = 'this server has not found its cluster yet',
+): Service {
   return {
     protocol: mapProtocol,
     recognises: mapProtocol.recognises,
-    accept: (connection) => new ClientConnection(connection, map),
+    accept: (connection) => new ClientConnection(connection, map, absence),
   }
 }
 
@@ -33,13 +36,15 @@ export function mapService(map: () => ReplicatedMap | undefined): Service {
 class ClientConnection implements ConnectionHandler {
   readonly #connection: Connection
   readonly #map: () => ReplicatedMap | undefined
+  readonly #absence: string
   #isGreeted = false
   #waiting = 0
   #isDraining = false
   /** Values that the peer has no room for yet. */
   readonly #held: MapFrameOf<'value'>[] = []
 
-  constructor(connection: Connection, map: () => ReplicatedMap | undefined) {
+  constructor(connection: Connection, map: () => ReplicatedMap | undefined, absence: string) {
+    this.#absence = absence
     this.#connection = connection
     this.#map = map
   }
@@ -55,8 +60,7 @@ class ClientConnection implements ConnectionHandler {
     this.#connection.established()
     const map = this.#map()
     if (++this.#waiting === REQUESTS_MAX) this.#connection.pause()
-    if (map === undefined)
-      this.#fail(frame.id, kvError('KV_UNAVAILABLE', 'this server has not found its cluster yet'))
+    if (map === undefined) this.#fail(frame.id, kvError('KV_UNAVAILABLE', this.#absence))
     else if (frame.type === 'get') void this.#get(map, frame)
     else if (frame.type === 'put' || frame.type === 'delete') this.#change(map, frame)
     else throw kvError('KV_PROTOCOL_VIOLATION', `a client does not send "${frame.type}"`)

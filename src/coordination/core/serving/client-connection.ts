@@ -7,16 +7,16 @@ import * as operations from '../operations/index.ts'
 import { syncReply } from '../operations/strict-sync.ts'
 import type { Session } from '../session.ts'
 import { ERROR_CODE } from '../wire/error-code.ts'
-import { type ConnectRequest, PASSWORD_BYTES, readConnectRequest } from '../wire/handshake.ts'
 import { ZXID_ZERO, type Zxid } from '../zxid.ts'
-import { IDENTITIES_MAX, identifyBytes, identitiesOf } from './authentication.ts'
+import { Authentication, identifyBytes } from './authentication.ts'
 import type { ClientLink } from './client-link.ts'
 import { ConnectionWatches } from './connection-watches.ts'
 import type { Coordinator } from './coordinator.ts'
-import { WORD_BYTES, wordAt } from './four-letter-words.ts'
+import { Handshake } from './handshake.ts'
 import { type PendingReply, type PendingRequest, PendingRequests } from './pending-requests.ts'
 import type { Proposing } from './proposer.ts'
 import { Replies } from './replies.ts'
+import type { Refusal } from './server-statistics.ts'
 import type { SessionOwner } from './session-owner.ts'
 
 const NOTHING = new Uint8Array(0)
@@ -40,13 +40,15 @@ const READS_AHEAD_MAX = 32
 const ZXID_NONE: Zxid = { epoch: -1, counter: -1 }
 
 /**
- * One client's connection: the handshake, then requests, whose replies leave strictly in their order. Reads are
+ * One client's connection: after the `Handshake`, requests, whose replies leave strictly in their order. Reads are
  * answered at once unless something of this connection waits before them.
  */
 export class ClientConnection implements Proposing, SessionOwner {
   readonly #connection: ClientLink
   readonly #coordinator: Coordinator
   readonly #replies: Replies
+  readonly #handshake: Handshake
+  readonly #authentication: Authentication
   readonly #pending = new PendingRequests()
   readonly #reader = new ByteReader(NOTHING)
   /** From the session on. */
@@ -56,14 +58,8 @@ export class ClientConnection implements Proposing, SessionOwner {
   #session: Session | undefined
   #generation = 0
   #lastNumber = 0
-  readonly #address: string
-  #identities: Identities
   /** The log has been told who writes. */
   #isIdentified = false
-  /** The client's handshake had the readOnly byte, and so must the answer. */
-  #knowsReadOnly = false
-  /** This server is cut off from the others, and the client content with what it has. */
-  #isReadOnly = false
   #paused = false
   #isHeldBack = false
   /** Its watches may have missed something, which no answer must show. */
@@ -82,9 +78,8 @@ export class ClientConnection implements Proposing, SessionOwner {
     this.#coordinator = coordinator
     this.#replies = new Replies(connection, coordinator.statistics)
     coordinator.connectionOpened()
-    // A listener for both families shows an IPv4 address inside an IPv6 one.
-    this.#address = connection.remoteHost.replace(/^::ffff:/, '')
-    this.#identities = [{ scheme: 'ip', id: this.#address }]
+    this.#handshake = new Handshake(this, connection, coordinator, this.#replies)
+    this.#authentication = new Authentication(connection.remoteHost, coordinator)
   }
 
   get session(): Session | undefined {
@@ -96,7 +91,7 @@ export class ClientConnection implements Proposing, SessionOwner {
   }
 
   get identities(): Identities {
-    return this.#identities
+    return this.#authentication.identities
   }
 
   get gone(): boolean {
@@ -114,14 +109,17 @@ export class ClientConnection implements Proposing, SessionOwner {
     this.#coordinator.statistics.received++
     assert(this.#state !== 'joining', 'a connection is not read while its session is proposed')
     if (this.#state === 'open') {
-      if (this.#isReadOnly || this.#connection.statistics.lastReceivedMs <= this.#coordinator.servesUntilMs)
+      if (
+        this.#handshake.isReadOnly ||
+        this.#connection.statistics.lastReceivedMs <= this.#coordinator.servesUntilMs
+      )
         this.#request(bytes, start, end)
       else this.#end()
     } else if (this.#state === 'new') this.#hello(bytes, start, end)
   }
 
   batchEnd(): void {
-    if (this.#session && this.#state === 'open' && !this.#isReadOnly)
+    if (this.#session && this.#state === 'open' && !this.#handshake.isReadOnly)
       this.#coordinator.heardFrom(this.#session)
   }
 
@@ -180,56 +178,16 @@ export class ClientConnection implements Proposing, SessionOwner {
     )
   }
 
-  // The handshake.
+  // The session.
+
+  get isJoining(): boolean {
+    return this.#state === 'joining'
+  }
 
   #hello(bytes: Uint8Array, start: number, end: number): void {
-    const word = end - start === WORD_BYTES ? wordAt(bytes, start, end) : undefined
-    if (word !== undefined) {
-      this.#connection.writer.utf8(this.#coordinator.answerWord(word))
-      this.#end()
-      return
-    }
-    this.#reader.reset(bytes, start + FRAME_LENGTH_BYTES, end)
-    const request = readConnectRequest(this.#reader)
-    this.#knowsReadOnly = request.readOnly !== undefined
-    if (!this.#coordinator.isServing) this.#helloWhileCutOff(request)
-    else if (request.sessionId === 0n && this.#coordinator.isFull) this.#refuseSession()
-    else {
-      this.#state = 'joining'
-      this.#pause()
-      if (this.#coordinator.isAhead(request.lastZxidSeen)) this.#catchUp(request)
-      else this.#coordinator.join(this, request)
-    }
-  }
-
-  /** Whoever has seen more than this server knows must not see less. It may only be late. */
-  #catchUp({ password, ...rest }: ConnectRequest): void {
-    // The bytes are the connection's, which goes on using them.
-    const request = { ...rest, password: password && new Uint8Array(password) }
-    this.#coordinator.proposer.barrier((failure) => {
-      if (this.#state !== 'joining') return
-      if (failure !== undefined || this.#coordinator.isAhead(request.lastZxidSeen)) this.#end()
-      else this.#coordinator.join(this, request)
-    })
-  }
-
-  /** Without an answer, so that the client tries another server, unless it asked to be let in all the same. */
-  #helloWhileCutOff(request: ConnectRequest): void {
-    const session = this.#coordinator.admitReader(this, request)
-    if (session === undefined) {
-      this.#end()
-      return
-    }
-    this.#isReadOnly = true
     this.#state = 'joining'
-    this.welcome(session)
-  }
-
-  /** Without an answer, like ZooKeeper when it has too many connections: the client tries another server, or later. */
-  #refuseSession(): void {
-    const { maxSessions } = this.#coordinator.options
-    const what = `${this.#connection.remoteAddress} asks for a session, and there are ${maxSessions} (maxSessions)`
-    this.#connection.destroy(coordinationError('COORDINATION_TOO_MANY_SESSIONS', what))
+    this.#handshake.begin(bytes, start, end)
+    if (this.isJoining) this.#pause()
   }
 
   /** The session is this connection's. */
@@ -239,22 +197,12 @@ export class ClientConnection implements Proposing, SessionOwner {
     this.#watches = new ConnectionWatches(session, this, this.#coordinator.watches, this.#replies)
     this.#generation = session.generation
     this.#state = 'open'
-    // Nobody ends a session here while this server is cut off: whoever is silent is gone.
-    this.#connection.established(this.#isReadOnly ? session.timeoutMs : 0)
-    this.#writeHandshake(session.timeoutMs, session.id, session.password)
+    this.#handshake.grant(session)
     this.readOn()
   }
 
-  /** No such session, or not with that password: a time-out of 0 says so. */
   turnAway(): void {
-    if (this.#state !== 'joining') return
-    this.#writeHandshake(0, 0n, new Uint8Array(PASSWORD_BYTES))
-    this.#end()
-  }
-
-  #writeHandshake(timeoutMs: number, sessionId: bigint, password: Uint8Array): void {
-    const readOnly = this.#knowsReadOnly ? this.#isReadOnly : undefined
-    this.#replies.handshake({ protocolVersion: 0, timeoutMs, sessionId, password, readOnly })
+    if (this.isJoining) this.#handshake.deny()
   }
 
   // Requests.
@@ -267,12 +215,14 @@ export class ClientConnection implements Proposing, SessionOwner {
     const code = reader.int32()
     const kind = operationByCode(code)?.kind ?? 'unknown'
     const bodyAt = start + FRAME_LENGTH_BYTES + HEADER_BYTES
-    if (this.#isReadOnly && isAwaited(kind)) this.#refuseToChange(xid, kind)
+    if (kind === 'auth') this.#authenticate(xid, reader)
+    else if (!this.#authentication.isAdmitted && kind !== 'close')
+      this.#refuse(xid, ZXID_ZERO, ERROR_CODE.SASL_REQUIRED, 'unauthenticated')
+    else if (this.#handshake.isReadOnly && isAwaited(kind)) this.#refuseToChange(xid, kind)
     else if ((kind === 'write' || kind === 'close') && !this.#mayChange)
       this.#changeLater(xid, code, kind, copyOf(bytes, bodyAt, end))
     else if (kind === 'write') this.#write(xid, code, bytes.subarray(bodyAt, end))
     else if (kind === 'close') this.#close(xid, code)
-    else if (kind === 'auth') this.#authenticate(xid, reader)
     else if (kind === 'sync') this.#sync(xid, code, copyOf(bytes, bodyAt, end))
     else if (this.#pending.count > 0) this.#wait(xid, code, kind, 0, copyOf(bytes, bodyAt, end))
     else this.#answerNow(xid, code, kind, reader)
@@ -281,23 +231,17 @@ export class ClientConnection implements Proposing, SessionOwner {
   /** Answered before what waits, as in ZooKeeper: what comes after it must already count. */
   #authenticate(xid: number, request: ByteReader): void {
     const { scheme, credentials } = operations.auth.request.read(request)
-    const { superDigest } = this.#coordinator.options
-    const proved = identitiesOf(scheme, credentials, this.#address, superDigest, this.#coordinator.sha1)
-    const added = (proved ?? []).filter(
-      ({ scheme, id }) => !this.#identities.some((known) => known.scheme === scheme && known.id === id),
-    )
-    if (proved === undefined || this.#identities.length + added.length > IDENTITIES_MAX) {
-      this.#refuse(xid, ZXID_ZERO, ERROR_CODE.AUTH_FAILED)
+    if (!this.#authentication.prove(scheme, credentials)) {
+      this.#refuse(xid, ZXID_ZERO, ERROR_CODE.AUTH_FAILED, 'credentials')
       return
     }
-    this.#identities = [...this.#identities, ...added]
     this.#isIdentified = false
     this.#replies.reply(xid, ZXID_ZERO, ERROR_CODE.OK)
   }
 
   #write(xid: number, code: number, request: Uint8Array): void {
     const { proposer } = this.#coordinator
-    const bytes = request.length + (this.#isIdentified ? 0 : identifyBytes(this.#identities))
+    const bytes = request.length + (this.#isIdentified ? 0 : identifyBytes(this.identities))
     if (!proposer.takes(bytes)) {
       this.#tooLarge(request.length)
       return
@@ -310,7 +254,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     const batch = proposer.batch(this, bytes)
     // Making room in the batch may have ended this connection, or given numbers back.
     if (this.gone) return
-    if (!this.#isIdentified) batch.identify(this.#session!, this.#generation, this.#identities)
+    if (!this.#isIdentified) batch.identify(this.#session!, this.#generation, this.identities)
     this.#isIdentified = true
     const number = ++this.#lastNumber
     batch.operation(this.#session!, this.#generation, number, code, request)
@@ -487,11 +431,11 @@ export class ClientConnection implements Proposing, SessionOwner {
     statistics.answered(0)
     if (kind === 'read') {
       const watched = this.#coordinator.watches.count
-      machine.answer(xid, code, request, this.#watches!, this.#connection.writer)
+      statistics.replied(machine.answer(xid, code, request, this.#watches!, this.#connection.writer))
       if (this.#coordinator.watches.count > watched) this.#countWatches()
     } else if (kind === 'watch') this.#setWatches(xid, code, request)
     else if (kind === 'ping') this.#replies.reply(xid, machine.zxid, ERROR_CODE.OK)
-    else this.#refuse(xid, ZXID_NONE, ERROR_CODE.UNIMPLEMENTED)
+    else this.#refuse(xid, ZXID_NONE, ERROR_CODE.UNIMPLEMENTED, 'unknown_operation')
   }
 
   /** Events of what was missed come before the reply. */
@@ -504,7 +448,8 @@ export class ClientConnection implements Proposing, SessionOwner {
   }
 
   /** The connection ends with the error. */
-  #refuse(xid: number, zxid: Zxid, error: number): void {
+  #refuse(xid: number, zxid: Zxid, error: number, why: Refusal): void {
+    this.#coordinator.statistics.refuse(why)
     this.#replies.reply(xid, zxid, error)
     this.#end()
   }

@@ -8,6 +8,7 @@ import { Watches } from '../watches.ts'
 import { type ConnectRequest, PASSWORD_BYTES } from '../wire/handshake.ts'
 import { type Zxid, zxidAfter, zxidFromBigint } from '../zxid.ts'
 import { Attendance, type Attendant, readReport, UNCONFIRMED_MS_MAX } from './attendance.ts'
+import { Logins } from './authentication.ts'
 import type { CoordinatorWorld } from './coordinator-world.ts'
 import { Endings } from './endings.ts'
 import { Events } from './events.ts'
@@ -39,6 +40,7 @@ export class Coordinator implements CoordinationOutput, Attendant {
   readonly statistics: ServerStatistics = new ServerStatistics()
   readonly options: ResolvedServerOptions
   readonly outstanding: Outstanding
+  readonly logins: Logins
   readonly proposer: Proposer
   /** For whatever is written and copied within one call. */
   readonly scratch: ByteWriter = new ByteWriter(256)
@@ -68,6 +70,7 @@ export class Coordinator implements CoordinationOutput, Attendant {
     this.options = options
     this.machine = new CoordinationMachine(world.random.split('paths').uint32())
     this.outstanding = new Outstanding(options)
+    this.logins = new Logins(world.clock, options)
     this.proposer = new Proposer(log, world)
     this.events = new Events(world)
     this.endings = new Endings(world.soon)
@@ -186,9 +189,12 @@ export class Coordinator implements CoordinationOutput, Attendant {
 
   answerWord(word: string): string {
     const { options, watches } = this
+    if (!options.fourLetterWords.some((allowed) => allowed === word || allowed === '*')) {
+      this.statistics.refuse('word')
+      return `${word} is not executed because it is not in the whitelist.\n`
+    }
     return answerWord(
       word,
-      options.fourLetterWords,
       () => this.report(),
       () => ({ options, watches, owners: this.#owners.values(), sessions: this.machine.sessions() }),
     )

@@ -46,14 +46,7 @@ const ANSWERS: Readonly<Record<string, (report: ServerReport) => string>> = {
   envi: ({ version }) => `Environment:\nzookeeper.version=${versionLine(version)}\n`,
 }
 
-export function answerWord(
-  word: string,
-  allowed: readonly string[],
-  report: () => ServerReport,
-  inventory: () => Inventory,
-): string {
-  if (!allowed.includes(word) && !allowed.includes('*'))
-    return `${word} is not executed because it is not in the whitelist.\n`
+export function answerWord(word: string, report: () => ServerReport, inventory: () => Inventory): string {
   const answer = ANSWERS[word]
   if (answer) return answer(report())
   return LISTS[word]?.(inventory()) ?? `${word} is not there in this server.\n`
@@ -99,6 +92,7 @@ function monitored(report: ServerReport): string {
     ...Object.fromEntries(
       [...ignoredEntries].map(([reason, count]) => [`ignored_${reason.replaceAll('-', '_')}`, count]),
     ),
+    ...Object.fromEntries([...statistics.refused].map(([why, count]) => [`refused_${why}`, count])),
     // Those of HOST_CONNECTION_CLOSED and HOST_CONNECTION_LOST parted as clients do; others were sent away.
     ...Object.fromEntries(
       [...statistics.ended].map(([code, count]) => [`ended_${code.toLowerCase()}`, count]),

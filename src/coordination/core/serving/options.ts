@@ -1,4 +1,10 @@
-import { checkKnownOptions, invalidOption, stringOption, wholeNumberOption } from '../../../base/index.ts'
+import {
+  checkKnownOptions,
+  invalidOption,
+  optionError,
+  stringOption,
+  wholeNumberOption,
+} from '../../../base/index.ts'
 
 export interface CoordinationServerOptions {
   /**
@@ -32,6 +38,11 @@ export interface CoordinationServerOptions {
    */
   readonly superDigest?: string
   /**
+   * The users who are served, each as `user:hash` like `superDigest`, who is one of them. A connection must begin with
+   * the password of one, or is closed; so the server may listen beyond this machine. Default: everybody is served.
+   */
+  readonly requireAuth?: readonly string[]
+  /**
    * Which four-letter words are answered, as ZooKeeper's `4lw.commands.whitelist`; `*` stands for all. Default: `ruok`, `isro`,
    * `srvr`, `stat`, `mntr`, `envi`, `conf`, `wchs`. Anybody who can connect may ask: `cons`, `dump`, `wchc` and `wchp` tell of
    * other clients, and take time where there are many.
@@ -58,6 +69,7 @@ export const COORDINATION_SERVER_DEFAULTS: ResolvedServerOptions = {
   maxSessions: 100_000,
   maxTreeBytes: 1024 * 1024 * 1024,
   superDigest: '',
+  requireAuth: [],
   fourLetterWords: ['ruok', 'isro', 'srvr', 'stat', 'mntr', 'envi', 'conf', 'wchs'],
   reapIntervalMs: 60_000,
 }
@@ -70,7 +82,7 @@ export function resolveServerOptions(options: CoordinationServerOptions = {}): R
   const d = COORDINATION_SERVER_DEFAULTS
   checkKnownOptions(where, options, Object.keys(d))
   const number = (
-    name: Exclude<keyof CoordinationServerOptions, 'superDigest' | 'fourLetterWords'>,
+    name: Exclude<keyof CoordinationServerOptions, 'superDigest' | 'requireAuth' | 'fourLetterWords'>,
     min: number,
     max = 2 ** 31 - 1,
   ): number => wholeNumberOption(where, name, options[name], d[name], min, max)
@@ -86,8 +98,20 @@ export function resolveServerOptions(options: CoordinationServerOptions = {}): R
     maxTreeBytes: number('maxTreeBytes', 1, Number.MAX_SAFE_INTEGER),
     reapIntervalMs: number('reapIntervalMs', 10),
     superDigest: stringOption(where, 'superDigest', options.superDigest, d.superDigest),
+    requireAuth: options.requireAuth === undefined ? d.requireAuth : users(options.requireAuth),
     fourLetterWords: words(options.fourLetterWords ?? d.fourLetterWords),
   }
+}
+
+/** An empty list would let everybody in. What was given is not shown: it may be a password. */
+function users(given: readonly string[]): readonly string[] {
+  const isUser = (user: string): boolean => /^[^:]+:[A-Za-z0-9+/]{27}=$/.test(user)
+  if (Array.isArray(given) && given.length > 0 && given.every(isUser)) return [...given]
+  throw optionError(
+    'OPTION_INVALID',
+    'coordination server: requireAuth takes a list of one or more user:hash; ' +
+      'the hash is what this prints: printf user:password | openssl sha1 -binary | base64',
+  )
 }
 
 function words(given: readonly string[]): readonly string[] {

@@ -32,6 +32,7 @@ export class Replies {
     const at = beginReply(writer, xid, zxid)
     if (body !== undefined) writer.bytes(body)
     endReply(writer, at, error)
+    this.#statistics.replied(error)
   }
 
   /** An event frame that is the same for all its watchers. */

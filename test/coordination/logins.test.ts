@@ -1,0 +1,25 @@
+import { expect, it, onTestFinished } from 'vitest'
+import { ERROR_CODE, operations } from '../../src/coordination/core/index.ts'
+import { UNPROVED_LOGINS_MAX } from '../../src/coordination/core/serving/authentication.ts'
+import { startEmbedded } from './embedded-engine.ts'
+import { ManualTime } from './manual-time.ts'
+import { RawClient } from './raw-client.ts'
+
+it('an address gets only so many sessions without a password, until those have expired', async () => {
+  const time = new ManualTime()
+  const engine = await startEmbedded({
+    time,
+    server: { requireAuth: ['alice:aYXlLOpEooaV1cRAvUL1fp9Qt7E='] },
+  })
+  onTestFinished(() => engine.stop())
+  const visit = async (): Promise<void> => (await RawClient.join(engine.port)).client.end()
+  // Who has proved itself does not count.
+  const { client } = await RawClient.join(engine.port)
+  const proof = { type: 0, scheme: 'digest', credentials: new TextEncoder().encode('alice:secret') }
+  expect(await client.request(-4, operations.auth, proof)).toMatchObject({ error: ERROR_CODE.OK })
+  client.end()
+  for (let i = 0; i < UNPROVED_LOGINS_MAX; i += 100) await Promise.all(Array.from({ length: 100 }, visit))
+  await expect(visit()).rejects.toThrow('closed')
+  await time.advance(40_000)
+  await visit()
+})
