@@ -180,7 +180,7 @@ function attempt<Result>(path: string, statements: () => Result): Result | Taken
 
 function conflict(path: string, waitedMs: number, taken: Taken | undefined): Error {
   if (taken === undefined) {
-    const text = `others in this process have kept ${path} for ${waitedMs} ms; within a transaction, pass its tx on instead of running another`
+    const text = `others in this process have kept ${path} for ${waitedMs} ms`
     return txError('TX_CONFLICT', text)
   }
   const { cause } = taken
