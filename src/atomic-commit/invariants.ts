@@ -86,32 +86,36 @@ export class CommitInvariants {
 
   /** The application asks for the commit. */
   enlisted(id: TransactionId, participants: readonly Enlisted[]): void {
-    this.#note(id, { enlisted: participants.reduce((set, { node }) => set | this.#bit(node), 0) })
+    this.#note(
+      id,
+      'enlisted',
+      participants.reduce((set, { node }) => set | this.#bit(node), 0),
+    )
   }
 
   asked(node: NodeId, id: TransactionId): void {
     const { asked } = this.#of(id)
     this.#check('T10 nobody is asked to vote twice', (asked & this.#bit(node)) === 0, id, node)
-    this.#note(id, { asked: asked | this.#bit(node) })
+    this.#note(id, 'asked', asked | this.#bit(node))
   }
 
   voted(node: NodeId, id: TransactionId, vote: Vote): void {
     const { readOnly, aborted } = this.#of(id)
-    if (vote === 'read-only') this.#note(id, { readOnly: readOnly | this.#bit(node) })
-    if (vote === 'no') this.#note(id, { aborted: aborted | this.#bit(node) })
+    if (vote === 'read-only') this.#note(id, 'readOnly', readOnly | this.#bit(node))
+    if (vote === 'no') this.#note(id, 'aborted', aborted | this.#bit(node))
   }
 
   /** The record of a participant is on disk. */
   prepared(node: NodeId, { type, transaction: id }: ParticipantRecord): void {
     if (type === 'ended') return
-    this.#note(id, { [type]: this.#of(id)[type] | this.#bit(node) })
+    this.#note(id, type, this.#of(id)[type] | this.#bit(node))
     if (type === 'committed') this.#checkCommit(id, node)
   }
 
   /** The record of a coordinator is on disk. */
   decided(node: NodeId, record: CoordinatorRecord): void {
     if (record.type === 'commit') {
-      this.#note(record.transaction, { decision: 'commit' })
+      this.#note(record.transaction, 'decision', 'commit')
       this.#checkCommit(record.transaction, node)
     } else if (record.type === 'end') {
       const { prepared, committed, decision } = this.#of(record.transaction)
@@ -124,18 +128,18 @@ export class CommitInvariants {
   ended(node: NodeId, id: TransactionId, { type }: TransactionEnd): void {
     const { decision, committed } = this.#of(id)
     if (type === 'committed') {
-      this.#note(id, { decision: 'commit' })
+      this.#note(id, 'decision', 'commit')
       this.#checkCommit(id, node)
     } else if (type === 'aborted') {
       this.#check('T1 all decide alike', committed === 0 && decision !== 'commit', id, node)
-      this.#note(id, { decision: 'abort' })
+      this.#note(id, 'decision', 'abort')
     }
   }
 
   /** A participant brings a decision into force; after a crash perhaps once more. */
   applied(node: NodeId, id: TransactionId, decision: Decision): void {
     const { aborted, committed } = this.#of(id)
-    if (decision === 'abort') this.#note(id, { aborted: aborted | this.#bit(node) })
+    if (decision === 'abort') this.#note(id, 'aborted', aborted | this.#bit(node))
     else
       this.#check('T4 a decision is on disk before it counts', (committed & this.#bit(node)) !== 0, id, node)
     this.#checkAgreement(id, node)
@@ -202,8 +206,23 @@ export class CommitInvariants {
     return this.#facts.get(id) ?? NOTHING
   }
 
-  #note(id: TransactionId, news: Partial<Facts>): void {
-    this.#facts.set(id, { ...this.#of(id), ...news })
+  /** In a copy, since clones share what was known before. */
+  #note<Name extends keyof Facts>(id: TransactionId, name: Name, value: Facts[Name]): void {
+    const { enlisted, asked, readOnly, prepared, precommitted, preaborted, committed, aborted, decision } =
+      this.#of(id)
+    const facts: Facts = {
+      enlisted,
+      asked,
+      readOnly,
+      prepared,
+      precommitted,
+      preaborted,
+      committed,
+      aborted,
+      decision,
+    }
+    facts[name] = value
+    this.#facts.set(id, facts)
   }
 
   #bit(node: NodeId): number {

@@ -85,7 +85,8 @@ export class CommittedTransactions {
     const committed = this.#transactions.get(id)
     const unacknowledged = committed?.unacknowledged.filter((node) => node !== from) ?? []
     if (committed === undefined) out.dropped('acknowledged already')
-    else if (unacknowledged.length > 0) this.#transactions.set(id, { ...committed, unacknowledged })
+    else if (unacknowledged.length > 0)
+      this.#transactions.set(id, { write: committed.write, unacknowledged, repetition: committed.repetition })
     else {
       this.#transactions.delete(id)
       this.#office.persist({ type: 'end', transaction: id }, false, out)
@@ -109,7 +110,7 @@ export class CommittedTransactions {
     for (const [id, committed] of this.#transactions) {
       const { write, unacknowledged, repetition } = committed
       if (nowMs < repetition.atMs) continue
-      this.#transactions.set(id, { ...committed, repetition: repeatAgain(nowMs, repetition) })
+      this.#transactions.set(id, { write, unacknowledged, repetition: repeatAgain(nowMs, repetition) })
       tell(unacknowledged, id, write, out)
     }
   }

@@ -9,7 +9,7 @@ import type { Office } from './office.ts'
 
 type Output = CoordinatorOutput<CommitMessage>
 
-/** Begun, and no decision yet. */
+/** Begun, and no decision yet. Copied field by field: a spread takes Node 20 several times as long. */
 interface Undecided {
   readonly id: TransactionId
   readonly number: number
@@ -20,6 +20,8 @@ interface Undecided {
   readonly deadlineMs: number
   readonly repetition: Repetition
 }
+
+const NO_VOTES: Undecided['votes'] = new Map()
 
 /**
  * Phase one as the coordinator sees it: transactions that applications still work on, and those that are voted on.
@@ -58,7 +60,7 @@ export class UndecidedTransactions {
     const { id, number } = this.#office.nextTransaction()
     const deadlineMs = nowMs + this.#options.openTimeoutMs
     const repetition = repeatAtOnce(this.#options.repeatMs)
-    this.#transactions.set(id, { id, number, branches: [], votes: new Map(), deadlineMs, repetition })
+    this.#transactions.set(id, { id, number, branches: [], votes: NO_VOTES, deadlineMs, repetition })
     out.begun(request, id)
   }
 
@@ -79,7 +81,7 @@ export class UndecidedTransactions {
     else {
       const deadlineMs = nowMs + this.#options.voteTimeoutMs
       const repetition = repeatFrom(nowMs, this.#options.repeatMs)
-      const voting = { ...open, branches, deadlineMs, repetition }
+      const voting = { id, number: open.number, branches, votes: open.votes, deadlineMs, repetition }
       this.#transactions.set(id, voting)
       this.#prepare(voting, out)
     }
@@ -98,7 +100,8 @@ export class UndecidedTransactions {
       return undefined
     }
     const votes = answer === 'forgotten' ? voting.votes : new Map(voting.votes).set(from, answer)
-    const counted = { ...voting, votes }
+    const { number, branches, deadlineMs, repetition } = voting
+    const counted = { id, number, branches, votes, deadlineMs, repetition }
     this.#transactions.set(id, counted)
     if (answer === 'forgotten') this.#abort(counted, `${from} started again`, out)
     else if (answer === 'no') this.#abort(counted, `${from} voted no`, out)
@@ -125,7 +128,8 @@ export class UndecidedTransactions {
       if (nowMs >= undecided.deadlineMs) this.#abort(undecided, missing(undecided), out)
       else if (nowMs >= undecided.repetition.atMs) {
         const repetition = repeatAgain(nowMs, undecided.repetition)
-        this.#transactions.set(undecided.id, { ...undecided, repetition })
+        const { id, number, branches, votes, deadlineMs } = undecided
+        this.#transactions.set(id, { id, number, branches, votes, deadlineMs, repetition })
         this.#prepare(undecided, out)
       }
     }

@@ -62,8 +62,8 @@ export class Branches {
     return this.#branches.values()
   }
 
-  postpone(branch: Branch, repetition: Repetition): void {
-    this.#branches.set(branch.prepared.transaction, { ...branch, repetition })
+  postpone({ phase, coordinator, prepared, write }: Branch, repetition: Repetition): void {
+    this.#branches.set(prepared.transaction, { phase, coordinator, prepared, write, repetition })
   }
 
   /** The host can commit: now the branch is in doubt. Only one that is alone need not wait for a decision. */
@@ -95,7 +95,7 @@ export class Branches {
   /** In doubt still, but on record with what it answers for. */
   move(branch: Branch, phase: 'precommitted' | 'preaborted', out: Output): Branch {
     return this.#record(
-      { ...branch, phase },
+      inPhase(branch, phase),
       [{ type: phase, transaction: branch.prepared.transaction }],
       out,
     )
@@ -109,7 +109,7 @@ export class Branches {
     before: readonly ParticipantRecord[] = [],
   ): Branch {
     const { transaction } = branch.prepared
-    const decided = this.#record({ ...branch, phase }, [...before, { type: phase, transaction }], out)
+    const decided = this.#record(inPhase(branch, phase), [...before, { type: phase, transaction }], out)
     this.#recording.set(decided.write, transaction)
     if (phase === 'committed') this.tellCoordinator(decided, out)
     return decided
@@ -117,7 +117,7 @@ export class Branches {
 
   /** What others decided needs no record: without one it is in doubt after a crash, asks, and is told the same again. */
   abort(branch: Branch, out: Output): void {
-    this.#enforce({ ...branch, phase: 'aborted' }, out)
+    this.#enforce(inPhase(branch, 'aborted'), out)
   }
 
   written(write: WriteId, out: Output): void {
@@ -157,7 +157,7 @@ export class Branches {
         repetition,
       })
     } else if (type === 'ended') this.#branches.delete(transaction)
-    else if (branch) this.#branches.set(transaction, { ...branch, phase: type })
+    else if (branch) this.#branches.set(transaction, inPhase(branch, type))
   }
 
   /** To be called first: a crash may have come between the record of a decision and its effect. */
@@ -191,7 +191,7 @@ export class Branches {
   }
 
   #record(branch: Branch, records: readonly ParticipantRecord[], out: Output): Branch {
-    const recorded = { ...branch, write: this.#persist(records, true, out) }
+    const recorded = inPhase(branch, branch.phase, this.#persist(records, true, out))
     this.#branches.set(branch.prepared.transaction, recorded)
     return recorded
   }
@@ -208,4 +208,10 @@ export class Branches {
     out.persist({ id, records, forced })
     return id
   }
+}
+
+/** Field by field: a spread takes Node 20 several times as long. */
+function inPhase(branch: Branch, phase: Branch['phase'], write: WriteId = branch.write): Branch {
+  const { coordinator, prepared, repetition } = branch
+  return { phase, coordinator, prepared, write, repetition }
 }

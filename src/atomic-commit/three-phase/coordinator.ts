@@ -140,9 +140,9 @@ export class ThreePhaseCoordinator implements Coordinator<ThreePhaseMessage> {
   }
 
   #count(from: NodeId, id: TransactionId, precommitted: Precommitted, nowMs: number, out: Output): void {
-    const { participants, ready: before } = precommitted
+    const { participants, write, ready: before, deadlineMs, repetition } = precommitted
     const ready = new Set(before).add(from)
-    this.#precommitted.set(id, { ...precommitted, ready })
+    this.#precommitted.set(id, { participants, write, ready, deadlineMs, repetition })
     const needed = this.#termination === 'quorum' ? quorumOf(participants.length) : participants.length
     if (ready.size >= needed) this.#end(id, precommitted, 'commit', '', nowMs, out)
   }
@@ -157,7 +157,13 @@ export class ThreePhaseCoordinator implements Coordinator<ThreePhaseMessage> {
       else if (nowMs >= deadlineMs && this.#termination === 'survivors' && ready.size > 0)
         this.#end(id, precommitted, 'commit', '', nowMs, out)
       else if (nowMs >= repetition.atMs) {
-        this.#precommitted.set(id, { ...precommitted, repetition: repeatAgain(nowMs, repetition) })
+        this.#precommitted.set(id, {
+          participants,
+          write,
+          ready,
+          deadlineMs,
+          repetition: repeatAgain(nowMs, repetition),
+        })
         const isRecovered = write === RECOVERED
         for (const node of isRecovered ? participants : silent)
           if (isRecovered) out.sendNow(node, { type: 'report', transaction: id, incarnation: 0 })

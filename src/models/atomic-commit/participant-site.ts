@@ -64,9 +64,9 @@ export class ParticipantSite implements Site<ParticipantRecord>, ParticipantOutp
   vote(transaction: TransactionId): void {
     const work = this.#work.get(transaction)!
     this.#work.delete(transaction)
-    const answer = this.stock.execute(transaction, work)
-    this.#invariants.voted(this.id, transaction, answer.vote)
-    this.#step({ type: 'vote', transaction, ...answer, nowMs: this.#host.nowMs })
+    const { vote, undo, redo } = this.stock.execute(transaction, work)
+    this.#invariants.voted(this.id, transaction, vote)
+    this.#step({ type: 'vote', transaction, vote, undo, redo, nowMs: this.#host.nowMs })
   }
 
   tick(): void {

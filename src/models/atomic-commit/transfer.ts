@@ -20,7 +20,8 @@ const GIVERS = 12
 const TAKERS_MAX = 3
 
 export function drawTransfer(random: Draws): Transfer {
-  const gets = Array.from({ length: below(random, TAKERS_MAX + 1) }, () => below(random, 3))
+  const gets: number[] = []
+  for (let left = below(random, TAKERS_MAX + 1); left > 0; left--) gets.push(below(random, 3))
   return { item: below(random, PROBED_ITEM), giver: below(random, GIVERS), gets }
 }
 

@@ -13,6 +13,8 @@ export interface Row {
   readonly id: number
   /** `sale`, `published`, `delivery`, or a mark of the inbox. */
   readonly kind: string
+  /** Of this row and those before it: a search ends where they are all lower. */
+  readonly idMax: number
   readonly before: Row | undefined
 }
 
@@ -22,7 +24,7 @@ export interface OutboxRow {
 }
 
 export function withRow({ last, outbox, decisions }: Tables, id: number, kind: string): Tables {
-  return { last: { id, kind, before: last }, outbox, decisions }
+  return { last: { id, kind, idMax: Math.max(id, last?.idMax ?? 0), before: last }, outbox, decisions }
 }
 
 export function withOutbox({ last, decisions }: Tables, outbox: readonly OutboxRow[]): Tables {
@@ -37,6 +39,6 @@ export function withDecision({ last, outbox, decisions }: Tables, record: Coordi
 
 export function kindsOf({ last }: Tables, id: number): readonly string[] {
   const kinds: string[] = []
-  for (let row = last; row; row = row.before) if (row.id === id) kinds.push(row.kind)
+  for (let row = last; row && row.idMax >= id; row = row.before) if (row.id === id) kinds.push(row.kind)
   return kinds
 }

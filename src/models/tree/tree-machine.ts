@@ -60,9 +60,10 @@ function plant(machine: CoordinationMachine): void {
   batch.connect({ sessionId: 1n, password: new Uint8Array(PASSWORD_BYTES), timeoutMs: 1, ticket: 0 })
   machine.apply(entryOf(batch), NOBODY)
   const gardener = machine.session(1n)!
+  const request = new ByteWriter()
   let number = 0
   for (const path of [...KEYS, LIVE, ROWS]) {
-    const request = new ByteWriter()
+    request.reset()
     op.create.request.write(request, { path, data: null, acl: OPEN_ACL, flags: CREATE_FLAGS.PERSISTENT })
     batch.operation(gardener, 1, ++number, op.create.code, request.view())
   }

@@ -85,6 +85,7 @@ export class TreeNode implements ModelNode<TreeTypes> {
     for (let isBusy = true; isBusy; ) {
       isBusy = this.#access.listen()
       for (const link of this.links) isBusy = link.work() || isBusy
+      if (this.#soon.length === 0) continue
       for (const action of this.#soon.splice(0)) {
         action()
         isBusy = true

@@ -93,7 +93,8 @@ export class TreeTrial implements Trial<TreeTypes>, TreeWatch {
       if ((digests.get(appliedIndex) ?? digest) !== digest)
         this.violated('servers that applied the same hold the same', `after entry ${appliedIndex}`)
       digests.set(appliedIndex, digest)
-      const owned = [...machine.sessions()].flatMap(({ ephemerals }) => [...ephemerals])
+      const owned: string[] = []
+      for (const { ephemerals } of machine.sessions()) for (const path of ephemerals) owned.push(path)
       const living = machine.tree.get(LIVE)!.childCount
       if (owned.length !== living || owned.some((path) => machine.tree.get(path) === undefined))
         this.violated('an ephemeral node is there if and only if its session is', `${owned} of ${living}`)
