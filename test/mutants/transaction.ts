@@ -147,6 +147,14 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     tests: FILE_TESTS,
   },
   {
+    id: 'turns in a file are passed on by recursion',
+    file: `${CORE}/turns.ts`,
+    find: 'if (this.#isPassing) return',
+    replace: '',
+    why: 'Thousands of statements that wait for a transaction would overflow the stack.',
+    tests: ['test/transaction/turns.test.ts'],
+  },
+  {
     id: 'transaction in a file does not check at the end what may wait until then',
     file: 'src/transaction/sqlite/writer.ts',
     find: 'if (broken)',
