@@ -1,8 +1,12 @@
 // A tree of a million nodes on three servers: how long each of them stands still, and a client waits for a write, while snapshots
 // are taken, sent, loaded and installed.
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { setTimeout as delay } from 'node:timers/promises'
 import { connect } from 'fenbu/coordination'
 import { startFenbu } from './coordination/servers.js'
 import { table } from './harness/page.js'
+import { longest } from './harness/stops.js'
 
 export const title = 'Snapshots'
 
@@ -10,96 +14,134 @@ const NODES = { full: 1_000_000, quick: 20_000 }
 const FOLDERS = 1_000
 const AT_ONCE = 1_000
 const DATA = new Uint8Array(100)
-/** Large changes make a snapshot due soon: one is taken after 64 MiB of them. */
-const CHURN = new Uint8Array(512 * 1024)
-const CALL_MS = 120_000
-/** Between two large changes, so that they do not stand in the way of what is measured. */
+/** What is written every `PAUSE_MS`. A snapshot is due after 64 MiB. */
+const WRITES = {
+  small: { count: 40, data: new Uint8Array(1024) },
+  large: { count: 1, data: new Uint8Array(512 * 1024) },
+}
 const PAUSE_MS = 10
+const GOAL_MS = 10
+const LOOK_MS = 100
+const CALL_MS = 120_000
+const ROUNDS = { full: 1, quick: 1 }
 
 export async function run({ log, quick }) {
   const nodes = quick ? NODES.quick : NODES.full
   const servers = await startFenbu(3)
+  const bystander = fork(new URL('./coordination/bystander.js', import.meta.url))
   const leader = await servers.leader()
-  const follower = (leader + 1) % 3
-  const steady = [leader, (leader + 2) % 3]
+  const places = [leader, (leader + 1) % 3, (leader + 2) % 3]
+  const [steady, behind] = [places.slice(0, 2), places[2]]
   const hosts = steady.map((place) => `127.0.0.1:${servers.ports[place]}`).join()
   const client = connect(`fenbu://${hosts}`, { callTimeoutMs: CALL_MS })
+  const watched = [...places.map((place) => servers.process(place)), bystander]
   const phases = {}
-  const phase = async (name, places, work) => {
-    for (const place of places) await servers.longestStopMs(place)
-    const longestWaitMs = waits(client)
-    await work()
-    const longestStopMs = await Promise.all(steady.map((place) => servers.longestStopMs(place)))
-    phases[name] = { longestStopMs, longestWaitMs: await longestWaitMs() }
-    log(`${name}: ${JSON.stringify(phases[name])}`)
+  const phase = async (name, writes, work) => {
+    await Promise.all(watched.map(stopsOf))
+    const written = await writeDuring(client, writes, work())
+    const stops = await Promise.all(watched.map(stopsOf))
+    phases[name] ??= []
+    phases[name].push({
+      stops: stops.map((each, at) => longest(each, at < places.length ? stops.at(-1) : [])),
+      ...written,
+    })
+    log(`${name}: ${JSON.stringify(phases[name].at(-1))}`)
   }
   try {
     await fill(client, nodes)
     log(`${nodes} nodes are there`)
-    const epoch = await servers.epoch(leader)
-    await phase('nothing else', steady, () => new Promise((resolve) => setTimeout(resolve, 5_000)))
-    await phase('taken', steady, () => snapshotTaken(client, servers, steady))
-    servers.signal(follower, 'SIGKILL')
-    // What was in the log before the last but one is no longer there.
-    for (let i = 0; i < 2; i++) await snapshotTaken(client, servers, steady)
-    await phase('sent and installed', steady, () => servers.revive(follower))
-    phases['sent and installed'].installerStopMs = await servers.longestStopMs(follower)
-    return { bench: 'snapshot', nodes, phases, elections: (await servers.epoch(leader)) - epoch }
+    const epoch = async () => Number((await servers.zxid(leader)) >> 32n)
+    const firstEpoch = await epoch()
+    for (let round = 0; round < (quick ? ROUNDS.quick : ROUNDS.full); round++) {
+      await phase('taken', WRITES.small, () => newSnapshot(servers, places))
+      await phase('taken, under writes of 512 KiB', WRITES.large, () => newSnapshot(servers, places))
+      servers.signal(behind, 'SIGSTOP')
+      // What was in the log before the last but one is no longer there; the first may be under way already.
+      for (let i = 0; i < 3; i++) await writeDuring(client, WRITES.large, newSnapshot(servers, steady))
+      servers.signal(behind, 'SIGCONT')
+      await phase('sent, installed and loaded', WRITES.small, () => caughtUp(servers, behind, leader))
+    }
+    return { bench: 'snapshot', nodes, phases, elections: (await epoch()) - firstEpoch }
   } finally {
+    bystander.kill()
+    servers.signal(behind, 'SIGCONT')
     await client.close()
     await servers.stop()
   }
 }
 
 export function report({ nodes, phases, elections }) {
-  const rows = Object.entries(phases).map(([name, { longestStopMs, longestWaitMs, installerStopMs }]) => [
-    name,
-    ...longestStopMs,
-    installerStopMs ?? '',
-    longestWaitMs,
-  ])
-  const head = ['a snapshot is', 'leader stops, ms', 'follower', 'who installs it', 'longest write, ms']
+  const rows = Object.entries(phases).map(([name, rounds]) => {
+    const each = (figure) => rounds.map(figure).join(', ')
+    const stopsAt = (_, at) =>
+      `${each(({ stops }) => stops[at].ownMs)} (${each(({ stops }) => stops[at].wallMs)})`
+    return [
+      name,
+      ...rounds[0].stops.map(stopsAt),
+      each((round) => round.longestWaitMs),
+      each((round) => round.seconds),
+    ]
+  })
+  const head = [
+    'a snapshot is',
+    'leader',
+    'follower',
+    'follower that falls behind',
+    'idle process',
+    'longest write',
+    'seconds',
+  ]
   return `${table(head, rows)}
 
-A tree of ${nodes} nodes on three servers; elections meanwhile: ${elections}. The longest times for which an event loop did nothing
-else, and for which a client that writes one thing after the other waited. The goal is 10 ms. Who installs it is watched from
-its start until it serves, also while it catches up with the log. The servers and the client share the cores of one machine.`
+A tree of ${nodes} nodes on three servers, while ${WRITES.small.count} writes of 1 KiB are made every ${PAUSE_MS} ms; elections meanwhile: ${elections}.
+For each round, the longest time in ms for which an event loop did nothing else; the goal is ${GOAL_MS}. The servers and the client share
+the cores of one machine: the time for which the thread of the loop waited for a core, or the whole machine stood still (as the idle
+process shows), is left out, and included in brackets. Who installs a snapshot is watched until it has caught up with the log, too.`
 }
 
 async function fill(client, nodes) {
   const create = (path) => ({ type: 'create', path, data: DATA })
   await client.multi(Array.from({ length: FOLDERS }, (_, i) => create(`/${i}`)))
   await client.create('/churn', DATA)
-  await client.create('/waits', DATA)
   for (let at = 0; at < nodes; at += AT_ONCE)
     await client.multi(Array.from({ length: AT_ONCE }, (_, i) => create(`/${i % FOLDERS}/node-${at + i}`)))
 }
 
-/** Writes one thing after the other until the function that it returns is called, which gives the longest time for one. */
-function waits(client) {
-  let isOver = false
-  let longestMs = 0
-  const writing = (async () => {
-    while (!isOver) {
-      const startedMs = performance.now()
-      await client.set('/waits', DATA)
-      longestMs = Math.max(longestMs, performance.now() - startedMs)
-    }
-  })()
-  // If anything else fails, that is the news.
-  writing.catch(() => undefined)
-  return async () => {
-    isOver = true
-    await writing
-    return Math.round(longestMs)
-  }
+async function stopsOf(child) {
+  child.send('stops')
+  const [stops] = await once(child, 'message')
+  return stops
 }
 
-/** Makes changes until each of the servers has a new snapshot. */
-async function snapshotTaken(client, servers, places) {
-  const before = places.map((place) => servers.snapshots(place).join())
-  while (places.some((place, at) => servers.snapshots(place).join() === before[at])) {
-    await client.set('/churn', CHURN)
-    await new Promise((resolve) => setTimeout(resolve, PAUSE_MS))
+async function writeDuring(client, { count, data }, work) {
+  const beganMs = performance.now()
+  let isOver = false
+  let longestMs = 0
+  const write = async () => {
+    while (!isOver) {
+      const startedMs = performance.now()
+      await Promise.all(Array.from({ length: count }, () => client.set('/churn', data)))
+      longestMs = Math.max(longestMs, performance.now() - startedMs)
+      await delay(PAUSE_MS)
+    }
+  }
+  const end = () => {
+    isOver = true
+  }
+  await Promise.all([write(), work.finally(end)])
+  return { longestWaitMs: Math.round(longestMs), seconds: Math.round((performance.now() - beganMs) / 1000) }
+}
+
+async function newSnapshot(servers, places) {
+  const before = places.map((place) => servers.snapshots(place).at(-1))
+  while (places.some((place, at) => servers.snapshots(place).at(-1) === before[at])) await delay(LOOK_MS)
+}
+
+/** Until it has what the leader had a moment before. */
+async function caughtUp(servers, place, leader) {
+  for (;;) {
+    const zxid = await servers.zxid(leader)
+    await delay(LOOK_MS)
+    if (zxid > 0n && (await servers.zxid(place)) >= zxid) return
   }
 }

@@ -45,12 +45,8 @@ export class Servers {
     return Number(/^VmRSS:\s+(\d+)/m.exec(status)[1])
   }
 
-  /** The longest time for which the event loop of one of ours was stopped since it was asked last, ms. */
-  async longestStopMs(place) {
-    const server = this.#processes[place]
-    server.send('longest stop')
-    const [answer] = await once(server, 'message')
-    return Math.round(answer)
+  process(place) {
+    return this.#processes[place]
   }
 
   /** Names of the snapshots that one of ours has of its tree. */
@@ -59,10 +55,10 @@ export class Servers {
     return readdirSync(folder).filter((name) => /^\d+\.snapshot$/.test(name))
   }
 
-  /** Rises with every election. */
-  async epoch(place) {
+  /** Of the last change that it has applied; 0 while it does not serve. */
+  async zxid(place) {
     const [, zxid] = /^Zxid: (0x[0-9a-f]+)$/m.exec(await fourLetterWord(this.ports[place], 'srvr')) ?? []
-    return Number(BigInt(zxid) >> 32n)
+    return BigInt(zxid ?? 0)
   }
 
   signal(place, signal) {

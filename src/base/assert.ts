@@ -17,5 +17,7 @@ export function unreachable(value: never): never {
 
 /** Counters of our own (index, term, offset) are numbers below 2^53. */
 export function assertCounter(value: number, name: string): void {
-  assert(Number.isSafeInteger(value) && value >= 0, `${name} is a safe non-negative integer, not ${value}`)
+  // Not by `assert`: making the message costs many times what the check does.
+  if (!Number.isSafeInteger(value) || value < 0)
+    throw new AssertionError(`${name} is a safe non-negative integer, not ${value}`)
 }

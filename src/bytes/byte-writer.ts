@@ -1,4 +1,4 @@
-import { assert } from '../base/index.ts'
+import { assert, assertCounter } from '../base/index.ts'
 
 const encoder = new TextEncoder()
 const SHORT_STRING_CHARS = 24
@@ -68,7 +68,7 @@ export class ByteWriter {
 
   /** A counter of ours as unsigned 64 bits. */
   counter(value: number): void {
-    assert(Number.isSafeInteger(value) && value >= 0, `counter is a safe non-negative integer, not ${value}`)
+    assertCounter(value, 'counter')
     const at = this.#grow(8)
     this.#view.setUint32(at, Math.floor(value / 0x1_0000_0000))
     this.#view.setUint32(at + 4, value >>> 0)
@@ -76,7 +76,7 @@ export class ByteWriter {
 
   /** An unsigned LEB128 integer below 2^53. */
   varint(value: number): void {
-    assert(Number.isSafeInteger(value) && value >= 0, `varint is a safe non-negative integer, not ${value}`)
+    assertCounter(value, 'varint')
     let rest = value
     while (rest >= 0x80) {
       this.uint8((rest % 128) | 0x80)

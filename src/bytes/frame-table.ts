@@ -38,6 +38,8 @@ interface Row {
 }
 
 const LENGTH_BYTES = 4
+/** At three bytes for each unit the length of such a text is one byte, so it is written in place. */
+const SHORT_TEXT_UNITS = 42
 const encoder = new TextEncoder()
 
 /** Writes and reads the frames of a table. */
@@ -75,7 +77,11 @@ function writeField(writer: ByteWriter, kind: FieldKind, value: FieldValue): voi
   if (kind === 'uint8') writer.uint8(value as number)
   else if (kind === 'counter') writer.counter(value as number)
   else if (kind === 'rest') writer.bytes(value as Uint8Array)
-  else {
+  else if (typeof value === 'string' && value.length <= SHORT_TEXT_UNITS) {
+    const at = writer.length
+    writer.uint8(0)
+    writer.setUint8At(at, writer.utf8(value))
+  } else {
     const bytes = typeof value === 'string' ? encoder.encode(value) : (value as Uint8Array)
     writer.varint(bytes.length)
     writer.bytes(bytes)

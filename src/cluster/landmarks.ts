@@ -4,7 +4,7 @@ import type { LogStream } from '../storage/index.ts'
 import { decodeEntry } from './entry-codec.ts'
 
 /** Read at once: a part that does not hold up other work for long. */
-const READ_BYTES = 1 << 20
+const READ_BYTES = 256 * 1024
 
 /**
  * Of the entries after `snapshotIndex`, each with which an epoch begins and each that changes the members. Reads them

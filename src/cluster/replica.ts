@@ -38,9 +38,7 @@ import { SnapshotInstaller } from './snapshot-installer.ts'
 import { Snapshotter } from './snapshotter.ts'
 
 /** How much is read back from the log at once: a part of a replay that does not hold up other work for long. */
-const READ_BYTES = 1 << 20
-/** What is read back at once for a machine that sets the pace. */
-const PACED_READ_BYTES = 256 * 1024
+const READ_BYTES = 256 * 1024
 /** How long somebody waits for this node to apply what he saw elsewhere. */
 const LAG_MS_MAX = 1_000
 
@@ -423,7 +421,10 @@ export class Replica<Output> implements AsyncClosable {
       readLog: (from, to) => void this.#readLog(from, to),
       sendNow: (to, message) => this.#company.sendNow(to, message),
       sendAfter: (write, to, claim) => this.#company.sendAfter(write, to, claim),
-      sendSnapshot: (to, offer) => this.#company.sendSnapshot(to, offer),
+      sendSnapshot: (to, offer) => {
+        this.#snapshotter.sent()
+        this.#company.sendSnapshot(to, offer)
+      },
       installSnapshot: (snapshot) => void this.#install(snapshot),
       membersChanged: ({ voters, outgoing, learners }) =>
         this.#peers?.members([
@@ -489,7 +490,7 @@ export class Replica<Output> implements AsyncClosable {
     try {
       const { pace } = this.#setup
       if (pace) await pace()
-      const records = await this.#stream.read(from, to, pace ? PACED_READ_BYTES : READ_BYTES)
+      const records = await this.#stream.read(from, to, READ_BYTES)
       const entries = records.map((record, i) => decodeEntry(from + i, record))
       if (!this.#failure && !this.#isStopped) this.#input({ type: 'entries-read', entries })
     } catch (error) {

@@ -4,6 +4,12 @@ import type { LogStream, SnapshotStore } from '../storage/index.ts'
 import { isForWantOfRoom } from './refusal.ts'
 import type { ReplicaOptions } from './replica-options.ts'
 
+/**
+ * By so many snapshots a peer may fall behind while it installs one. Loading a large state takes several times as long as writing
+ * it: a peer that found the entries after it gone each time would never catch up.
+ */
+const SNAPSHOTS_BEHIND_MAX = 3
+
 export interface SnapshotterOwner {
   failed(error: unknown): void
   /** Entries up to this one are in a snapshot, and no longer in the log. */
@@ -20,8 +26,10 @@ export class Snapshotter {
   readonly #options: Required<ReplicaOptions>
   readonly #keepsTail: boolean
   readonly #owner: SnapshotterOwner
-  /** What the snapshot before covers. */
-  #coveredUpTo: number
+  /** The last entries of the snapshots after which the log is still there, oldest first. */
+  #covered: number[]
+  /** The last entry of the snapshot that a peer was sent last. */
+  #sent: number | undefined
   #bytes = 0
   #entries = 0
   #writing: Promise<void> | undefined
@@ -49,7 +57,7 @@ export class Snapshotter {
     this.#options = options
     this.#keepsTail = keepsTail
     this.#owner = owner
-    this.#coveredUpTo = snapshots.latest?.index ?? 0
+    this.#covered = [snapshots.latest?.index ?? 0]
   }
 
   /** Called after each applied entry. */
@@ -74,6 +82,11 @@ export class Snapshotter {
       this.#waitingForDisk.shift()!.resolve()
   }
 
+  /** The newest snapshot is on its way to a peer, which will need the entries after it. */
+  sent(): void {
+    this.#sent = this.#snapshots.latest?.index
+  }
+
   /** Resolves when no snapshot is being written. */
   async idle(): Promise<void> {
     await this.#writing
@@ -81,7 +94,7 @@ export class Snapshotter {
 
   /** A peer's snapshot took the place of everything up to `index`. */
   replaced(index: number): void {
-    this.#coveredUpTo = index
+    this.#covered = [index]
     this.#refusedUpTo = 0
     this.#bytes = 0
     this.#entries = 0
@@ -100,9 +113,10 @@ export class Snapshotter {
       await this.#durable(index)
       await this.#owner.besideDurable()
     })
-    const upTo = this.#keepsTail ? this.#coveredUpTo : index
-    this.#coveredUpTo = index
-    if (upTo > 0) this.#letGo(upTo)
+    const earlier = this.#keepsTail ? this.#covered.slice(-SNAPSHOTS_BEHIND_MAX) : []
+    // Only the last of them, if none was sent.
+    this.#covered = [...earlier.slice(earlier.indexOf(this.#sent ?? -1)), index]
+    if (this.#covered[0]! >= this.#stream.firstIndex) this.#letGo(this.#covered[0]!)
   }
 
   /** Asks again for what there was no room to write: entries that a snapshot covers are let go sooner or later. */

@@ -53,7 +53,7 @@ export class FrameReader {
   #complete(chunk: Uint8Array, take: TakeFrame): Uint8Array {
     const missing = this.#needed - this.#pending.length
     const used = this.#needed > 0 && missing < chunk.length ? missing : chunk.length
-    this.#pending.add(chunk.subarray(0, used))
+    this.#pending.add(chunk.subarray(0, used), this.#needed || undefined)
     if (used >= missing && !this.#stopped) this.resume(take)
     return chunk.subarray(used)
   }

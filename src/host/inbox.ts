@@ -8,12 +8,17 @@ import { fellSilent, spoke } from './sole-peer.ts'
 /** After this many frames of one peer the others of the process get their turn. */
 const FRAMES_PER_TURN = 2048
 /** Nor does one peer keep the process to itself for longer: a few bytes can ask for much work. */
-const TURN_MS_MAX = 10
+const TURN_MS_MAX = 3
 /** About how long all those that wait for another turn keep the process from everybody else, ms. */
 const ROUND_MS = 50
 const TURN_MS_MIN = 1
 /** The clock is read once per so many frames: reading it costs a share of what a small frame does. */
 const FRAMES_PER_LOOK = 4
+/**
+ * After a chunk of this size Node may hand over the next one at once, 2 MiB in a row, without a look at timers or other sockets:
+ * such chunks share one turn.
+ */
+const BURST_CHUNK_BYTES = 16 * 1024
 
 /** Peers whose frames wait for another turn, in all of this thread. */
 let waitingPeers = 0
@@ -48,6 +53,8 @@ export class Inbox {
   #framesThisTurn = 0
   /** Monotonic ms. */
   #turnEndsMs = 0
+  /** What large chunks have taken since others last had their turn for sure. */
+  #burstMs = 0
   #paused = false
   /** The handler asked for no more frames. */
   #held = false
@@ -105,7 +112,7 @@ export class Inbox {
   /** Reads on, or stops reading while the peer does not read or while its frames wait for their turn. */
   settle(): void {
     if (!this.#open || this.#delivering) return
-    const waiting = this.#reader.stopped
+    const waiting = this.#reader.stopped || this.#burstMs >= TURN_MS_MAX
     const paused = waiting || this.#stalled
     if (paused !== this.#paused) {
       this.#paused = paused
@@ -158,6 +165,8 @@ export class Inbox {
     } finally {
       this.#delivering = false
     }
+    if (chunk === undefined) this.#burstMs = 0
+    else if (chunk.length >= BURST_CHUNK_BYTES) this.#burstMs += this.#clock.monotonicMs() - nowMs
     spoke(this, this.#framesThisTurn, nowMs)
     if (!this.#open) return
     if (this.#framesThisTurn > 0) this.#share.release()

@@ -14,8 +14,9 @@ export class ReceiveBuffer {
     return this.#end - this.#start
   }
 
-  add(piece: Uint8Array): void {
-    if (this.#end + piece.length > this.#bytes.length) this.#grow(piece.length)
+  /** `neededBytes`: no more will be here before some is consumed, if that is known. */
+  add(piece: Uint8Array, neededBytes?: number): void {
+    if (this.#end + piece.length > this.#bytes.length) this.#grow(piece.length, neededBytes)
     this.#bytes.set(piece, this.#end)
     this.#end += piece.length
   }
@@ -38,9 +39,9 @@ export class ReceiveBuffer {
     this.#end = 0
   }
 
-  #grow(by: number): void {
+  #grow(by: number, neededBytes = Number.POSITIVE_INFINITY): void {
     const length = this.length
-    const larger = new Uint8Array(Math.max(length + by, length * 2))
+    const larger = new Uint8Array(Math.max(length + by, Math.min(length * 2, neededBytes)))
     larger.set(this.#bytes.subarray(this.#start, this.#end))
     this.#bytes = larger
     this.#start = 0

@@ -4,7 +4,7 @@ import type { Segment } from './segment.ts'
 import { SECTOR_BYTES } from './segment-codec.ts'
 
 /** How much of a segment is in memory at once, or one batch if that is longer. */
-const WINDOW_BYTES = 1 << 20
+const WINDOW_BYTES = 256 * 1024
 
 export interface SegmentVisitor {
   /** An undamaged header. `batch` is the whole batch if its records are undamaged too; valid during the call. */

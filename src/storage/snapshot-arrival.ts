@@ -1,26 +1,26 @@
 import type { Files, OpenFile } from '../base/index.ts'
+import type { Pace } from './pace.ts'
 import type { SnapshotInfo } from './snapshot-codec.ts'
-import { readSnapshotChunks, readSnapshotInfo } from './snapshot-file.ts'
-
-/** Synced as it grows, so that the last sync is short and does not hold up the log's. */
-const SYNC_BYTES = 4 << 20
+import { readSnapshotChunks, readSnapshotInfo, SYNC_BYTES } from './snapshot-file.ts'
 
 /** A snapshot of another node on its way into this one: a file aside, which nothing reads before it is whole. */
 export class SnapshotArrival {
   readonly path: string
   readonly #files: Files
   readonly #file: OpenFile
+  readonly #pace: Pace
   #bytes = 0
   #synced = 0
 
-  private constructor(files: Files, path: string, file: OpenFile) {
+  private constructor(files: Files, path: string, file: OpenFile, pace: Pace) {
     this.#files = files
     this.path = path
     this.#file = file
+    this.#pace = pace
   }
 
-  static async begin(files: Files, path: string): Promise<SnapshotArrival> {
-    return new SnapshotArrival(files, path, await files.open(path, 'create'))
+  static async begin(files: Files, path: string, pace: Pace): Promise<SnapshotArrival> {
+    return new SnapshotArrival(files, path, await files.open(path, 'create'), pace)
   }
 
   /** What is here of the file; the next bytes go behind it. */
@@ -41,7 +41,7 @@ export class SnapshotArrival {
   /** Checks every byte; resolves once all are durable. Rejects with `STORAGE_…` if they are no snapshot. */
   async complete(): Promise<SnapshotInfo> {
     await this.#file.datasync()
-    await readSnapshotChunks(this.#file, this.#files.fullPath(this.path), () => undefined)
+    await readSnapshotChunks(this.#file, this.#files.fullPath(this.path), this.#pace, () => undefined)
     await this.#file.close()
     return await readSnapshotInfo(this.#files, this.path)
   }

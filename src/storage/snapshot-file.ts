@@ -1,15 +1,25 @@
-import type { Files, OpenFile } from '../base/index.ts'
+import { assert, type Files, type OpenFile } from '../base/index.ts'
 import { ByteReader } from '../bytes/index.ts'
+import type { SnapshotCursor } from '../consensus/index.ts'
+import type { Pace } from './pace.ts'
 import {
   CHUNK_HEADER_BYTES,
   chunkCrc,
   damaged,
   decodeSnapshotHeader,
+  encodeChunk,
+  encodeSnapshotEnd,
+  encodeSnapshotHeader,
   SNAPSHOT_END_BYTES,
   SNAPSHOT_HEADER_BYTES,
   type SnapshotInfo,
   snapshotSeed,
 } from './snapshot-codec.ts'
+
+/** A chunk is loaded in one piece, perhaps by a slower machine, and loading takes several times as long as writing. */
+const CHUNK_BYTES = 16 * 1024
+/** A file is synced as it grows, so that the last sync is short and does not hold up the log's. */
+export const SYNC_BYTES: number = 4 << 20
 
 /** What a snapshot file says that it is of. */
 export async function readSnapshotInfo(files: Files, path: string): Promise<SnapshotInfo> {
@@ -21,10 +31,33 @@ export async function readSnapshotInfo(files: Files, path: string): Promise<Snap
   }
 }
 
-/** Hands out every chunk, checked; throws `STORAGE_CORRUPT` where the file is not what was written. */
+/** Writes the cursor's state into an empty file, a slice at a time; resolves once all of it is durable. */
+export async function writeSnapshot(
+  file: OpenFile,
+  info: SnapshotInfo,
+  cursor: SnapshotCursor,
+  pace: Pace,
+): Promise<void> {
+  const header = encodeSnapshotHeader(info)
+  const slices = new Slices(cursor, snapshotSeed(header))
+  await file.write(0, header)
+  for (let [at, synced] = [header.length, 0]; !slices.isOver; ) {
+    const slice = pace.measure(() => slices.next(pace.bytes))
+    await file.write(at, slice)
+    at += slice.length
+    if (at - synced < SYNC_BYTES && !slices.isOver) continue
+    await file.datasync()
+    synced = at
+  }
+}
+
+/**
+ * Hands out every chunk, checked, a slice at a time; throws `STORAGE_CORRUPT` where the file is not what was written.
+ */
 export async function readSnapshotChunks(
   file: OpenFile,
   path: string,
+  pace: Pace,
   take: (chunk: Uint8Array) => void,
 ): Promise<void> {
   const header = await file.read(0, SNAPSHOT_HEADER_BYTES)
@@ -32,20 +65,71 @@ export async function readSnapshotChunks(
   const seed = snapshotSeed(header)
   const size = await file.size()
   let at = SNAPSHOT_HEADER_BYTES
-  for (let number = 0; ; number++) {
-    if (at + SNAPSHOT_END_BYTES > size) throw damaged(path, at)
-    const start = new ByteReader(await file.read(at, CHUNK_HEADER_BYTES))
-    const length = start.uint32()
-    const crc = start.uint32()
-    const bytes = length === 0 ? 8 : length
-    if (at + CHUNK_HEADER_BYTES + bytes > size) throw damaged(path, at)
-    const chunk = await file.read(at + CHUNK_HEADER_BYTES, bytes)
-    if (chunk.length !== bytes || chunkCrc(chunk, number, seed) !== crc) throw damaged(path, at)
-    if (length === 0) {
-      if (new ByteReader(chunk).counter() !== number) throw damaged(path, at)
-      return
+  let number = 0
+
+  /** Takes the whole chunks; returns how many bytes the next one needs at least, 0 after the end. */
+  const takeFrom = (slice: ByteReader): number => {
+    while (slice.remaining >= CHUNK_HEADER_BYTES) {
+      const [length, crc] = [slice.uint32(), slice.uint32()]
+      const bytes = length || SNAPSHOT_END_BYTES - CHUNK_HEADER_BYTES
+      if (bytes > slice.remaining) return CHUNK_HEADER_BYTES + bytes
+      const chunk = slice.bytes(bytes)
+      if (chunkCrc(chunk, number, seed) !== crc) throw damaged(path, at)
+      if (length === 0) {
+        if (new ByteReader(chunk).counter() !== number) throw damaged(path, at)
+        return 0
+      }
+      take(chunk)
+      at += CHUNK_HEADER_BYTES + length
+      number++
     }
-    take(chunk)
-    at += CHUNK_HEADER_BYTES + length
+    return SNAPSHOT_END_BYTES
+  }
+
+  for (let needed = SNAPSHOT_END_BYTES; needed > 0; ) {
+    if (at + needed > size) throw damaged(path, at)
+    const slice = await file.read(at, Math.max(needed + CHUNK_HEADER_BYTES, pace.bytes))
+    if (slice.length < needed) throw damaged(path, at)
+    needed = pace.measure(() => takeFrom(new ByteReader(slice)))
+  }
+}
+
+/** What follows the header of a file, in pieces of whole chunks. */
+class Slices {
+  readonly #cursor: SnapshotCursor
+  readonly #seed: number
+  /** The disk thread reads it where it is: a new copy of each slice would make the garbage of a whole state. */
+  #memory = new Uint8Array(new SharedArrayBuffer(0))
+  #length = 0
+  #chunks = 0
+  isOver = false
+
+  constructor(cursor: SnapshotCursor, seed: number) {
+    this.#cursor = cursor
+    this.#seed = seed
+  }
+
+  /** About so many bytes; valid until the next call. */
+  next(bytes: number): Uint8Array {
+    this.#length = 0
+    while (this.#length < bytes && !this.isOver) {
+      const chunk = this.#cursor.next(Math.min(bytes, CHUNK_BYTES))
+      assert(chunk?.length !== 0, 'a cursor gives at least one record')
+      if (chunk) encodeChunk(chunk, this.#chunks++, this.#seed, this.#room(CHUNK_HEADER_BYTES + chunk.length))
+      else this.#room(SNAPSHOT_END_BYTES).set(encodeSnapshotEnd(this.#chunks, this.#seed))
+      this.isOver = !chunk
+    }
+    return this.#memory.subarray(0, this.#length)
+  }
+
+  #room(bytes: number): Uint8Array {
+    const at = this.#length
+    this.#length += bytes
+    if (this.#length > this.#memory.length) {
+      const larger = new Uint8Array(new SharedArrayBuffer(2 * this.#length))
+      larger.set(this.#memory.subarray(0, at))
+      this.#memory = larger
+    }
+    return this.#memory.subarray(at)
   }
 }

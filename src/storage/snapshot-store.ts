@@ -1,40 +1,23 @@
-import {
-  assert,
-  type Clock,
-  checkKnownOptions,
-  type Files,
-  type OpenFile,
-  wholeNumberOption,
-} from '../base/index.ts'
+import { type Clock, checkKnownOptions, type Files, type OpenFile, wholeNumberOption } from '../base/index.ts'
 import type { SnapshotCursor, SnapshotLoader } from '../consensus/index.ts'
+import { Pace } from './pace.ts'
 import { SnapshotArrival } from './snapshot-arrival.ts'
-import {
-  CHUNK_HEADER_BYTES,
-  encodeChunk,
-  encodeSnapshotEnd,
-  encodeSnapshotHeader,
-  type SnapshotInfo,
-  snapshotSeed,
-} from './snapshot-codec.ts'
-import { readSnapshotChunks, readSnapshotInfo } from './snapshot-file.ts'
+import type { SnapshotInfo } from './snapshot-codec.ts'
+import { readSnapshotChunks, readSnapshotInfo, writeSnapshot } from './snapshot-file.ts'
 
 export interface SnapshotStoreOptions {
   /** Snapshots that are kept. Default 2: the one in use, and the one before it for people. */
   readonly keep?: number
-  /** How long one chunk may hold up everything else, in milliseconds. Default 2. */
+  /** How long writing or loading may hold up everything else at a time, in milliseconds. Default 1. */
   readonly sliceMs?: number
 }
 
-export const SNAPSHOT_STORE_DEFAULTS: Required<SnapshotStoreOptions> = { keep: 2, sliceMs: 2 }
+export const SNAPSHOT_STORE_DEFAULTS: Required<SnapshotStoreOptions> = { keep: 2, sliceMs: 1 }
 
 const NAME = /^(\d{16})\.snapshot$/
 const UNFINISHED = /^\d{16}\.snapshot\.new$|^arriving-\d+$/
 /** A snapshot of another node that is whole and may take the place of the log. */
 const ARRIVED = 'arrived'
-const CHUNK_BYTES_MIN = 4 * 1024
-const CHUNK_BYTES_MAX = 256 * 1024
-/** Synced as it grows, so that the last sync is short and does not hold up the log's. */
-const SYNC_BYTES = 4 << 20
 
 /**
  * Snapshots of one replicated state machine, in a folder of their own. One is visible as a whole or not at all: it
@@ -105,7 +88,7 @@ export class SnapshotStore {
     let file: OpenFile | undefined
     try {
       file = await this.#files.open(unfinished, 'create')
-      await this.#fill(file, info, cursor)
+      await writeSnapshot(file, info, cursor, this.#pace())
       await mayPublish()
     } catch (error) {
       await file?.close()
@@ -127,7 +110,7 @@ export class SnapshotStore {
 
   /** Begins to take in a snapshot of another node. */
   receive(): Promise<SnapshotArrival> {
-    return SnapshotArrival.begin(this.#files, `${this.#folder}/arriving-${this.#arrivals++}`)
+    return SnapshotArrival.begin(this.#files, `${this.#folder}/arriving-${this.#arrivals++}`, this.#pace())
   }
 
   /**
@@ -167,7 +150,7 @@ export class SnapshotStore {
     const path = `${this.#folder}/${snapshotName(this.#latest.index)}`
     const file = await this.#files.open(path, 'read')
     try {
-      await readSnapshotChunks(file, this.#files.fullPath(path), (chunk) => loader.add(chunk))
+      await readSnapshotChunks(file, this.#files.fullPath(path), this.#pace(), (chunk) => loader.add(chunk))
     } finally {
       await file.close()
     }
@@ -175,28 +158,8 @@ export class SnapshotStore {
     return this.#latest
   }
 
-  async #fill(file: OpenFile, info: SnapshotInfo, cursor: SnapshotCursor): Promise<void> {
-    const header = encodeSnapshotHeader(info)
-    const seed = snapshotSeed(header)
-    await file.write(0, header)
-    let at = header.length
-    let synced = 0
-    let number = 0
-    let memory = sharedMemory(CHUNK_HEADER_BYTES + CHUNK_BYTES_MAX)
-    for (const pace = new Pace(this.#clock, this.#options.sliceMs); ; number++) {
-      const chunk = pace.measure(() => cursor.next(pace.bytes))
-      if (!chunk) break
-      assert(chunk.length > 0, 'a cursor gives at least one record')
-      const bytes = CHUNK_HEADER_BYTES + chunk.length
-      if (bytes > memory.length) memory = sharedMemory(bytes)
-      await file.write(at, encodeChunk(chunk, number, seed, memory))
-      at += bytes
-      if (at - synced < SYNC_BYTES) continue
-      await file.datasync()
-      synced = at
-    }
-    await file.write(at, encodeSnapshotEnd(number, seed))
-    await file.datasync()
+  #pace(): Pace {
+    return new Pace(this.#clock, this.#options.sliceMs)
   }
 
   async #published(info: SnapshotInfo): Promise<void> {
@@ -205,32 +168,6 @@ export class SnapshotStore {
     while (this.#indices.length > this.#options.keep)
       await this.#files.remove(`${this.#folder}/${snapshotName(this.#indices.shift()!)}`)
   }
-}
-
-/** Chooses how much to ask of a cursor, so that one answer takes about `sliceMs`. */
-class Pace {
-  readonly #clock: Clock
-  readonly #sliceMs: number
-  bytes: number = CHUNK_BYTES_MIN
-
-  constructor(clock: Clock, sliceMs: number) {
-    this.#clock = clock
-    this.#sliceMs = sliceMs
-  }
-
-  measure<Result>(work: () => Result): Result {
-    const start = this.#clock.monotonicMs()
-    const result = work()
-    const tookMs = this.#clock.monotonicMs() - start
-    if (tookMs > this.#sliceMs) this.bytes = Math.max(CHUNK_BYTES_MIN, this.bytes >>> 1)
-    else if (tookMs < this.#sliceMs / 2) this.bytes = Math.min(CHUNK_BYTES_MAX, this.bytes * 2)
-    return result
-  }
-}
-
-/** The disk thread reads it where it is: a new copy of each chunk would make the garbage of a whole state. */
-function sharedMemory(bytes: number): Uint8Array {
-  return new Uint8Array(new SharedArrayBuffer(bytes))
 }
 
 function resolveSnapshotStoreOptions(options: SnapshotStoreOptions): Required<SnapshotStoreOptions> {

@@ -376,3 +376,27 @@ describe('a real folder', () => {
     expect(code).toBe(0)
   })
 })
+
+test.for(['read', 'write'] as const)(
+  'others get a turn between one %s and the next, however fast the disk is',
+  async (what) => {
+    await using files = nodeFiles(root)
+    const file = await files.open('long', 'create')
+    const turns: boolean[] = []
+    for (let at = 0; at < 20; at++) {
+      let hadTurn = false
+      setImmediate(() => {
+        hadTurn = true
+      })
+      const done = what === 'read' ? file.read(0, 1) : file.write(0, new Uint8Array(1))
+      // This thread is busy until the other one has answered, and gone on to the next request.
+      const after = files.makeFolder(`${at}`)
+      while (!readdirSync(root).includes(`${at}`));
+      await done
+      turns.push(hadTurn)
+      await after
+    }
+    await file.close()
+    expect(turns).not.toContain(false)
+  },
+)

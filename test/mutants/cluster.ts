@@ -5,6 +5,40 @@ const PEERS = ['test/cluster/peers.test.ts']
 
 export const CLUSTER_MUTANTS: readonly Mutant[] = [
   {
+    id: 'pace: the entries after a snapshot that was sent are let go',
+    file: 'src/cluster/snapshotter.ts',
+    find: 'this.#sent = this.#snapshots.latest?.index',
+    replace: '',
+    why: 'Under steady writes a peer would install one large snapshot after the other.',
+    tests: ['test/cluster/snapshotter.test.ts'],
+  },
+  {
+    id: 'pace: a file is read in one turn',
+    file: 'src/host/disk/files.ts',
+    find: 'return inNextTurn(await ',
+    replace: 'return (await ',
+    why: 'A server would hear nobody while it loads a snapshot.',
+    tests: ['test/host/files.test.ts'],
+    title: 'others get a turn',
+  },
+  {
+    id: 'pace: chunks are as large as their writer can make them',
+    file: 'src/storage/snapshot-file.ts',
+    find: 'Math.min(bytes, CHUNK_BYTES)',
+    replace: 'bytes',
+    why: 'Whoever loads them would stand still many times as long as who wrote them.',
+    tests: ['test/storage/snapshot-store.sim.test.ts'],
+    title: 'short slices',
+  },
+  {
+    id: 'pace: each chunk of a socket is a turn of its own',
+    file: 'src/host/inbox.ts',
+    find: ' || this.#burstMs >= TURN_MS_MAX',
+    replace: '',
+    why: 'A server that catches up would apply 2 MiB of entries before it looks at a timer.',
+    tests: ['test/host/inbox.test.ts'],
+  },
+  {
     id: 'cluster: a message shares the memory of its connection',
     file: 'src/bytes/copy.ts',
     find: 'return new Uint8Array(bytes)',

@@ -221,8 +221,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     id: 'chunk of a snapshot not checked',
     file: 'src/storage/snapshot-file.ts',
-    find: ' || chunkCrc(chunk, number, seed) !== crc) throw',
-    replace: ') throw',
+    find: 'chunkCrc(chunk, number, seed) !== crc',
+    replace: 'false',
     why: 'A damaged snapshot would become the state.',
     tests: ['test/storage/snapshot-store.sim.test.ts'],
     title: 'with any bit flipped',

@@ -194,3 +194,28 @@ async function writeMany(
     done()
   }
 }
+
+test('a state that is slow to load is loaded in short slices, however fast it was written', async () => {
+  const bench = new Bench(1)
+  const disk = new VirtualDisk(bench.time, seededRandom(1))
+  const { files, clock } = new VirtualProcess(bench.time, disk, seededRandom(2)).world
+  let workedMs = 0
+  const world = { files, clock: { ...clock, monotonicMs: () => workedMs } }
+  const store = await bench.until(SnapshotStore.open(world, 'snapshots'))
+  let written = 0
+  const next = (bytes: number): Uint8Array | undefined => {
+    if (written >= 2 ** 21) return undefined
+    written += bytes
+    return new Uint8Array(bytes)
+  }
+  await bench.until(store.write(infoOf(1), { next, close: () => undefined }, atOnce))
+  const bytesPerMs = 2 ** 15
+  const msByMoment = new Map<number, number>()
+  const add = ({ length }: Uint8Array): void => {
+    workedMs += length / bytesPerMs
+    msByMoment.set(clock.monotonicMs(), (msByMoment.get(clock.monotonicMs()) ?? 0) + length / bytesPerMs)
+  }
+  await bench.until(store.load({ add, finish: () => undefined }))
+  expect(workedMs).toBe(written / bytesPerMs)
+  expect(Math.max(...msByMoment.values())).toBeLessThanOrEqual(2)
+})

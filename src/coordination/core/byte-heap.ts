@@ -4,6 +4,7 @@ import { assert } from '../../base/index.ts'
 const UNIT_BYTES = 16
 const UNIT_INTS = UNIT_BYTES / 4
 const PAGE_BITS = 14
+const IN_PAGE = 2 ** PAGE_BITS - 1
 const PAGE_BYTES_MAX = UNIT_BYTES * 2 ** PAGE_BITS
 const PAGE_BYTES_MIN = 1024
 /** Of so many pages or more a heap consists: a small one has small pages. */
@@ -58,7 +59,7 @@ export class ByteHeap {
     const page = this.#pages[address >>> PAGE_BITS]!
     const { blockBytes, ints, number } = page
     const roomy = this.#roomyOf(blockBytes)
-    const at = (address % 2 ** PAGE_BITS) * UNIT_INTS
+    const at = (address & IN_PAGE) * UNIT_INTS
     assert(page.used > 0, 'a block is freed once')
     ints[at] = page.free
     page.free = (at * 4) / blockBytes
@@ -104,15 +105,15 @@ export class ByteHeap {
 
 /** Where in its page a block begins: in its bytes, and in its numbers. */
 export function byteOffset(address: number): number {
-  return (address % 2 ** PAGE_BITS) * UNIT_BYTES
+  return (address & IN_PAGE) * UNIT_BYTES
 }
 
 export function intOffset(address: number): number {
-  return (address % 2 ** PAGE_BITS) * UNIT_INTS
+  return (address & IN_PAGE) * UNIT_INTS
 }
 
 /** How much a block for so many bytes has room for. Sizes are an eighth apart, so that other lengths can take its place. */
 export function blockBytesOf(bytes: number): number {
-  const step = Math.max(UNIT_BYTES, 2 ** (28 - Math.clz32(bytes - 1)))
-  return Math.ceil(bytes / step) * step
+  const step = Math.max(UNIT_BYTES, (1 << 28) >> Math.clz32(bytes - 1))
+  return (bytes + step - 1) & -step
 }

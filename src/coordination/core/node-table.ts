@@ -123,28 +123,36 @@ export class NodeTable {
     return byteOffset(this.#addresses[id]!) + HEAD_BYTES + this.get(id, FIELD.PATH_BYTES)
   }
 
+  endOf(id: number): number {
+    const address = this.#addresses[id]!
+    const ints = this.#heap.intsAt(address)
+    const at = intOffset(address)
+    return byteOffset(address) + HEAD_BYTES + ints[at + FIELD.PATH_BYTES]! + ints[at + FIELD.IMAGE_BYTES]!
+  }
+
   pathOf(id: number): string {
     const start = byteOffset(this.#addresses[id]!) + HEAD_BYTES
     return readText(this.bytesOf(id), start, start + this.get(id, FIELD.PATH_BYTES))
   }
 
   /**
-   * Gives the record room for an image of another length, whose bytes are anything then. Returns the address of what it was
-   * before, if that is to be kept for `restore` or `forget`.
+   * Gives the record room for an image of another length, which ends with the same `tailBytes`; its other bytes are anything
+   * then. Returns the address of what it was before, if that is to be kept for `restore` or `forget`.
    */
-  resize(id: number, imageBytes: number, keepsOld: boolean): number | undefined {
+  resize(id: number, imageBytes: number, tailBytes: number, keepsOld: boolean): number | undefined {
     const before = this.#addresses[id]!
-    const [start, pathBytes] = [byteOffset(before), this.get(id, FIELD.PATH_BYTES)]
-    const ownBytes = HEAD_BYTES + pathBytes
-    const isSameSize =
-      blockBytesOf(ownBytes + this.get(id, FIELD.IMAGE_BYTES)) === blockBytesOf(ownBytes + imageBytes)
-    if (keepsOld || !isSameSize) {
-      const address = this.#heap.allocate(ownBytes + imageBytes)
-      const old = this.#heap.bytesAt(before)
-      this.#heap.bytesAt(address).set(old.subarray(start, start + ownBytes), byteOffset(address))
-      this.#addresses[id] = address
-      if (!keepsOld) this.#heap.free(before)
-    }
+    const start = byteOffset(before)
+    const end = this.endOf(id)
+    const ownBytes = HEAD_BYTES + this.get(id, FIELD.PATH_BYTES)
+    const bytes = ownBytes + imageBytes
+    const stays = !keepsOld && blockBytesOf(end - start) === blockBytesOf(bytes)
+    const address = stays ? before : this.#heap.allocate(bytes)
+    const from = this.#heap.bytesAt(before)
+    const to = this.#heap.bytesAt(address)
+    if (!stays) copy(from, start, start + ownBytes, to, byteOffset(address))
+    copy(from, end - tailBytes, end, to, byteOffset(address) + bytes - tailBytes)
+    this.#addresses[id] = address
+    if (!stays && !keepsOld) this.#heap.free(before)
     this.set(id, FIELD.IMAGE_BYTES, imageBytes)
     return keepsOld ? before : undefined
   }
@@ -304,8 +312,13 @@ const NO_ADDRESS = -1
 const NAME_BYTES = 16
 const SLASH = 0x2f
 
+function copy(from: Uint8Array, start: number, end: number, to: Uint8Array, at: number): void {
+  if (from === to) to.copyWithin(at, start, end)
+  else to.set(from.subarray(start, end), at)
+}
+
 function larger(list: Int32Array<ArrayBuffer>): Int32Array<ArrayBuffer> {
-  const copy = new Int32Array(list.length * 2)
-  copy.set(list)
-  return copy
+  const grown = new Int32Array(list.length * 2)
+  grown.set(list)
+  return grown
 }

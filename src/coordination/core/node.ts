@@ -56,7 +56,7 @@ export class Node {
 
   /** The session it ends with. */
   get owner(): SessionState | undefined {
-    if (!this.#isOwned) return undefined
+    if (!this.#isOwned()) return undefined
     const high = this.#get(STAT_OFFSET.EPHEMERAL_OWNER) >>> 0
     return this.#context.sessions.get(high, this.#get(STAT_OFFSET.EPHEMERAL_OWNER + 4) >>> 0)
   }
@@ -112,13 +112,20 @@ export class Node {
     return this.#table.get(this.id, FIELD.IMAGE_BYTES)
   }
 
+  /** With its length, as Jute has it. */
+  writePath(writer: ByteWriter): void {
+    const [bytes, end] = [this.#table.get(this.id, FIELD.PATH_BYTES), this.#table.imageAt(this.id)]
+    writer.int32(bytes)
+    writer.range(this.#table.bytesOf(this.id), end - bytes, end)
+  }
+
   writeImage(writer: ByteWriter): void {
     const at = this.#table.imageAt(this.id)
     writer.range(this.#table.bytesOf(this.id), at, at + this.imageBytes)
   }
 
   writeStat(writer: ByteWriter): void {
-    const at = this.#statAt
+    const at = this.#statAt()
     writer.range(this.#table.bytesOf(this.id), at, at + STAT_BYTES)
   }
 
@@ -126,7 +133,7 @@ export class Node {
   begin(data: Uint8Array | null, { zxid, wallMs }: Stamp, owner: SessionState | undefined): void {
     const bytes = this.#table.bytesOf(this.id)
     this.#putData(data)
-    const statAt = this.#statAt
+    const statAt = this.#statAt()
     bytes.fill(0, statAt, statAt + STAT_BYTES)
     putZxid(bytes, statAt + STAT_OFFSET.CZXID, zxid)
     putZxid(bytes, statAt + STAT_OFFSET.MZXID, zxid)
@@ -148,22 +155,21 @@ export class Node {
     const length = getInt32(bytes, at)
     if ((length === -1 ? 0 : length) !== image.length - LENGTH_BYTES - STAT_BYTES) return false
     this.#hashData()
-    return this.owner !== undefined || !this.#isOwned
+    return this.owner !== undefined || !this.#isOwned()
   }
 
   /** `keepsOld`: returns where the old data are, which somebody may want back. */
   replaceData(data: Uint8Array | null, { zxid, wallMs }: Stamp, keepsOld: boolean): number | undefined {
     const imageBytes = imageBytesOf(data)
-    const stat = keepsOld || imageBytes !== this.imageBytes ? this.copyStat() : undefined
-    const old = stat && this.#table.resize(this.id, imageBytes, keepsOld)
+    const moves = keepsOld || imageBytes !== this.imageBytes
+    const old = moves ? this.#table.resize(this.id, imageBytes, STAT_BYTES, keepsOld) : undefined
     const bytes = this.#table.bytesOf(this.id)
-    const statAt = this.#statAt
-    if (stat) bytes.set(stat, statAt)
+    const statAt = this.#statAt()
     this.#putData(data)
     putZxid(bytes, statAt + STAT_OFFSET.MZXID, zxid)
     putMilliseconds(bytes, statAt + STAT_OFFSET.MTIME, wallMs)
-    this.#put(STAT_OFFSET.VERSION, nextVersion(this.version))
-    this.#put(STAT_OFFSET.DATA_LENGTH, data?.length ?? 0)
+    putInt32(bytes, statAt + STAT_OFFSET.VERSION, nextVersion(getInt32(bytes, statAt + STAT_OFFSET.VERSION)))
+    putInt32(bytes, statAt + STAT_OFFSET.DATA_LENGTH, data?.length ?? 0)
     return old
   }
 
@@ -183,21 +189,17 @@ export class Node {
   childrenChanged(zxid: Zxid): void {
     this.#put(STAT_OFFSET.CVERSION, 2 * this.creates - this.childCount)
     this.#put(STAT_OFFSET.NUM_CHILDREN, this.childCount)
-    putZxid(this.#table.bytesOf(this.id), this.#statAt + STAT_OFFSET.PZXID, zxid)
-  }
-
-  copyStat(): Uint8Array {
-    return this.#table.bytesOf(this.id).slice(this.#statAt, this.#statAt + STAT_BYTES)
+    putZxid(this.#table.bytesOf(this.id), this.#statAt() + STAT_OFFSET.PZXID, zxid)
   }
 
   restoreStat(stat: Uint8Array): void {
-    this.#table.bytesOf(this.id).set(stat, this.#statAt)
+    this.#table.bytesOf(this.id).set(stat, this.#statAt())
     this.#hashData()
   }
 
   /** What this node adds to the digest: path, data, Stat, creates, ACL, how it goes by itself. */
   computeHash(): number {
-    const [table, id, statAt] = [this.#table, this.id, this.#statAt]
+    const [table, id, statAt] = [this.#table, this.id, this.#statAt()]
     const dataHash = table.get(id, FIELD.DATA_HASH) >>> 0
     const figures = crc32(table.bytesOf(id), statAt, statAt + STAT_BYTES, dataHash)
     const hash = mix(mix(mix(table.get(id, FIELD.PATH_HASH), figures), this.creates), this.acl.hash)
@@ -206,12 +208,12 @@ export class Node {
     return mixCounter(mixCounter(hash, mortality.ttlMs), mortality.writtenLeaseMs)
   }
 
-  get #isOwned(): boolean {
+  #isOwned(): boolean {
     return (this.#get(STAT_OFFSET.EPHEMERAL_OWNER) | this.#get(STAT_OFFSET.EPHEMERAL_OWNER + 4)) !== 0
   }
 
-  get #statAt(): number {
-    return this.#table.imageAt(this.id) + this.imageBytes - STAT_BYTES
+  #statAt(): number {
+    return this.#table.endOf(this.id) - STAT_BYTES
   }
 
   #putData(data: Uint8Array | null): void {
@@ -223,7 +225,7 @@ export class Node {
   }
 
   #hashData(): void {
-    const hash = crc32(this.#table.bytesOf(this.id), this.#table.imageAt(this.id), this.#statAt)
+    const hash = crc32(this.#table.bytesOf(this.id), this.#table.imageAt(this.id), this.#statAt())
     this.#table.set(this.id, FIELD.DATA_HASH, hash)
   }
 
@@ -233,11 +235,11 @@ export class Node {
   }
 
   #get(offset: number): number {
-    return getInt32(this.#table.bytesOf(this.id), this.#statAt + offset)
+    return getInt32(this.#table.bytesOf(this.id), this.#statAt() + offset)
   }
 
   #put(offset: number, value: number): void {
-    putInt32(this.#table.bytesOf(this.id), this.#statAt + offset, value)
+    putInt32(this.#table.bytesOf(this.id), this.#statAt() + offset, value)
   }
 }
 

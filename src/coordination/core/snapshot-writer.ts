@@ -7,7 +7,6 @@ import type { SessionState } from './session.ts'
 import { RECORD, SNAPSHOT_MAGIC, SNAPSHOT_VERSION } from './snapshot-format.ts'
 import type { CoordinationState } from './state.ts'
 import { aclList, idList } from './wire/acl.ts'
-import { ustring } from './wire/jute.ts'
 
 /**
  * Writes the state as it was when this object was made, a chunk at a time, while the state goes on changing: what
@@ -60,7 +59,7 @@ export class SnapshotWriter implements SnapshotCursor, FrozenState {
     const acl = this.#aclNumber(node.acl)
     const writer = this.#pending
     writer.uint8(RECORD.NODE)
-    ustring.write(writer, node.path)
+    node.writePath(writer)
     writer.uint32(acl)
     writer.int32(node.creates)
     const { mortality } = node

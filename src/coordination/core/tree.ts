@@ -1,4 +1,5 @@
 import { assert } from '../../base/index.ts'
+import { ByteWriter } from '../../bytes/index.ts'
 import { type AclList, AclTable } from './acl-table.ts'
 import type { Freeze } from './freeze.ts'
 import { imageBytesOf, type Mortality, Node, type NodeContext } from './node.ts'
@@ -8,6 +9,7 @@ import type { SessionState } from './session.ts'
 import type { Stamp } from './stamp.ts'
 import { type Figures, UndoLog } from './undo-log.ts'
 import { OPEN_ACL, READ_ACL } from './wire/acl.ts'
+import { STAT_BYTES } from './wire/stat.ts'
 import { ZXID_ZERO, type Zxid } from './zxid.ts'
 
 const CONFIG_PATH = '/zookeeper/config'
@@ -43,6 +45,7 @@ export class Tree {
   readonly #context: NodeContext
   readonly #freeze: Freeze
   #digest = 0
+  readonly #oldStats = new ByteWriter(0)
   #undo: UndoLog | undefined
   /** Whoever deleted it still looks at it; 0 if there is none. */
   #deleted = 0
@@ -191,7 +194,7 @@ export class Tree {
   begin(): void {
     assert(this.#undo === undefined, 'one transaction at a time')
     this.#releaseDeleted()
-    this.#undo = new UndoLog()
+    this.#undo = new UndoLog(this.#oldStats)
     this.acls.transaction(true)
   }
 
@@ -227,6 +230,7 @@ export class Tree {
     this.#table.set(node.id, FIELD.CREATES, creates)
     this.#insert(node, acl, mortality)
     if (path !== '/') this.#adopt(node.id, parentPath(path) || '/')
+    if (this.#orphans.size === 0) return true
     for (const child of this.#orphans.get(path) ?? []) this.#table.link(child, node.id)
     this.#orphans.delete(path)
     return true
@@ -262,7 +266,7 @@ export class Tree {
     if (mortality) this.#mortal.set(node.id, mortality)
     this.#table.set(node.id, FIELD.HASH, 0)
     this.#rehash(node)
-    this.#counts.clear()
+    this.#forgetCounts()
   }
 
   /** Also from its parent's list. Its record stays. */
@@ -275,7 +279,12 @@ export class Tree {
     owner?.ephemerals.delete(path)
     this.#mortal.delete(id)
     this.#listings.delete(id)
-    this.#counts.clear()
+    this.#forgetCounts()
+  }
+
+  /** Clearing a map makes a new table, even if it was empty. */
+  #forgetCounts(): void {
+    if (this.#counts.size > 0) this.#counts.clear()
   }
 
   #releaseDeleted(): void {
@@ -309,11 +318,11 @@ export class Tree {
     return undo
   }
 
-  #restore(node: Node, { address, stat, creates, acl, writtenLeaseMs }: Figures): void {
+  #restore(node: Node, { address, statAt, creates, acl, writtenLeaseMs }: Figures): void {
     if (address !== undefined) this.#table.restore(node.id, address)
     this.#giveAcl(node, acl)
     this.#table.set(node.id, FIELD.CREATES, creates)
-    node.restoreStat(stat)
+    node.restoreStat(this.#oldStats.view(statAt).subarray(0, STAT_BYTES))
     const mortality = this.#mortal.get(node.id)
     if (mortality && writtenLeaseMs !== undefined) mortality.writtenLeaseMs = writtenLeaseMs
     this.#listings.delete(node.id)

@@ -1,3 +1,4 @@
+import type { ByteWriter } from '../../bytes/index.ts'
 import type { AclList } from './acl-table.ts'
 import type { Mortality, Node } from './node.ts'
 
@@ -13,7 +14,8 @@ interface Step {
 export interface Figures {
   /** Where its record was while it had other data; undefined if they were not replaced. */
   address: number | undefined
-  readonly stat: Uint8Array
+  /** Where its Stat is among those that were put aside. */
+  readonly statAt: number
   readonly creates: number
   readonly acl: AclList
   readonly writtenLeaseMs: number | undefined
@@ -25,6 +27,13 @@ export class UndoLog {
   readonly steps: Step[] = []
   /** By node, of those that have changed. */
   readonly figures: Map<number, Figures> = new Map()
+  readonly #stats: ByteWriter
+
+  /** `stats` is memory that one transaction after the other uses: an array for each Stat would cost more than its change. */
+  constructor(stats: ByteWriter) {
+    this.#stats = stats
+    stats.reset()
+  }
 
   note(node: Node, isNew: boolean): void {
     this.steps.push({ node, isNew, acl: node.acl, mortality: node.mortality })
@@ -36,7 +45,8 @@ export class UndoLog {
     if (figures === undefined) {
       const { creates, acl, mortality } = node
       const writtenLeaseMs = mortality?.writtenLeaseMs
-      figures = { address: undefined, stat: node.copyStat(), creates, acl, writtenLeaseMs }
+      figures = { address: undefined, statAt: this.#stats.length, creates, acl, writtenLeaseMs }
+      node.writeStat(this.#stats)
       this.figures.set(node.id, figures)
     }
     return figures

@@ -1,5 +1,5 @@
 import { resolve, sep } from 'node:path'
-import { setTimeout as delay } from 'node:timers/promises'
+import { setTimeout as delay, setImmediate as inNextTurn } from 'node:timers/promises'
 import {
   type AsyncClosable,
   assert,
@@ -95,6 +95,10 @@ export function nodeFiles(
   }
 }
 
+/**
+ * Reads and plain writes resolve in a later turn of the event loop. Node takes the messages of a thread for as long as they keep
+ * coming, so whoever goes through a file piece by piece would otherwise keep timers and sockets waiting until its end.
+ */
 class NodeFile implements OpenFile {
   readonly #descriptor: number
   readonly #path: string
@@ -122,12 +126,13 @@ class NodeFile implements OpenFile {
   }
 
   async read(offset: number, length: number): Promise<Uint8Array> {
-    return this.#general.run('read', this.#checked(), offset, length)
+    return inNextTurn(await this.#general.run('read', this.#checked(), offset, length))
   }
 
   async write(offset: number, bytes: Uint8Array): Promise<void> {
     const isShared = bytes.buffer instanceof SharedArrayBuffer
-    return this.#general.run('write', this.#checked(), offset, isShared ? bytes : bytes.slice())
+    await this.#general.run('write', this.#checked(), offset, isShared ? bytes : bytes.slice())
+    await inNextTurn()
   }
 
   async datasync(): Promise<void> {

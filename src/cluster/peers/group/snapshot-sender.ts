@@ -4,7 +4,7 @@ import type { SnapshotStore } from '../../../storage/index.ts'
 import type { GroupFrame, GroupFrameOf } from './group-frames.ts'
 
 /** Sent at once, and answered before the next: what is on its way is bounded by it. */
-const PART_BYTES = 1 << 20
+const PART_BYTES = 256 * 1024
 /** Pause before a peer that did not answer is asked again, and how often without any progress. */
 const RETRY_MS = 100
 const RETRIES_MAX = 100

@@ -1,0 +1,33 @@
+import { PassThrough } from 'node:stream'
+import { expect, test } from 'vitest'
+import type { ByteStream } from '../../src/base/index.ts'
+import type { ReceiveStatistics } from '../../src/host/connection-statistics.ts'
+import { Inbox } from '../../src/host/inbox.ts'
+import type { BudgetShare } from '../../src/host/memory-budget.ts'
+import type { Protocol } from '../../src/host/protocol.ts'
+
+test('large chunks that come in a row share one turn, and the rest is read after others had theirs', async () => {
+  const [frames, frameBytes] = [32, 2 ** 16]
+  const socket = new PassThrough()
+  const nothing = (): void => undefined
+  let workedMs = 0
+  const inbox = new Inbox(
+    socket as unknown as ByteStream,
+    { monotonicMs: () => workedMs, wallMs: () => 0 },
+    { frameLength: () => frameBytes } as unknown as Protocol,
+    frameBytes,
+    {} as ReceiveStatistics,
+    { hold: nothing, release: nothing } as unknown as BudgetShare,
+    { choked: false, relieve: nothing },
+    (error) => expect.unreachable(String(error)),
+  )
+  inbox.start({ frame: () => void workedMs++, closed: nothing })
+  for (let i = 0; i < frames; i++) socket.write(new Uint8Array(frameBytes))
+  const turnsMs: number[] = []
+  while (workedMs < frames) {
+    const beforeMs = workedMs
+    await new Promise(setImmediate)
+    turnsMs.push(workedMs - beforeMs)
+  }
+  expect(Math.max(...turnsMs)).toBe(3)
+})
