@@ -119,6 +119,6 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     replace: 'this.#written.add(transaction)',
     why: 'A deferred constraint would roll back one half.',
     tests: AGENT,
-    title: 'rolls the others back',
+    title: 'is waited for',
   },
 ]

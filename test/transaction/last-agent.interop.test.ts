@@ -5,10 +5,12 @@ import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from '
 import { openFileBank } from './file-bank.ts'
 
 let server: BankServer
+/** Also under a mutant, where tests have little time. */
+const SERVER_MS = 180_000
 beforeAll(async () => {
   server = await startBankServer()
-})
-afterAll(() => server?.stop())
+}, SERVER_MS)
+afterAll(() => server?.stop(), SERVER_MS)
 
 const WAIT = { timeout: 30_000 }
 const DECIDE = /^insert into public.fenbu_decision/
@@ -151,7 +153,7 @@ describe('the last agent', () => {
       () => 'committed',
       ({ code }) => code,
     )
-    await vi.waitFor(() => expect(transactions.problems.join()).toContain('in left is still open'), WAIT)
+    await expect.poll(() => transactions.problems.join()).toContain('in left is still open')
     expect(await prepared()).toBe(1)
     await obstacle.query('rollback')
     expect(await settled()).toEqual(DONE)
