@@ -238,7 +238,8 @@ export class Branch {
     } catch (error) {
       this.problem = error
       this.#mayHaveHeard ||= this.#session !== undefined && !this.#dialect.isRefusal(error)
-      this.#release(!this.#dialect.isRefusal(error) || !this.#dialect.letsGoOfPrepared)
+      const mayHoldIt = this.#work !== undefined && !this.#dialect.letsGoOfPrepared
+      this.#release(!this.#dialect.isRefusal(error) || mayHoldIt)
       return false
     }
   }

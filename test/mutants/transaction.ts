@@ -125,8 +125,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'transaction believes that a lost answer was a commit',
     file: 'src/transaction/branch.ts',
-    find: '!this.#dialect.letsGoOfPrepared)\n      return false',
-    replace: '!this.#dialect.letsGoOfPrepared)\n      return true',
+    find: 'mayHoldIt)\n      return false',
+    replace: 'mayHoldIt)\n      return true',
     why: 'The decision would be forgotten, and what the database has promised rolled back.',
     tests: TESTS,
   },

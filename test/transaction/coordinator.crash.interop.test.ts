@@ -1,10 +1,14 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import { readFile } from 'node:fs/promises'
+import mysql from 'mysql2/promise'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { connect, type DatabaseHandle } from '../../src/transaction/index.ts'
+import { databaseOf } from '../../src/transaction/handle.ts'
+import { connect, type DatabaseHandle, listInDoubt } from '../../src/transaction/index.ts'
+import { withSession } from '../../src/transaction/session.ts'
 import { startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type Bank, type BankServer, interrupt, startBankServer } from './bank.ts'
+import { frozen } from './frozen.ts'
+import { itFinishesForAKilledWorker } from './killed-worker.ts'
 import { openMixedBank } from './mixed-bank.ts'
 
 let server: BankServer
@@ -112,6 +116,12 @@ describe.each(BANKS)('a coordinator of %s that is killed with -9', (_, open) => 
     expect(await bank.balances()).toEqual(point.seen ?? [100, 100])
 
     await outliveLeases(bank)
+    const found = await listInDoubt({
+      log: bank.urls.left,
+      databases: { left: bank.left, right: bank.right },
+    })
+    if (point.locked.length > 0 && point.ends !== 'either')
+      expect(found).toMatchObject([{ state: point.ends === 'committed' ? 'committed' : 'abandoned' }])
     await recovered(bank)
     const [left, right] = await bank.balances()
     expect(left + right).toBe(200)
@@ -149,15 +159,12 @@ describe('a decision', () => {
 describe.each(BANKS)('a coordinator of %s that is frozen', (_, open) => {
   it('decides nothing when it wakes up, once another has taken over', async () => {
     const bank = await open()
-    const slow = start(bank, { dies: DECIDE, when: 'before', signal: 'SIGSTOP', timeoutMs: 1_000 })
+    const slow = start(bank, { dies: DECIDE, when: 'before', signal: 'SIGSTOP' })
     onTestFinished(() => void slow.kill('SIGKILL'))
     const said = once(slow, 'message')
-    // The databases show their promises before it has heard of them, and it cannot be woken before it has stopped.
-    await vi.waitFor(
-      async () => expect(await readFile(`/proc/${slow.pid}/stat`, 'utf8')).toContain(') T '),
-      WAIT,
-    )
+    await frozen(slow)
     expect(await bank.prepared()).toBe(2)
+    await outliveConnections(bank)
     await outliveLeases(bank)
     await recovered(bank)
     expect(await bank.balances()).toEqual([100, 100])
@@ -167,19 +174,18 @@ describe.each(BANKS)('a coordinator of %s that is frozen', (_, open) => {
   })
 })
 
-describe('a coordinator that is frozen, and whose last agent', () => {
+describe.each(BANKS)('a coordinator of %s that is frozen, and whose last agent', (_, open) => {
   it.each([
     ['is not told to commit yet', 'before', [100, 100], ['TX_ABORTED']],
     ['was just told to commit', 'sent', [90, 110], ['committed', 'TX_OUTCOME_UNKNOWN']],
   ] as const)('%s, keeps nobody from taking over', async (_, when, balances, answers) => {
-    const bank = await server.open()
+    const bank = await open()
     const slow = start(bank, { ...LAST, when, signal: 'SIGSTOP' })
     onTestFinished(() => void slow.kill('SIGKILL'))
     const said = once(slow, 'message')
-    await vi.waitFor(async () => {
-      expect(await readFile(`/proc/${slow.pid}/stat`, 'utf8')).toContain(') T ')
-      expect((await bank.balances())[0]).toBe(balances[0])
-    }, WAIT)
+    await frozen(slow)
+    await expect.poll(async () => (await bank.balances())[0]).toBe(balances[0])
+    await outliveConnections(bank)
     await outliveLeases(bank)
     await recovered(bank)
     slow.kill('SIGCONT')
@@ -189,12 +195,14 @@ describe('a coordinator that is frozen, and whose last agent', () => {
 })
 
 describe.each(BANKS)('a coordinator of %s that lives', (_, open) => {
-  it('is left alone between the promises and the decision, however often others look', async () => {
+  it('is left alone between the promises and the decision, by others who look and by a clock that jumps', async () => {
     const { urls, left, right, balances, prepared } = await open()
     const transactions = await connect({ log: urls.left, databases: { left, right } })
     onTestFinished(() => transactions.close())
     const looked = interrupt(new RegExp(DECIDE), 'before', async () => {
       expect(await prepared()).toBe(2)
+      vi.setSystemTime(Date.now() + 86_400_000)
+      onTestFinished(() => void vi.useRealTimers())
       // Whoever connects has looked for what others have left.
       for (let i = 0; i < 3; i++)
         await (await connect({ log: urls.left, databases: { left, right } })).close()
@@ -213,9 +221,16 @@ describe.each(BANKS)('a coordinator of %s that lives', (_, open) => {
   })
 })
 
-describe('recovery', () => {
+describe.each(BANKS)('a process that works in the second of %s and is killed with -9', (_, open) => {
+  itFinishesForAKilledWorker(async () => {
+    const { urls, right } = await open()
+    return [urls.right, right]
+  })
+})
+
+describe.each(BANKS)('recovery of %s', (_, open) => {
   it('is done once, however many do it at the same time', async () => {
-    const bank = await server.open()
+    const bank = await open()
     const names = await leave(bank, 100)
     await outliveLeases(bank)
     await Promise.all([recovered(bank), recovered(bank), recovered(bank)])
@@ -223,11 +238,12 @@ describe('recovery', () => {
   })
 
   it('ends a thousand transactions that a process has left within ten seconds, each as it was decided', async () => {
-    const bank = await server.open()
+    const bank = await open()
     const names = await leave(bank, 1_000)
     await outliveLeases(bank)
     const startedMs = performance.now()
     await recovered(bank)
+    console.log('TOOK', performance.now() - startedMs)
     expect(performance.now() - startedMs).toBeLessThan(10_000)
     await expectSales(bank, names)
   })
@@ -236,19 +252,25 @@ describe('recovery', () => {
 const WAIT = { timeout: 30_000 }
 
 /** Transactions that both databases have prepared, and whose process is gone. Returns the half that was committed. */
-async function leave(bank: Bank, count: number): Promise<readonly string[]> {
+async function leave(bank: AnyBank, count: number): Promise<readonly string[]> {
   await crash(bank, { dies: '^update account', when: 'before' })
   const { rows } = await bank.left.query('select name, epoch from fenbu_coordinator')
   const ids = Array.from({ length: count }, (_, i) => `${rows[0].name}/${rows[0].epoch}/${i + 1}`)
   for (const side of BOTH) {
-    await bank[side].query('create table sale (id text)')
-    const client = await bank[side].connect()
-    for (const id of ids)
-      await client.query(
-        `begin; insert into sale values ('${id}'); prepare transaction 'fenbu:${id}:${side}'`,
-      )
-    client.release()
+    await ask(bank[side], 'create table sale (id text)')
+    const uri = bank.urls[side]
+    for (const id of ids) {
+      const sale = `insert into sale values ('${id}')`
+      if (uri.startsWith('mysql:')) {
+        // A connection has one promise at most, which outlives it.
+        const connection = await mysql.createConnection({ uri, multipleStatements: true })
+        const xid = `'${id}','${side}'`
+        await connection.query(`xa start ${xid}; ${sale}; xa end ${xid}; xa prepare ${xid}`)
+        await connection.end()
+      } else await ask(bank[side], `begin; ${sale}; prepare transaction 'fenbu:${id}:${side}'`)
+    }
   }
+  expect(await bank.prepared()).toBe(2 * count)
   const decided = ids.filter((_, i) => i % 2 === 0)
   await bank.left.query(
     `insert into fenbu_decision select id, $1, '{left,right}' from unnest($2::text[]) as decided (id)`,
@@ -257,16 +279,15 @@ async function leave(bank: Bank, count: number): Promise<readonly string[]> {
   return decided
 }
 
-async function expectSales(bank: Bank, expected: readonly string[]): Promise<void> {
+async function expectSales(bank: AnyBank, expected: readonly string[]): Promise<void> {
   for (const side of BOTH) {
-    const { rows } = await bank[side].query('select id from sale')
+    const rows = await ask(bank[side], 'select id from sale')
     expect(rows.map(({ id }) => id).sort()).toEqual([...expected].sort())
   }
 }
 
 type Plan = Pick<CrashPoint, 'dies' | 'when' | 'holds' | 'lastAgent'> & {
   readonly signal?: 'SIGSTOP'
-  readonly timeoutMs?: number
 }
 
 function start({ urls }: AnyBank, plan: Plan): ChildProcess {
@@ -283,6 +304,18 @@ async function outliveLeases({ left }: AnyBank): Promise<void> {
   await left.query(
     `update fenbu_coordinator set lease_ends = now() - interval '1 s' where lease_ends is not null`,
   )
+}
+
+/** Nor for the time after which MariaDB ends a connection that is idle within a transaction. */
+async function outliveConnections({ urls, right }: AnyBank): Promise<void> {
+  if (!urls.right.startsWith('mysql:')) return
+  const others =
+    'select id from information_schema.processlist where db = database() and id <> connection_id()'
+  for (const { id } of await ask(right, others)) await ask(right, `kill ${id}`)
+}
+
+function ask(pool: DatabaseHandle, text: string): Promise<readonly { readonly id: string }[]> {
+  return withSession(databaseOf('bank', pool), (session) => session.query(text))
 }
 
 async function recovered({ urls, left, right, prepared }: AnyBank): Promise<void> {

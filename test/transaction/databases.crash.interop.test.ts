@@ -133,6 +133,17 @@ describe('a database that is killed with -9', () => {
   })
 })
 
+it('a promise that somebody has rolled back by hand is not called a success', async () => {
+  const { right, move } = await openAccounts()
+  interrupt(/commit prepared.*right/, 'before', async () => {
+    const { rows } = await right.right.query(
+      'select gid from pg_prepared_xacts where database = current_database()',
+    )
+    await right.right.query(`rollback prepared '${rows[0].gid}'`)
+  })
+  await expect(move()).rejects.toMatchObject({ code: 'TX_PART_FORGOTTEN' })
+})
+
 describe('a log of decisions that is killed with -9', () => {
   it.each(['before', 'sent', 'lost'] as const)(
     '%s a decision: the transaction ends everywhere as it says',

@@ -6,7 +6,9 @@ import pg from 'pg'
 import { connect } from '../../dist/transaction/index.js'
 
 const [leftUrl, rightUrl, plan] = process.argv.slice(2)
-const { dies, when, holds, signal = 'SIGKILL', timeoutMs = 30_000, by, lastAgent } = JSON.parse(plan)
+const { dies, when, holds, signal = 'SIGKILL', by, lastAgent } = JSON.parse(plan)
+/** However slow the machine is and however long this stands still, no time of its own runs out. */
+const PATIENT = { timeoutMs: 600_000, commitTimeoutMs: 600_000 }
 let isDead = false
 const kill = () => {
   isDead = true
@@ -45,18 +47,17 @@ function poolOf(url) {
 }
 
 const [left, right] = [leftUrl, rightUrl].map(poolOf)
-const transactions = await connect({ log: leftUrl, databases: { left, right }, timeoutMs, lastAgent })
+const transactions = await connect({ log: leftUrl, databases: { left, right }, lastAgent, ...PATIENT })
 const adds = (pool, amount) =>
   transactions.guarded(pool, async (tx) => {
     await (await tx.use(pool)).query('update account set balance = balance + $1', [amount])
   })
-// MariaDB keeps no marks of what was done.
-const [give, get] = rightUrl.startsWith('mysql:')
-  ? []
-  : [
-      transactions.step('give', { action: adds(left, -10), cancel: adds(left, 10) }),
-      transactions.step('get', { action: adds(right, 0), confirm: adds(right, 10), cancel: adds(right, 0) }),
-    ]
+const give = transactions.step('give', { action: adds(left, -10), cancel: adds(left, 10) })
+const get = transactions.step('get', {
+  action: adds(right, 0),
+  confirm: adds(right, 10),
+  cancel: adds(right, 0),
+})
 const moves = {
   async steps(tx) {
     await tx.call(give, {})

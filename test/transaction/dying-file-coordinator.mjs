@@ -4,9 +4,11 @@ import { SqliteConnection } from '../../dist/engines/sqlite.js'
 import { connect, openSqlite } from '../../dist/transaction/index.js'
 
 const [folder, plan] = process.argv.slice(2)
-const { dies, holds, signal = 'SIGKILL', timeoutMs = 30_000 } = JSON.parse(plan)
+const { dies, holds, signal = 'SIGKILL' } = JSON.parse(plan)
 const point = new RegExp(dies, 's')
 let statements = ''
+/** However slow the machine is and however long this stands still, no time of its own runs out. */
+const PATIENT = { timeoutMs: 600_000, commitTimeoutMs: 600_000 }
 let isDead = false
 for (const method of ['exec', 'query']) {
   const send = SqliteConnection.prototype[method]
@@ -26,7 +28,7 @@ for (const method of ['exec', 'query']) {
 const [left, right] = await Promise.all(
   ['left', 'right'].map((name) => openSqlite(`sqlite:${folder}/${name}.db`)),
 )
-const transactions = await connect({ log: `sqlite:${folder}/log.db`, databases: { left, right }, timeoutMs })
+const transactions = await connect({ log: `sqlite:${folder}/log.db`, databases: { left, right }, ...PATIENT })
 try {
   await transactions.run(async (tx) => {
     await (await tx.use(left)).query('update account set balance = balance - 10')

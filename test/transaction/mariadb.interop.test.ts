@@ -1,11 +1,16 @@
 import mysql from 'mysql2/promise'
 import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { connect, type Transaction, type Transactions } from '../../src/transaction/index.ts'
+import {
+  connect,
+  type Transaction,
+  type Transactions,
+  type TransactionsOptions,
+} from '../../src/transaction/index.ts'
 import { MYSQLD, type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
-import { type Bank, type BankServer, startBankServer } from './bank.ts'
+import { type Bank, type BankServer, interrupt, startBankServer } from './bank.ts'
 import { openFileBank } from './file-bank.ts'
-import { connectImpatient } from './impatient.ts'
+import { connectImpatient, gate } from './impatient.ts'
 import { itKeepsKeys } from './key-behaviour.ts'
 import { itDoesStepsForOthers } from './market.ts'
 import { itKeepsMessages, itPassesOpenTransactions } from './messages-contract.ts'
@@ -26,10 +31,16 @@ interface Accounts extends Bank<mysql.Pool> {
   move(amount?: number): Promise<void>
 }
 
-async function openAccounts(times: { readonly lockTimeoutMs?: number } = {}): Promise<Accounts> {
+async function openAccounts(options: Partial<TransactionsOptions> = {}): Promise<Accounts> {
   const bank = await openMixedBank(server, mariadb.url)
   const { urls, left, right } = bank
-  const transactions = await connect({ log: urls.left, databases: { left, right }, leaseMs: 1_000, ...times })
+  const transactions = await connect({
+    log: urls.left,
+    databases: { left, right },
+    leaseMs: 1_000,
+    commitTimeoutMs: 60_000,
+    ...options,
+  })
   onTestFinished(() => transactions.close())
   return {
     ...bank,
@@ -131,6 +142,44 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
       await expect(other).rejects.toMatchObject({ code: 'TX_CONFLICT', outcome: 'not-executed' })
     })
     expect(await balances()).toEqual([100, 101])
+  })
+
+  it('ends a deadlock that neither database can see', async () => {
+    const { transactions, left, right, balances } = await openAccounts({ lockTimeoutMs: 1_000 })
+    const sides = [(tx: Transaction) => addLeft(tx, left, -10), (tx: Transaction) => addRight(tx, right, 10)]
+    const held = [gate(), gate()]
+    const cross = (first: number, second: number): Promise<void> =>
+      transactions.run(async (tx) => {
+        await sides[first]!(tx)
+        held[first]!.open()
+        await held[second]!.opened
+        await sides[second]!(tx)
+      })
+    const ends = await Promise.allSettled([cross(0, 1), cross(1, 0)])
+    const codes = ends.flatMap((end) => (end.status === 'rejected' ? [end.reason.code] : []))
+    expect(new Set(codes)).toEqual(new Set(['TX_CONFLICT']))
+    expect(await balances()).toEqual(codes.length === 1 ? [90, 110] : [100, 100])
+  })
+
+  it('has the server end its connection after twice its time, in case the process is frozen', async () => {
+    const { transactions, right } = await openAccounts()
+    const [rows] = await transactions.run(async (tx) =>
+      (await tx.use(right)).query('select @@wait_timeout as seconds'),
+    )
+    expect(rows).toEqual([{ seconds: 60 }])
+  })
+
+  it('is not called a success if somebody has rolled back its promise by hand', async () => {
+    const { transactions, left, right } = await openAccounts()
+    let rollBack: () => Promise<unknown>
+    interruptMysql(right, /^xa commit/, 'before', async () => void (await rollBack()))
+    const run = transactions.run(async (tx) => {
+      await addLeft(tx, left, -10)
+      await addRight(tx, right, 10)
+      const beneath = (await tx.use(right)).connection as unknown as { promise(): mysql.Connection }
+      rollBack = () => beneath.promise().query(`xa rollback '${tx.gid}','right'`)
+    })
+    await expect(run).rejects.toMatchObject({ code: 'TX_PART_FORGOTTEN' })
   })
 
   it('lets a function that takes too long change nothing, whatever it still does', async () => {
@@ -264,17 +313,57 @@ describe.each([
 describe('a MariaDB that is killed with -9', () => {
   it.each([
     ['before it is asked for its promise', 'aborted', /^xa end/, 'before'],
+    ['while it gives its promise', 'either', /^xa prepare/, 'sent'],
     ['when it has given its promise, and nobody has heard of that', 'aborted', /^xa prepare/, 'lost'],
     ['before it hears of the decision', 'committed', /^xa commit/, 'before'],
+    ['while it commits', 'committed', /^xa commit/, 'sent'],
     ['when it has committed, and nobody has heard of that', 'committed', /^xa commit/, 'lost'],
   ] as const)('%s: %s', async (_, ends, statement, when) => {
     const { right, move, balances, prepared } = await openAccounts()
     const killed = interruptMysql(right, statement, when, () => mariadb.restart())
-    const moving = move()
-    if (ends === 'committed') await moving
-    else await expect(moving).rejects.toMatchObject({ code: 'TX_ABORTED', outcome: 'not-executed' })
+    const ended = await move().then(
+      () => 'committed',
+      (error) => {
+        expect(error).toMatchObject({ code: 'TX_ABORTED', outcome: 'not-executed' })
+        return 'aborted'
+      },
+    )
+    if (ends !== 'either') expect(ended).toBe(ends)
     expect(killed.hasHappened).toBe(true)
     await vi.waitFor(async () => expect(await prepared()).toBe(0), WAIT)
-    expect(await balances()).toEqual(ends === 'committed' ? [90, 110] : [100, 100])
+    expect(await balances()).toEqual(ended === 'committed' ? [90, 110] : [100, 100])
+  })
+})
+
+describe('a promise of MariaDB that waits for the decision', () => {
+  /** With the log in a database of its own. */
+  async function openApart() {
+    const { left: log, urls } = await server.open()
+    return { ...(await openAccounts({ log: urls.left })), log }
+  }
+
+  it.each([
+    ['MariaDB', 'before', () => mariadb.restart()],
+    ['the log', 'sent', () => server.restart()],
+  ] as const)('is kept if %s is killed with -9', async (_, when, kill) => {
+    const { move, balances, prepared } = await openApart()
+    const killed = interrupt(/insert into fenbu_decision/, when, kill)
+    await move()
+    expect(killed.hasHappened).toBe(true)
+    await expect.poll(prepared).toBe(0)
+    expect(await balances()).toEqual([90, 110])
+  })
+
+  it('is kept until a full log has room again', async () => {
+    const { transactions, log, move, balances, prepared } = await openApart()
+    await log.query(`create function is_full() returns trigger language plpgsql as
+      $$begin raise 'no space left on device' using errcode = 'disk_full'; end$$;
+      create trigger is_full before insert on fenbu_decision execute function is_full()`)
+    const moving = move()
+    await expect.poll(() => transactions.problems).toEqual([expect.stringContaining('no space left')])
+    expect([await prepared(), await balances()]).toEqual([2, [100, 100]])
+    await log.query('drop trigger is_full on fenbu_decision')
+    await moving
+    await expect.poll(balances).toEqual([90, 110])
   })
 })

@@ -38,16 +38,21 @@ export async function openMixedBank(server: BankServer, url: string): Promise<Ba
   }
 }
 
-/** Does something once before a connection of the pool sends such a statement, or instead of hearing its answer. */
+/** Does something once before a connection of the pool sends such a statement, right after that, or instead of hearing its answer. */
 export function interruptMysql(
   pool: mysql.Pool,
   statement: RegExp,
-  when: 'before' | 'lost',
+  when: 'before' | 'sent' | 'lost',
   action: () => Promise<void>,
 ): { readonly hasHappened: boolean } {
   const interruption = { hasHappened: false }
   const getConnection = pool.getConnection.bind(pool)
   const interrupted = async (send: () => Promise<unknown>): Promise<unknown> => {
+    if (when === 'sent') {
+      const answer = send()
+      await Promise.all([Promise.allSettled([answer]), action()])
+      return answer
+    }
     if (when === 'lost') await send()
     await action()
     if (when === 'before') return send()

@@ -3,7 +3,10 @@ import { once } from 'node:events'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { sqliteOf } from '../../src/engines/index.ts'
 import { connect, forgetDatabase, listInDoubt, openSqlite } from '../../src/transaction/index.ts'
-import { type FileBank, openFileBank } from './file-bank.ts'
+import type { SqliteFile } from '../../src/transaction/sqlite/sqlite-file.ts'
+import { type FileBank, move, openFileBank, openFiles } from './file-bank.ts'
+import { frozen } from './frozen.ts'
+import { itFinishesForAKilledWorker } from './killed-worker.ts'
 
 interface CrashPoint {
   /** What has happened by then. */
@@ -72,6 +75,9 @@ describe('a coordinator of two SQLite files that is killed with -9', () => {
     await crash(bank, point)
     expect(await bank.balances()).toEqual(seen)
     expect(await keptFiles(bank)).toEqual(kept)
+    await outliveLeases(bank)
+    const found = await listInDoubt({ log: bank.log, databases: { left: bank.left, right: bank.right } })
+    expect(found).toMatchObject(kept.length > 0 ? [{ state: ends === 'committed' ? ends : 'abandoned' }] : [])
     await recovered(bank)
     expect(await bank.balances()).toEqual(ends === 'committed' ? [90, 110] : [100, 100])
     expect(await keptFiles(bank)).toEqual([])
@@ -122,10 +128,10 @@ describe('a coordinator of two SQLite files that is frozen', () => {
     const slow = start(bank, {
       dies: both(promised),
       signal: 'SIGSTOP',
-      timeoutMs: 1_000,
     })
     onTestFinished(() => void slow.kill('SIGKILL'))
-    await vi.waitFor(async () => expect(await bank.prepared()).toBe(2), WAIT)
+    await frozen(slow)
+    expect(await bank.prepared()).toBe(2)
     await recovered(bank)
     const said = once(slow, 'message')
     slow.kill('SIGCONT')
@@ -134,11 +140,38 @@ describe('a coordinator of two SQLite files that is frozen', () => {
   })
 })
 
+describe('a coordinator of two SQLite files that lives', () => {
+  it('is left alone between the promises and the decision, by others who look and by a clock that jumps', async () => {
+    const bank = await openFileBank()
+    const transactions = await bank.start({ leaseMs: 600_000, commitTimeoutMs: 600_000 })
+    const databases = await openFiles(bank.folder)
+    const right = bank.right as SqliteFile
+    const sync = vi.spyOn(right, 'sync').mockImplementationOnce(async () => {
+      await expect.poll(bank.prepared).toBe(2)
+      vi.setSystemTime(Date.now() + 86_400_000)
+      onTestFinished(() => void vi.useRealTimers())
+      // It looks again and again while it waits for the files.
+      await (await bank.start({ databases, leaseMs: 100, commitTimeoutMs: 200 })).close()
+      expect(await bank.prepared()).toBe(2)
+      await right.sync()
+    })
+    await move(transactions, bank)
+    expect(sync).toHaveBeenCalled()
+    expect(await bank.balances()).toEqual([90, 110])
+  })
+})
+
+describe('a process that works in an SQLite file and is killed with -9', () => {
+  itFinishesForAKilledWorker(async () => {
+    const { right } = await openFileBank()
+    return [`sqlite:${right.path}`, right]
+  })
+})
+
 interface Plan {
   readonly dies: string
   readonly holds?: string | undefined
   readonly signal?: 'SIGSTOP'
-  readonly timeoutMs?: number
 }
 
 function start({ folder }: FileBank, plan: Plan): ChildProcess {

@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto'
 import { nodeClock } from '../../engines/index.ts'
 import type { Part, Session } from '../database.ts'
-import { txError } from '../errors.ts'
 import { xidOf } from './xid.ts'
 
 /**
@@ -26,14 +25,13 @@ export function letGo(part: Part): string {
   return `do release_lock(${lockOf(part)})`
 }
 
-/** Fails as long as another connection has the part, or has only just ended: ask again. */
-export async function checkHandover(session: Session, part: Part): Promise<void> {
-  const [row] = await session.query<{ gone: number }>(`select is_free_lock(${lockOf(part)}) as gone`)
-  const nowMs = nodeClock.monotonicMs()
-  if (row!.gone !== 1) goneSinceMs.delete(part)
-  else if (!goneSinceMs.has(part)) goneSinceMs.set(part, nowMs)
-  const sinceMs = goneSinceMs.get(part) ?? nowMs
-  if (nowMs - sinceMs >= HANDOVER_MS) return
-  const text = `${part.database} has not taken ${part.transaction} over from its connection yet`
-  throw txError('TX_UNAVAILABLE', text)
+/** Whose the part is, if it is still there: that of another connection, of one that has only just ended, or anybody's. */
+export async function handoverOf(session: Session, part: Part): Promise<'held' | 'just left' | 'free'> {
+  // No connection gets the lock again.
+  if (!goneSinceMs.has(part)) {
+    const [row] = await session.query<{ gone: number }>(`select is_free_lock(${lockOf(part)}) as gone`)
+    if (row!.gone !== 1) return 'held'
+    goneSinceMs.set(part, nodeClock.monotonicMs())
+  }
+  return nodeClock.monotonicMs() - goneSinceMs.get(part)! < HANDOVER_MS ? 'just left' : 'free'
 }

@@ -1,6 +1,8 @@
+import { isFenbuError } from '../../base/index.ts'
 import { mysqlErrnoOf, mysqlFindings, whyUnfit } from '../../engines/index.ts'
 import type { Dialect, Part, PartLimits, Prepared, Session } from '../database.ts'
-import { checkHandover, hold, letGo } from './handover.ts'
+import { txError } from '../errors.ts'
+import { handoverOf, hold, letGo } from './handover.ts'
 import { mariadbTables } from './tables.ts'
 import { partOf, type Recovered, xidOf } from './xid.ts'
 
@@ -31,6 +33,7 @@ export const mariadbDialect: Dialect = {
   queuesStatements: true,
 
   isRefusal(error: unknown): boolean {
+    if (isFenbuError(error, 'TX_UNAVAILABLE')) return true
     const { errno, sqlState } = (error ?? {}) as { readonly errno?: number; readonly sqlState?: string }
     return sqlState !== undefined && errno !== undefined && !BROKEN.includes(errno)
   },
@@ -72,10 +75,12 @@ export const mariadbDialect: Dialect = {
   },
 
   async end(session: Session, part: Part, decision: 'commit' | 'rollback'): Promise<boolean> {
-    if (!settingsOf.has(session)) {
-      // The server lists it until it has ended.
-      if (!(await isPrepared(session, part))) return false
-      await checkHandover(session, part)
+    const handover = settingsOf.has(session) ? 'free' : await handoverOf(session, part)
+    // The server lists only all promises at once, which is too slow to ask for each of a thousand.
+    if (handover === 'held' && !(await isPrepared(session, part))) return false
+    if (handover !== 'free') {
+      const text = `${part.database} has not taken ${part.transaction} over from its connection yet`
+      throw txError('TX_UNAVAILABLE', text)
     }
     let wasThere = true
     try {

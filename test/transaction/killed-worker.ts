@@ -1,0 +1,73 @@
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { expect, it, onTestFinished } from 'vitest'
+import { databaseOf } from '../../src/transaction/handle.ts'
+import { connect, type DatabaseHandle, openSqlite, type Transaction } from '../../src/transaction/index.ts'
+import { withSession } from '../../src/transaction/session.ts'
+import { openFileBank } from './file-bank.ts'
+
+type Open = () => Promise<readonly [url: string, database: DatabaseHandle]>
+
+/** What becomes of steps, events and messages in every make of database when `dying-worker.mjs` is killed. */
+export function itFinishesForAKilledWorker(open: Open): void {
+  const all = (end: string): string[] =>
+    ['after', 'before', 'within'].flatMap((point) => [`${point}: action`, `${point}: ${end}`])
+
+  it.each([
+    ['action', ['after: action', 'after: cancel']],
+    ['confirm', all('confirm')],
+    ['cancel', all('cancel')],
+  ])('before, within and after the %s of a step: each is done once, or not at all', async (during, done) => {
+    const { transactions, database, note, effects, sagas } = await afterKill(open, during)
+    expect(await sagas()).toBe(3)
+    const does = (operation: string) =>
+      transactions.guarded(database, (tx, point: string) => note(tx, `${point}: ${operation}`))
+    transactions.step('step', { action: does('action'), confirm: does('confirm'), cancel: does('cancel') })
+    await expect.poll(sagas).toBe(0)
+    expect(await effects()).toEqual(done)
+  })
+
+  it('between commit, sending and forgetting, and within a handler: no event is lost, none handled twice', async () => {
+    const { transactions, database, note, effects, sent } = await afterKill(open, 'messages')
+    await expect.poll(() => sent.length).toBe(3)
+    const [first] = sent
+    expect(sent.sort()).toEqual([['committed', expect.any(String)], first, first])
+    expect(await effects()).toEqual(['after'])
+    const handle = transactions.idempotent('handler', database, (point: string, tx) => note(tx, point))
+    for (const messageId of ['after', 'within']) await handle(messageId, { messageId })
+    expect(await effects()).toEqual(['after', 'within'])
+  })
+}
+
+/** The next process, once all that the dead one had claimed is free. */
+async function afterKill(open: Open, during: string) {
+  const [[url, database], { log }] = [await open(), await openFileBank()]
+  const ask = (text: string) =>
+    withSession(databaseOf('database', database), (session) => session.query<{ what: string }>(text))
+  await ask('create table effect (what text)')
+  const sent: unknown[] = []
+  const worker = fork('test/transaction/dying-worker.mjs', [log, url, during])
+  worker.on('message', (message) => sent.push(message))
+  expect(await once(worker, 'close')).toEqual([null, 'SIGKILL'])
+
+  const file = await openSqlite(log)
+  onTestFinished(() => file.close())
+  await file.query('update fenbu_coordinator set lease_ends_ms = 0')
+  await file.query('update fenbu_saga set due_ms = 0 where decision is not null')
+  await ask('update fenbu_outbox set due_ms = 0')
+  const publish = async (event: unknown, { messageId }: { messageId: string }) =>
+    void sent.push([event, messageId])
+  const transactions = await connect({ log, databases: { database }, topics: [{ name: 'created', publish }] })
+  onTestFinished(() => transactions.close())
+  return {
+    transactions,
+    database,
+    sent,
+    async note(tx: Transaction, text: string): Promise<void> {
+      const client = (await tx.use(database)) as { query(text: string): Promise<unknown> }
+      await client.query(`insert into effect values ('${text}')`)
+    },
+    effects: async () => (await ask('select what from effect')).map(({ what }) => what).sort(),
+    sagas: async () => (await file.query('select 1 from fenbu_saga')).rowCount,
+  }
+}
