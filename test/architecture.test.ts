@@ -65,7 +65,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
 
   'lock/core': [],
   lock: ['lock/core', 'engines', 'rpc'],
-  id: ['id/core', 'lock', 'engines', 'host/disk'],
+  id: ['id/core', 'lock', 'lock/core', 'engines', 'host/disk'],
   session: ['kv/client', 'engines'],
   transaction: [
     'transaction/core',

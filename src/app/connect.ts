@@ -82,7 +82,13 @@ async function open(
     targets.mq && (await openMqEngine(await embedded.reach(targets.mq), mqOptions(targets.mq, options)))
   if (mq) opened.push(() => mq.close())
 
-  const engines = { coordination, registry, locks: locks || undefined, mq: mq || undefined }
+  const engines = {
+    coordination,
+    registry,
+    locks: locks || undefined,
+    lockTarget: targets.lock,
+    mq: mq || undefined,
+  }
   await waitForAll(targets, engines, options)
   const transactions =
     options.transactions && (await openTransactions(options.transactions, engines.mq?.client))

@@ -2,7 +2,7 @@ import type { CoordinationClient } from '../coordination/client/index.ts'
 import type { BrokerEngine, ZooKeeperEngine } from '../engines/index.ts'
 import { type RuleSource, rulesFromTree } from '../governance/index.ts'
 import { IdSources } from '../id/index.ts'
-import type { FencedLease, Locks } from '../lock/index.ts'
+import type { FencedLease, Locks, LocksTarget } from '../lock/index.ts'
 import type { MqClient, Topic, TopicOptions } from '../mq/client/index.ts'
 import type { Registry } from '../registry/index.ts'
 import {
@@ -30,6 +30,7 @@ export interface Engines {
   readonly coordination: ZooKeeperEngine | undefined
   readonly registry: Registry
   readonly locks: Locks<FencedLease> | undefined
+  readonly lockTarget: LocksTarget | undefined
   readonly mq: BrokerEngine | undefined
 }
 
@@ -106,7 +107,8 @@ export class ConnectedApp implements App {
   }
 
   get idSources(): IdSources {
-    this.#idSources ??= new IdSources(this.locks)
+    const { locks } = this
+    this.#idSources ??= IdSources.on(this.#parts.lockTarget!, () => locks)
     return this.#idSources
   }
 
@@ -233,7 +235,8 @@ export class ConnectedApp implements App {
       async () => {
         if (this.#parts.options.rules !== this.#rules) await this.#rules?.close()
       },
-      async () => (this.#idSources ?? this.#parts.locks)?.close(),
+      async () => this.#idSources?.close(),
+      async () => this.#parts.locks?.close(),
       () => this.registry.close(),
       async () => this.#coordination?.close(),
       () => embedded.close(),

@@ -4,7 +4,14 @@ export {
   completeCoordinationUrl,
   operations as coordinationOperations,
 } from '../coordination/client/index.ts'
-export { checkClientTls, nodeClock, nodeTimers, nodeUpkeep, type TlsOptions } from '../host/index.ts'
+export {
+  checkClientTls,
+  keepAlive,
+  nodeClock,
+  nodeTimers,
+  nodeUpkeep,
+  type TlsOptions,
+} from '../host/index.ts'
 export type { BrokerEngine } from './broker.ts'
 export type { Engine, EngineCallOptions, EngineHealth, EngineRole } from './engine.ts'
 export { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
@@ -13,18 +20,20 @@ export { type Examination, examine, isExaminable } from './examination.ts'
 export { type Finding, whyUnfit } from './finding.ts'
 export { parseHosts } from './hosts.ts'
 export { openMysqlPool } from './mysql.ts'
-export { mysqlFindings } from './mysql-findings.ts'
+export { mysqlDiskFindings, mysqlFindings } from './mysql-findings.ts'
 export { mysqlErrnoOf, mysqlRows, mysqlStatement } from './mysql-statements.ts'
 export { openCoordinationEngine, openMqEngine } from './open-engine.ts'
 export {
   isPostgresRefusal,
   openPostgres,
   openPostgresPool,
+  POSTGRES_ON_DISK,
   type PostgresClient,
   type PostgresEngine,
 } from './postgres.ts'
 export { postgresFindings } from './postgres-findings.ts'
 export { openRedis, type RedisClient, type RedisEngine, type RedisScript, redisScript } from './redis.ts'
+export { redisSetting } from './redis-findings.ts'
 export { canServeAs, type Scheme, schemeOf } from './schemes.ts'
 export {
   isSqliteBroken,

@@ -13,8 +13,8 @@ const STATE = `select version() as version, @@innodb_flush_log_at_trx_commit as 
 
 /** What a MariaDB or MySQL is like for transactions. */
 export async function mysqlFindings(ask: Ask): Promise<readonly Finding[]> {
-  const { version, flush, hasLog, syncLog, readOnly } = (await ask<State>(STATE))[0]!
-  return found([
+  const { version, readOnly } = (await ask<State>(STATE))[0]!
+  const unfit = found([
     {
       is: !keepsPromises(version),
       severity: 'unfit',
@@ -33,6 +33,14 @@ export async function mysqlFindings(ask: Ask): Promise<readonly Finding[]> {
       what: 'this user may not see what is prepared, and could finish nothing after a crash',
       todo: 'run "grant xa_recover_admin on *.* to USER"',
     },
+  ])
+  return [...unfit, ...(await mysqlDiskFindings(ask))]
+}
+
+/** Those by which it can lose what it has confirmed. */
+export async function mysqlDiskFindings(ask: Ask): Promise<readonly Finding[]> {
+  const { flush, hasLog, syncLog } = (await ask<State>(STATE))[0]!
+  return found([
     {
       is: flush !== 1,
       severity: 'unsafe',

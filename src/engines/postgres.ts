@@ -211,3 +211,7 @@ class Postgres implements PostgresEngine {
     return opening
   }
 }
+
+/** Among what a write returns: it is on disk when it is said to be, also where other commits are not. */
+export const POSTGRES_ON_DISK = `case current_setting('synchronous_commit') when 'off'
+  then set_config('synchronous_commit', 'local', true) end as on_disk`

@@ -2,7 +2,7 @@ import { type Finding, found } from './finding.ts'
 
 /** What a Redis is like for locks, by its answer to `info`. */
 export function redisFindings(info: string): readonly Finding[] {
-  const settingOf = (name: string): string => new RegExp(`^${name}:(.*?)\\r?$`, 'm').exec(info)?.[1] ?? ''
+  const settingOf = (name: string): string => redisSetting(info, name)
   const policy = settingOf('maxmemory_policy')
   return found([
     {
@@ -24,4 +24,8 @@ export function redisFindings(info: string): readonly Finding[] {
       todo: 'run "config set appendonly yes"; where it must be right, take an engine that gives fencing tokens',
     },
   ])
+}
+
+export function redisSetting(info: string, name: string): string {
+  return new RegExp(`^${name}:(.*?)\\r?$`, 'm').exec(info)?.[1] ?? ''
 }

@@ -12,6 +12,7 @@ const CALL_TIMEOUT_MS = 5_000
 export interface RedisClient {
   eval(script: string, keys: number, ...args: string[]): Promise<unknown>
   evalsha(sha1: string, keys: number, ...args: string[]): Promise<unknown>
+  config(subcommand: 'GET', name: string): Promise<unknown>
   ping(): Promise<unknown>
   info(section: string): Promise<string>
   /** Another connection with the same options: one that subscribes can do nothing else. */
@@ -38,6 +39,8 @@ export interface RedisEngine extends Engine {
   run(script: RedisScript, keys: readonly string[], args: readonly string[]): Promise<unknown>
   /** Calls the listener for what is published there, from when this resolves; returns what ends it. */
   subscribe(channel: string, listener: () => void): Promise<() => void>
+  /** A setting that `info` does not show. */
+  config(name: string): Promise<string | undefined>
   /** Its settings and its state, a line for each. */
   info(options?: EngineCallOptions): Promise<string>
 }
@@ -105,6 +108,11 @@ class Redis implements RedisEngine {
 
   info(options: EngineCallOptions = {}): Promise<string> {
     return this.#asked(this.#client.info('default'), options)
+  }
+
+  async config(name: string): Promise<string | undefined> {
+    // Name and value, as a list or as a map, by the version of the protocol.
+    return Object.values((await this.#asked(this.#client.config('GET', name))) as object).at(-1)
   }
 
   async health(options: EngineCallOptions = {}): Promise<EngineHealth> {

@@ -23,6 +23,7 @@ export { checkClientTls, type TlsOptions } from './tls.ts'
 export {
   type ConnectionWorld,
   type DialWorld,
+  keepAlive,
   nodeClock,
   nodeDialWorld,
   nodeRandom,

@@ -35,6 +35,12 @@ export const nodeTimers: Timers = { after: (delayMs, action) => set(delayMs, act
 /** The same, but they keep no process alive. */
 export const nodeUpkeep: Timers = { after: (delayMs, action) => set(delayMs, action, false) }
 
+/** The process does not end for want of work until what this returns is called. */
+export function keepAlive(): () => void {
+  const timer = setInterval(() => undefined, 3_600_000)
+  return () => clearInterval(timer)
+}
+
 /** Randomness of the operating system: every split is independent by itself. */
 export const nodeRandom: Random = {
   uint32: () => randomBytes(4).readUInt32BE(0),

@@ -2,7 +2,7 @@ import {
   ID_FORMATS,
   idError,
   type ObjectIdParts,
-  SNOWFLAKE_LAYOUT,
+  resolveLayout,
   type SnowflakeLayout,
   type SnowflakeParts,
   splitObjectId,
@@ -26,9 +26,9 @@ const KINDS: readonly (readonly [RegExp, (text: string, layout: SnowflakeLayout)
 ]
 
 /** Tells an id by its looks: a UUID, an ObjectId, or a snowflake in any form. Fails with `ID_INVALID`. */
-export function inspectId(text: string, layout: SnowflakeLayout = SNOWFLAKE_LAYOUT): InspectedId {
+export function inspectId(text: string, layout?: Partial<SnowflakeLayout>): InspectedId {
   const kind = KINDS.find(([pattern]) => pattern.test(text))
-  if (kind) return kind[1](text, layout)
+  if (kind) return kind[1](text, resolveLayout(layout))
   throw idError(
     'ID_INVALID',
     `${JSON.stringify(String(text).slice(0, 40))} looks like no id: a UUID, an ObjectId, or a snowflake in decimal, base 32 or base 62`,

@@ -1,3 +1,4 @@
+import { shownError } from '../base/index.ts'
 import type { SharedCounter } from '../lock/index.ts'
 import { type IdFormat, type IdRange, idError, Segment, type SegmentOptions } from './core/index.ts'
 import type { IdsStatus, ReadyIds, TakeOptions } from './ids.ts'
@@ -36,9 +37,13 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
     const wanted = this.#segment.wanted()
     if (wanted > 0) this.#loading ??= this.#load(wanted)
     if (number !== undefined) return this.#setup.format.write(halvesOf(number))
-    throw idError('ID_BUFFER_EMPTY', `ids ${this.#setup.name}: the next range is not here yet`, {
-      ...(this.#problem && { cause: this.#problem }),
-    })
+    throw idError(
+      'ID_BUFFER_EMPTY',
+      `ids ${this.#setup.name}: the next range is not here yet; take() waits for it`,
+      {
+        ...(this.#problem && { cause: this.#problem }),
+      },
+    )
   }
 
   async take(options: TakeOptions = {}): Promise<Id> {
@@ -50,7 +55,9 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
         this.#loading ??= this.#load(this.#segment.wanted())
         await this.#loading
         if (this.#problem)
-          throw idError('ID_SOURCE_FAILED', `ids ${name}: no range came`, { cause: this.#problem })
+          throw idError('ID_SOURCE_FAILED', `ids ${name}: no range came: ${shownError(this.#problem)}`, {
+            cause: this.#problem,
+          })
       }
     })
   }

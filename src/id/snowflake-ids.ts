@@ -1,4 +1,4 @@
-import { isFenbuError, type Timer } from '../base/index.ts'
+import { isFenbuError, shownError, type Timer } from '../base/index.ts'
 import {
   type IdErrorCode,
   type IdFormat,
@@ -10,7 +10,7 @@ import {
 } from './core/index.ts'
 import type { IdsStatus, ReadyIds, TakeOptions } from './ids.ts'
 import type { Sealing } from './sealing.ts'
-import { type IdWorld, within } from './waiting.ts'
+import { type IdWorld, pause, within } from './waiting.ts'
 import type { Worker, Workers } from './worker.ts'
 
 /** In a reservation its holder asks so often for more. */
@@ -18,6 +18,8 @@ const EXTENSIONS = 30
 const EXTEND_MS_MIN = 100
 /** How soon it is tried again what waits for a clock or for an engine. */
 const AGAIN_MS = 5
+
+const NO_WORKER = 'the engine does not answer, or every worker number is in use or reserved beyond this clock'
 
 const TRANSIENT: readonly IdErrorCode[] = ['ID_CLOCK_BEHIND', 'ID_RESERVATION_OVER']
 
@@ -45,6 +47,7 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
   /** Of the number and its time; one change after the other. */
   #changing: Promise<void> = Promise.resolve()
   #isReplacing = false
+  #isExtending = false
   #problem: Error | undefined
 
   private constructor(setup: SnowflakeSetup<Id>, workers: Workers, worker: Worker) {
@@ -62,7 +65,13 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
     options: TakeOptions = {},
   ): Promise<SnowflakeIds<Id>> {
     const { name, world } = setup
-    const worker = await within(`ids ${name}`, options, world, (end) => takeWorker(workers, world, end))
+    const worker = await within(
+      `ids ${name}`,
+      options,
+      world,
+      (end) => takeWorker(workers, world, end),
+      () => NO_WORKER,
+    )
     return new SnowflakeIds(setup, workers, worker)
   }
 
@@ -72,6 +81,7 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
       this.#core.advance(this.#setup.world.clock.wallMs())
     } catch (error) {
       if (this.#setup.changesWorker && isFenbuError(error, 'ID_CLOCK_BEHIND')) this.#replaceSoon()
+      if (isFenbuError(error, 'ID_RESERVATION_OVER')) this.#extendSoon()
       throw error
     }
     return this.#setup.format.write(this.#core)
@@ -79,17 +89,20 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
 
   async take(options: TakeOptions = {}): Promise<Id> {
     const { name, world } = this.#setup
-    return within(`ids ${name}`, options, world, async (end) => {
+    let obstacle: unknown
+    const wait = async (end: AbortSignal): Promise<Id> => {
       for (;;) {
         end.throwIfAborted()
         try {
           return this.next()
         } catch (error) {
           if (!TRANSIENT.some((code) => isFenbuError(error, code))) throw error
+          obstacle = error
         }
-        await new Promise<void>((resolve) => world.timers.after(AGAIN_MS, resolve))
+        await pause(world, AGAIN_MS)
       }
-    })
+    }
+    return within(`ids ${name}`, options, world, wait, () => shownError(obstacle))
   }
 
   /** When an id was made, by which worker, and which it was within its step of time. */
@@ -159,6 +172,17 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
     }
   }
 
+  /** The next regular extension may be a minute away, as after a machine has slept or the engine has come back. */
+  #extendSoon(): void {
+    if (this.#isExtending) return
+    this.#isExtending = true
+    this.#change(() => this.#extend())
+    void this.#changing.then(async () => {
+      await pause(this.#setup.world, EXTEND_MS_MIN)
+      this.#isExtending = false
+    })
+  }
+
   #replaceSoon(): void {
     if (this.#isReplacing) return
     this.#isReplacing = true
@@ -182,14 +206,17 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
 }
 
 async function takeWorker(workers: Workers, { clock }: IdWorld, signal: AbortSignal): Promise<Worker> {
-  const worker = await workers.take(signal)
-  try {
-    await worker.reserve(Math.floor(clock.wallMs()) + workers.reserveMs)
-    signal.throwIfAborted()
-    return worker
-  } catch (error) {
-    await leave(worker, worker.freeFromMs)
-    throw error
+  for (;;) {
+    const worker = await workers.take(signal)
+    try {
+      await worker.reserve(Math.floor(clock.wallMs()) + workers.reserveMs)
+      signal.throwIfAborted()
+      return worker
+    } catch (error) {
+      await leave(worker, worker.freeFromMs)
+      // Somebody whose clock is ahead has found the number free.
+      if (!isFenbuError(error, 'LOCK_LOST')) throw error
+    }
   }
 }
 

@@ -21,23 +21,31 @@ import {
 import { Sealing } from './sealing.ts'
 import { SegmentIds } from './segment-ids.ts'
 import { SnowflakeIds } from './snowflake-ids.ts'
+import { storeOf } from './stores/store-of.ts'
+import { StoredNumbers } from './stores/stored-numbers.ts'
 import { StrictIds } from './strict-ids.ts'
 import { type IdWorld, NODE_WORLD } from './waiting.ts'
-import type { Workers } from './worker.ts'
+import type { Numbers, Workers } from './worker.ts'
 
 /**
  * Ids that all processes make which name the same engine. Names are those of what gets the ids, such as `order`; two
  * kinds of ids may have the same one.
  */
 export class IdSources implements AsyncClosable {
-  readonly #locks: Locks
+  readonly #numbers: Numbers
   readonly #world: IdWorld
   /** By what they were made for; also those that were closed since somebody asked. */
   readonly #open = new Map<ReadyIds<unknown>, string>()
 
-  constructor(locks: Locks, world: IdWorld = NODE_WORLD) {
-    this.#locks = locks
+  constructor(numbers: Numbers, world: IdWorld = NODE_WORLD) {
+    this.#numbers = numbers
     this.#world = world
+  }
+
+  /** `locks` are asked for if the engine gives out numbers by them. */
+  static on(to: LocksTarget, locks: () => Locks): IdSources {
+    const open = storeOf(to)
+    return new IdSources(open ? new StoredNumbers(open, NODE_WORLD) : locks())
   }
 
   /**
@@ -50,7 +58,7 @@ export class IdSources implements AsyncClosable {
   ): Promise<SnowflakeIds<IdForms[Form]>> {
     const { reserveMs, layout } = resolveSnowflakeOptions(whereOf(name), options)
     const count = 2 ** layout.workerBits
-    const take = (signal: AbortSignal) => this.#locks.workerNumber(name, { count, signal })
+    const take = (signal: AbortSignal) => this.#numbers.workerNumber(name, { count, signal })
     const ids = await openSnowflakes(name, options, { reserveMs, take }, this.#world)
     this.#open.set(ids, name)
     return ids
@@ -62,7 +70,7 @@ export class IdSources implements AsyncClosable {
     options: SegmentIdOptions<Form> = {},
   ): ReadyIds<IdForms[Form]> {
     const resolved = resolveSegmentOptions(whereOf(name), options)
-    const counter = this.#locks.counter(`segment/${name}`)
+    const counter = this.#numbers.counter(`segment/${name}`)
     const ids = new SegmentIds({ ...resolved, ...this.#common(name, options) }, counter)
     this.#open.set(ids, name)
     return ids
@@ -71,7 +79,7 @@ export class IdSources implements AsyncClosable {
   /** Numbers from 1 on, each higher than all that anybody had before it was asked for. Each `take` asks the engine. */
   strict<Form extends IdForm = 'bigint'>(name: string, options: IdOptions<Form> = {}): Ids<IdForms[Form]> {
     checkIdOptions(whereOf(name), options)
-    return new StrictIds(this.#common(name, options), this.#locks.counter(`strict/${name}`))
+    return new StrictIds(this.#common(name, options), this.#numbers.counter(`strict/${name}`))
   }
 
   /** Of all that are made ahead of any question and were not closed. */
@@ -80,10 +88,10 @@ export class IdSources implements AsyncClosable {
     return [...this.#open].map(([{ status }, name]) => ({ name, ...status }))
   }
 
-  /** Closes the ids, and the locks that gave out their numbers. */
+  /** Closes the ids, and what gave out their numbers. */
   async close(): Promise<void> {
     await Promise.all([...this.#open.keys()].map((ids) => ids.close()))
-    await this.#locks.close()
+    await this.#numbers.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -105,7 +113,8 @@ function whereOf(name: unknown): string {
 
 /**
  * Sources of ids whose worker numbers and counters an engine keeps: `zookeeper://`, `fenbu://`, `etcd://` or
- * `postgres://`. Makes the object without I/O.
+ * `postgres://` by their locks, for which `options` are; or `mysql://`, `sqlite:`, or a `redis://` that cannot forget
+ * (else `ID_SOURCE_UNSAFE`). Makes the object without I/O.
  *
  * ```ts
  * const sources = connect('fenbu://localhost')
@@ -117,7 +126,9 @@ function whereOf(name: unknown): string {
  * ```
  */
 export function connect(to: LocksTarget, options: LocksOptions = {}): IdSources {
-  return new IdSources(connectLocks(to, options) as Locks)
+  if (storeOf(to) && options.tls !== undefined)
+    throw invalidOption('ids', 'tls', options.tls, 'none where the URL says it itself, as rediss:')
+  return IdSources.on(to, () => connectLocks(to, options) as Locks)
 }
 
 /** Snowflakes without any engine: people see to it that each process has a number, and a file, of its own. */
@@ -143,6 +154,15 @@ async function openSnowflakes<Form extends IdForm>(
 ): Promise<SnowflakeIds<IdForms[Form]>> {
   const where = whereOf(name)
   const { layout, aheadMsMax, changesWorker } = resolveSnowflakeOptions(where, options)
+  // Only whole steps of time are used.
+  wholeNumberOption(
+    where,
+    'layout.unitMs (half of the reserved time at most)',
+    layout.unitMs,
+    1,
+    1,
+    workers.reserveMs >> 1,
+  )
   const format = formatOf(where, options.form)
   const sealing = new Sealing(name, format, options.secrets)
   return await SnowflakeIds.open({ name, layout, format, sealing, aheadMsMax, changesWorker, world }, workers)

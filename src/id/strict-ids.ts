@@ -1,3 +1,4 @@
+import { shownError } from '../base/index.ts'
 import type { SharedCounter } from '../lock/index.ts'
 import { type IdFormat, idError } from './core/index.ts'
 import type { Ids, TakeOptions } from './ids.ts'
@@ -69,7 +70,7 @@ export class StrictIds<Id> implements Ids<Id> {
         for (const [index, { given }] of batch.entries()) given(sum - batch.length + 1 + index)
       } catch (cause) {
         const { name } = this.#setup
-        const error = idError('ID_SOURCE_FAILED', `ids ${name}: the counter did not answer`, { cause })
+        const error = idError('ID_SOURCE_FAILED', `ids ${name}: ${shownError(cause)}`, { cause })
         for (const { failed } of batch) failed(error)
       }
     }

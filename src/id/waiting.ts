@@ -1,5 +1,6 @@
+import { randomInt } from 'node:crypto'
 import { type Clock, checkWaitOptions, type Timers, wholeNumberOption } from '../base/index.ts'
-import { nodeClock, nodeTimers, nodeUpkeep } from '../engines/index.ts'
+import { keepAlive, nodeClock, nodeUpkeep } from '../engines/index.ts'
 import { idError } from './core/index.ts'
 import type { TakeOptions } from './ids.ts'
 
@@ -8,42 +9,51 @@ export interface IdWorld {
   readonly clock: Clock
   /** What waits for these keeps no process alive. */
   readonly timers: Timers
-  /** For the time that a caller waits, which does. Default: `timers`. */
-  readonly callerTimers?: Timers
+  /** A whole number from 0 to below `count`, by chance. */
+  draw(count: number): number
+  /** The process does not end for want of work until what this returns is called. */
+  keepAlive(): () => void
 }
 
-export const NODE_WORLD: IdWorld = { clock: nodeClock, timers: nodeUpkeep, callerTimers: nodeTimers }
+export const NODE_WORLD: IdWorld = {
+  clock: nodeClock,
+  timers: nodeUpkeep,
+  draw: (count) => randomInt(count),
+  keepAlive,
+}
 
 const TAKE_TIMEOUT_MS = 10_000
 const TIMEOUT_MS_MAX = 2 ** 31 - 1
 
-/** Waits for a promise until the time or the signal of whoever asked is over. */
+/** Waits for a promise until the time or the signal of whoever asked is over; `why` then says what it was waiting for. */
 export function within<Value>(
   what: string,
   options: TakeOptions,
-  { timers, callerTimers = timers }: IdWorld,
+  world: IdWorld,
   wait: (end: AbortSignal) => Promise<Value>,
+  why = (): string => 'the engine does not answer',
 ): Promise<Value> {
   checkWaitOptions(what, options)
   const { timeoutMs, signal } = options
   const limitMs = wholeNumberOption(what, 'timeoutMs', timeoutMs, TAKE_TIMEOUT_MS, 1, TIMEOUT_MS_MAX)
   signal?.throwIfAborted()
   const end = new AbortController()
-  return new Promise((resolve, reject) => {
-    const giveUp = (reason: unknown): void => {
-      end.abort(reason)
-      reject(reason)
-    }
-    const timer = callerTimers.after(limitMs, () =>
-      giveUp(idError('ID_TIMEOUT', `${what}: there was no id within ${limitMs} ms`)),
-    )
-    const onAbort = (): void => giveUp(signal?.reason)
-    signal?.addEventListener('abort', onAbort)
-    wait(end.signal)
-      .then(resolve, reject)
-      .finally(() => {
-        timer.cancel()
-        signal?.removeEventListener('abort', onAbort)
-      })
+  const letGo = world.keepAlive()
+  const timer = world.timers.after(limitMs, () =>
+    end.abort(idError('ID_TIMEOUT', `${what}: there was no id within ${limitMs} ms: ${why()}`)),
+  )
+  const onAbort = (): void => end.abort(signal?.reason)
+  signal?.addEventListener('abort', onAbort)
+  return new Promise<Value>((resolve, reject) => {
+    end.signal.addEventListener('abort', () => reject(end.signal.reason))
+    wait(end.signal).then(resolve, reject)
+  }).finally(() => {
+    letGo()
+    timer.cancel()
+    signal?.removeEventListener('abort', onAbort)
   })
+}
+
+export function pause({ timers }: IdWorld, ms: number): Promise<void> {
+  return new Promise((resolve) => timers.after(ms, resolve))
 }

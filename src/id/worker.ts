@@ -1,4 +1,4 @@
-import type { WorkerNumber } from '../lock/index.ts'
+import type { SharedCounter, WorkerNumber } from '../lock/index.ts'
 
 /** What a generator needs of a worker number: its reserved times, not the lease behind it. */
 export type Worker = Pick<
@@ -12,4 +12,17 @@ export interface Workers {
   readonly reserveMs: number
   /** A number that nobody else has; each time another one, if there are several. */
   take(signal: AbortSignal): Promise<Worker>
+}
+
+export interface WantedWorker {
+  /** Numbers go from 0 to one less. */
+  readonly count: number
+  readonly signal: AbortSignal
+}
+
+/** What ids need of an engine: its locks, or `StoredNumbers`. */
+export interface Numbers {
+  workerNumber(space: string, wanted: WantedWorker): Promise<Worker>
+  counter(name: string): SharedCounter
+  close(): Promise<void>
 }

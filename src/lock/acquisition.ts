@@ -1,6 +1,5 @@
 import { isFenbuError } from '../base/index.ts'
-import { type Place, standing } from './core/index.ts'
-import { lockError } from './errors.ts'
+import { lockError, type Place, standing } from './core/index.ts'
 import type { KeptSession } from './kept-session.ts'
 import type { Entry } from './lock-session.ts'
 import type { Patience } from './patience.ts'

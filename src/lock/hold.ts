@@ -1,6 +1,5 @@
-import type { FencingToken, Place } from './core/index.ts'
+import { type FencingToken, lockError, type Place } from './core/index.ts'
 import { Ending } from './ending.ts'
-import { lockError } from './errors.ts'
 import type { KeptSession } from './kept-session.ts'
 import type { FencedLease } from './lease.ts'
 

@@ -1,6 +1,5 @@
 import type { Timer } from '../base/index.ts'
-import { type Moment, type Place, Term } from './core/index.ts'
-import { lockError } from './errors.ts'
+import { lockError, type Moment, type Place, Term } from './core/index.ts'
 import type { LockSession } from './lock-session.ts'
 import { type LockWorld, momentOf, pause } from './world.ts'
 

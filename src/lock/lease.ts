@@ -1,6 +1,5 @@
 import type { AsyncClosable } from '../base/index.ts'
-import type { FencingToken } from './core/index.ts'
-import { lockError } from './errors.ts'
+import { type FencingToken, lockError } from './core/index.ts'
 
 /**
  * A lock that is held, for as long as this side can be sure of it. It is kept by itself until it is closed, or until

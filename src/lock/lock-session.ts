@@ -1,5 +1,4 @@
-import type { Departure, Place } from './core/index.ts'
-import type { Records } from './records.ts'
+import type { Departure, Place, Records } from './core/index.ts'
 
 /** An outside server that keeps the queues of locks. */
 export interface LockEngine {

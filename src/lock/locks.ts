@@ -1,7 +1,7 @@
 import type { AsyncClosable } from '../base/index.ts'
+import type { SharedCounter } from './core/index.ts'
 import type { Lease } from './lease.ts'
 import type { LockOptions } from './options.ts'
-import type { SharedCounter } from './shared-counter.ts'
 import type { WorkerNumber, WorkerOptions } from './worker-number.ts'
 
 /** Several locks that are held together. */

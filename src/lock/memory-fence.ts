@@ -1,5 +1,4 @@
-import { type FencingToken, fenceHeader, isCovered } from './core/index.ts'
-import { lockError } from './errors.ts'
+import { type FencingToken, fenceHeader, isCovered, lockError } from './core/index.ts'
 
 /**
  * Keeps out those whose lock went to somebody else, for what lives in the memory of one process: a device, a file that

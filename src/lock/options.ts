@@ -1,4 +1,4 @@
-import { checkKnownOptions, invalidOption, wholeNumberOption } from '../base/index.ts'
+import { checkKnownOptions, wholeNumberOption } from '../base/index.ts'
 import type { TlsOptions } from '../engines/index.ts'
 
 export interface LocksOptions {
@@ -44,9 +44,6 @@ export interface ResolvedLocksOptions {
 export const LOCK_DEFAULTS: ResolvedLocksOptions = { ttlMs: 10_000, timeoutMs: 10_000, tls: undefined }
 
 const DURATION_MS_MAX = 2 ** 31 - 1
-const NAME_LENGTH_MAX = 200
-/** Zero bytes and halves of characters: no engine keeps them all. */
-const UNKEEPABLE = /\0|\p{Surrogate}/u
 
 export function resolveLocksOptions(options: LocksOptions = {}): ResolvedLocksOptions {
   checkKnownOptions('lock', options, Object.keys(LOCK_DEFAULTS))
@@ -61,13 +58,6 @@ export function resolveLockOptions(
   checkKnownOptions(what, options, ['ttlMs', 'timeoutMs', 'signal', 'owner'])
   const { ttlMs, timeoutMs } = durations(what, options, defaults)
   return { ttlMs, timeoutMs, signal: options.signal, owner: options.owner }
-}
-
-/** Any text that a person may choose, up to a length that every engine can keep. */
-export function checkName(what: string, name: unknown): string {
-  if (typeof name !== 'string' || name === '' || name.length > NAME_LENGTH_MAX || UNKEEPABLE.test(name))
-    throw invalidOption(what, 'name', name, `a text of 1 to ${NAME_LENGTH_MAX} characters`)
-  return name
 }
 
 function durations(

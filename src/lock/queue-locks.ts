@@ -3,16 +3,22 @@ import { checkFunction, checkOptions, invalidOption, wholeNumberOption } from '.
 import { runningCall } from '../rpc/index.ts'
 import { acquire } from './acquisition.ts'
 import { Candidate } from './candidate.ts'
-import type { PlaceKind } from './core/index.ts'
+import {
+  type Additions,
+  checkName,
+  lockError,
+  type PlaceKind,
+  RecordCounter,
+  type Records,
+  type SharedCounter,
+} from './core/index.ts'
 import { Ending } from './ending.ts'
-import { lockError } from './errors.ts'
 import { Hold } from './hold.ts'
 import { jointLease } from './joint-lease.ts'
 import type { FencedLease, Lease } from './lease.ts'
 import type { LockEngine } from './lock-session.ts'
 import type { JointLease, Locks } from './locks.ts'
 import {
-  checkName,
   type LockOptions,
   type ResolvedLockOptions,
   type ResolvedLocksOptions,
@@ -20,9 +26,7 @@ import {
 } from './options.ts'
 import { OwnedHolds } from './owned-holds.ts'
 import { Patience } from './patience.ts'
-import type { Records } from './records.ts'
 import { Sessions } from './sessions.ts'
-import { type Additions, RecordCounter, type SharedCounter } from './shared-counter.ts'
 import type { WorkerNumber, WorkerOptions } from './worker-number.ts'
 import { takeWorkerNumber } from './worker-numbers.ts'
 import { type LockWorld, NODE_WORLD } from './world.ts'

@@ -1,6 +1,5 @@
 import { type CurrentCall, currentCall } from '../rpc/index.ts'
-import { type FencingToken, fenceHeader, readFenceHeader } from './core/index.ts'
-import { lockError } from './errors.ts'
+import { type FencingToken, fenceHeader, lockError, readFenceHeader } from './core/index.ts'
 
 /** The key in the metadata of a call. */
 export const FENCE_METADATA = 'fenbu-fence'

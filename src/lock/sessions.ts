@@ -1,5 +1,5 @@
 import { invalidOption } from '../base/index.ts'
-import { lockError } from './errors.ts'
+import { lockError } from './core/index.ts'
 import { KeptSession } from './kept-session.ts'
 import type { LockEngine, LockSession } from './lock-session.ts'
 import { type LockWorld, momentOf } from './world.ts'

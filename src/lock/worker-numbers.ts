@@ -1,8 +1,7 @@
 import { isFenbuError, wholeNumberOption } from '../base/index.ts'
+import { type Records, Reservation, reservedUntilMs } from './core/index.ts'
 import type { FencedLease } from './lease.ts'
 import type { Patience } from './patience.ts'
-import type { Records } from './records.ts'
-import { Reservation, reservedUntilMs } from './reservation.ts'
 import type { WorkerNumber } from './worker-number.ts'
 import { type LockWorld, pause } from './world.ts'
 
@@ -53,7 +52,7 @@ async function tryNumber(
   try {
     const found = await records.load(key)
     if (reservedUntilMs(found) <= world.clock.wallMs()) {
-      const reservation = new Reservation(records, key, lease.token, found)
+      const reservation = new Reservation(records, key, String(lease.token.value), found)
       await reservation.take()
       if (lease.isHeld()) return heldNumber(lease, number, reservation, world)
     }

@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto'
 import type { Clock, Timers } from '../base/index.ts'
-import { nodeClock, nodeUpkeep } from '../engines/index.ts'
+import { keepAlive, nodeClock, nodeUpkeep } from '../engines/index.ts'
 import type { Moment } from './core/index.ts'
 
 /** What locks take from their surroundings; tests give their own. */
@@ -14,16 +14,11 @@ export interface LockWorld {
   keepAlive(): () => void
 }
 
-const HOUR_MS = 3_600_000
-
 export const NODE_WORLD: LockWorld = {
   clock: nodeClock,
   timers: nodeUpkeep,
   draw: (count) => randomInt(count),
-  keepAlive() {
-    const timer = setInterval(() => undefined, HOUR_MS)
-    return () => clearInterval(timer)
-  },
+  keepAlive,
 }
 
 export function momentOf({ clock }: LockWorld): Moment {

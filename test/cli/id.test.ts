@@ -31,6 +31,14 @@ describe('fenbu id', () => {
     expect((await fenbu(...next)).stdout).toBe('3\n')
   })
 
+  it('makes and reads snowflakes of another layout', async () => {
+    const layout = ['--layout', '41/6/6/0']
+    const { stdout } = await fenbu('id', 'next', '--scheme', 'snowflake', '--engine', server.url, ...layout)
+    const { timeMs } = JSON.parse((await fenbu('id', 'inspect', stdout.trim(), ...layout)).stdout)
+    expect(timeMs).toBe(Math.floor(Number(stdout) / 2 ** 12))
+    expect(Math.abs(timeMs - Date.now())).toBeLessThan(600_000)
+  })
+
   it('says what is missing or wrong', async () => {
     expect(await fenbu('id', 'next', '--scheme', 'strict')).toMatchObject({
       exitCode: EXIT.USAGE,

@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest'
 import { isFenbuError, type Random } from '../../src/base/index.ts'
 import { IdSources, type SnowflakeIds, type SnowflakeOptions } from '../../src/id/index.ts'
+import type { Store } from '../../src/id/stores/store.ts'
+import { StoredNumbers } from '../../src/id/stores/stored-numbers.ts'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
 import { QueueLocks } from '../../src/lock/queue-locks.ts'
 import { below, chance, pick, seededRandom, VirtualTime } from '../../src/sim/index.ts'
@@ -18,11 +20,13 @@ const BEGINS_MS = 60_000
 const TTL_MS = 500
 /** More than there are numbers for at a time. */
 const MAKERS = 5
+/** Of every seventh run, with 32 numbers. */
+const CROWD = 24
 const COUNTERS = 3
 /** A few runs may all lack something by chance; so many do not. */
 const RUNS_FOR_THE_RARE = 60
 const EVENTS_MAX = 10_000_000
-/** 17 minutes in ms, 8 workers, 32 ids in a ms. */
+/** 4 minutes in ms, 32 workers, 32 ids in a ms. */
 const ID_BITS = 28
 const COUNTER_BITS = 20
 
@@ -40,20 +44,26 @@ class Story {
   readonly #random: Random
   readonly #engine: SimulatedEngine
   readonly #options: SnowflakeOptions<'number'>
+  readonly #makers: number
+  /** Every other run does without, as on Redis. */
+  readonly #hasLocks: boolean
   #lastLogged = 0
 
   constructor(seed: number) {
     this.#random = seededRandom(seed)
     this.#engine = new SimulatedEngine(this.#time, this.#random.split('network'))
     const draw = <Value>(values: readonly Value[]): Value => pick(this.#random, values)
-    const layout = { timeBits: 20, workerBits: draw([2, 3]), sequenceBits: draw([4, 5]), epochMs: 0 }
+    this.#makers = seed % 7 === 0 ? CROWD : MAKERS
+    this.#hasLocks = seed % 2 === 1
+    const workerBits = this.#makers === CROWD ? 5 : draw([2, 3])
+    const layout = { timeBits: 20, workerBits, sequenceBits: draw([4, 5]), epochMs: 0 }
     const times = { reserveMs: draw([1_000, 2_000, 4_000]), aheadMsMax: draw([20, 200, 1_000]) }
     this.#options = { form: 'number', layout, ...times, newWorkerWhenBehind: draw([true, false]) }
   }
 
   async run(): Promise<void> {
     for (const ids of Object.values(given)) ids.clear()
-    const making = Array.from({ length: MAKERS }, (_, at) =>
+    const making = Array.from({ length: this.#makers }, (_, at) =>
       this.#processes(this.#random.split(`maker ${at}`), (...one) => this.#make(...one)),
     )
     const counting = Array.from({ length: COUNTERS }, (_, at) =>
@@ -95,9 +105,35 @@ class Story {
       const process = new SimulatedProcess(this.#time, random.split(`clock ${life}`))
       process.jumpWall(BEGINS_MS)
       const options = { ...LOCK_DEFAULTS, ttlMs: TTL_MS }
-      const sources = new IdSources(new QueueLocks(this.#engine.openedBy(process), options, process), process)
+      const numbers = this.#hasLocks
+        ? new QueueLocks(this.#engine.openedBy(process), options, process)
+        : new StoredNumbers(async () => this.#store(process, random), process)
+      const sources = new IdSources(numbers, process)
       if ((await work(process, sources, random)) === 'ended') await sources.close()
       else seen.killed++
+    }
+  }
+
+  #store(process: SimulatedProcess, random: Random): Store {
+    const engine = this.#engine
+    const ask = <Result>(action: () => Result): Promise<Result> =>
+      new Promise((resolve, reject) => {
+        const fate = engine.fate()
+        if (fate !== 'answered') process.timers.after(100, () => reject(new Error(fate)))
+        if (fate === 'request lost') return
+        this.#time.after(below(random, fate === 'late' ? 3_000 : 20), () => {
+          const result = action()
+          if (fate === 'answered') process.timers.after(below(random, 20), () => resolve(result))
+        })
+      })
+    return {
+      read: (key) => ask(() => engine.load(key)?.text),
+      swap: (key, before, text) =>
+        ask(() => {
+          const found = engine.load(key)
+          return found?.text === before && engine.store(key, text, found?.version) !== undefined
+        }),
+      async close() {},
     }
   }
 

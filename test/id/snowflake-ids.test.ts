@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, test } from 'vitest'
 import { ID_FORMATS, SNOWFLAKE_LAYOUT } from '../../src/id/core/index.ts'
 import { Sealing } from '../../src/id/sealing.ts'
 import { SnowflakeIds } from '../../src/id/snowflake-ids.ts'
+import { NODE_WORLD } from '../../src/id/waiting.ts'
 import { FakeWorld, settled } from '../governance/fake-world.ts'
 import { FakeWorkers } from './fake-workers.ts'
 
@@ -31,7 +32,7 @@ describe('snowflakes of a process', () => {
         sealing: new Sealing('order', format, ['a secret of 16 bytes or more']),
         aheadMsMax: 1_000,
         changesWorker,
-        world: { clock: { monotonicMs: () => time.nowMs, wallMs }, timers: time.timers },
+        world: { ...NODE_WORLD, clock: { monotonicMs: () => time.nowMs, wallMs }, timers: time.timers },
       },
       workers,
     )
@@ -58,6 +59,14 @@ describe('snowflakes of a process', () => {
     workers.isAway = false
     for (let second = 0; second < 3; second++) await time.passed(1_000)
     expect(ids.inspect(await waiting).timeMs).toBeGreaterThanOrEqual(START_MS + 60_000)
+  })
+
+  test('reserve more at once when the clock has leapt beyond their time, as after the machine has slept', async () => {
+    const ids = await open()
+    offMs = 3_600_000
+    const taken = ids.take({ timeoutMs: 50 })
+    for (let step = 0; step < 10; step++) await time.passed(5)
+    expect(ids.inspect(await taken).timeMs).toBeGreaterThanOrEqual(START_MS + offMs)
   })
 
   test('get another number when somebody else has theirs', async () => {
@@ -115,7 +124,10 @@ describe('snowflakes of a process', () => {
     const ids = await open()
     ids.next()
     offMs = -60_000
-    const late = expect(ids.take({ timeoutMs: 50 })).rejects.toMatchObject({ code: 'ID_TIMEOUT' })
+    const late = expect(ids.take({ timeoutMs: 50 })).rejects.toMatchObject({
+      code: 'ID_TIMEOUT',
+      message: expect.stringContaining('the clock is behind'),
+    })
     const abort = new AbortController()
     const aborted = expect(ids.take({ signal: abort.signal })).rejects.toThrow('enough')
     abort.abort(new Error('enough'))

@@ -150,6 +150,9 @@ describe('a worker number that people give out', () => {
     const nowhere = join(folder, 'nowhere', 'worker')
     await expect(fixedSnowflakes('a', { number: 5, file: nowhere })).rejects.toThrow(/cannot be written/)
     await expect(fixedSnowflakes('a', { number: 1024, file })).rejects.toThrow(/0 to 1023/)
+    await expect(fixedSnowflakes('a', { number: 5, file }, { layout: { unitMs: 60_000 } })).rejects.toThrow(
+      'unitMs',
+    )
   })
 })
 

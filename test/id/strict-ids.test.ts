@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { ID_FORMATS } from '../../src/id/core/index.ts'
 import { Sealing } from '../../src/id/sealing.ts'
 import { StrictIds } from '../../src/id/strict-ids.ts'
+import { NODE_WORLD } from '../../src/id/waiting.ts'
 import { FakeWorld, settled } from '../governance/fake-world.ts'
 
 const format = ID_FORMATS.number
@@ -18,7 +19,11 @@ test('strict ids of all who ask at once cost one question, and nobody gets one t
         questions.push({ by, answer: () => resolve(answer) })
       }),
   }
-  const world = { clock: { monotonicMs: () => time.nowMs, wallMs: () => time.nowMs }, timers: time.timers }
+  const world = {
+    ...NODE_WORLD,
+    clock: { monotonicMs: () => time.nowMs, wallMs: () => time.nowMs },
+    timers: time.timers,
+  }
   const ids = new StrictIds({ name: 'log', format, sealing: new Sealing('log', format), world }, counter)
   const first = ids.take()
   const others = [ids.take(), ids.take(), ids.take()]

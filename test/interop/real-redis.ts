@@ -19,11 +19,11 @@ export interface RealRedis {
   stop(): Promise<void>
 }
 
-/** A real Redis on a free port of the loopback, with a folder of its own and nothing written to it. */
-export async function startRealRedis(): Promise<RealRedis> {
+/** A real Redis on a free port of the loopback, with a folder of its own and, by default, nothing written to it. */
+export async function startRealRedis(settings: readonly string[] = []): Promise<RealRedis> {
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-redis-'))
   const port = await freePort()
-  const args = ['--port', String(port), '--bind', '127.0.0.1', '--dir', folder, '--save', '']
+  const args = ['--port', String(port), '--bind', '127.0.0.1', '--dir', folder, '--save', '', ...settings]
   const start = (): Promise<EngineProcess> =>
     startEngine(PROGRAM, args, (output) => output.includes('Ready to accept connections'))
   let running = await start()

@@ -1,8 +1,7 @@
 import type { FenbuError, Random } from '../../src/base/index.ts'
-import type { Departure, Place } from '../../src/lock/core/index.ts'
+import type { Departure, KeptRecord, Place, Records } from '../../src/lock/core/index.ts'
 import { lockError } from '../../src/lock/index.ts'
 import type { Entry, LockEngine, LockSession } from '../../src/lock/lock-session.ts'
-import type { KeptRecord, Records } from '../../src/lock/records.ts'
 import type { VirtualTime } from '../../src/sim/index.ts'
 import type { SimulatedProcess } from './simulated-process.ts'
 

@@ -5,6 +5,22 @@ const TWICE = 'Two orders would have one id, and one of them would overwrite the
 
 export const ID_MUTANTS: readonly Mutant[] = [
   {
+    id: 'ids: of a store begin in the time of the holder before',
+    file: 'src/id/stores/stored-numbers.ts',
+    find: '[reservedUntilMs(found), ',
+    replace: '[0, ',
+    why: TWICE,
+    tests: SIMULATION,
+  },
+  {
+    id: 'ids: of a store in a file overwrite what others wrote',
+    file: 'src/id/stores/sqlite.ts',
+    find: 'and text = $3',
+    replace: 'and $3 = $3',
+    why: TWICE,
+    tests: ['test/id/sqlite.test.ts'],
+  },
+  {
     id: 'ids: goes on in time that nobody has reserved',
     file: 'src/id/core/snowflake.ts',
     find: 'if (step >= this.#endStep)',
@@ -22,7 +38,7 @@ export const ID_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'ids: lets the last holder of a number go on with what the next one has reserved',
-    file: 'src/lock/reservation.ts',
+    file: 'src/lock/core/reservation.ts',
     find: 'found === undefined || (JSON.parse(found.text) as Reserved).holder !== this.#holder',
     replace: 'found === undefined',
     why: `A process that wakes up late and the one that followed it reserve the same time. ${TWICE}`,

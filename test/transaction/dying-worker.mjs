@@ -28,7 +28,7 @@ const transactions = await connect({ log, databases: { database }, topics: [topi
 
 async function messages() {
   await untilHalt(() => transactions.run((tx) => tx.publish(topic, 'sent')))
-  await transactions.run((tx) => tx.publish(topic, 'committed'))
+  await transactions.run({ key: 'request' }, (tx) => tx.publish(topic, 'committed').then(() => 'first'))
   const handle = transactions.idempotent('handler', database, async (point, tx) => {
     await note(tx, point)
     if (point === 'within') await halt()

@@ -32,6 +32,7 @@ export function itFinishesForAKilledWorker(open: Open): void {
     await expect.poll(() => sent.length).toBe(3)
     const [first] = sent
     expect(sent.sort()).toEqual([['committed', expect.any(String)], first, first])
+    expect(await transactions.run({ key: 'request' }, async () => 'second')).toBe('first')
     expect(await effects()).toEqual(['after'])
     const handle = transactions.idempotent('handler', database, (point: string, tx) => note(tx, point))
     for (const messageId of ['after', 'within']) await handle(messageId, { messageId })

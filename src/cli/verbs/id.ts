@@ -1,10 +1,14 @@
-import { Command, Option } from 'commander'
-import type { IdForm } from '../../id/index.ts'
+import { Command, InvalidArgumentError, Option } from 'commander'
+import type { IdForm, SnowflakeLayout } from '../../id/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
 
-interface NextFlags extends TlsFlags {
+interface LayoutFlags {
+  readonly layout?: Partial<SnowflakeLayout>
+}
+
+interface NextFlags extends TlsFlags, LayoutFlags {
   readonly scheme: string
   readonly name: string
   readonly engine?: string
@@ -45,6 +49,7 @@ function nextCommand(): Command {
         .choices(['decimal', 'base32', 'base62'])
         .default('decimal'),
     )
+    .addOption(layoutOption())
     .option('--count <n>', 'how many', wholeNumber(1, 1_000_000), 1)
     .option('--timeout-ms <ms>', 'time for the engine to answer', wholeNumber(1, 600_000), 5_000)
   return withTlsFlags(verb, 'authority that signed the certificate of the engine').action(printNext)
@@ -64,14 +69,14 @@ async function printNext(flags: NextFlags): Promise<void> {
 }
 
 async function printShared(flags: NextFlags, engine: string): Promise<void> {
-  const { scheme, name, form, count, timeoutMs } = flags
+  const { scheme, name, form, count, timeoutMs, layout = {} } = flags
   const { connect } = await import('../../id/index.ts')
   const tls = readTls(flags)
   const sources = connect(engine, { timeoutMs, ...(tls && { tls }) })
   try {
     const ids =
       scheme === 'snowflake'
-        ? await sources.snowflakes(name, { form })
+        ? await sources.snowflakes(name, { form, layout })
         : scheme === 'segment'
           ? sources.segment(name, { form, stepMin: count })
           : sources.strict(name, { form })
@@ -85,10 +90,20 @@ function inspectCommand(): Command {
   return new Command('inspect')
     .description('Tell the kind of an id, when it was made, and by whom, as JSON.')
     .argument('<id>', 'a UUID, an ObjectId, or a snowflake')
-    .action(async (text: string) => {
+    .addOption(layoutOption())
+    .action(async (text: string, { layout }: LayoutFlags) => {
       const { inspectId } = await import('../../id/index.ts')
-      const found = inspectId(text)
+      const found = inspectId(text, layout)
       const time = found.timeMs === undefined ? {} : { time: new Date(found.timeMs).toISOString() }
       process.stdout.write(`${JSON.stringify({ ...found, ...time })}\n`)
     })
+}
+
+function layoutOption(): Option {
+  const about = 'of snowflakes: bits of time/worker/number, then optionally /epoch and /unit in ms (41/10/12)'
+  return new Option('--layout <layout>', about).argParser((text) => {
+    if (!/^\d+(\/\d+){2,4}$/.test(text)) throw new InvalidArgumentError('Write for example 41/6/6.')
+    const [timeBits, workerBits, sequenceBits, epochMs, unitMs] = text.split('/').map(Number)
+    return { timeBits, workerBits, sequenceBits, epochMs, unitMs }
+  })
 }

@@ -6,6 +6,7 @@ export type IdErrorCode =
   | 'ID_TIME_FULL'
   | 'ID_BUFFER_EMPTY'
   | 'ID_SOURCE_FAILED'
+  | 'ID_SOURCE_UNSAFE'
   | 'ID_TIMEOUT'
   | 'ID_INVALID'
   | 'ID_KEY_UNKNOWN'
@@ -40,6 +41,12 @@ export const ID_ERRORS: ErrorTable<IdErrorCode> = {
     outcome: 'not-executed',
     meaning: 'The store that gives out ranges of ids did not answer, or gave something that cannot be right.',
     remedy: 'The cause tells what it said; the next call asks again.',
+  },
+  ID_SOURCE_UNSAFE: {
+    outcome: 'not-executed',
+    meaning:
+      'Redis, MariaDB or MySQL is set up so that it can forget which ids it gave; or a Redis has no record of ids.',
+    remedy: 'The message says what to change; the guide on ids says what to do if its data is lost.',
   },
   ID_TIMEOUT: {
     outcome: 'not-executed',

@@ -1,3 +1,8 @@
+export { LOCK_ERRORS, type LockErrorCode, lockError } from './errors.ts'
+export { checkName } from './name.ts'
 export { type Departure, type Place, type PlaceKind, type Standing, standing } from './places.ts'
+export type { KeptRecord, Records } from './records.ts'
+export { Reservation, reservedUntilMs } from './reservation.ts'
+export { type Additions, RecordCounter, type SharedCounter } from './shared-counter.ts'
 export { type Moment, Term } from './term.ts'
 export { type FencingToken, fenceHeader, isCovered, readFenceHeader } from './token.ts'

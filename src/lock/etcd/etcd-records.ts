@@ -1,5 +1,5 @@
 import type { EtcdEngine } from '../../engines/index.ts'
-import type { KeptRecord, Records } from '../records.ts'
+import type { KeptRecord, Records } from '../core/index.ts'
 import { base64, type Range, type TransactionReply, text as textOf } from './requests.ts'
 
 const ROOT = 'fenbu/records'

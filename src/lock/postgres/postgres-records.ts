@@ -1,5 +1,5 @@
 import type { PostgresEngine } from '../../engines/index.ts'
-import type { KeptRecord, Records } from '../records.ts'
+import type { KeptRecord, Records } from '../core/index.ts'
 import { LOAD_RECORD, MAKE_RECORD, STORE_RECORD } from './statements.ts'
 
 /** One row for each record. */

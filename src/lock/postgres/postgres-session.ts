@@ -1,9 +1,7 @@
 import type { PostgresEngine } from '../../engines/index.ts'
-import type { Departure, Place } from '../core/index.ts'
-import { lockError } from '../errors.ts'
+import { type Departure, lockError, type Place, type Records } from '../core/index.ts'
 import { firstOf } from '../first-of.ts'
 import type { Entry, LockSession } from '../lock-session.ts'
-import type { Records } from '../records.ts'
 import { PostgresRecords } from './postgres-records.ts'
 import { ENTER, LEAVE, LOOK, PASS, RENEW } from './statements.ts'
 

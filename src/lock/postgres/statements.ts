@@ -1,3 +1,5 @@
+import { POSTGRES_ON_DISK } from '../../engines/index.ts'
+
 /**
  * One row for each queue, changed in one step by whoever comes, goes or lives on; a place is `{ id, kind, token, ends,
  * passed }`, its times by the clock of the server. Tokens are microseconds since 1970, or one more than the last: so
@@ -86,8 +88,10 @@ returning places`
 export const LOAD_RECORD = 'select text, version from fenbu_lock_record where key = $1'
 
 /** Key, text. */
-export const MAKE_RECORD = `insert into fenbu_lock_record values ($1, $2, 1) on conflict do nothing returning version`
+export const MAKE_RECORD: string = `insert into fenbu_lock_record values ($1, $2, 1) on conflict do nothing
+returning version, ${POSTGRES_ON_DISK}`
 
 /** Key, text, version. */
-export const STORE_RECORD = `update fenbu_lock_record set text = $2, version = version + 1
-where key = $1 and version = $3::bigint returning version`
+export const STORE_RECORD: string = `update fenbu_lock_record set text = $2, version = version + 1
+where key = $1 and version = $3::bigint
+returning version, ${POSTGRES_ON_DISK}`

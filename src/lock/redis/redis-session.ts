@@ -1,6 +1,5 @@
 import type { RedisEngine, RedisScript } from '../../engines/index.ts'
-import type { Departure, Place, PlaceKind } from '../core/index.ts'
-import { lockError } from '../errors.ts'
+import { type Departure, lockError, type Place, type PlaceKind } from '../core/index.ts'
 import { firstOf } from '../first-of.ts'
 import type { Entry, LockSession } from '../lock-session.ts'
 import { ENTER, LEAVE, LOOK, PASS, RENEW, STATE } from './scripts.ts'

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { withoutCredentials } from '../../base/index.ts'
 import { openCoordinationEngine, type TlsOptions, type ZooKeeperEngine } from '../../engines/index.ts'
-import { lockError } from '../errors.ts'
+import { lockError } from '../core/index.ts'
 import type { LockEngine, LockSession } from '../lock-session.ts'
 import { ZooKeeperLockSession } from './zookeeper-session.ts'
 

@@ -1,5 +1,5 @@
 import type { CoordinationClient } from '../../engines/index.ts'
-import type { KeptRecord, Records } from '../records.ts'
+import type { KeptRecord, Records } from '../core/index.ts'
 import { unless } from './unless.ts'
 
 const ROOT = '/fenbu/records'

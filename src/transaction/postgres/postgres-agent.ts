@@ -1,12 +1,11 @@
 import type { TransactionId } from '../../atomic-commit/index.ts'
 import { assert, invalidOption, shownError } from '../../base/index.ts'
-import { isPostgresRefusal, type PostgresEngine } from '../../engines/index.ts'
+import { isPostgresRefusal, POSTGRES_ON_DISK, type PostgresEngine } from '../../engines/index.ts'
 import type { Database, Look, Part, Session } from '../database.ts'
 import type { AgentOutcome, CommitRecord, LastAgent } from '../last-agent.ts'
 import { withSession } from '../session.ts'
 import { IS_BEGUN } from './beginning.ts'
 import { endedWithin, IDENTITY } from './postgres-dialect.ts'
-import { ON_DISK } from './statements.ts'
 
 /** Where the tables of the log are: the application has a `search_path` of its own. */
 export interface AgentPlace {
@@ -111,5 +110,5 @@ function deciding(
   return `insert into ${schema}.fenbu_decision (transaction, databases, coordinator)
 values ('${transaction}', '{${databases.map((each) => `"${each}"`)}}',
   (select name from ${schema}.fenbu_coordinator where name = '${name}' and epoch = ${epoch} for key share))
-returning ${ON_DISK}`
+returning ${POSTGRES_ON_DISK}`
 }

@@ -1,3 +1,4 @@
+import { POSTGRES_ON_DISK } from '../../engines/index.ts'
 import { SAGA_COLUMNS, type SagaSql } from '../sql-saga-log.ts'
 
 /** A coordinator without `lease_ends` was left in good order. The unique index makes the epoch a key for row locks. */
@@ -24,13 +25,9 @@ commit`
 
 export const IS_THERE = `select to_regclass('fenbu_coordinator_epoch') is not null as there`
 
-/** Databases may be set up to say that something is written before it is; a decision is not forgotten in a crash. */
-export const ON_DISK = `case current_setting('synchronous_commit') when 'off'
-  then set_config('synchronous_commit', 'local', true) end as on_disk`
-
 export const SAGA_SQL: SagaSql = {
   nowMs: '(extract(epoch from clock_timestamp()) * 1000)::bigint',
-  onDisk: ON_DISK,
+  onDisk: POSTGRES_ON_DISK,
 }
 
 const LEASE_ENDS = `clock_timestamp() + $2::bigint * interval '1 ms'`
@@ -44,7 +41,7 @@ function taking(which: string): string {
   select name from fenbu_coordinator where databases <@ $1 and ${which} for update skip locked
 )
 update fenbu_coordinator as office set epoch = epoch + 1, databases = $1, lease_ends = ${LEASE_ENDS}, lease_ms = $2::bigint
-from free where office.name = free.name returning office.name, epoch, ${ON_DISK}`
+from free where office.name = free.name returning office.name, epoch, ${POSTGRES_ON_DISK}`
 }
 
 /** Databases, lease in ms. */
@@ -57,7 +54,7 @@ export const TAKE_ABANDONED: string = taking(
 
 /** Databases, lease in ms. */
 export const FOUND: string = `insert into fenbu_coordinator
-values (replace(gen_random_uuid()::text, '-', ''), 1, $1, ${LEASE_ENDS}, $2::bigint) returning name, epoch, ${ON_DISK}`
+values (replace(gen_random_uuid()::text, '-', ''), 1, $1, ${LEASE_ENDS}, $2::bigint) returning name, epoch, ${POSTGRES_ON_DISK}`
 
 /** A lease of which more is left than it is long was given before the clock was set back. */
 export const CAP_LEASES = `update fenbu_coordinator set lease_ends = clock_timestamp() + lease_ms * interval '1 ms'
@@ -81,7 +78,7 @@ export const DECIDE: string = `${OFFICE}, decided as (
   from office, unnest($3::text[], $4::text[]) as new (transaction, databases)
   on conflict do nothing
 )
-select name, ${ON_DISK} from office`
+select name, ${POSTGRES_ON_DISK} from office`
 
 /** Name, epoch, transactions that have ended. */
 export const FORGET: string = `${OFFICE}, ended as (

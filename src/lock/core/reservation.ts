@@ -1,5 +1,4 @@
-import { isFenbuError } from '../base/index.ts'
-import type { FencingToken } from './core/index.ts'
+import { isFenbuError, shownError } from '../../base/index.ts'
 import { lockError } from './errors.ts'
 import type { KeptRecord, Records } from './records.ts'
 
@@ -7,7 +6,7 @@ const ATTEMPTS_MAX = 3
 
 /** What the record of a worker number says. */
 interface Reserved {
-  /** Who wrote it, by the token of its lease. */
+  /** Who wrote it: a name that no other holder of the number has had. */
   readonly holder: string
   readonly untilMs: number
 }
@@ -29,10 +28,10 @@ export class Reservation {
   #untilMs: number
   #writing: Promise<void> = Promise.resolve()
 
-  constructor(records: Records, key: string, token: FencingToken, found: KeptRecord | undefined) {
+  constructor(records: Records, key: string, holder: string, found: KeptRecord | undefined) {
     this.#records = records
     this.#key = key
-    this.#holder = String(token.value)
+    this.#holder = holder
     this.#version = found?.version
     this.#untilMs = reservedUntilMs(found)
   }
@@ -82,7 +81,11 @@ export class Reservation {
         cause = error
       }
     }
-    throw lockError('LOCK_UNREACHABLE', `${this.#key}: the reservation was not confirmed`, { cause })
+    throw lockError(
+      'LOCK_UNREACHABLE',
+      `${this.#key}: the reservation was not confirmed: ${shownError(cause)}`,
+      { cause },
+    )
   }
 
   /** Somebody has written the record: this holder, by an attempt whose reply was lost, or its successor. */

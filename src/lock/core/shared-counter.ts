@@ -1,4 +1,4 @@
-import { isFenbuError, wholeNumberOption } from '../base/index.ts'
+import { isFenbuError, shownError, wholeNumberOption } from '../../base/index.ts'
 import { lockError } from './errors.ts'
 import type { KeptRecord, Records } from './records.ts'
 
@@ -79,7 +79,11 @@ export class RecordCounter implements SharedCounter {
         // Whether it was written or not: what is there now is the next beginning.
         this.#known = undefined
         if (isFenbuError(cause, 'LOCK_CLOSED') || ++failures === FAILURES_MAX)
-          throw lockError('LOCK_UNREACHABLE', `${this.#key}: the sum was not confirmed`, { cause })
+          throw lockError(
+            'LOCK_UNREACHABLE',
+            `${this.#key}: the sum was not confirmed: ${shownError(cause)}`,
+            { cause },
+          )
       }
     }
     throw lockError('LOCK_UNREACHABLE', `${this.#key}: others were quicker ${ATTEMPTS_MAX} times`)

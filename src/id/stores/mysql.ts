@@ -1,0 +1,67 @@
+import { withoutCredentials } from '../../base/index.ts'
+import {
+  mysqlDiskFindings,
+  mysqlErrnoOf,
+  mysqlRows,
+  mysqlStatement,
+  openMysqlPool,
+} from '../../engines/index.ts'
+import { idError } from '../core/index.ts'
+import { CALL_MS, type Store } from './store.ts'
+
+const DUPLICATE_KEY = 1062
+const NO_SUCH_TABLE = 1146
+const TABLE = `create table if not exists fenbu_id (name varbinary(760) primary key, text varbinary(200) not null)
+engine = InnoDB`
+
+/** A table in MariaDB or MySQL. Fails with `ID_SOURCE_UNSAFE` whenever the server does not sync its commits. */
+export async function openMysqlStore(url: string): Promise<Store> {
+  const pool = await openMysqlPool(url)
+  const run = async (text: string, ...values: string[]): Promise<unknown> => {
+    const connection = await pool.getConnection()
+    try {
+      await connection.query({ sql: 'set autocommit = 1', timeout: CALL_MS })
+      const [result] = await connection.query({ sql: mysqlStatement(text, values), timeout: CALL_MS })
+      connection.release()
+      return result
+    } catch (error) {
+      connection.destroy()
+      throw error
+    }
+  }
+  const ask = async <Row>(text: string, ...values: string[]) => mysqlRows<Row>(await run(text, ...values))
+  const check = async (): Promise<void> => {
+    const [found] = await mysqlDiskFindings(ask)
+    if (found)
+      throw idError(
+        'ID_SOURCE_UNSAFE',
+        `${withoutCredentials(url)} could repeat ids: ${found.what}; ${found.todo}`,
+      )
+  }
+  return {
+    async read(key) {
+      await check()
+      try {
+        return (await ask<{ text: string }>('select text from fenbu_id where name = $1', key))[0]?.text
+      } catch (error) {
+        // Whoever may not make tables can use one that is there.
+        if (mysqlErrnoOf(error) !== NO_SUCH_TABLE) throw error
+        await run(TABLE)
+        return undefined
+      }
+    },
+    async swap(key, before, text) {
+      await check()
+      try {
+        const result = await (before === undefined
+          ? run('insert into fenbu_id values ($1, $2)', key, text)
+          : run('update fenbu_id set text = $2 where name = $1 and text = $3', key, text, before))
+        return (result as { readonly affectedRows: number }).affectedRows === 1
+      } catch (error) {
+        if (mysqlErrnoOf(error) !== DUPLICATE_KEY) throw error
+        return false
+      }
+    },
+    close: () => pool.end(),
+  }
+}

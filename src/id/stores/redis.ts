@@ -1,0 +1,53 @@
+import { openRedis, type RedisClient, redisScript, redisSetting } from '../../engines/index.ts'
+import { idError } from '../core/index.ts'
+import type { Store } from './store.ts'
+
+/**
+ * One hash has all records, and a field that only people write. A flush, an eviction or an empty disk takes that away with
+ * them, so a Redis that has forgotten is not taken for a new one.
+ */
+const HASH = 'fenbu:id'
+const IF_FOUNDED = `if redis.call('hget', KEYS[1], 'format') ~= '1' then return false end
+local found = redis.call('hget', KEYS[1], ARGV[1]) or ''`
+/** Key. Both give what was there. */
+const READ = redisScript(`${IF_FOUNDED} return found`)
+/** Key, text before, text. */
+const SWAP = redisScript(`${IF_FOUNDED}
+if found == ARGV[2] then redis.call('hset', KEYS[1], ARGV[1], ARGV[3]) end return found`)
+
+/** With these a write is on disk before it is answered. */
+const SETTINGS = {
+  appendonly: 'yes',
+  appendfsync: 'always',
+  'no-appendfsync-on-rewrite': 'no',
+  'cluster-enabled': 'no',
+}
+
+/** Fails with `ID_SOURCE_UNSAFE` whenever the server could forget a write, or has. */
+export async function openRedisStore(to: string | RedisClient): Promise<Store> {
+  const engine = await openRedis(to)
+  const unsafe = (why: string): Error => idError('ID_SOURCE_UNSAFE', `${engine.url} could repeat ids: ${why}`)
+  const checkSetting = async ([name, needed]: [string, string]): Promise<void> => {
+    const found = await engine.config(name)
+    if (found !== needed) throw unsafe(`${name} is ${found}; run it with "${name} ${needed}"`)
+  }
+  const checkAlone = async (): Promise<void> => {
+    // It stays for a while when a replica has gone, and in a replica that was promoted.
+    if (redisSetting(await engine.info(), 'repl_backlog_active') !== '0')
+      throw unsafe('it replicates, and a fail-over loses writes; give the ids a Redis without replicas')
+  }
+  const run = async (script: typeof READ, ...values: string[]): Promise<unknown> => {
+    // Each time, in one round trip: the name may lead to another server by now.
+    const checks = [...Object.entries(SETTINGS).map(checkSetting), checkAlone()]
+    const [found] = await Promise.all([engine.run(script, [HASH], values), ...checks])
+    if (found !== null) return found
+    throw unsafe(
+      `it is new, or has lost its data; only if it has never given ids, run "hset ${HASH} format 1"`,
+    )
+  }
+  return {
+    read: async (key) => ((await run(READ, key)) as string) || undefined,
+    swap: async (key, before = '', text) => (await run(SWAP, key, before, text)) === before,
+    close: () => engine.close(),
+  }
+}

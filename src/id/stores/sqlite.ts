@@ -1,0 +1,37 @@
+import { isSqliteBusy, type SqliteResult, sqliteOf } from '../../engines/index.ts'
+import { NODE_WORLD, pause } from '../waiting.ts'
+import { CALL_MS, type Store } from './store.ts'
+
+const AGAIN_MS = 5
+/** `extra` syncs a commit in every mode of the journal; after `exclusive` nothing has to wait for others. */
+const BEGIN = `pragma synchronous = extra; begin exclusive;
+create table if not exists fenbu_id (name text primary key, text text not null)`
+
+/** A table in a file that the processes of one machine share. The process stands still while a write is synced. */
+export async function openSqliteStore(url: string): Promise<Store> {
+  const connection = (await sqliteOf(url)).connect()
+  const run = async (text: string, ...values: string[]): Promise<SqliteResult<{ text: string }>> => {
+    for (let waitedMs = 0; ; waitedMs += AGAIN_MS) {
+      try {
+        connection.exec(BEGIN)
+        const result = connection.query<{ text: string }>(text, values)
+        connection.exec('commit')
+        return result
+      } catch (error) {
+        if (connection.isAtWork) connection.exec('rollback')
+        if (!isSqliteBusy(error) || waitedMs >= CALL_MS) throw error
+      }
+      await pause(NODE_WORLD, AGAIN_MS)
+    }
+  }
+  return {
+    read: async (key) => (await run('select text from fenbu_id where name = $1', key)).rows[0]?.text,
+    async swap(key, before, text) {
+      const { rowCount } = await (before === undefined
+        ? run('insert into fenbu_id values ($1, $2) on conflict do nothing', key, text)
+        : run('update fenbu_id set text = $2 where name = $1 and text = $3', key, text, before))
+      return rowCount === 1
+    },
+    close: async () => connection.close(),
+  }
+}

@@ -1,0 +1,113 @@
+import { randomUUID } from 'node:crypto'
+import { isFenbuError, shownError } from '../../base/index.ts'
+import {
+  type Additions,
+  checkName,
+  RecordCounter,
+  type Records,
+  Reservation,
+  reservedUntilMs,
+  type SharedCounter,
+} from '../../lock/core/index.ts'
+import { idError } from '../core/index.ts'
+import { type IdWorld, pause } from '../waiting.ts'
+import type { Numbers, WantedWorker, Worker } from '../worker.ts'
+import type { Store } from './store.ts'
+
+/** What is reserved with the number itself, ms: until its holder reserves more, that keeps others away. */
+const FIRST_MS = 1_000
+/** How often all numbers are tried again while none is free. */
+const ROUND_PAUSE_MS = 200
+
+/**
+ * Worker numbers and counters without locks. The reservation is the lease: a number is free when its reserved time is over,
+ * and who takes it writes its record, which the former holder then cannot.
+ */
+export class StoredNumbers implements Numbers {
+  readonly #open: () => Promise<Store>
+  readonly #world: IdWorld
+  readonly #additions: Additions = new Map()
+  readonly #calls = new Set<Promise<unknown>>()
+  #store: Promise<Store> | undefined
+  #closing: Promise<void> | undefined
+  /** A text is its own version: a counter only grows, and a reservation names its holder. */
+  readonly #records: Records = {
+    load: async (key) => {
+      const text = await this.#ask(key, (store) => store.read(key))
+      return text === undefined ? undefined : { text, version: text }
+    },
+    store: async (key, text, version) =>
+      (await this.#ask(key, (store) => store.swap(key, version, text))) ? text : undefined,
+  }
+
+  constructor(open: () => Promise<Store>, world: IdWorld) {
+    this.#open = open
+    this.#world = world
+  }
+
+  /** Tries the numbers from a random one on, so that those who come together seldom meet. */
+  async workerNumber(space: string, { count, signal }: WantedWorker): Promise<Worker> {
+    checkName('ids', space)
+    const first = this.#world.draw(count)
+    for (let step = 1; ; step++) {
+      signal.throwIfAborted()
+      const worker = await this.#tryNumber(space, (first + step) % count)
+      if (worker) return worker
+      if (step % count === 0) await pause(this.#world, ROUND_PAUSE_MS)
+    }
+  }
+
+  counter(name: string): SharedCounter {
+    return new RecordCounter(this.#records, `counter:${checkName('ids', name)}`, this.#additions)
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= Promise.allSettled(this.#calls).then(async () => (await this.#store)?.close())
+    return this.#closing
+  }
+
+  async #tryNumber(space: string, number: number): Promise<Worker | undefined> {
+    const key = `worker:${space}:${number}`
+    const found = await this.#records.load(key)
+    const [freeFromMs, nowMs] = [reservedUntilMs(found), Math.floor(this.#world.clock.wallMs())]
+    if (freeFromMs > nowMs) return undefined
+    const reservation = new Reservation(this.#records, key, randomUUID(), found)
+    try {
+      await reservation.extend(nowMs + FIRST_MS)
+    } catch (error) {
+      if (isFenbuError(error, 'LOCK_LOST')) return undefined
+      throw error
+    }
+    return {
+      number,
+      freeFromMs,
+      get reservedUntilMs() {
+        return reservation.untilMs
+      },
+      reserve: (untilMs) => reservation.extend(untilMs),
+      giveBack: (untilMs) => reservation.shorten(untilMs),
+      async close() {},
+    }
+  }
+
+  async #ask<Result>(key: string, action: (store: Store) => Promise<Result>): Promise<Result> {
+    if (this.#closing) throw idError('ID_CLOSED', `${key}: the sources of ids were closed`)
+    this.#store ??= this.#open().catch((error: unknown) => {
+      this.#store = undefined
+      throw error
+    })
+    const call = this.#store.then(action)
+    this.#calls.add(call)
+    const letGo = this.#world.keepAlive()
+    try {
+      return await call
+    } catch (cause) {
+      throw isFenbuError(cause)
+        ? cause
+        : idError('ID_SOURCE_FAILED', `${key}: ${shownError(cause)}`, { cause })
+    } finally {
+      letGo()
+      this.#calls.delete(call)
+    }
+  }
+}

@@ -1,0 +1,57 @@
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { connect, type IdSources } from '../../src/id/index.ts'
+
+export const PATIENT = { timeoutMs: 60_000 }
+
+export function sourcesOn(url: string): IdSources {
+  const sources = connect(url)
+  onTestFinished(() => sources.close())
+  return sources
+}
+
+/** What ids do on every engine. `restart` kills it with -9 and starts it again. */
+export function itGivesIds(engine: () => { readonly url: string; restart(): Promise<void> }): void {
+  const start = (): IdSources => sourcesOn(engine().url)
+
+  test('gives each of those who come at once another worker number, and one that was given back again', async () => {
+    const open = () => start().snowflakes('crowd', { layout: { workerBits: 2 } })
+    const all = await Promise.all([open(), open(), open(), open()])
+    expect(all.map(({ status }) => status.worker).sort()).toEqual([0, 1, 2, 3])
+    const last = all[0].next()
+    await all[0].close()
+    const next = await open()
+    expect(next.status.worker).toBe(all[0].status.worker)
+    expect(next.next()).toBeGreaterThan(last)
+  })
+
+  test('gives ranges that never meet, steps, and strict ids without gaps', async () => {
+    const both = [start(), start()]
+    const segments = both.map((sources) => sources.segment('键', { stepMin: 2 }))
+    const stricts = both.map((sources) => sources.strict('键'))
+    const ranged: bigint[] = []
+    for (let id = 1n; id < 10n; id += 2n) {
+      ranged.push(...(await Promise.all(segments.map((ids) => ids.take(PATIENT)))))
+      const pair = await Promise.all(stricts.map((ids) => ids.take(PATIENT)))
+      expect(new Set(pair)).toEqual(new Set([id, id + 1n]))
+    }
+    expect(new Set(ranged).size).toBe(10)
+    const stepped = start().segment('盘', { start: 2, stride: 3 })
+    expect([await stepped.take(PATIENT), await stepped.take(PATIENT)]).toEqual([2n, 5n])
+  })
+
+  test('remembers after a crash what it gave, also for a clock that is an hour back', async () => {
+    const options = { layout: { workerBits: 1 } }
+    const before = start()
+    const ids = await before.snowflakes('crash', options)
+    const used = ids.inspect(ids.next()).worker
+    await ids.close()
+    const counted = await before.strict('crash').take(PATIENT)
+    await engine().restart()
+    const now = Date.now
+    const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() - 3_600_000)
+    onTestFinished(() => clock.mockRestore())
+    const after = start()
+    expect((await after.snowflakes('crash', options)).status.worker).toBe(1 - used)
+    expect(await after.strict('crash').take(PATIENT)).toBe(counted + 1n)
+  })
+}
