@@ -243,7 +243,6 @@ describe.each(BANKS)('recovery of %s', (_, open) => {
     await outliveLeases(bank)
     const startedMs = performance.now()
     await recovered(bank)
-    console.log('TOOK', performance.now() - startedMs)
     expect(performance.now() - startedMs).toBeLessThan(10_000)
     await expectSales(bank, names)
   })

@@ -24,7 +24,13 @@ const topic = {
   name: 'created',
   publish: (event, { messageId }) => new Promise((sent) => process.send([event, messageId], sent)).then(halt),
 }
-const transactions = await connect({ log, databases: { database }, topics: [topic], ...PATIENT })
+const transactions = await connect({
+  log,
+  databases: { database },
+  keys: { database },
+  topics: [topic],
+  ...PATIENT,
+})
 
 async function messages() {
   await untilHalt(() => transactions.run((tx) => tx.publish(topic, 'sent')))

@@ -58,7 +58,12 @@ async function afterKill(open: Open, during: string) {
   await ask('update fenbu_outbox set due_ms = 0')
   const publish = async (event: unknown, { messageId }: { messageId: string }) =>
     void sent.push([event, messageId])
-  const transactions = await connect({ log, databases: { database }, topics: [{ name: 'created', publish }] })
+  const transactions = await connect({
+    log,
+    databases: { database },
+    keys: { database },
+    topics: [{ name: 'created', publish }],
+  })
   onTestFinished(() => transactions.close())
   return {
     transactions,

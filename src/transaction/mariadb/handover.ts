@@ -25,13 +25,13 @@ export function letGo(part: Part): string {
   return `do release_lock(${lockOf(part)})`
 }
 
-/** Whose the part is, if it is still there: that of another connection, of one that has only just ended, or anybody's. */
-export async function handoverOf(session: Session, part: Part): Promise<'held' | 'just left' | 'free'> {
+/** False as long as another connection has the part, or has only just ended: ask again. */
+export async function isHandedOver(session: Session, part: Part): Promise<boolean> {
   // No connection gets the lock again.
   if (!goneSinceMs.has(part)) {
     const [row] = await session.query<{ gone: number }>(`select is_free_lock(${lockOf(part)}) as gone`)
-    if (row!.gone !== 1) return 'held'
+    if (row!.gone !== 1) return false
     goneSinceMs.set(part, nodeClock.monotonicMs())
   }
-  return nodeClock.monotonicMs() - goneSinceMs.get(part)! < HANDOVER_MS ? 'just left' : 'free'
+  return nodeClock.monotonicMs() - goneSinceMs.get(part)! >= HANDOVER_MS
 }

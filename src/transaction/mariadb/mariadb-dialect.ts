@@ -2,7 +2,7 @@ import { isFenbuError } from '../../base/index.ts'
 import { mysqlErrnoOf, mysqlFindings, whyUnfit } from '../../engines/index.ts'
 import type { Dialect, Part, PartLimits, Prepared, Session } from '../database.ts'
 import { txError } from '../errors.ts'
-import { handoverOf, hold, letGo } from './handover.ts'
+import { hold, isHandedOver, letGo } from './handover.ts'
 import { mariadbTables } from './tables.ts'
 import { partOf, type Recovered, xidOf } from './xid.ts'
 
@@ -21,6 +21,11 @@ interface Settings {
 }
 
 const settingsOf = new WeakMap<Session, Settings>()
+/**
+ * By the name of a database, what it had prepared when it was last asked. The server lists only all promises at once, which is
+ * too slow to do for each of a thousand. What stands here wrongly is only waited for longer.
+ */
+const lastListed = new Map<string, ReadonlySet<string>>()
 
 /**
  * MariaDB, by `xa`. What is prepared belongs to its connection until that ends, and nobody else can end it: that of
@@ -75,10 +80,9 @@ export const mariadbDialect: Dialect = {
   },
 
   async end(session: Session, part: Part, decision: 'commit' | 'rollback'): Promise<boolean> {
-    const handover = settingsOf.has(session) ? 'free' : await handoverOf(session, part)
-    // The server lists only all promises at once, which is too slow to ask for each of a thousand.
-    if (handover === 'held' && !(await isPrepared(session, part))) return false
-    if (handover !== 'free') {
+    if (!settingsOf.has(session) && !(await isHandedOver(session, part))) {
+      const wasListed = lastListed.get(part.database)?.has(part.transaction)
+      if (!wasListed && !(await isPrepared(session, part))) return false
       const text = `${part.database} has not taken ${part.transaction} over from its connection yet`
       throw txError('TX_UNAVAILABLE', text)
     }
@@ -131,10 +135,12 @@ async function identityIn(session: Session): Promise<string | undefined> {
 
 async function preparedIn(session: Session, database: string): Promise<readonly Prepared[]> {
   const rows = await session.query<Recovered>('xa recover')
-  return rows.flatMap((row) => {
+  const prepared = rows.flatMap((row) => {
     const found = partOf(row, database)
     return found ? [{ ...found, sinceMs: undefined }] : []
   })
+  lastListed.set(database, new Set(prepared.map(({ transaction }) => transaction)))
+  return prepared
 }
 
 async function isPrepared(session: Session, { transaction, database }: Part): Promise<boolean> {
