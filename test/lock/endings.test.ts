@@ -44,3 +44,20 @@ it.each([
   )
   expect(unsubscribe).toHaveBeenCalledOnce()
 })
+
+it('locks that are taken together send their writes before their reads, so that they share one sync', async () => {
+  const sent: string[] = []
+  const client = {
+    session: { id: 1n, timeoutMs: 1_000 },
+    create: async (path: string) => sent.push('create') && { path, stat: { czxid: 1n } },
+    children: async () => sent.push('list') && { children: [] },
+  }
+  const session = new ZooKeeperLockSession(
+    { client } as unknown as ZooKeeperEngine,
+    '/locks',
+    '',
+    client.session,
+  )
+  await Promise.all(['a', 'b'].map((id) => session.enter(id, { ...PLACE, id })))
+  expect(sent).toEqual(['create', 'create', 'list', 'list'])
+})

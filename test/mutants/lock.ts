@@ -107,6 +107,6 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     replace: '[]',
     why: 'Two leaders would work at once whenever one shuts down.',
     tests: ['test/lock/outages.sim.test.ts'],
-    title: 'whose locks are closed',
+    title: 'is told, and has no successor',
   },
 ]

@@ -118,7 +118,9 @@ export class ZooKeeperLockSession implements LockSession {
     const client = this.#client()
     this.#own.set(place.id, undefined)
     const creating = client.create(nodePrefix(folder, place), NOTHING, { mode: 'ephemeral-sequential' })
-    const listing = client.children(folder)
+    // Behind the creations of all who enter at this moment: a fenbu server holds back a write that has many reads in front
+    // of it, which costs another sync.
+    const listing = Promise.resolve().then(() => client.children(folder))
     const [created, listed] = await Promise.allSettled([creating, listing])
     if (created.status === 'rejected') {
       if (isFenbuError(created.reason) && created.reason.outcome === 'not-executed')
