@@ -337,7 +337,8 @@ test('a leader whose snapshot has decayed stops with file and offset, instead of
   const [leader, late] = [cluster.leader!, follower(cluster)]
   late.kill(false)
   for (let i = 0; i < 90; i++) await cluster.settled(put(leader, `key ${i}`, 'x'))
-  await cluster.run(200)
+  // Until it has given up offering an earlier snapshot, which is sound.
+  await cluster.run(11_000)
   const file = `kv/snapshots/${leader.disk.list('kv/snapshots').at(-1)}`
   leader.disk.flipBit(file, 100)
   late.start()

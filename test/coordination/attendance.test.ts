@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import type { LogAccess, Session } from '../../src/coordination/core/index.ts'
 // Past the door: what a server tells its leader is between the two.
 import { Attendance, type Attendant, readReport } from '../../src/coordination/core/serving/attendance.ts'
-import { visitingSession } from '../../src/coordination/core/serving/visiting-session.ts'
+import { visitingSession } from '../../src/coordination/core/session.ts'
 import { ManualTime } from './manual-time.ts'
 
 const NO_ANSWER = (): void => undefined

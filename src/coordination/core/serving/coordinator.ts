@@ -3,7 +3,7 @@ import { ByteWriter } from '../../../bytes/index.ts'
 import { CommandBatch } from '../commands.ts'
 import { CoordinationMachine } from '../machine.ts'
 import type { CoordinationOutput, NodeChange, SessionRefusal, WriteRefusal } from '../output.ts'
-import type { Session } from '../session.ts'
+import { type Session, visitingSession } from '../session.ts'
 import { Watches } from '../watches.ts'
 import { type ConnectRequest, PASSWORD_BYTES } from '../wire/handshake.ts'
 import { type Zxid, zxidAfter, zxidFromBigint } from '../zxid.ts'
@@ -22,7 +22,6 @@ import { Reaper } from './reaper.ts'
 import { ServerStatistics } from './server-statistics.ts'
 import { endedAtOnce, SessionExpiry } from './session-expiry.ts'
 import type { SessionOwner } from './session-owner.ts'
-import { visitingSession } from './visiting-session.ts'
 
 const UTF8_BYTES_MAX = 3
 /** A server that has just started is not cut off: it looks for the others. */
