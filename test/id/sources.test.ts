@@ -3,7 +3,7 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { connect, fixedSnowflakes, type IdSources, objectId, uuidV4, uuidV7 } from '../../src/id/index.ts'
 import { type EmbeddedEngine, startEmbedded } from '../coordination/embedded-engine.ts'
 
@@ -110,6 +110,9 @@ describe('a worker number that people give out', () => {
 
   test('never repeats a time, whatever the clock says after a crash', async () => {
     const file = join(folder, 'worker')
+    // It stands still: a slow machine would otherwise reach that time by itself.
+    vi.setSystemTime(Date.now())
+    onTestFinished(() => void vi.useRealTimers())
     const ahead = Date.now() + 200
     await writeFile(file, `${ahead}\n`)
     const ids = await fixedSnowflakes('order', { number: 5, file })

@@ -88,10 +88,15 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
     const database = databaseOf('database', handle)
     const takeAtOnce = async (name: string) => {
       const { take } = database.dialect.tables!.events
-      const taking = [1, 2, 3].map(() =>
-        withSession(database, (session) => take(session, [name], 10, claimMsOf(DAY_MS))),
-      )
-      return (await Promise.all(taking)).flat()
+      const other = () => withSession(database, (session) => take(session, [name], 10, claimMsOf(DAY_MS)))
+      let overtaking: ReturnType<typeof other> | undefined
+      const own = await withSession(database, (session) => {
+        // The other one comes right after the first statement of this one.
+        const query: typeof session.query = (...asked) =>
+          session.query<never>(...asked).finally(() => (overtaking ??= other()))
+        return take({ ...session, query }, [name], 10, claimMsOf(DAY_MS))
+      })
+      return [...own, ...(await overtaking!)]
     }
     expect(await takeAtOnce(topic.name)).toEqual([])
     expect(await takeAtOnce('other')).toEqual([{ message_id: '1', topic: 'other', event: '1' }])
