@@ -24,6 +24,26 @@ describe.each([twoPhaseCommitModel, threePhaseCommitModel])('$about', (model) =>
   })
 })
 
+describe('a decision that the last agent rolls back', () => {
+  const model = twoPhaseCommitModel
+
+  test('is an abort for all, among others that commit', () => {
+    for (let seed = 0; seed < SEEDS / 6; seed++) {
+      const plan = drawPlan(model, 'swarm', seed, { rolledBackOneIn: 3 })
+      expect(new Simulation(model, plan).run().violation, `seed ${seed}`).toBeUndefined()
+    }
+  })
+
+  test('is an abort for all in every order in which things can happen', () => {
+    const exploration = { ...model.exploration, settings: { rolledBackOneIn: 1 } }
+    const system = new ClusterSystem({ ...model, exploration })
+    const explorer = new Explorer(system)
+    explorer.advance()
+    expect(explorer.violation && describeWay(system, explorer.violation.way)).toBeUndefined()
+    expect(explorer.waiting).toBe(0)
+  })
+})
+
 test('coordinators that replace each other, gone or only slow, decide as one', () => {
   const tally = new Tally(sharedOfficeModel)
   for (let seed = 0; seed < SEEDS; seed++)

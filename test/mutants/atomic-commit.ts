@@ -215,4 +215,22 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     why: 'Two halves of a parted network would both decide.',
     ...played('3pc-quorum'),
   },
+  {
+    id: '2pc: decision that was rolled back is still told',
+    file: 'src/atomic-commit/coordinator/committed-transactions.ts',
+    find: 'this.forget(transaction)',
+    replace: '',
+    why: 'Who missed the abort would commit.',
+    tests: ['test/atomic-commit/simulation.long.test.ts'],
+    title: 'is an abort for all in every order',
+  },
+  {
+    id: '2pc: decision that was rolled back is still called committed',
+    file: 'src/atomic-commit/coordinator/committed-transactions.ts',
+    find: "{ type: 'aborted', reason: 'the last agent did not commit' }",
+    replace: "{ type: 'committed' }",
+    why: 'The caller would count on what no database has.',
+    tests: ['test/atomic-commit/simulation.long.test.ts'],
+    title: 'among others that commit',
+  },
 ]

@@ -22,6 +22,8 @@ export interface CommitTypes extends ModelTypes {
 export interface CommitSettings {
   /** What participants of three-phase commit do without their coordinator. Only `quorum` is right under all faults. */
   readonly termination?: Termination
+  /** Two-phase commit: of so many transactions one has its decision rolled back by the last agent. Default: none. */
+  readonly rolledBackOneIn?: number
 }
 
 /** A message with the sides that it goes from and to: each node has both. */

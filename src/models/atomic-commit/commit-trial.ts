@@ -87,7 +87,15 @@ export class CommitTrial implements ExploredTrial<CommitTypes>, CommitSurroundin
     this.#watch(node, disk)
     this.#nodes[node] = new CommitNode(
       host,
-      coordinatorHost.runs(new CoordinatorSite(c, coordinator, coordinatorHost, this.invariants)),
+      coordinatorHost.runs(
+        new CoordinatorSite(
+          c,
+          coordinator,
+          coordinatorHost,
+          this.invariants,
+          this.#run.settings.rolledBackOneIn,
+        ),
+      ),
       participantHost.runs(new ParticipantSite(p, participant, stock, participantHost, this.invariants)),
       this,
     )

@@ -1,13 +1,14 @@
-import type {
-  Branch,
-  CommitInvariants,
-  CommitWrite,
-  Coordinator,
-  CoordinatorInput,
-  CoordinatorOutput,
-  CoordinatorRecord,
-  TransactionEnd,
-  TransactionId,
+import {
+  type Branch,
+  type CommitInvariants,
+  type CommitWrite,
+  type Coordinator,
+  type CoordinatorInput,
+  type CoordinatorOutput,
+  type CoordinatorRecord,
+  parseTransactionId,
+  type TransactionEnd,
+  type TransactionId,
 } from '../../atomic-commit/index.ts'
 import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
 import type { AnyMessage, Site, SiteHost } from './site.ts'
@@ -19,6 +20,9 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
   readonly #core: Coordinator<AnyMessage>
   readonly #host: SiteHost<CoordinatorRecord>
   readonly #invariants: CommitInvariants
+  readonly #rolledBackOneIn: number
+  /** Writes of decisions that take their time and leave nothing. No part of the fingerprint: the core's tells them. */
+  #doomed: readonly WriteId[] = []
   readonly #asked = new Map<RequestId, readonly Branch[]>()
   readonly #requests = new Map<TransactionId, RequestId>()
   /** The fingerprint at that time: most sites do not change from one state to the next. */
@@ -31,7 +35,9 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
     core: Coordinator<AnyMessage>,
     host: SiteHost<CoordinatorRecord>,
     invariants: CommitInvariants,
+    rolledBackOneIn: number = Number.POSITIVE_INFINITY,
   ) {
+    this.#rolledBackOneIn = rolledBackOneIn
     this.id = id
     this.#core = core
     this.#host = host
@@ -39,7 +45,8 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
   }
 
   clone(host: SiteHost<CoordinatorRecord>, invariants: CommitInvariants): CoordinatorSite {
-    const copy = new CoordinatorSite(this.id, this.#core.clone(), host, invariants)
+    const copy = new CoordinatorSite(this.id, this.#core.clone(), host, invariants, this.#rolledBackOneIn)
+    copy.#doomed = this.#doomed
     for (const [request, branches] of this.#asked) copy.#asked.set(request, branches)
     for (const [transaction, request] of this.#requests) copy.#requests.set(transaction, request)
     return copy
@@ -69,7 +76,9 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
   }
 
   written(id: WriteId): void {
-    this.#step({ type: 'written', id })
+    const type = this.#doomed.includes(id) ? 'rolled-back' : 'written'
+    this.#doomed = this.#doomed.filter((other) => other !== id)
+    this.#step({ type, id })
   }
 
   /** A shared log did not take the write: another coordinator is in office. */
@@ -87,7 +96,13 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
   }
 
   persist(write: CommitWrite<CoordinatorRecord>): void {
-    this.#host.persist(write)
+    const isDoomed = write.records.some(
+      (record) =>
+        record.type === 'commit' &&
+        parseTransactionId(record.transaction)!.number % this.#rolledBackOneIn === 0,
+    )
+    if (isDoomed) this.#doomed = [...this.#doomed, write.id]
+    this.#host.persist(isDoomed ? { ...write, records: [] } : write)
   }
 
   sendNow(to: NodeId, message: AnyMessage): void {
@@ -95,7 +110,7 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
   }
 
   sendAfter(write: WriteId, to: NodeId, message: AnyMessage): void {
-    this.#host.sendAfter(write, to, message)
+    if (!this.#doomed.includes(write)) this.#host.sendAfter(write, to, message)
   }
 
   begun(request: RequestId, transaction: TransactionId): void {
