@@ -84,3 +84,11 @@ describe('a clock that is set back by an hour', () => {
     await expect.poll(() => [publish.mock.calls.length, cancel.mock.calls.length], WAIT).toEqual([1, 1])
   })
 })
+
+it('takes over in an SQLite log from before leases had a length', async () => {
+  const bank = await openFileBank()
+  await (await open(bank.log)).make(`create table fenbu_coordinator (
+    name text primary key, epoch integer not null, databases text not null, lease_ends_ms integer
+  ); insert into fenbu_coordinator values ('old', 7, '["left"]', 0)`)
+  expect(await (await bank.start()).run(async ({ gid }) => gid)).toBe('old/8/1')
+})

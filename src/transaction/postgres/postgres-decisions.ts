@@ -1,8 +1,10 @@
 import type { CoordinatorRecord, TransactionId } from '../../atomic-commit/index.ts'
+import { isFenbuError } from '../../base/index.ts'
 import type { NodeId } from '../../consensus/index.ts'
 import { openPostgres, type PostgresClient, type PostgresEngine } from '../../engines/index.ts'
 import type { Database } from '../database.ts'
 import type { Decisions, DecisionView, HeldOffice, Holder } from '../decisions.ts'
+import { txError } from '../errors.ts'
 import type { LastAgent } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
 import { SqlSagaLog } from '../sql-saga-log.ts'
@@ -53,9 +55,7 @@ export class PostgresDecisions implements Decisions {
   ): Promise<PostgresDecisions> {
     const engine = await openPostgres(to)
     try {
-      // An application that may not make tables finds them made.
-      const [found] = await engine.query<{ there: boolean }>(statements.IS_THERE)
-      if (!found!.there) await engine.query(statements.SCHEMA)
+      await makeTables(engine)
       const agent = lastAgent && (await agentPlaceOf(engine, lastAgent))
       return new PostgresDecisions(engine, await SeveralConnections.open(to), databases, leaseMs, agent)
     } catch (error) {
@@ -138,6 +138,18 @@ export class PostgresView implements DecisionView {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+}
+
+async function makeTables(engine: PostgresEngine): Promise<void> {
+  // An application that may not make tables finds them made.
+  const [found] = await engine.query<{ there: boolean }>(statements.IS_THERE)
+  try {
+    if (!found!.there) await engine.query(statements.SCHEMA)
+  } catch (cause) {
+    if (!isFenbuError(cause, 'ENGINE_REFUSED')) throw cause
+    const text = `the tables of the log are missing or of an earlier version: connect once with a role that may create and alter them (${cause.message})`
+    throw txError('TX_UNAVAILABLE', text, { cause })
   }
 }
 

@@ -8,9 +8,9 @@ create table if not exists fenbu_coordinator (
   name text primary key check (name ~ '^\\w+$'),
   epoch bigint not null,
   databases text[] not null,
-  lease_ends timestamptz,
-  lease_ms bigint
+  lease_ends timestamptz
 );
+alter table fenbu_coordinator add column if not exists lease_ms bigint;
 create unique index if not exists fenbu_coordinator_epoch on fenbu_coordinator (name, epoch);
 create table if not exists fenbu_decision (
   transaction text primary key,
@@ -23,7 +23,10 @@ create table if not exists fenbu_saga (${SAGA_COLUMNS});
 create index if not exists fenbu_saga_due on fenbu_saga (due_ms);
 commit`
 
-export const IS_THERE = `select to_regclass('fenbu_coordinator_epoch') is not null as there`
+/** Asks for what was added to the schema last. */
+export const IS_THERE = `select to_regclass('fenbu_coordinator_epoch') is not null and exists (
+  select from pg_attribute where attrelid = to_regclass('fenbu_coordinator') and attname = 'lease_ms'
+) as there`
 
 export const SAGA_SQL: SagaSql = {
   nowMs: '(extract(epoch from clock_timestamp()) * 1000)::bigint',

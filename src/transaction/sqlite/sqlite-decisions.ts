@@ -20,6 +20,8 @@ create index if not exists fenbu_decision_coordinator on fenbu_decision (coordin
 create table if not exists fenbu_saga (${SAGA_COLUMNS});
 create index if not exists fenbu_saga_due on fenbu_saga (due_ms)`
 
+const HAS_LEASE_MS = `select 1 from pragma_table_info('fenbu_coordinator') where name = 'lease_ms'`
+
 const LEASE_ENDS = `${NOW_MS} + $2`
 
 /**
@@ -96,6 +98,7 @@ export class SqliteDecisions implements Decisions, DecisionView {
     const decisions = new SqliteDecisions(file, typeof log === 'string', databases, leaseMs)
     try {
       await file.make(SCHEMA)
+      if ((await file.query(HAS_LEASE_MS)).rowCount === 0) await file.write(addLeaseMs)
       return decisions
     } catch (error) {
       await decisions.close()
@@ -174,6 +177,12 @@ export class SqliteDecisions implements Decisions, DecisionView {
     })
     return new SqliteOffice(this.#file, name, epoch, records, this.#leaseMs)
   }
+}
+
+/** To a log of an earlier version, unless another process was faster. */
+function addLeaseMs(connection: SqliteConnection): void {
+  if (connection.query(HAS_LEASE_MS).rowCount === 0)
+    connection.exec('alter table fenbu_coordinator add column lease_ms integer')
 }
 
 class SqliteOffice implements HeldOffice {
