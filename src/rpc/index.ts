@@ -75,7 +75,7 @@ export {
 export type { CorsOptions, HttpOptions } from './http/index.ts'
 export type { ConnectInProcess, LocalServer } from './in-process.ts'
 /** @internal */
-export { outsideCalls, runningCall } from './running-call.ts'
+export { ambientCall, outsideCalls, runningCall } from './running-call.ts'
 export {
   type Authenticate,
   type Authorize,

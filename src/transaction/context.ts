@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { runningCall } from '../rpc/index.ts'
+import { ambientCall } from '../rpc/index.ts'
 import type { OpenTransaction } from './open-transaction.ts'
 import type { RunningStep } from './steps/running-step.ts'
 
@@ -19,11 +19,12 @@ const storage = new AsyncLocalStorage<{ readonly context: Context; readonly call
 
 export function currentContext(): Context {
   const here = storage.getStore()
-  const call = runningCall()
+  const call = ambientCall()
   // A call from this very process may be handled in the wake of any other: only the call knows what it is for.
+  // That holds for what its handler has left running, too.
   return here && (call === undefined || call === here.call) ? here.context : NO_CONTEXT
 }
 
 export function inContext<Result>(context: Context, action: () => Result): Result {
-  return storage.run({ context, call: runningCall() }, action)
+  return storage.run({ context, call: ambientCall() }, action)
 }

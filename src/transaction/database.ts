@@ -68,6 +68,8 @@ export interface Dialect {
   /** Gives it an identity that no crash takes back, unless it has one; undefined if each has one by itself. */
   mark?(session: Session): Promise<void>
   begin(session: Session, part: Part, limits: PartLimits): Promise<void>
+  /** A condition that is false once the application has ended the part; undefined where no statement is taken after that. */
+  readonly isBegunSql?: string
   /** Fails if the transaction cannot commit any more, or is not the one that was begun. */
   look(session: Session, part: Part): Promise<Look>
   /**

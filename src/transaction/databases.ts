@@ -1,4 +1,5 @@
 import { invalidOption } from '../base/index.ts'
+import { inContext, NO_CONTEXT } from './context.ts'
 import type { Database } from './database.ts'
 import { type DatabaseHandle, databaseOf } from './handle.ts'
 
@@ -10,7 +11,9 @@ export function databasesOf(
   for (const [name, handle] of Object.entries(handles)) {
     if (databases.has(handle))
       throw invalidOption('transaction connect', `databases.${name}`, handle, 'what no other name has')
-    databases.set(handle, databaseOf(name, handle))
+    const database = databaseOf(name, handle)
+    // A connection that a pool makes outlives the transaction, and calls back in the context that it was made in.
+    databases.set(handle, { ...database, open: () => inContext(NO_CONTEXT, database.open) })
   }
   return databases
 }

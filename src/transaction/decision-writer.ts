@@ -7,6 +7,8 @@ import { pause, type TransactionWorld } from './world.ts'
 const RETRY_MS = 200
 /** Decisions in one write: a replicated log takes no more than 1 MB at a time. */
 const DECISIONS_MAX = 200
+/** Records that nobody waits for. */
+const QUEUED_MAX = 200
 
 interface Waiting {
   readonly write: WriteId
@@ -43,8 +45,8 @@ export class DecisionWriter {
 
   write(write: CommitWrite<CoordinatorRecord>): void {
     this.#queue.push(write)
-    // What nobody waits for goes with the next one, or with the next flush.
-    if (write.forced) void this.flush()
+    // What nobody waits for goes with the next one, or with the next flush. Beside a last agent no next one may come.
+    if (write.forced || this.#queue.length >= QUEUED_MAX) void this.flush()
   }
 
   /** Resolves when nothing waits any more. */

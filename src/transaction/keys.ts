@@ -20,8 +20,8 @@ const CODEC = codecNamed('messagepack')
 interface Row {
   readonly request: string
   readonly gid: string
-  /** MessagePack in base64. */
-  readonly result: string
+  /** MessagePack in base64; null if the function has committed the row by itself. */
+  readonly result: string | null
 }
 
 type Work<Result> = (tx: OpenTransaction) => Promise<Result>
@@ -55,10 +55,10 @@ export class Keys {
       await this.#table.open()
       const branch = await tx.branch(this.#database)
       const first = await this.#claim(branch, key, digest, tx.gid)
-      if (first) return decoded(first.result)
+      if (first) return decoded(this.#resultOf(first, key))
       isClaimed = true
-      const result = kept(await work(tx))
-      await branch.query(ANSWER, [key, result])
+      const result = await tx.perform(async () => kept(await work(tx)))
+      await branch.query(`${ANSWER} and ${this.#database.dialect.isBegunSql ?? 'true'}`, [key, result])
       return decoded(result)
     }
     for (;;) {
@@ -72,6 +72,12 @@ export class Keys {
         throw new TxOutcomeUnknown(error.gid, text, error)
       }
     }
+  }
+
+  #resultOf({ gid, result }: Row, key: string): string {
+    if (result !== null) return result
+    const text = `${gid} has the key ${key}, and was ended by a commit within it: look for its changes in ${this.#database.name}, then delete the key from ${TABLE.name}`
+    throw txError('TX_ENDED_WITHIN', text)
   }
 
   /** Undefined if the key is now that of this transaction; else what was committed under it. */

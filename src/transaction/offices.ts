@@ -112,8 +112,10 @@ export class Offices {
 
   async #take(): Promise<Office> {
     try {
-      this.#present = this.#begin(await this.#decisions.take())
-      return this.#present
+      const office = this.#begin(await this.#decisions.take())
+      for (const [gid, error] of this.#present?.forgotten ?? []) office.forgotten.set(gid, error)
+      this.#present = office
+      return office
     } catch (cause) {
       const text = `no transaction was begun: the log of decisions is out of reach: ${shownError(cause)}`
       throw txError('TX_UNAVAILABLE', text, { cause })

@@ -1,7 +1,6 @@
 import type { TransactionId } from '../atomic-commit/index.ts'
 import { invalidOption, shownError } from '../base/index.ts'
 import { Branch, type Work } from './branch.ts'
-import { inContext, NO_CONTEXT } from './context.ts'
 import type { Database, PartLimits } from './database.ts'
 import { isConflict, TxAborted, txError } from './errors.ts'
 import type { DatabaseHandle, SessionOf } from './handle.ts'
@@ -148,7 +147,7 @@ export class OpenTransaction implements Transaction, Work {
     }
   }
 
-  /** Runs the function of the application. */
+  /** Runs the function of the application. A function of ours that goes on after that one calls this again for it. */
   async perform<Result>(work: (tx: OpenTransaction) => Promise<Result>): Promise<Result> {
     let result: Result
     try {
@@ -185,8 +184,7 @@ export class OpenTransaction implements Transaction, Work {
 
   #begin(database: Database): Promise<Branch> {
     checkNotHeld(database)
-    // A connection that the pool makes now outlives this transaction, and calls back in the context that it was made in.
-    const branch = inContext(NO_CONTEXT, () => Branch.begin(database, this.gid, this, this.#limits))
+    const branch = Branch.begin(database, this.gid, this, this.#limits)
     this.branches.set(database.name, branch)
     // If the transaction has ended meanwhile, the office ends this part too.
     branch.then(

@@ -121,4 +121,13 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     tests: AGENT,
     title: 'is waited for',
   },
+  {
+    id: 'key of a torn transaction is still given its result',
+    file: 'src/transaction/postgres/postgres-dialect.ts',
+    find: 'isBegunSql: IS_BEGUN,',
+    replace: '',
+    why: 'A repetition would hear of a success where only one database has committed.',
+    tests: AGENT,
+    title: 'torn apart',
+  },
 ]

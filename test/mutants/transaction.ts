@@ -37,7 +37,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'transaction runs again under its key',
     file: 'src/transaction/keys.ts',
-    find: 'if (first) return decoded(first.result)',
+    find: 'if (first) return decoded(this.#resultOf(first, key))',
     replace: '',
     why: 'A repeated request would buy twice.',
     tests: ['test/transaction/keys.test.ts'],
@@ -329,5 +329,14 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: 'where gid = $1 and attempt <= $2 + 1`\n    const taken',
     why: 'Services that cannot be guarded would be asked twice each time.',
     ...SAGA_LOG,
+  },
+  {
+    id: 'transaction is still joined by what a handler has left running',
+    file: 'src/transaction/context.ts',
+    find: '(call === undefined ||',
+    replace: '(call === undefined || call.ended ||',
+    why: 'Work that was called committed would be rolled back with a stranger.',
+    tests: ['test/transaction/app.test.ts'],
+    title: 'has left running',
   },
 ]

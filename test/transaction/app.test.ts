@@ -1,8 +1,11 @@
+import { once } from 'node:events'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/index.ts'
+import { currentCall } from '../../src/rpc/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { currentStep, stepHandler, type Transaction } from '../../src/transaction/index.ts'
-import { add, openFileBank } from './file-bank.ts'
+import { add, move, openFileBank } from './file-bank.ts'
+import { gate } from './impatient.ts'
 
 async function openApp() {
   const bank = await openFileBank()
@@ -26,20 +29,20 @@ describe('the transactions of an application', () => {
     await other
       .topic('moved')
       .subscribe('audit', (event, { messageId }) => void heard.push([event, messageId]))
-    const move = async (tx: Transaction): Promise<string> => {
+    const work = async (tx: Transaction): Promise<string> => {
       await add(tx, left, -10)
       await add(tx, right, 10)
       await tx.publish(app.topic<number>('moved'), 10)
       return tx.gid
     }
     const [gid, again] = await Promise.all([
-      app.transaction({ key: 'a' }, move),
-      app.transaction({ key: 'a' }, move),
+      app.transaction({ key: 'a' }, work),
+      app.transaction({ key: 'a' }, work),
       app.close(),
     ])
     expect([again, await balances()]).toEqual([gid, [90, 110]])
     await expect.poll(() => heard).toEqual([[10, `${gid}/1`]])
-    await expect(app.transaction(move)).rejects.toMatchObject({ code: 'TX_UNAVAILABLE' })
+    await expect(app.transaction(work)).rejects.toMatchObject({ code: 'TX_UNAVAILABLE' })
     expect(() => other.transaction).toThrow(expect.objectContaining({ code: 'APP_NOT_CONNECTED' }))
   })
 
@@ -82,5 +85,45 @@ describe('the transactions of an application', () => {
       return [gid, await questions.request(1), await app.service<{ own: typeof own }>('service').own()]
     })
     expect(new Set(gids).size).toBe(3)
+  })
+
+  it('are not joined by what the handler of a call has left running', async () => {
+    const { app, right, balances } = await openApp()
+    const answered = gate()
+    let late: Promise<void> | undefined
+    const service = {
+      async credit() {
+        late = answered.opened.then(() => app.transaction((tx) => add(tx, right, 10)))
+      },
+    }
+    const run = app.transaction(async () => {
+      await app.provide('service', service)
+      await app.service<typeof service>('service').credit()
+      answered.open()
+      await late
+      throw new Error('sold out')
+    })
+    await expect(run).rejects.toThrow('sold out')
+    expect(await balances()).toEqual([100, 110])
+  })
+
+  it('are decided in app.coordination although the caller of their handler has given up', async () => {
+    const [{ app }, bank] = [await openApp(), await openFileBank()]
+    const transactions = await bank.start({ log: app.coordination })
+    const caller = new AbortController()
+    let moved: Promise<void> | undefined
+    const service = {
+      async move() {
+        moved = once(currentCall().signal, 'abort').then(() => move(transactions, bank))
+        caller.abort(new Error('too slow'))
+        await moved
+      },
+    }
+    await app.provide('service', service)
+    const call = app.service<typeof service>('service').with({ signal: caller.signal }).move()
+    await expect(call).rejects.toThrow('too slow')
+    await expect.poll(() => transactions.problems[0] ?? bank.balances()).not.toEqual([100, 100])
+    expect(transactions.problems).toEqual([])
+    await moved
   })
 })

@@ -39,6 +39,18 @@ describe('a key in an SQLite file', () => {
     await expect.poll(bank.balances).toEqual([90, 110])
   })
 
+  it('does not call done what a commit within the function has torn apart', async () => {
+    const { start, left } = await openFileBank()
+    const transactions = await start({ keys: { database: left } })
+    const buy = () =>
+      transactions.run(
+        { key: 'a' },
+        async (tx) => void (await Promise.allSettled([(await tx.use(left)).query('commit')])),
+      )
+    await expect(buy()).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
+    await expect(buy()).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
+  })
+
   it('does not call a function again that has met a conflict', async () => {
     const transactions = await (await openBank()).start()
     const work = vi.fn(async () => {}).mockRejectedValueOnce({ code: '40P01' })

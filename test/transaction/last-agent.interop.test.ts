@@ -1,8 +1,10 @@
+import { AsyncResource } from 'node:async_hooks'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, type Transactions, type TransactionsOptions } from '../../src/transaction/index.ts'
 import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from './bank.ts'
 import { openFileBank } from './file-bank.ts'
+import { gate } from './impatient.ts'
 
 let server: BankServer
 /** Also under a mutant, where tests have little time. */
@@ -36,7 +38,13 @@ async function open(options: Partial<TransactionsOptions> = {}): Promise<AgentBa
   const bank = await server.open()
   const { urls, left, right } = bank
   const common = { log: urls.left, databases: { left, right }, leaseMs: 3_600_000, lockTimeoutMs: 60_000 }
-  const transactions = await connect({ ...common, lastAgent: 'left', commitTimeoutMs: 60_000, ...options })
+  const transactions = await connect({
+    ...common,
+    keys: { database: left },
+    lastAgent: 'left',
+    commitTimeoutMs: 60_000,
+    ...options,
+  })
   onTestFinished(() => transactions.close())
   const settled = (): Promise<readonly number[]> =>
     vi.waitUntil(async () => (await bank.prepared()) === 0 && bank.balances(), WAIT)
@@ -196,5 +204,72 @@ describe('the last agent', () => {
       'grant insert on fenbu_decision to clerk; grant select, update on fenbu_coordinator to clerk',
     )
     await (await connect(asClerk)).close()
+  })
+
+  it('has its decisions forgotten without waiting for a renewal of the lease', async () => {
+    const { move, left } = await open()
+    const COMMITS = 210
+    for (let done = 0; done < COMMITS; done++) await move(GIVE)
+    await expect
+      .poll(async () => (await left.query('table fenbu_decision')).rowCount, WAIT)
+      .toBeLessThan(COMMITS / 2)
+  })
+
+  it('takes over in a log from before leases had a length, once its owner has connected', async () => {
+    const { urls, left } = await server.open()
+    await left.query(`create table fenbu_coordinator (
+      name text primary key, epoch bigint not null, databases text[] not null, lease_ends timestamptz
+    ); insert into fenbu_coordinator values ('old', 7, '{left}', now()); create role guest login`)
+    const options = { log: urls.left, databases: { left }, lastAgent: 'left' }
+    const asGuest = connect({ ...options, log: urls.left.replace('postgres@', 'guest@') })
+    await expect(asGuest).rejects.toThrow('connect once with a role that')
+    const transactions = await connect(options)
+    onTestFinished(() => transactions.close())
+    expect(await transactions.run(async ({ gid }) => gid)).toBe('old/8/1')
+  })
+})
+
+describe('a key in the last agent', () => {
+  it('tells how nested work ended whose answer and office were lost', async () => {
+    const { transactions, move, settled, takeOver } = await open()
+    const buy = () => transactions.run({ key: 'a' }, ({ gid }) => move().then(() => gid))
+    interrupt(DECIDE, 'lost', takeOver)
+    const { code, gid } = await buy().catch((error) => error)
+    expect([code, await buy(), await settled()]).toEqual(['TX_OUTCOME_UNKNOWN', gid, DONE])
+  })
+
+  it('does not call done what a commit within the function has torn apart', async () => {
+    const { transactions, move, settled } = await open()
+    const buy = () => transactions.run({ key: 'a' }, () => move(`${TAKE}; commit`))
+    await expect(buy()).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
+    await expect(buy()).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
+    expect(await settled()).toEqual([90, 100])
+  })
+
+  it('is not joined by a run that comes while its result is written', async () => {
+    const { transactions, move, settled } = await open()
+    const returned = gate()
+    let late: Promise<void> | undefined
+    interrupt(/^update fenbu_key/, 'after', async () => {
+      returned.open()
+      await returned.opened
+    })
+    await transactions.run({ key: 'a' }, async () => {
+      late = returned.opened.then(() => move())
+    })
+    await late
+    expect(await settled()).toEqual(DONE)
+  })
+
+  it('leaves no connection in the pool that calls back within its transaction', async () => {
+    const { transactions, left } = await open()
+    const callbacks: (() => Promise<string>)[] = []
+    const lend = left.connect.bind(left)
+    vi.spyOn(left, 'connect').mockImplementationOnce(() => {
+      callbacks.push(AsyncResource.bind(() => transactions.run(async () => 'by itself')))
+      return lend()
+    })
+    await expect(transactions.run({ key: 'a' }, () => Promise.reject(new Error('no')))).rejects.toThrow('no')
+    expect(await callbacks[0]!()).toBe('by itself')
   })
 })

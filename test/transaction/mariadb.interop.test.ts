@@ -1,6 +1,7 @@
 import mysql from 'mysql2/promise'
 import type pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { startServer } from '../../src/testing/index.ts'
 import {
   connect,
   type Transaction,
@@ -367,3 +368,43 @@ describe('a promise of MariaDB that waits for the decision', () => {
     await expect.poll(balances).toEqual([90, 110])
   })
 })
+
+it.each(['the last agent', 'a replicated log'])(
+  'a key in MariaDB has a nested run, a step and an event done once although its commit is not answered: %s',
+  async (decider) => {
+    const { urls, left, right, balances } = await openMixedBank(server, mariadb.url)
+    const tree =
+      decider === 'a replicated log' && (await startServer({ only: ['coordination'], tickMs: 2_000 }))
+    if (tree) onTestFinished(() => tree.close())
+    const heard: string[] = []
+    const hear = (what: string) => async () => void heard.push(what)
+    const topic = { name: 'moved', publish: hear('event') }
+    const transactions = await connect({
+      ...(tree ? { log: tree.url } : { log: urls.left, lastAgent: 'left' }),
+      databases: { right, left },
+      keys: { database: right },
+      topics: [topic],
+    })
+    onTestFinished(() => transactions.close())
+    const pay = transactions.step('pay', {
+      action: hear('action'),
+      confirm: hear('confirm'),
+      cancel: hear('cancel'),
+    })
+    const commit = interruptMysql(right, /^xa commit/, 'lost', async () => {})
+    const buy = () =>
+      transactions.run({ key: 'a' }, () =>
+        transactions.run(async (tx) => {
+          await tx.call(pay, {})
+          await (await tx.use(left)).query('update account set balance = balance - 10')
+          await (await tx.use(right)).query('update account set balance = balance + 10')
+          await tx.publish(topic, 10)
+          return tx.gid
+        }),
+      )
+    expect(new Set(await Promise.all([buy(), buy(), buy()])).size).toBe(1)
+    await expect
+      .poll(async () => [commit.hasHappened, heard.sort(), await balances(), transactions.problems])
+      .toEqual([true, ['action', 'confirm', 'event'], [90, 110], []])
+  },
+)

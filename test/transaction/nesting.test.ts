@@ -111,3 +111,17 @@ describe('a run within a transaction', () => {
     expect(await balances()).toEqual([100, 100])
   })
 })
+
+describe('a step within a transaction', () => {
+  it('lets nothing commit if its input was refused and that is caught', async () => {
+    const { start, left, balances } = await openFileBank()
+    const transactions = await start()
+    const step = transactions.step('pay', { action: async () => {}, cancel: async () => {} })
+    const run = transactions.run(async (tx) => {
+      await add(tx, left, 10)
+      await tx.call(step, 10n).catch(() => {})
+    })
+    await expect(run).rejects.toMatchObject({ code: 'TX_ABORTED' })
+    await expect.poll(balances).toEqual([100, 100])
+  })
+})

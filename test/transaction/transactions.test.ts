@@ -100,6 +100,12 @@ describe('transactions over several databases', () => {
     await expect
       .poll(() => transactions.problems, WAIT)
       .toEqual([expect.stringMatching(/TX_PART_FORGOTTEN: \S+\/1 is committed, .* gone in stock: look/)])
+
+    // It still needs repair when this process has lost its office.
+    shop.decisions.offices.get('c1')!.epoch++
+    await expect.poll(() => shop.decisions.offices.size, WAIT).toBe(2)
+    await buy(transactions, shop, 'milk')
+    expect(transactions.problems.join()).toContain('c1/1/1 needs repair')
   })
 
   it('do not end early or late because somebody sets the clock of the machine', async () => {

@@ -10,7 +10,8 @@ export function altered(
   members: Partial<CoordinationClient>,
 ): CoordinationClient {
   return new Proxy(client, {
-    get(_, key) {
+    get(_, key, proxy) {
+      if (key === 'within') return () => proxy
       const member = Reflect.get(key in members ? members : client, key)
       return typeof member === 'function' ? member.bind(client) : member
     },

@@ -45,6 +45,7 @@ const HELD = `select owner, array(
 /** PostgreSQL, by `prepare transaction`. */
 export const postgresDialect: Dialect = {
   tables: postgresTables,
+  isBegunSql: IS_BEGUN,
   letsGoOfPrepared: true,
   queuesStatements: true,
   isRefusal: isPostgresRefusal,

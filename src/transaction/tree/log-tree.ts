@@ -14,6 +14,7 @@ export const DECISIONS: string = `${ROOT}/decisions`
 export const SAGAS: string = `${ROOT}/sagas`
 const CLOCK = `${ROOT}/clock`
 
+const NO_CALL = (): undefined => undefined
 export const NO_DATA: Uint8Array = new Uint8Array(0)
 /** Calls that are under way together; the client refuses more than a few thousand, and others share it. */
 const CALLS_MAX = 100
@@ -44,7 +45,8 @@ export class LogTree {
   }
 
   static async open(to: string | CoordinationClient): Promise<LogTree> {
-    if (typeof to !== 'string') return new LogTree(to, await identityOf(to))
+    // `app.coordination` gives up with the call that is being handled; the log is written for all transactions.
+    if (typeof to !== 'string') return new LogTree(to.within(NO_CALL), await identityOf(to))
     const engine = await openCoordinationEngine(to)
     try {
       await engine.ready()
