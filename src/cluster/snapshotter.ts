@@ -28,8 +28,8 @@ export class Snapshotter {
   readonly #owner: SnapshotterOwner
   /** The last entries of the snapshots after which the log is still there, oldest first. */
   #covered: number[]
-  /** The last entry of the snapshot that a peer was sent last. */
-  #sent: number | undefined
+  /** The last entries of the newest snapshots that peers were sent. */
+  #sent: (number | undefined)[] = []
   #bytes = 0
   #entries = 0
   #writing: Promise<void> | undefined
@@ -84,7 +84,8 @@ export class Snapshotter {
 
   /** The newest snapshot is on its way to a peer, which will need the entries after it. */
   sent(): void {
-    this.#sent = this.#snapshots.latest?.index
+    const index = this.#snapshots.latest?.index
+    if (!this.#sent.includes(index)) this.#sent = [...this.#sent.slice(-SNAPSHOTS_BEHIND_MAX), index]
   }
 
   /** Resolves when no snapshot is being written. */
@@ -115,7 +116,7 @@ export class Snapshotter {
     })
     const earlier = this.#keepsTail ? this.#covered.slice(-SNAPSHOTS_BEHIND_MAX) : []
     // Only the last of them, if none was sent.
-    this.#covered = [...earlier.slice(earlier.indexOf(this.#sent ?? -1)), index]
+    this.#covered = [...earlier.slice(earlier.findIndex((one) => this.#sent.includes(one))), index]
     if (this.#covered[0]! >= this.#stream.firstIndex) this.#letGo(this.#covered[0]!)
   }
 

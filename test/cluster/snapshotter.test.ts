@@ -46,3 +46,7 @@ test('peers may be one snapshot behind', async () => {
 test('a peer that was sent a snapshot has the time of three more to install it, and no longer', async () => {
   expect(await firstEntries(true, [20])).toEqual([1, 11, 21, 21, 21, 51, 61])
 })
+
+test('it does not lose that time to another peer, which is sent a later one', async () => {
+  expect(await firstEntries(true, [20, 30])).toEqual([1, 11, 21, 21, 21, 31, 61])
+})

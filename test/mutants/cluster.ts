@@ -7,8 +7,8 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
   {
     id: 'pace: the entries after a snapshot that was sent are let go',
     file: 'src/cluster/snapshotter.ts',
-    find: 'this.#sent = this.#snapshots.latest?.index',
-    replace: '',
+    find: '...this.#sent.slice(-SNAPSHOTS_BEHIND_MAX), index',
+    replace: 'index',
     why: 'Under steady writes a peer would install one large snapshot after the other.',
     tests: ['test/cluster/snapshotter.test.ts'],
   },
@@ -211,6 +211,14 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     tests: ['test/cluster/snapshot-sender.test.ts'],
   },
   {
+    id: 'cluster: a late answer to the last part of a snapshot is not heard',
+    file: 'src/cluster/peers/group/snapshot-sender.ts',
+    find: 'if (isLast) verdict ??= given',
+    replace: '',
+    why: 'A snapshot that takes seconds to check would be sent again and again.',
+    tests: ['test/cluster/snapshot-sender.test.ts'],
+  },
+  {
     id: 'cluster: strangers may propose',
     file: 'src/cluster/peers/group/network-group.ts',
     find: 'from !== this.#owner.leader()',
@@ -222,7 +230,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
   {
     id: 'cluster: a decayed snapshot is sent for ever',
     file: 'src/cluster/peers/group/snapshot-sender.ts',
-    find: "if (type === 'part') await",
+    find: "if (type !== 'wanted') await",
     replace: "if (type === 'level') await",
     why: 'A member would never catch up, and nobody would hear why.',
     tests: ['test/cluster/stories.sim.test.ts'],

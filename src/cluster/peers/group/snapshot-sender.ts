@@ -74,8 +74,15 @@ export class SnapshotSender {
   /** Ends when the peer has it all, refuses it, or says nothing for too long. */
   async #transfer(to: NodeId, file: OpenFile, offer: GroupFrameOf<'snapshot'>): Promise<void> {
     let next: GroupFrame = offer
+    // The peer checks the whole file before it answers the last part. However late that is, it ends the transfer: to the peer
+    // an offer that was repeated meanwhile is a new one.
+    let verdict: GroupFrame | undefined
     for (let retries = 0; retries < RETRIES_MAX && !this.#isStopped; ) {
-      const answer = await this.#answer(to, next)
+      const isLast = next.type === 'part' && next.offset + next.bytes.length >= offer.bytes
+      const answer = await this.#answer(to, next, (given) => {
+        if (isLast) verdict ??= given
+      })
+      if (verdict !== undefined) return await this.#judged(verdict)
       if (answer === undefined) {
         // It says anew how much it has.
         next = offer
@@ -83,23 +90,28 @@ export class SnapshotSender {
         await this.#pause()
         continue
       }
-      if (answer.type !== 'wanted') return await this.#refused(next)
-      if (answer.offset >= offer.bytes) return
+      if (answer.type !== 'wanted' || answer.offset >= offer.bytes) return
       if (next.type === 'part') retries = 0
       next = { type: 'part', offset: answer.offset, bytes: await file.read(answer.offset, PART_BYTES) }
     }
   }
 
-  /** The file may have decayed here, and would be sent for ever: reading it rejects with file and offset then. */
-  async #refused({ type }: GroupFrame): Promise<void> {
-    if (type === 'part') await this.#snapshots.load({ add: () => undefined, finish: () => undefined })
+  /** A file that is refused may have decayed here, and would be sent for ever: reading it rejects with file and offset then. */
+  async #judged({ type }: GroupFrame): Promise<void> {
+    if (type !== 'wanted') await this.#snapshots.load({ add: () => undefined, finish: () => undefined })
   }
 
-  #answer(to: NodeId, frame: GroupFrame): Promise<GroupFrame | undefined> {
+  /** `heard` is told the answer even if it comes too late. */
+  #answer(
+    to: NodeId,
+    frame: GroupFrame,
+    heard: (answer?: GroupFrame) => void,
+  ): Promise<GroupFrame | undefined> {
     return new Promise((resolve) => {
       const tooLate = this.#timers.after(ANSWER_MS_MAX, () => resolve(undefined))
       const answered = (answer?: GroupFrame): void => {
         tooLate.cancel()
+        heard(answer)
         resolve(answer)
       }
       if (!this.#ask(to, frame, answered)) answered()
