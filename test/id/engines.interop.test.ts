@@ -80,6 +80,15 @@ describe('Redis', () => {
     await expectRefusal(url, () => run(command), why)
   })
 
+  test('repeats no id if it crashes right after appendonly was turned on', async () => {
+    const { url, run, restart } = engine()
+    for (const setting of ['appendonly no', 'rdb-key-save-delay 1000000', 'appendonly yes'])
+      await run(`config set ${setting}`)
+    const first = await sourcesOn(url).strict('rewritten').take(PATIENT)
+    await restart()
+    expect(await sourcesOn(url).strict('rewritten').take(PATIENT)).toBeGreaterThan(first)
+  })
+
   test('is refused once it has a replica', async () => {
     const { url, port, run } = engine()
     const replicate = async (): Promise<void> => {

@@ -1,6 +1,7 @@
 import { openRedis, type RedisClient, redisScript, redisSetting } from '../../engines/index.ts'
 import { idError } from '../core/index.ts'
-import type { Store } from './store.ts'
+import { NODE_WORLD, pause } from '../waiting.ts'
+import { CALL_MS, type Store } from './store.ts'
 
 /**
  * One hash has all records, and a field that only people write. A flush, an eviction or an empty disk takes that away with
@@ -23,6 +24,13 @@ const SETTINGS = {
   'cluster-enabled': 'no',
 }
 
+/**
+ * After `config set appendonly yes` no write is safe until the file has been rewritten, and Redis does not tell that rewrite from
+ * a routine one. So what it answers during any is asked again.
+ */
+const REWRITING = /^aof_rewrite_(in_progress|scheduled):1/m
+const AGAIN_MS = 50
+
 /** Fails with `ID_SOURCE_UNSAFE` whenever the server could forget a write, or has. */
 export async function openRedisStore(to: string | RedisClient): Promise<Store> {
   const engine = await openRedis(to)
@@ -31,15 +39,21 @@ export async function openRedisStore(to: string | RedisClient): Promise<Store> {
     const found = await engine.config(name)
     if (found !== needed) throw unsafe(`${name} is ${found}; run it with "${name} ${needed}"`)
   }
-  const checkAlone = async (): Promise<void> => {
-    // It stays for a while when a replica has gone, and in a replica that was promoted.
-    if (redisSetting(await engine.info(), 'repl_backlog_active') !== '0')
-      throw unsafe('it replicates, and a fail-over loses writes; give the ids a Redis without replicas')
+  const runSafely = async (script: typeof READ, values: string[]): Promise<unknown> => {
+    for (let waitedMs = 0; waitedMs < CALL_MS; waitedMs += AGAIN_MS) {
+      // Each time, in one round trip: the name may lead to another server by now.
+      const checks = Object.entries(SETTINGS).map(checkSetting)
+      const [info, found] = await Promise.all([engine.info(), engine.run(script, [HASH], values), ...checks])
+      // It stays for a while when a replica has gone, and in a replica that was promoted.
+      if (redisSetting(info, 'repl_backlog_active') !== '0')
+        throw unsafe('it replicates, and a fail-over loses writes; give the ids a Redis without replicas')
+      if (!REWRITING.test(info)) return found
+      await pause(NODE_WORLD, AGAIN_MS)
+    }
+    throw unsafe('it is rewriting its append-only file; wait, or give the ids a Redis with less data')
   }
   const run = async (script: typeof READ, ...values: string[]): Promise<unknown> => {
-    // Each time, in one round trip: the name may lead to another server by now.
-    const checks = [...Object.entries(SETTINGS).map(checkSetting), checkAlone()]
-    const [found] = await Promise.all([engine.run(script, [HASH], values), ...checks])
+    const found = await runSafely(script, values)
     if (found !== null) return found
     throw unsafe(
       `it is new, or has lost its data; only if it has never given ids, run "hset ${HASH} format 1"`,

@@ -1,4 +1,4 @@
-/** Small texts in an engine that has no fenced locks. Calls end in time; one that fails may have been done. */
+/** Small texts in an engine that has no fenced locks. Calls end in time; one that fails, or gives false, may have been done. */
 export interface Store {
   read(key: string): Promise<string | undefined>
   /** Writes the text if `before` is there, or nothing where that is undefined. True once no crash can take it back. */
