@@ -34,9 +34,20 @@ const NAMES: readonly (keyof ClusterOptions)[] = [
   'onProblem',
 ]
 
-export function resolveClusterOptions(options: ClusterOptions, listens: Address): ResolvedClusterOptions {
+export function resolveClusterOptions(
+  options: ClusterOptions,
+  listens: Address,
+  requiresAuth: boolean,
+): ResolvedClusterOptions {
   checkKnownOptions(WHERE, options, NAMES)
   const { secret, certificateName, onProblem = warn } = options
+  if (requiresAuth && secret === undefined && certificateName === undefined)
+    throw invalidOption(
+      WHERE,
+      'cluster.secret',
+      secret,
+      'one (--cluster-secret-file) together with requireAuth, or anybody on this machine could join and read everything',
+    )
   const own = stringOption(WHERE, 'cluster.address', options.address, formatAddress(listens))
   if (!Array.isArray(options.members) || options.members.length === 0)
     throw invalidOption(WHERE, 'cluster.members', options.members, 'a list of host:port')

@@ -50,6 +50,6 @@ export async function startServer(options: ServerOptions = {}): Promise<FenbuSer
 async function startMember(options: ResolvedServerOptions, cluster: ClusterOptions): Promise<FenbuServer> {
   const { resolveClusterOptions } = await import('./cluster-options.ts')
   const { ClusterServer } = await import('./cluster-server.ts')
-  const resolved = resolveClusterOptions(cluster, options)
+  const resolved = resolveClusterOptions(cluster, options, options.coordination.requireAuth !== undefined)
   return await new ClusterServer(options, resolved, await openDataFolder(options.data, true)).open()
 }

@@ -47,6 +47,15 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     title: 'its users alone',
   },
   {
+    id: 'server asks clients for passwords, and members for nothing',
+    file: 'src/server/start-server.ts',
+    find: 'options.coordination.requireAuth !== undefined',
+    replace: 'false',
+    why: 'Anybody on its machine could add a server that asks for none.',
+    tests: ['test/server/required-authentication.test.ts'],
+    title: 'joining its cluster',
+  },
+  {
     id: 'server serves who has shown no password',
     file: 'src/coordination/core/serving/client-connection.ts',
     find: '!this.#authentication.isAdmitted',

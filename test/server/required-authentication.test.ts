@@ -49,7 +49,7 @@ it('a session can be closed by its own password, as clients do with one that the
 
 it('the map, which knows no passwords, is no way into such a server', async () => {
   const port = await freePort()
-  await started({ port, cluster: { members: [`127.0.0.1:${port}`] } })
+  await started({ port, cluster: { members: [`127.0.0.1:${port}`], secret: 'known to the members alone' } })
   const map = connectMap(`fenbu://127.0.0.1:${port}`)
   onTestFinished(() => map.close())
   await expect
@@ -60,6 +60,14 @@ it('the map, which knows no passwords, is no way into such a server', async () =
       ),
     )
     .toContain('requireAuth')
+})
+
+it('nor is joining its cluster: it does not start without a secret for that', async () => {
+  const port = await freePort()
+  await expect(started({ port, cluster: { members: [`127.0.0.1:${port}`] } })).rejects.toMatchObject({
+    code: 'OPTION_INVALID',
+    message: expect.stringContaining('cluster.secret'),
+  })
 })
 
 it.each([[[]], [['alice:secret']], [true]])(
