@@ -78,6 +78,38 @@ describe('a tree on three servers', () => {
     expect(clients.map(({ events }) => events)).toEqual(Array(3).fill([`${EVENT_TYPE.DATA_CHANGED} /a`]))
   })
 
+  test('loses emptied containers and nodes whose time to live is over, also after a restart, and no others', async () => {
+    const cluster = await started('reaping', 5)
+    const maker = await joined(cluster, cluster.leader!)
+    await cluster.settled(
+      Promise.all([
+        maker.create('/a'),
+        ...['emptied', 'full', 'unused'].map((name) => maker.createContainer(`/a/${name}`)),
+        ...['over', 'parent', 'written'].map((name) => maker.createTtl(`/a/${name}`, 45_000)),
+        maker.create('/a/emptied/child', CREATE_FLAGS.EPHEMERAL),
+        maker.create('/a/full/child'),
+        maker.create('/a/parent/child'),
+      ]),
+    )
+    // Enough entries for a snapshot that has them all.
+    for (let i = 0; i < 20; i++) await cluster.settled(maker.set('/a', `${i}`))
+    await cluster.run(1_000)
+    for (const node of cluster.nodes) node.kill(true)
+    for (const node of cluster.nodes) node.start()
+    await cluster.until(() => cluster.isWell && cluster.nodes.every(isServing))
+
+    // The leader looks once a minute, and takes the time from the last entry.
+    const client = await joined(cluster, followers(cluster)[0]!)
+    await cluster.settled(client.get('/a/over'))
+    await pinging(cluster, client, 50_000)
+    await cluster.settled(client.set('/a/written', 'anew'))
+    await pinging(cluster, client, 12_000)
+    const left = await cluster.settled(client.children('/a'))
+    expect(left.toSorted()).toEqual(['full', 'parent', 'unused', 'written'])
+    expect(client.events).toEqual([`${EVENT_TYPE.DELETED} /a/over`])
+    expect(faults).toEqual([])
+  })
+
   test('has all writes that were made while the leader died, once, and their client notices a pause', async () => {
     for (let delayMs = 0; delayMs < 12; delayMs += 2) {
       const cluster = await started(`${delayMs}`)

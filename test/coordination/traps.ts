@@ -286,6 +286,7 @@ export function describeTraps(engineName: string, startEngine: () => Promise<Por
         /^zk_watch_count\t\d+$/m,
       ])
         expect(mntr).toMatch(line)
+      expect(await word(engine.port, 'envi')).toMatch(/^Environment:\nzookeeper\.version=3\.8/)
       expect(await word(engine.port, 'isro')).toBe('rw')
     })
   })

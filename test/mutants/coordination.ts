@@ -406,6 +406,23 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     tests: ['test/coordination/linearizable-read.test.ts'],
   },
   {
+    id: 'reaping: a node goes that was written to meanwhile',
+    file: 'src/coordination/core/entry-applier.ts',
+    find: 'if (node?.isDue(leaseOf(entry)))',
+    replace: 'if (node)',
+    why: 'A write that was just confirmed would be gone.',
+    tests: ['test/coordination/reaping.test.ts'],
+  },
+  {
+    id: 'reaping: no leader begins it',
+    file: 'src/coordination/core/serving/coordinator.ts',
+    find: 'this.#reaper.start()',
+    replace: '',
+    why: 'Containers and nodes with a time to live would fill the memory.',
+    tests: ['test/coordination/cluster-stories.sim.test.ts'],
+    title: 'loses emptied containers',
+  },
+  {
     id: 'read answered after later writes of its connection',
     file: 'src/coordination/core/serving/client-connection.ts',
     find: 'return this.#urgentReads > 0 ||',

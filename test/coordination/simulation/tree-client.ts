@@ -96,6 +96,16 @@ export class TreeClient {
     return this.#ask(`create ${path}`, op.create, fields, ({ path: made }) => made)
   }
 
+  createContainer(path: string): Promise<unknown> {
+    const fields = { path, data: new Uint8Array(0), acl: OPEN_ACL, flags: CREATE_FLAGS.CONTAINER }
+    return this.#ask(`create ${path}`, op.createContainer, fields, () => undefined)
+  }
+
+  createTtl(path: string, ttlMs: number): Promise<unknown> {
+    const fields = { path, data: new Uint8Array(0), acl: OPEN_ACL, flags: CREATE_FLAGS.TTL, ttlMs }
+    return this.#ask(`create ${path}`, op.createTtl, fields, () => undefined)
+  }
+
   /** Gives the new version. */
   set(path: string, text: string, version = -1): Promise<number> {
     const fields = { path, data: new TextEncoder().encode(text), version }

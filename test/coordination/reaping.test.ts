@@ -1,0 +1,19 @@
+import { expect, it } from 'vitest'
+import { CREATE_FLAGS, OPEN_ACL, operations as op } from '../../src/coordination/core/index.ts'
+import { MemoryCoordinator } from './memory-coordinator.ts'
+
+it('keeps a node that was written to after its end was proposed, for its whole time to live', () => {
+  const server = new MemoryCoordinator()
+  const client = server.connect('client')
+  const node = { path: '/a', data: new Uint8Array(0) }
+  const survivesAt = (leaseMs: number): boolean => {
+    server.leaseMs = leaseMs
+    server.batch.reap(node.path)
+    server.flush()
+    return server.machine.tree.get(node.path) !== undefined
+  }
+  server.request(client, 1, op.createTtl, { ...node, acl: OPEN_ACL, flags: CREATE_FLAGS.TTL, ttlMs: 100 })
+  server.leaseMs = 500
+  server.request(client, 2, op.setData, { ...node, version: -1 })
+  expect([500, 600, 601].map(survivesAt)).toEqual([true, true, false])
+})
