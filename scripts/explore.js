@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util'
 import { MODELS } from '../dist/models/index.js'
 import { ClusterSystem, describeWay, Explorer } from '../dist/sim/index.js'
 
-const STATES_AT_ONCE = 10_000
+const STATES_AT_ONCE = 100
 const PROGRESS_EVERY_MS = 5_000
 const EXPLORED = MODELS.filter(({ exploration }) => exploration)
 
@@ -14,7 +14,7 @@ ${EXPLORED.map(({ name, about }) => `                     ${name}: ${about}`).jo
   --bounds LIST    how often things may happen on one way, such as waits=3,crashes=2; by default
 ${EXPLORED.map(({ name, exploration }) => `                     ${name}: ${listed(exploration.bounds)}`).join('\n')}
   --depth N        how many things may happen on one way (no bound)
-  --states N       stop after so many states (no bound)
+  --states N       stop soon after so many states (no bound)
   --find WORDS     tell a shortest way to what the model saw, such as "${EXPLORED[0].exploration.sights[0]}"
   --json           only the last line, as JSON
 

@@ -105,7 +105,7 @@ async function simulate(model, options) {
   const summary = await runAll(model, options)
   const speeds = speedsOf(summary.events, performance.now() - startedMs, process.cpuUsage(before))
   const { violations } = summary
-  if (!json) tell(model, profile, summary)
+  if (!json) tell(model, options, summary)
   const [first] = violations
   if (options.shrink && first) reduce(model, drawPlan(model, profile, first.seed, settings), json)
   const shortfalls = covered ? shortfallsOf(model, summary) : []
@@ -172,7 +172,11 @@ function work() {
   })
 }
 
-function tell({ name }, profile, { seeds, events, virtualHours, faults, coverage, violations }) {
+function tell(
+  { name },
+  { profile, settings },
+  { seeds, events, virtualHours, faults, coverage, violations },
+) {
   console.log(
     `${name}, ${profile}: ${seeds} runs, ${events} events, ${virtualHours.toFixed(1)} virtual hours`,
   )
@@ -180,9 +184,10 @@ function tell({ name }, profile, { seeds, events, virtualHours, faults, coverage
   console.log('seen in so many runs:')
   for (const [counter, count] of Object.entries(coverage))
     console.log(`  ${String(count).padStart(9)}  ${counter}`)
+  const set = settings ? ` --settings '${JSON.stringify(settings)}'` : ''
   for (const { seed, invariant, detail } of violations.slice(0, 10))
     console.log(
-      `VIOLATED "${invariant}" (${detail}): npm run sim -- --protocol ${name} --profile ${profile} --seed ${seed} --shrink`,
+      `VIOLATED "${invariant}" (${detail}): npm run sim -- --protocol ${name} --profile ${profile}${set} --seed ${seed} --shrink`,
     )
 }
 

@@ -49,6 +49,7 @@ test('reduces what fails to a file, and tells what happens in it', async () => {
   const settings = JSON.stringify({ bug: 'claims early' })
   const failed = sim('--protocol', 'register', '--seeds', '20', '--settings', settings, '--shrink')
   const { stdout } = await failed.catch((error) => error)
+  expect(stdout).toContain(`-- --protocol register --profile swarm --settings '${settings}' --seed `)
   const [, file = ''] = /--protocol register --replay (\S+)/.exec(stdout)!
   const replayed = await sim('--protocol', 'register', '--replay', file).catch((error) => error)
   expect(replayed.stdout).toMatch(/^ +[\d.]+ {2}[12] writes 1$/m)
