@@ -32,7 +32,7 @@ const SCHEMES: Readonly<Record<Scheme, SchemeRow>> = {
   rediss: { roles: ['lock'], example: 'rediss://cache:6380' },
 }
 
-/** Engines that people will name and that this version does not speak to: an honest answer beats a guess. */
+/** Engines that people will name and that this version takes in none of these roles: an honest answer beats a guess. */
 const NOT_YET: ReadonlySet<string> = new Set([
   'consul',
   'mariadb',
@@ -69,7 +69,7 @@ function unavailable(scheme: string, url: string, role: EngineRole): Error {
   if (NOT_YET.has(scheme))
     return engineError(
       'ENGINE_NOT_AVAILABLE',
-      `${role} ${shownUrl(url)}: this version of fenbu does not speak ${scheme}:; as ${role} it takes ${examples(role)}`,
+      `${role} ${shownUrl(url)}: this version of fenbu does not speak ${scheme}: for that; as ${role} it takes ${examples(role)}`,
     )
   return engineError(
     'ENGINE_SCHEME_UNKNOWN',

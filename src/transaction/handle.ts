@@ -1,4 +1,4 @@
-import { invalidOption } from '../base/index.ts'
+import { invalidOption, withoutCredentials } from '../base/index.ts'
 import type { Database } from './database.ts'
 import { mariadbDialect } from './mariadb/mariadb-dialect.ts'
 import { mariadbSession } from './mariadb/mariadb-session.ts'
@@ -61,6 +61,7 @@ type ClientOfOverloaded<Pool> = Pool extends {
 
 /** Knows by what a database was handed in how to speak to it. */
 export function databaseOf(name: string, handle: DatabaseHandle): Database {
+  if (Object(handle) !== handle) throw noDatabase(name, handle)
   if (handle instanceof SqliteFile)
     return {
       name,
@@ -86,7 +87,8 @@ export function databaseOf(name: string, handle: DatabaseHandle): Database {
   throw noDatabase(name, handle)
 }
 
-function noDatabase(name: string, handle: DatabaseHandle): Error {
+function noDatabase(name: string, handle: unknown): Error {
+  const given = typeof handle === 'string' ? withoutCredentials(handle) : handle
   const allowed = 'what openSqlite() gives, a Pool of pg or of mysql2/promise, or Kysely over PostgreSQL'
-  return invalidOption('transaction connect', `databases.${name}`, handle, allowed)
+  return invalidOption('transaction connect', `databases.${name}`, given, allowed)
 }

@@ -1,4 +1,10 @@
-import { booleanOption, checkKnownOptions, invalidOption, wholeNumberOption } from '../base/index.ts'
+import {
+  booleanOption,
+  checkKnownOptions,
+  invalidOption,
+  wholeNumberOption,
+  withoutCredentials,
+} from '../base/index.ts'
 import type { CoordinationClient, PostgresClient } from '../engines/index.ts'
 import type { DatabaseHandle } from './handle.ts'
 import type { EventTopic } from './outbox.ts'
@@ -92,11 +98,11 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     ...Object.keys(TIMES),
   ])
   const { log, databases, lastAgent, topics = [] } = options
-  if (typeof log !== 'string' && !['query', 'multi'].some((method) => method in Object(log)))
+  if (!isLog(log))
     throw invalidOption(
       WHERE,
       'log',
-      log,
+      typeof log === 'string' ? withoutCredentials(log) : log,
       'the URL of a PostgreSQL database or an SQLite file, of fenbu or ZooKeeper, or a client of one of them',
     )
   const names = Object.keys(databases ?? {})
@@ -121,6 +127,12 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     commitTimeoutMs: time('commitTimeoutMs', 1),
     leaseMs: time('leaseMs', 100),
   }
+}
+
+/** The driver of PostgreSQL would take any text, and speak its protocol to MariaDB or to a host of its own choice. */
+function isLog(log: unknown): boolean {
+  if (typeof log === 'string') return /^(postgres|postgresql|sqlite|fenbu|zookeeper|embedded):/.test(log)
+  return ['query', 'multi'].some((method) => method in Object(log))
 }
 
 function resolveKeys(keys: KeysOptions, databases: TransactionsOptions['databases']): Required<KeysOptions> {

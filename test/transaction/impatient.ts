@@ -13,7 +13,7 @@ export async function connectImpatient(
 ): Promise<{ readonly transactions: Transactions; timeOut(): void }> {
   let nowMs = 0
   const world = { ...NODE_WORLD, clock: { ...NODE_WORLD.clock, monotonicMs: () => nowMs } }
-  const options = resolveTransactionsOptions({ log: '', databases, ...TIMES })
+  const options = resolveTransactionsOptions({ log: 'sqlite:unused', databases, ...TIMES })
   const transactions = new Transactions(new SimpleDecisions(), databasesOf(databases), options, world)
   onTestFinished(() => transactions.close())
   return {

@@ -35,7 +35,11 @@ interface Waiter {
   readonly failed: (error: FenbuError) => void
 }
 
-const protocol: Protocol = { name: 'amqp client', frameLength: frameBytes }
+const protocol: Protocol = {
+  name: 'AMQP',
+  servedBy: 'RabbitMQ or an unclustered fenbu server',
+  frameLength: frameBytes,
+}
 
 /** One connection that is always there again: dials host after host, and lets its tenants in on each new one. */
 export class Line {

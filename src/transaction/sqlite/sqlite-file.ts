@@ -184,5 +184,6 @@ function conflict(path: string, waitedMs: number, taken: Taken | undefined): Err
     return txError('TX_CONFLICT', text)
   }
   const { cause } = taken
-  return txError('TX_CONFLICT', `others have kept ${path} for too long: ${shownError(cause)}`, { cause })
+  const text = `others have kept ${path} for too long (within a transaction, write through what tx.use gives): ${shownError(cause)}`
+  return txError('TX_CONFLICT', text, { cause })
 }
