@@ -11,6 +11,8 @@ const [left, right] = await Promise.all(
   ['left', 'right'].map((name) => openSqlite(`sqlite:${folder}/${name}.db`)),
 )
 const log = connectTree(url, { callTimeoutMs: 60_000 })
+// The log would take a handle of its own, whose `multi` kills nobody.
+log.within = () => log
 const transactions = await connect({ log, databases: { left, right }, leaseMs: 400 })
 const multi = log.multi.bind(log)
 log.multi = (steps) => {
