@@ -55,7 +55,8 @@ describe('a log on three servers, whose leader is killed with -9 together with t
     expect((await fenbu('doctor', urlOf('any'), '--timeout-ms', '1500')).stdout).toContain('UNFIT')
 
     await cluster.kill((leader + 2) % 3)
-    await fenbu('cluster', 'restore', cluster.data(leader), '--address', cluster.places.addresses[leader]!)
+    const options = ['--address', cluster.places.addresses[leader]!, '--ledger', `${cluster.folder}/ledger`]
+    await fenbu('cluster', 'restore', cluster.data(leader), ...options)
     await cluster.start(leader)
     const { start } = await openFileBank()
     await expect(start({ log: urlOf('any') })).rejects.toMatchObject({ code: 'TX_LOG_COPIED' })
