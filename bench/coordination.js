@@ -22,7 +22,7 @@ const FULL = {
   rounds: 5,
   roundMs: { full: 1_000, alone: 500 },
   warmUpMs: 10_000,
-  strokes: 5,
+  strokes: 21,
   sessions: 10_000,
 }
 const QUICK = { rounds: 1, roundMs: { full: 200, alone: 100 }, warmUpMs: 1_000, strokes: 1, sessions: 200 }

@@ -1,7 +1,9 @@
 // A tree of a million nodes on three servers: how long each of them stands still, and a client waits for a write, while snapshots
 // are taken, sent, loaded and installed.
 import { fork } from 'node:child_process'
+import { randomInt } from 'node:crypto'
 import { once } from 'node:events'
+import { watch } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { connect } from 'fenbu/coordination'
 import { startFenbu } from './coordination/servers.js'
@@ -14,10 +16,10 @@ const NODES = { full: 1_000_000, quick: 20_000 }
 const FOLDERS = 1_000
 const AT_ONCE = 1_000
 const DATA = new Uint8Array(100)
-/** What is written every `PAUSE_MS`. A snapshot is due after 64 MiB. */
+/** What is written every `PAUSE_MS`, to any of so many nodes all over the tree. A snapshot is due after 64 MiB. */
 const WRITES = {
-  small: { count: 40, data: new Uint8Array(1024) },
-  large: { count: 1, data: new Uint8Array(512 * 1024) },
+  small: { count: 40, data: new Uint8Array(1024), nodes: 20_000 },
+  large: { count: 1, data: new Uint8Array(512 * 1024), nodes: 1 },
 }
 const PAUSE_MS = 10
 const GOAL_MS = 10
@@ -38,7 +40,7 @@ export async function run({ log, quick }) {
   const phases = {}
   const phase = async (name, writes, work) => {
     await Promise.all(watched.map(stopsOf))
-    const written = await writeDuring(client, writes, work())
+    const written = await writeDuring(client, nodes, writes, work())
     const stops = await Promise.all(watched.map(stopsOf))
     phases[name] ??= []
     phases[name].push({
@@ -54,10 +56,11 @@ export async function run({ log, quick }) {
     const firstEpoch = await epoch()
     for (let round = 0; round < (quick ? ROUNDS.quick : ROUNDS.full); round++) {
       await phase('taken', WRITES.small, () => newSnapshot(servers, places))
+      await phase('not under way', WRITES.small, () => delay(quick ? LOOK_MS : 3_000))
       await phase('taken, under writes of 512 KiB', WRITES.large, () => newSnapshot(servers, places))
       servers.signal(behind, 'SIGSTOP')
       // What was in the log before the last but one is no longer there; the first may be under way already.
-      for (let i = 0; i < 3; i++) await writeDuring(client, WRITES.large, newSnapshot(servers, steady))
+      for (let i = 0; i < 3; i++) await writeDuring(client, nodes, WRITES.large, newSnapshot(servers, steady))
       servers.signal(behind, 'SIGCONT')
       await phase('sent, installed and loaded', WRITES.small, () => caughtUp(servers, behind, leader))
     }
@@ -99,12 +102,13 @@ the cores of one machine: the time for which the thread of the loop waited for a
 process shows), is left out, and included in brackets. Who installs a snapshot is watched until it has caught up with the log, too.`
 }
 
+const pathOf = (number) => `/${number % FOLDERS}/node-${number}`
+
 async function fill(client, nodes) {
   const create = (path) => ({ type: 'create', path, data: DATA })
   await client.multi(Array.from({ length: FOLDERS }, (_, i) => create(`/${i}`)))
-  await client.create('/churn', DATA)
   for (let at = 0; at < nodes; at += AT_ONCE)
-    await client.multi(Array.from({ length: AT_ONCE }, (_, i) => create(`/${i % FOLDERS}/node-${at + i}`)))
+    await client.multi(Array.from({ length: AT_ONCE }, (_, i) => create(pathOf(at + i))))
 }
 
 async function stopsOf(child) {
@@ -113,14 +117,15 @@ async function stopsOf(child) {
   return stops
 }
 
-async function writeDuring(client, { count, data }, work) {
+async function writeDuring(client, nodes, { count, data, nodes: written }, work) {
+  const anyPath = () => pathOf(randomInt(written) * (nodes / written))
   const beganMs = performance.now()
   let isOver = false
   let longestMs = 0
   const write = async () => {
     while (!isOver) {
       const startedMs = performance.now()
-      await Promise.all(Array.from({ length: count }, () => client.set('/churn', data)))
+      await Promise.all(Array.from({ length: count }, () => client.set(anyPath(), data)))
       longestMs = Math.max(longestMs, performance.now() - startedMs)
       await delay(PAUSE_MS)
     }
@@ -139,9 +144,12 @@ async function newSnapshot(servers, places) {
 
 /** Until it has what the leader had a moment before. */
 async function caughtUp(servers, place, leader) {
-  for (;;) {
-    const zxid = await servers.zxid(leader)
-    await delay(LOOK_MS)
-    if (zxid > 0n && (await servers.zxid(place)) >= zxid) return
-  }
+  let hasArrived = false
+  const watcher = watch(servers.snapshotFolder(place), (_, name) => {
+    hasArrived ||= name === 'arrived'
+  })
+  for (let zxid = 0n; zxid === 0n || (await servers.zxid(place)) < zxid; await delay(LOOK_MS))
+    zxid = await servers.zxid(leader)
+  watcher.close()
+  if (!hasArrived) throw new Error('the follower has caught up without a snapshot')
 }

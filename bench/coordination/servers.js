@@ -49,10 +49,13 @@ export class Servers {
     return this.#processes[place]
   }
 
+  snapshotFolder(place) {
+    return join(this.#folder, `${this.ports[place]}`, 'coordination/snapshots')
+  }
+
   /** Names of the snapshots that one of ours has of its tree. */
   snapshots(place) {
-    const folder = join(this.#folder, `${this.ports[place]}`, 'coordination/snapshots')
-    return readdirSync(folder).filter((name) => /^\d+\.snapshot$/.test(name))
+    return readdirSync(this.snapshotFolder(place)).filter((name) => /^\d+\.snapshot$/.test(name))
   }
 
   /** Of the last change that it has applied; 0 while it does not serve. */
