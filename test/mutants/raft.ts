@@ -31,8 +31,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     find: 'return epoch === this.lastEpoch ? index >= this.#lastIndex : epoch > this.lastEpoch',
     replace: 'return index >= this.#lastIndex',
     why: 'A long tail that nobody ever committed would win over the log that was.',
-    tests: SCENARIOS,
-    title: 'long log of an early term',
+    tests: SIMULATION,
+    title: 'raft swarm',
   },
   {
     id: 'Raft: votes refused only to logs that are shorter and older',
@@ -121,8 +121,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     find: 'entry.index <= commitIndex || log.epochAt(entry.index) === entry.epoch',
     replace: 'entry.index <= commitIndex',
     why: 'Entries that the leader counts on would be withdrawn.',
-    tests: SCENARIOS,
-    title: 'repeated message',
+    tests: SIMULATION,
+    title: 'raft swarm',
   },
   {
     id: 'Raft: committed up to the end of the own log',
@@ -157,8 +157,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     find: 'message.term < this.#state.term',
     replace: "message.term < this.#state.term && message.type !== 'append'",
     why: 'A deposed leader would go on changing logs.',
-    tests: SCENARIOS,
-    title: 'deposed leader is not followed',
+    tests: SIMULATION,
+    title: 'raft swarm',
   },
   {
     id: 'Raft: votes of an earlier term counted',
@@ -183,8 +183,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     find: 'this.replication.reached(round) < question',
     replace: 'false',
     why: 'A leader that was replaced would answer reads from the past.',
-    tests: SCENARIOS,
-    title: 'minority reads',
+    tests: SIMULATION,
+    title: 'raft swarm',
   },
   {
     id: 'Raft: reads answered by a leader that is new',
@@ -238,8 +238,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     replace:
       'export function votingGroups({ voters, outgoing, learners }: Members): readonly (readonly Member[])[] {\n  if (learners.length > 0) return [[...voters, ...learners]]\n',
     why: 'Nodes without a vote would decide, or keep others from it.',
-    tests: SCENARIOS,
-    title: 'one becomes three',
+    tests: SIMULATION,
+    title: 'raft swarm',
   },
   {
     id: 'Raft: longer log replaced by a snapshot',
@@ -265,8 +265,8 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
     find: 'this.#handOut(this.log.slice(next, this.#commitIndex, Number.POSITIVE_INFINITY), out)',
     replace: 'this.#handOut(this.log.slice(next, this.log.lastIndex, Number.POSITIVE_INFINITY), out)',
     why: 'Clients would see what is withdrawn later.',
-    tests: SCENARIOS,
-    title: 'in flight limits',
+    tests: SIMULATION,
+    title: 'raft swarm',
   },
   {
     id: 'Raft: lease judged by the last tick',

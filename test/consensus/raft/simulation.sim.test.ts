@@ -15,7 +15,7 @@ const SHARES: Readonly<Record<string, number>> = {
 
 describe('one leader in a term, nothing lost, a linearizable map, and progress after healing', () => {
   test.each([
-    ['raft swarm', raftModel, 'swarm', 150],
+    ['raft swarm', raftModel, 'swarm', 200],
     ['raft-leases swarm', raftLeasesModel, 'swarm', 50],
     ['raft lost-disks', raftModel, 'lost-disks', 50],
   ] as const)('%s', (_title, model, profile, runs) => {
