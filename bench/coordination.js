@@ -84,7 +84,9 @@ async function measure(engines, { rounds, roundMs, warmUpMs }, log) {
   for (const engine of engines) {
     await engine.prepare()
     const eachMs = warmUpMs / OPERATIONS.length
-    for (const operation of engine.operations) await engine.run(operation, 'full', eachMs, true)
+    // Both: what is done once for a whole batch is not compiled under the full load.
+    for (const load of Object.keys(LOADS))
+      for (const operation of engine.operations) await engine.run(operation, load, eachMs, true)
   }
   for (let round = 0; round < rounds; round++) {
     for (const operation of OPERATIONS)

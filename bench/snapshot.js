@@ -2,7 +2,7 @@
 // are taken, sent, loaded and installed.
 import { fork } from 'node:child_process'
 import { randomInt } from 'node:crypto'
-import { once } from 'node:events'
+import { on, once } from 'node:events'
 import { watch } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { connect } from 'fenbu/coordination'
@@ -22,14 +22,16 @@ const WRITES = {
   large: { count: 1, data: new Uint8Array(512 * 1024), nodes: 1 },
 }
 const PAUSE_MS = 10
+/** As docs/guide/coordination.md advises where servers share cores. It also counts all collecting as the loop's own time. */
+const NODE_FLAG = '--single-threaded-gc'
 const GOAL_MS = 10
 const LOOK_MS = 100
 const CALL_MS = 120_000
-const ROUNDS = { full: 1, quick: 1 }
+const ROUNDS = { full: 3, quick: 1 }
 
 export async function run({ log, quick }) {
   const nodes = quick ? NODES.quick : NODES.full
-  const servers = await startFenbu(3)
+  const servers = await startFenbu(3, [NODE_FLAG])
   const bystander = fork(new URL('./coordination/bystander.js', import.meta.url))
   const leader = await servers.leader()
   const places = [leader, (leader + 1) % 3, (leader + 2) % 3]
@@ -61,7 +63,7 @@ export async function run({ log, quick }) {
       servers.signal(behind, 'SIGSTOP')
       // What was in the log before the last but one is no longer there; the first may be under way already.
       for (let i = 0; i < 3; i++) await writeDuring(client, nodes, WRITES.large, newSnapshot(servers, steady))
-      servers.signal(behind, 'SIGCONT')
+      await wakeForSnapshot(servers, behind)
       await phase('sent, installed and loaded', WRITES.small, () => caughtUp(servers, behind, leader))
     }
     return { bench: 'snapshot', nodes, phases, elections: (await epoch()) - firstEpoch }
@@ -96,10 +98,11 @@ export function report({ nodes, phases, elections }) {
   ]
   return `${table(head, rows)}
 
-A tree of ${nodes} nodes on three servers, while ${WRITES.small.count} writes of 1 KiB are made every ${PAUSE_MS} ms; elections meanwhile: ${elections}.
-For each round, the longest time in ms for which an event loop did nothing else; the goal is ${GOAL_MS}. The servers and the client share
-the cores of one machine: the time for which the thread of the loop waited for a core, or the whole machine stood still (as the idle
-process shows), is left out, and included in brackets. Who installs a snapshot is watched until it has caught up with the log, too.`
+A tree of ${nodes} nodes on three servers (\`node ${NODE_FLAG}\`); a client makes ${WRITES.small.count} writes of 1 KiB all over it, and
+as many ${PAUSE_MS} ms after their answers. Elections meanwhile: ${elections}. For each round, the longest time in ms by which a timer of the
+event loop was late; the goal is ${GOAL_MS}. In brackets: by the clock. Before them: without the time in which the thread waited for a
+core (all share one machine) or the whole machine stood still, as the idle process shows. On a machine of its own a server
+would lie between the two. Who installs a snapshot is watched from its first part until it has caught up with the log.`
 }
 
 const pathOf = (number) => `/${number % FOLDERS}/node-${number}`
@@ -144,12 +147,18 @@ async function newSnapshot(servers, places) {
 
 /** Until it has what the leader had a moment before. */
 async function caughtUp(servers, place, leader) {
-  let hasArrived = false
-  const watcher = watch(servers.snapshotFolder(place), (_, name) => {
-    hasArrived ||= name === 'arrived'
-  })
   for (let zxid = 0n; zxid === 0n || (await servers.zxid(place)) < zxid; await delay(LOOK_MS))
     zxid = await servers.zxid(leader)
-  watcher.close()
-  if (!hasArrived) throw new Error('the follower has caught up without a snapshot')
+}
+
+/** Resolves when a snapshot begins to arrive, and fails if none does. */
+async function wakeForSnapshot(servers, place) {
+  const watcher = watch(servers.snapshotFolder(place))
+  const changes = on(watcher, 'change', { signal: AbortSignal.timeout(CALL_MS) })
+  servers.signal(place, 'SIGCONT')
+  try {
+    for await (const [, name] of changes) if (name.startsWith('arriving-')) return
+  } finally {
+    watcher.close()
+  }
 }
