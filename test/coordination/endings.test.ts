@@ -47,4 +47,23 @@ describe('sessions of many nodes that are closed together', () => {
   })
 })
 
+it('a client that closes its session behind answers which it has not taken yet gets them all', async () => {
+  const engine = await startEmbedded()
+  onTestFinished(() => engine.stop())
+  const { client } = await RawClient.join(engine.port)
+  await client.create('/large', new Uint8Array(1_000_000), 1)
+  const reads = 12
+  client.socket.pause().cork()
+  // The reads wait behind a write, so all that follows is taken before their answers fill the connection.
+  client.send(0, op.create, { path: '/first', data: null, acl: [OPEN], flags: 0 })
+  for (let xid = 1; xid <= reads; xid++) client.send(xid, op.getData, { path: '/large', watch: false })
+  client.send(reads + 1, op.create, { path: '/last', data: null, acl: [OPEN], flags: 0 })
+  client.send(reads + 2, op.closeSession, undefined)
+  client.socket.uncork()
+  await expect.poll(() => engine.server.status().ephemeralCount).toBe(0)
+  client.socket.resume()
+  for (let xid = 0; xid <= reads + 2; xid++) expect(await client.next()).toMatchObject({ xid, error: 0 })
+  await client.closed
+})
+
 const OPEN = { permissions: 31, id: { scheme: 'world', id: 'anyone' } }

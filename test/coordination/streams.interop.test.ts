@@ -29,6 +29,7 @@ interface Stream {
 
 /** One of the servers, the session that the stream before left there, and somebody who watches everything. */
 class Side {
+  readonly #name: string
   readonly #port: number
   readonly #zxidBase: bigint
   #left: { readonly sessionId: bigint; readonly password: Uint8Array } = NO_SESSION
@@ -36,7 +37,8 @@ class Side {
   #watcher: RawClient | undefined
   #lastZxid = 0n
 
-  constructor(port: number, zxidBase: bigint) {
+  constructor(name: string, port: number, zxidBase: bigint) {
+    this.#name = name
     this.#port = port
     this.#zxidBase = zxidBase
   }
@@ -92,7 +94,12 @@ class Side {
   async #until(client: RawClient, requests: readonly Request[], last: number): Promise<unknown[]> {
     const packets: unknown[] = []
     for (;;) {
-      const packet = await client.nextFrame()
+      const packet = await client.nextFrame().catch((cause) => {
+        throw new Error(
+          `${this.#name} has answered only ${shown(packets)} to ${shown(requests)} and ${last}`,
+          { cause },
+        )
+      })
       const view = new DataView(packet.buffer, packet.byteOffset, packet.byteLength)
       const xid = view.getInt32(0)
       const zxid = view.getBigInt64(4)
@@ -115,7 +122,7 @@ beforeAll(async () => {
   const [real, ours] = await Promise.all([startRealZooKeeper(), startEmbedded()])
   engines.push(real, ours)
   // The first reign of a server counts in the second epoch, ZooKeeper alone in the zeroth.
-  sides.push(new Side(real.port, 0n), new Side(ours.port, 1n << 32n))
+  sides.push(new Side('ZooKeeper', real.port, 0n), new Side('fenbu', ours.port, 1n << 32n))
   for (const side of sides) await side.watch()
 })
 

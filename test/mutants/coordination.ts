@@ -4,6 +4,15 @@ const TREE_STORIES = ['test/coordination/cluster-stories.sim.test.ts']
 
 export const COORDINATION_MUTANTS: readonly Mutant[] = [
   {
+    id: 'answers that wait are dropped when their session is closed',
+    file: 'src/coordination/core/serving/client-connection.ts',
+    find: 'if (this.#isLastTurn) return true',
+    replace: '',
+    why: 'A client would not hear that its last writes were done.',
+    tests: ['test/coordination/endings.test.ts'],
+    title: 'gets them all',
+  },
+  {
     id: 'tree: a connection outlives a snapshot',
     file: 'src/coordination/server/coordination-server.ts',
     find: 'onReplaced: () => shared.replaced()',

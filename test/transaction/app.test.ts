@@ -51,15 +51,16 @@ describe('the transactions of an application', () => {
     interface Account {
       add(amount: number): Promise<void>
     }
-    const [counter, vault] = [app.service<Account>('counter'), app.service<Account>('vault')]
     const slips = app.queue<number>('slips')
     await app.provide('counter', {
       add: (amount: number) => slips.send(amount, { headers: currentStep().metadata }),
     })
-    await slips.consume(stepHandler((amount) => vault.with(currentStep()).add(amount)))
     await app.provide('vault', {
       add: app.transactions.guarded(right, (tx, amount: number) => add(tx, right, amount)),
     })
+    // Not earlier: a list that was read empty is read again only after a pause.
+    const [counter, vault] = [app.service<Account>('counter'), app.service<Account>('vault')]
+    await slips.consume(stepHandler((amount) => vault.with(currentStep()).add(amount)))
     const credit = app.transactions.step('credit', {
       action: (amount: number, call) => counter.with(call).add(amount),
       cancel: (amount, call) => counter.with(call).add(-amount),

@@ -72,6 +72,8 @@ export class ClientConnection implements Proposing, SessionOwner {
   #heldChange: (() => void) | undefined
   /** The rest of what waits is answered when the others had their turn. */
   #isAnsweringLater = false
+  /** Its own close was applied, and the connection ends with the session: no answer can wait any longer. */
+  #isLastTurn = false
 
   constructor(connection: ClientLink, coordinator: Coordinator) {
     this.#connection = connection
@@ -360,6 +362,9 @@ export class ClientConnection implements Proposing, SessionOwner {
     }
     const waiting = this.#pending.find(number)
     if (waiting) waiting.reply = { zxid, error, body: new Uint8Array(body) }
+    if (waiting?.kind !== 'close') return
+    this.#isLastTurn = true
+    this.#answerWaiting()
   }
 
   /** Answers from the front whatever can be answered. */
@@ -394,6 +399,7 @@ export class ClientConnection implements Proposing, SessionOwner {
   #mayAnswer(): boolean {
     if (this.#connection.unsentBytes > FLUSH_BYTES) this.#connection.flush()
     if (this.#state === 'closed' || this.#isDismissed) return false
+    if (this.#isLastTurn) return true
     return this.#urgentReads > 0 || !(this.#connection.choked || this.#isAnsweringLater)
   }
 
