@@ -3,7 +3,6 @@ import { sqlitePathOf } from '../engines/index.ts'
 import type { Database } from './database.ts'
 import { databasesOf } from './databases.ts'
 import type { Holder } from './decisions.ts'
-import { txError } from './errors.ts'
 import { checkIdentities, reachOf } from './identities.ts'
 import { openDecisions } from './open-decisions.ts'
 import {
@@ -11,7 +10,7 @@ import {
   resolveTransactionsOptions,
   type TransactionsOptions,
 } from './options.ts'
-import { preparedIn, withSession } from './session.ts'
+import { checkThatItPrepares, preparedIn, withSession } from './session.ts'
 import { NODE_FILE_WORLD } from './sqlite/file-world.ts'
 import { SqliteDialect } from './sqlite/sqlite-dialect.ts'
 import { Transactions } from './transactions.ts'
@@ -90,10 +89,4 @@ function checkThatLogIsApart({ log, databases }: ResolvedTransactionsOptions): v
   const files = Object.values(databases).flatMap((handle) => ('path' in handle ? [handle.path] : []))
   if (file !== undefined && files.includes(file))
     throw invalidOption('transaction connect', 'log', file, 'an SQLite file that is none of the databases')
-}
-
-async function checkThatItPrepares(database: Database): Promise<void> {
-  const why = await withSession(database, (session) => database.dialect.whyNot(session))
-  if (why === undefined) return
-  throw txError('TX_PREPARE_DISABLED', `${database.name} cannot take part with others: ${why}`)
 }

@@ -17,6 +17,7 @@ export type TransactionErrorCode =
   | 'TX_LOG_COPIED'
   | 'TX_PART_FORGOTTEN'
   | 'TX_KEY_REUSED'
+  | 'TX_NO_CALLER'
   | 'TX_NO_STEP'
   | 'TX_STEP_OVER'
   | 'TX_STEP_TWICE'
@@ -122,6 +123,11 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
     meaning: 'A request came under the key of another one, or a message under the id of another one.',
     remedy: 'Give each its own, and the same one only to its repetitions.',
   },
+  TX_NO_CALLER: {
+    outcome: 'not-executed',
+    meaning: 'A method of a participant was called, and not within a transaction of the caller.',
+    remedy: 'Give the client to transactions.service(), and call it within run(): stock.in(tx).take(sku).',
+  },
   TX_NO_STEP: {
     outcome: 'not-executed',
     meaning: 'A guarded function was called, and not by a step of a transaction.',
@@ -183,6 +189,8 @@ const CONFLICTS = [
   ...['55P03', '40P01', '40001'],
   'TX_CONFLICT',
   ...['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_DEADLOCK', 'ER_XA_RBDEADLOCK', 'ER_CHECKREAD'],
+  // A copy of the same call has the name of the part.
+  'ER_XAER_DUPID',
 ]
 
 export function isConflict(error: unknown): boolean {

@@ -7,6 +7,7 @@ import { checkIdentities, missingNames, reachOf } from './identities.ts'
 import { viewDecisions } from './open-decisions.ts'
 import type { TransactionsOptions } from './options.ts'
 import type { WaitingSaga } from './saga-log.ts'
+import { callerOf } from './services/protocol.ts'
 import { preparedIn, withSession } from './session.ts'
 import { NODE_WORLD, pause } from './world.ts'
 
@@ -24,9 +25,11 @@ export interface InDoubt {
   /**
    * `under-way`: its process lives and has not decided. `committed`: decided, and not yet told. `aborted`: rolled back, and
    * its steps are not all cancelled. `abandoned`: its process ended without a decision, so the next one rolls it back.
-   * `unknown`: this log has never heard of who began it.
+   * `unknown`: this log has never heard of who began it. `called`: a part of the transaction `caller`.
    */
-  readonly state: 'under-way' | 'committed' | 'aborted' | 'abandoned' | 'unknown'
+  readonly state: 'under-way' | 'committed' | 'aborted' | 'abandoned' | 'unknown' | 'called'
+  /** The transaction of another service, which has called this one and decides in its own log. */
+  readonly caller?: string
   /** Databases that were not given here. Only who knows them too takes over what the process has left. */
   readonly missing: readonly string[]
 }
@@ -114,7 +117,9 @@ function judged(
   gid: TransactionId,
   holders: readonly Holder[],
   isCommitted: boolean,
-): Pick<InDoubt, 'state' | 'missing'> {
+): Pick<InDoubt, 'state' | 'missing' | 'caller'> {
+  const caller = callerOf(gid)
+  if (caller) return { state: 'called', missing: [], caller }
   const { coordinator, epoch } = parseTransactionId(gid)!
   const holder = holders.find(({ name }) => name === coordinator)
   if (holder === undefined) return { state: 'unknown', missing: [] }
@@ -142,7 +147,7 @@ export async function heldBy(
  * that the databases have no other log may say this: the other one may have decided to commit.
  */
 export async function rollBackUnknown(targets: Targets): Promise<number> {
-  return endUnknown(targets, await listInDoubt(targets), 'abort')
+  return endByHand(targets, await listInDoubt(targets), 'unknown', 'abort')
 }
 
 /**
@@ -151,17 +156,31 @@ export async function rollBackUnknown(targets: Targets): Promise<number> {
  */
 export async function commitUnknown(targets: Targets, gid: string): Promise<boolean> {
   const found = (await listInDoubt(targets)).filter((each) => each.gid === gid)
-  return (await endUnknown(targets, found, 'commit')) > 0
+  return (await endByHand(targets, found, 'unknown', 'commit')) > 0
 }
 
-async function endUnknown(
+/**
+ * Ends a part whose caller never will, and returns whether it was there. Only who knows how that transaction has ended may
+ * say this; a caller that has decided otherwise reports `TX_PART_FORGOTTEN`.
+ */
+export async function endCalledPart(
+  targets: Targets,
+  name: string,
+  decision: 'commit' | 'abort',
+): Promise<boolean> {
+  const found = (await listInDoubt(targets)).filter(({ gid }) => gid === name)
+  return (await endByHand(targets, found, 'called', decision)) > 0
+}
+
+async function endByHand(
   targets: Targets,
   found: readonly InDoubt[],
+  only: InDoubt['state'],
   decision: 'commit' | 'abort',
 ): Promise<number> {
-  const unknown = found.filter(({ state }) => state === 'unknown')
+  const chosen = found.filter(({ state }) => state === only)
   const databases = [...databasesOf(targets.databases).values()]
-  for (const { gid, databases: names } of unknown)
+  for (const { gid, databases: names } of chosen)
     for (const database of databases.filter(({ name }) => names.includes(name))) {
       const branch = Branch.found(database, gid as TransactionId)
       for (let waitedMs = 0; !(await branch[decision]()); waitedMs += RETRY_MS) {
@@ -169,5 +188,5 @@ async function endUnknown(
         await pause(NODE_WORLD, RETRY_MS)
       }
     }
-  return unknown.length
+  return chosen.length
 }

@@ -4,6 +4,7 @@ export { type TransactionErrorCode, TX_ERRORS, TxAborted, TxOutcomeUnknown } fro
 export type { DatabaseHandle, KyselyInstance, MysqlPool, PostgresPool, SessionOf } from './handle.ts'
 export {
   commitUnknown,
+  endCalledPart,
   forgetDatabase,
   forgetSteps,
   heldBy,
@@ -14,6 +15,9 @@ export {
 export type { Transaction } from './open-transaction.ts'
 export type { KeysOptions, RunOptions, TransactionsOptions } from './options.ts'
 export type { EventTopic } from './outbox.ts'
+export type { ParticipantMethods, ParticipantOf } from './services/participant.ts'
+export type { Participant } from './services/protocol.ts'
+export type { ParticipatingService } from './services/remote-service.ts'
 export { openSqlite, type SqliteClient, type SqliteDatabase } from './sqlite/sqlite-file.ts'
 export { currentStep, type StepCall } from './steps/running-step.ts'
 export type { Step, StepFunctions } from './steps/step.ts'

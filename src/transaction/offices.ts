@@ -4,6 +4,7 @@ import type { Decisions, HeldOffice } from './decisions.ts'
 import { txError } from './errors.ts'
 import { fewAtATime } from './few-at-a-time.ts'
 import { Office, type OfficeOptions } from './office.ts'
+import { callerOf } from './services/protocol.ts'
 import { preparedIn } from './session.ts'
 import { type TransactionWorld, within } from './world.ts'
 
@@ -196,7 +197,8 @@ export class Offices {
       }
       const prepared = await within(this.#world, this.#options.commitTimeoutMs, preparedIn(database), late)
       this.#unseen.delete(what)
-      return prepared
+      // Those are decided by other services, in logs of their own.
+      return prepared.filter(({ transaction }) => callerOf(transaction) === undefined)
     } catch (error) {
       this.#unseen.set(what, error)
       return undefined

@@ -22,7 +22,8 @@ export interface Transaction {
   use<Handle extends DatabaseHandle>(database: Handle): Promise<SessionOf<Handle>>
   /**
    * The event leaves once the transaction has committed, and never if it does not: at least once, each time under the same
-   * `messageId`. The topic is one of those that `connect` was given; the event is what JSON can say.
+   * `messageId`, with the `gid` in the header `fenbu-gid`.
+   * The topic is one of those that `connect` was given; the event is what JSON can say.
    */
   publish<Event>(topic: EventTopic<Event>, event: Event): Promise<void>
   /**
@@ -44,10 +45,14 @@ export class OpenTransaction implements Transaction, Work {
   readonly publishedIn: Set<string> = new Set()
   /** The last database in which it could not begin. */
   refusedBy: string | undefined
+  /** Other services that no longer had their promise when they were told to commit. */
+  readonly goneInServices: string[] = []
+  /** Names its parts and events. It is not the `gid` where that belongs to a caller. */
+  readonly #name: TransactionId
   /** Those of the branches that have their connection. */
   readonly #begun: Branch[] = []
   #events = 0
-  readonly #office: Office
+  readonly #office: Office | undefined
   readonly #databases: ReadonlyMap<DatabaseHandle, Database>
   readonly #topics: ReadonlyMap<string, EventTopic>
   readonly #steps: Steps
@@ -62,13 +67,14 @@ export class OpenTransaction implements Transaction, Work {
 
   constructor(
     gid: TransactionId,
-    office: Office,
+    office: Office | undefined,
     databases: ReadonlyMap<DatabaseHandle, Database>,
     topics: ReadonlyMap<string, EventTopic>,
     steps: Steps,
     limits: PartLimits,
   ) {
     this.gid = gid
+    this.#name = gid
     this.#office = office
     this.#databases = databases
     this.#topics = topics
@@ -88,7 +94,7 @@ export class OpenTransaction implements Transaction, Work {
       throw invalidOption('tx.publish', 'topic', topic.name, 'what connect() was given under topics')
     const text = JSON.stringify(event)
     if (text === undefined) throw invalidOption('tx.publish', 'event', event, 'what JSON can say')
-    const messageId = `${this.gid}/${++this.#events}`
+    const messageId = `${this.#name}/${++this.#events}`
     const databases = [...this.#databases.values()]
     // If it can be helped, no further database has to take part for the sake of an event.
     const database = databases.find(({ name }) => this.branches.has(name)) ?? databases[0]!
@@ -184,13 +190,13 @@ export class OpenTransaction implements Transaction, Work {
 
   #begin(database: Database): Promise<Branch> {
     checkNotHeld(database)
-    const branch = Branch.begin(database, this.gid, this, this.#limits)
+    const branch = Branch.begin(database, this.#name, this, this.#limits)
     this.branches.set(database.name, branch)
     // If the transaction has ended meanwhile, the office ends this part too.
     branch.then(
       (begun) => {
         this.#begun.push(begun)
-        this.#office.enlist(this.gid, database.name, begun)
+        this.#office?.enlist(this.gid, database.name, begun)
       },
       () => {
         this.refusedBy = database.name

@@ -2,13 +2,21 @@ import { claimMsOf } from './claim.ts'
 import { Relay } from './core/index.ts'
 import type { Database, Session } from './database.ts'
 import { promised, tell } from './promised.ts'
+import { callerOf } from './services/protocol.ts'
 import { withSession } from './session.ts'
 import type { EventRow, EventTable } from './tables.ts'
 
 /** What is used of a topic of `fenbu/mq`. */
 export interface EventTopic<Event = never> {
   readonly name: string
-  publish(event: Event, options: { readonly messageId: string; readonly timeoutMs: number }): Promise<void>
+  publish(
+    event: Event,
+    options: {
+      readonly messageId: string
+      readonly headers: { readonly 'fenbu-gid': string }
+      readonly timeoutMs: number
+    },
+  ): Promise<void>
 }
 
 /** Message id, topic, event as JSON. */
@@ -78,7 +86,11 @@ export class Outbox {
   }
 
   async #publish({ message_id: messageId, topic, event }: EventRow): Promise<void> {
-    await this.#topics.get(topic)!.publish(JSON.parse(event) as never, { messageId, timeoutMs: SEND_MS })
+    const name = messageId.slice(0, messageId.lastIndexOf('/'))
+    const headers = { 'fenbu-gid': callerOf(name) ?? name }
+    await this.#topics
+      .get(topic)!
+      .publish(JSON.parse(event) as never, { messageId, headers, timeoutMs: SEND_MS })
   }
 
   #ask<Result>(action: (events: EventTable, session: Session) => Promise<Result>): Promise<Result> {

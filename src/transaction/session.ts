@@ -25,6 +25,12 @@ export function preparedIn(database: Database): Promise<readonly Prepared[]> {
   return withSession(database, (session) => database.dialect.prepared(session, database.name))
 }
 
+export async function checkThatItPrepares(database: Database): Promise<void> {
+  const why = await withSession(database, (session) => database.dialect.whyNot(session))
+  if (why === undefined) return
+  throw txError('TX_PREPARE_DISABLED', `${database.name} cannot take part with others: ${why}`)
+}
+
 async function opened(database: Database): Promise<Session> {
   try {
     return await database.open()

@@ -7,6 +7,7 @@ import {
   shownError,
   type Timer,
 } from '../base/index.ts'
+import type { Client } from '../rpc/index.ts'
 import { Barrier } from './barrier.ts'
 import type { Branch } from './branch.ts'
 import type { Database } from './database.ts'
@@ -20,6 +21,11 @@ import { Offices } from './offices.ts'
 import { OpenTransaction, type Transaction } from './open-transaction.ts'
 import { checkRunOptions, type ResolvedTransactionsOptions, type RunOptions } from './options.ts'
 import { type EventTopic, Outbox } from './outbox.ts'
+import { CalledParts, type PartHost } from './services/called-parts.ts'
+import { CalledTransaction } from './services/called-transaction.ts'
+import { type ParticipantMethods, type ParticipantOf, participantOf } from './services/participant.ts'
+import type { Participant } from './services/protocol.ts'
+import { type ParticipatingService, RemoteService } from './services/remote-service.ts'
 import { alone, isWanted } from './steps/guard.ts'
 import { runningStep } from './steps/running-step.ts'
 import type { Step, StepFunctions } from './steps/step.ts'
@@ -45,6 +51,7 @@ export class Transactions implements AsyncClosable {
   readonly #topics: ReadonlyMap<string, EventTopic>
   /** By database; none where nothing is published. */
   readonly #outboxes: ReadonlyMap<string, Outbox>
+  readonly #calledParts: CalledParts[] = []
   #poll: Timer | undefined
   readonly #running = new Set<Promise<unknown>>()
   #closing: Promise<void> | undefined
@@ -111,8 +118,12 @@ export class Transactions implements AsyncClosable {
   }
 
   #barrierOf(where: string, handle: DatabaseHandle): Barrier {
+    return new Barrier(this.#databaseOf(where, handle), this.#world.clock)
+  }
+
+  #databaseOf(where: string, handle: DatabaseHandle): Database {
     const database = this.#databases.get(handle)
-    if (database) return new Barrier(database, this.#world.clock)
+    if (database) return database
     throw invalidOption(where, 'database', handle, 'what connect() was given under databases')
   }
 
@@ -195,6 +206,54 @@ export class Transactions implements AsyncClosable {
     }
   }
 
+  /**
+   * A service whose methods work in `database` within the transactions of their callers (see `service`). What a method has
+   * done is prepared before it answers, and stays invisible and locked until the caller commits or rolls back.
+   *
+   * ```ts
+   * await app.provide('stock', transactions.participant(stockPool, {
+   *   async take(tx, sku: string) {
+   *     await (await tx.use(stockPool)).query('update sku set pieces = pieces - 1 where id = $1', [sku])
+   *   },
+   * }))
+   * ```
+   */
+  participant<Methods extends ParticipantMethods>(
+    database: DatabaseHandle,
+    methods: Methods,
+  ): ParticipantOf<Methods> {
+    const own = this.#databaseOf('participant', database)
+    const host: PartHost = {
+      owner: this,
+      open: (name) => {
+        if (this.#closing) throw txError('TX_UNAVAILABLE', `${name} was not begun: close() was called`)
+        return new CalledTransaction(
+          own,
+          name,
+          undefined,
+          this.#databases,
+          this.#topics,
+          this.#steps,
+          this.#options,
+        )
+      },
+      run: (work) => this.#start(work),
+      sendEvents: () => this.#outboxes.get(own.name)?.wake(),
+    }
+    const parts = new CalledParts(own, host, this.#options, this.#world)
+    this.#calledParts.push(parts)
+    return participantOf(parts, methods)
+  }
+
+  /**
+   * Lets a `participant` of another process take part: `stock.in(tx).take(sku)`. To be called once, at the start: every
+   * process that is connected to the log and has a service of this name tells it how transactions ended, whoever began them.
+   */
+  service<Service extends Participant>(name: string, client: Client<Service>): ParticipatingService<Service> {
+    const participant = client as unknown as Client<Participant>
+    return new RemoteService<Service>(name, participant, this.#steps, this.#options, this.#world)
+  }
+
   /** Waits for the transactions that are running, and for a moment for their events to leave: before a broker is closed. */
   async flush(): Promise<void> {
     await Promise.allSettled(this.#running)
@@ -214,6 +273,7 @@ export class Transactions implements AsyncClosable {
 
   async #close(): Promise<void> {
     await Promise.allSettled(this.#running)
+    await Promise.all(this.#calledParts.map((parts) => parts.close()))
     this.#poll?.cancel()
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.close()))
     await this.#steps.close()
@@ -247,6 +307,7 @@ export class Transactions implements AsyncClosable {
       throw errorOf(begun, end, await Promise.all(transaction.branches.values()), office)
     await this.#settled(transaction)
     for (const name of transaction.publishedIn) this.#outboxes.get(name)!.wake()
+    if (transaction.goneInServices.length > 0) throw partForgotten(begun.id, transaction.goneInServices)
     const { goneIn } = transaction
     if (goneIn.length > 0 && (await office.isSurelyHeld())) throw partForgotten(begun.id, goneIn)
     return result

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { openSqlite } from '../../src/transaction/index.ts'
 import { openFileBank } from '../transaction/file-bank.ts'
+import { GID, openTrade } from '../transaction/services-contract.ts'
 import { EXIT, fenbu } from './command-line.ts'
 
 describe('fenbu tx', () => {
@@ -18,6 +19,22 @@ describe('fenbu tx', () => {
     const { stderr } = await fenbu(...list, '--database', 'stock=mariadb://me:secret@localhost/stock')
     expect(stderr).toContain('stock=mariadb:')
     expect(stderr).not.toContain('secret')
+  })
+
+  it.each([
+    ['--commit-part', 90],
+    ['--roll-back-part', 100],
+  ])('explains the part of a caller, and ends it only with %s', async (flag, balance) => {
+    const { right } = await openFileBank()
+    const { part, targets, books } = await openTrade(right)
+    await part.take(10)
+    const tx = (...words: string[]) =>
+      fenbu('tx', ...words, '--log', targets.log, '--database', `stock=sqlite:${right.path}`)
+    expect((await tx('resolve', '--roll-back-unknown')).stdout).toBe('0 finished\n')
+    const { stdout } = await tx('show', GID)
+    expect(stdout).toMatch(new RegExp(`another service.* to decide ${GID}.*rows of account.*${flag}`, 's'))
+    expect((await tx('resolve', flag, stdout.split(/\s+/)[1]!)).stdout).toBe('1 finished\n')
+    expect(await books()).toEqual([100, balance, 0])
   })
 
   it('takes another database under a known name only when it is told to', async () => {

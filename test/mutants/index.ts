@@ -19,6 +19,7 @@ import { SIM_MUTANTS } from './sim.ts'
 import { STORAGE_MUTANTS } from './storage.ts'
 import { TRANSACTION_MUTANTS } from './transaction.ts'
 import { TRANSACTION_CORE_MUTANTS } from './transaction-cores.ts'
+import { TRANSACTION_SERVICE_MUTANTS } from './transaction-services.ts'
 
 export const MUTANTS: readonly Mutant[] = [
   ...STORAGE_MUTANTS,
@@ -41,4 +42,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...DECISION_MUTANTS,
   ...TRANSACTION_MUTANTS,
   ...TRANSACTION_CORE_MUTANTS,
+  ...TRANSACTION_SERVICE_MUTANTS,
 ]

@@ -28,7 +28,10 @@ describe('the transactions of an application', () => {
     const heard: unknown[] = []
     await other
       .topic('moved')
-      .subscribe('audit', (event, { messageId }) => void heard.push([event, messageId]))
+      .subscribe(
+        'audit',
+        (event, { messageId, headers }) => void heard.push([event, messageId, headers['fenbu-gid']]),
+      )
     const work = async (tx: Transaction): Promise<string> => {
       await add(tx, left, -10)
       await add(tx, right, 10)
@@ -41,7 +44,7 @@ describe('the transactions of an application', () => {
       app.close(),
     ])
     expect([again, await balances()]).toEqual([gid, [90, 110]])
-    await expect.poll(() => heard).toEqual([[10, `${gid}/1`]])
+    await expect.poll(() => heard).toEqual([[10, `${gid}/1`, gid]])
     await expect(app.transaction(work)).rejects.toMatchObject({ code: 'TX_UNAVAILABLE' })
     expect(() => other.transaction).toThrow(expect.objectContaining({ code: 'APP_NOT_CONNECTED' }))
   })

@@ -6,10 +6,12 @@ import { databaseOf } from '../../src/transaction/handle.ts'
 import { connect, type DatabaseHandle, listInDoubt } from '../../src/transaction/index.ts'
 import { withSession } from '../../src/transaction/session.ts'
 import { startRealMariaDb } from '../interop/real-mariadb.ts'
-import { type Bank, type BankServer, interrupt, startBankServer } from './bank.ts'
+import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from './bank.ts'
 import { frozen } from './frozen.ts'
+import { itSurvivesKilledServices } from './killed-service.ts'
 import { itFinishesForAKilledWorker } from './killed-worker.ts'
-import { openMixedBank } from './mixed-bank.ts'
+import { mysqlPoolOf, openMixedBank } from './mixed-bank.ts'
+import { itTakesPartForCallers, itTakesSeveralCalls } from './services-contract.ts'
 
 let server: BankServer
 let mariadb: Awaited<ReturnType<typeof startRealMariaDb>>
@@ -225,6 +227,20 @@ describe.each(BANKS)('a process that works in the second of %s and is killed wit
   itFinishesForAKilledWorker(async () => {
     const { urls, right } = await open()
     return [urls.right, right]
+  })
+})
+
+describe.each(BANKS)('a part across services in the second of %s', (_, open) => {
+  itTakesPartForCallers(async () => (await open()).right)
+  itTakesSeveralCalls(async () => (await open()).right)
+  describe('survives kill -9 of', () => {
+    itSurvivesKilledServices(async (count) => {
+      const url = (await open()).urls.right
+      return Array.from({ length: count }, () => [
+        url,
+        url.startsWith('mysql') ? mysqlPoolOf(url) : poolOf(url),
+      ])
+    })
   })
 })
 

@@ -72,7 +72,7 @@ export function interruptMysql(
   return interruption
 }
 
-function mysqlPoolOf(uri: string): mysql.Pool {
+export function mysqlPoolOf(uri: string): mysql.Pool {
   const pool = mysql.createPool({ uri, connectionLimit: 10 })
   onTestFinished(() => pool.end())
   return pool

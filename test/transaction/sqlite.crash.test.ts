@@ -6,6 +6,7 @@ import { connect, forgetDatabase, listInDoubt, openSqlite } from '../../src/tran
 import type { SqliteFile } from '../../src/transaction/sqlite/sqlite-file.ts'
 import { type FileBank, move, openFileBank, openFiles } from './file-bank.ts'
 import { frozen } from './frozen.ts'
+import { itSurvivesKilledServices } from './killed-service.ts'
 import { itFinishesForAKilledWorker } from './killed-worker.ts'
 
 interface CrashPoint {
@@ -165,6 +166,13 @@ describe('a process that works in an SQLite file and is killed with -9', () => {
   itFinishesForAKilledWorker(async () => {
     const { right } = await openFileBank()
     return [`sqlite:${right.path}`, right]
+  })
+})
+
+describe('kill -9 in transactions across services with SQLite files, of', () => {
+  itSurvivesKilledServices(async (count) => {
+    const banks = await Promise.all(Array.from({ length: count }, openFileBank))
+    return banks.map(({ right }) => [`sqlite:${right.path}`, right])
   })
 })
 

@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { Command } from 'commander'
+import { Command, Option } from 'commander'
 import type { DatabaseHandle, InDoubt, Transactions } from '../../transaction/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
@@ -15,6 +15,8 @@ interface ResolveFlags extends Flags {
   readonly timeoutMs: number
   readonly rollBackUnknown?: true
   readonly commitUnknown?: string
+  readonly commitPart?: string
+  readonly rollBackPart?: string
   readonly replaced?: string
   readonly stepsDone?: string
 }
@@ -32,6 +34,7 @@ const STATES: Readonly<Record<InDoubt['state'], string>> = {
   aborted: 'it was rolled back, and these steps are not cancelled yet',
   abandoned: 'its process ended before it decided: it will be rolled back',
   unknown: 'this log does not know who began it: nobody will end it',
+  called: 'it waits for another service, which has called this one, to decide',
 }
 
 /** Only the application has their functions. */
@@ -47,6 +50,9 @@ const WHAT_TO_DO: Readonly<Record<InDoubt['state'], string>> = {
   unknown:
     'Look for another log that these databases have had. If there is none: fenbu tx resolve --roll-back-unknown; ' +
     'but if another database shows its changes: fenbu tx resolve --commit-unknown TRANSACTION',
+  called:
+    'Keep both services running: the caller tells this one, and fenbu tx show with its log says why it has not. ' +
+    'Only if it never will: fenbu tx resolve --commit-part TRANSACTION, or --roll-back-part TRANSACTION',
 }
 
 const EXAMPLES = `
@@ -90,6 +96,13 @@ export function txCommand(): Command {
           '--replaced <name>',
           'the database that had this name is gone for good, with its promises; :log for the original of a copied log',
         )
+        .addOption(
+          new Option(
+            '--commit-part <transaction>',
+            'commit what a caller has committed and will never tell',
+          ).conflicts('rollBackPart'),
+        )
+        .option('--roll-back-part <transaction>', 'roll back what a caller has not committed and never will')
         .option('--steps-done <transaction>', 'forget its steps: you have done by hand what they could not')
         .action((flags: ResolveFlags) => withPools(flags, (targets) => resolve(targets, flags))),
     )
@@ -122,7 +135,8 @@ function sinceOf({ sinceMs }: InDoubt): string {
   return sinceMs === undefined ? '-' : new Date(sinceMs).toISOString()
 }
 
-function stateOf({ state, missing, problem }: InDoubt): string {
+function stateOf({ state, missing, problem, caller }: InDoubt): string {
+  if (caller !== undefined) return `${STATES[state]} ${caller}`
   const others = state === 'committed' || state === 'abandoned' ? missing : []
   const why = problem === undefined ? '' : ` (${problem})`
   return others.length === 0
@@ -141,14 +155,15 @@ const IN_A_DATABASE = /^fenbu:(.+):[\w-]+$/
 async function show(targets: Targets, name: string): Promise<void> {
   const { heldBy, listInDoubt } = await import('../../transaction/index.ts')
   const gid = IN_A_DATABASE.exec(name)?.[1] ?? name
-  const found = (await listInDoubt(targets)).find((each) => each.gid === gid)
+  const all = await listInDoubt(targets)
+  const found = all.find((each) => each.gid === gid) ?? all.find(({ caller }) => caller === gid)
   if (found === undefined) {
     process.stdout.write(`${gid} is not in doubt: these databases have ended it, or never heard of it\n`)
     return
   }
   const held = Object.entries(await heldBy(found, targets.databases))
   const lines = [
-    ['transaction', gid],
+    ['transaction', found.gid],
     ['since', sinceOf(found)],
     ['state', stateOf(found)],
     ...held.map(([database, { tables, owner }]) => [database, `holds rows of ${tables.join()} for ${owner}`]),
@@ -165,6 +180,13 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
   if (stepsDone !== undefined) {
     const isForgotten = await transaction.forgetSteps(targets.log, stepsDone)
     process.stdout.write(isForgotten ? '1 finished\n' : `no step of ${stepsDone} waits for a decision\n`)
+    return
+  }
+  const part = flags.commitPart ?? flags.rollBackPart
+  if (part !== undefined) {
+    if (!(await transaction.endCalledPart(targets, part, flags.commitPart ? 'commit' : 'abort')))
+      throw cliError('CLI_ARGUMENT_INVALID', `${part} waits for no caller: name it as fenbu tx list does`)
+    process.stdout.write('1 finished\n')
     return
   }
   if (commitUnknown !== undefined) {

@@ -65,7 +65,9 @@ export class Attempts {
     random: () => number,
     fits: ((member: Instance) => boolean) | undefined,
   ): Attempt | undefined {
-    return this.#begin(nowMs, random, this.#tried, fits, false)
+    const last = this.#call.request.sticky?.instanceId
+    const again = last !== undefined && this.#count === 0 ? this.#beginAtLast(last, nowMs, random) : undefined
+    return again ?? this.#begin(nowMs, random, this.#tried, fits, false)
   }
 
   /** A further one beside those under way, at an instance that has none of them. */
@@ -113,7 +115,9 @@ export class Attempts {
     handlerMicros: number | undefined,
     nowMs: number,
   ): number {
-    const { policy } = this.#call.request
+    const { policy, sticky } = this.#call.request
+    if (sticky !== undefined && outcome !== 'withdrawn')
+      sticky.instanceId = outcome === 'ok' || outcome === 'error' ? attempt.instance.id : undefined
     const durationMs = attempt.end(result, outcome, handlerMicros, nowMs)
     policy.governance.onEnd(attempt.instance, nowMs, durationMs, outcome)
     if (outcome === 'ok') policy.latencies?.record(nowMs, durationMs)
@@ -145,6 +149,10 @@ export class Attempts {
       attempt.withdraw(reason)
       this.ended(attempt, result, outcome, undefined, nowMs)
     }
+  }
+
+  #beginAtLast(last: string, nowMs: number, random: () => number): Attempt | undefined {
+    return this.#begin(nowMs, random, NOTHING_TRIED, ({ id }) => id === last, false)
   }
 
   #begin(

@@ -310,6 +310,11 @@ export interface CallOptions {
   /** With `loadBalance: 'consistent-hash'`, calls with the same one go to the same instance. */
   readonly hashKey?: string
   /**
+   * Calls of this proxy, and of those that are made from it, go to the instance that has answered the last of them, as long
+   * as that is listed and answers. Default false.
+   */
+  readonly sticky?: boolean
+  /**
    * The lane it belongs to: instances whose metadata has this `tag` take it, if there are any, and so it is with the
    * calls that its handler makes. Default that of the call that is being handled; `false`: none.
    */
@@ -333,6 +338,7 @@ const CALL_OPTIONS = [
   'metadata',
   'key',
   'hashKey',
+  'sticky',
   'tag',
 ]
 
@@ -347,6 +353,7 @@ export interface ResolvedCallOptions {
   readonly metadataBytes: Uint8Array
   readonly key: string
   readonly hashKey: string | undefined
+  readonly sticky: Sticky | undefined
   /** Undefined: that of the call that is being handled. */
   readonly tag: string | false | undefined
 }
@@ -362,6 +369,7 @@ export function resolveCallOptions(
     readonly metadata: Metadata
     readonly key?: string
     readonly hashKey?: string | undefined
+    readonly sticky?: Sticky | undefined
     readonly tag?: string | false | undefined
   },
 ): ResolvedCallOptions {
@@ -387,6 +395,7 @@ export function resolveCallOptions(
     metadataBytes: encodeMetadata(metadata),
     key: stringOption(where, 'key', options.key, defaults.key ?? ''),
     hashKey: optionalText(where, 'hashKey', options.hashKey) ?? defaults.hashKey,
+    sticky: options.sticky === undefined ? defaults.sticky : stickyOption(where, options.sticky),
     tag,
   }
 }
@@ -426,4 +435,13 @@ function timeoutOption(where: string, value: unknown, fallback: number): number 
 
 function streamTimeoutOption(where: string, value: unknown, fallback: number): number {
   return wholeNumberOption(where, 'streamTimeoutMs', value, fallback, 1, STREAM_TIMEOUT_MS_MAX)
+}
+
+/** What the calls of a sticky proxy share: who has answered last. */
+export interface Sticky {
+  instanceId: string | undefined
+}
+
+function stickyOption(where: string, given: boolean): Sticky | undefined {
+  return booleanOption(where, 'sticky', given, false) ? { instanceId: undefined } : undefined
 }

@@ -3,7 +3,7 @@ import type { AmbientCall } from '../call-context.ts'
 import type { CallerCallbacks } from './callbacks.ts'
 import type { ErrorRevival } from './error-revival.ts'
 import type { Instance } from './instance.ts'
-import type { ResolvedCallOptions } from './options.ts'
+import type { ResolvedCallOptions, Sticky } from './options.ts'
 import type { MethodPolicy } from './policies.ts'
 import type { SentMetadata } from './sent-metadata.ts'
 import type { ServiceTarget } from './service-target.ts'
@@ -53,6 +53,7 @@ export interface Request {
   readonly key: string
   /** What routing looks at; undefined if nothing does. */
   readonly routed: RoutedCall | undefined
+  readonly sticky: Sticky | undefined
   /** Attempts that were made before, in the background. */
   readonly earlier: number
   /** Goes to nobody else, nor is another answer given instead; one call of a broadcast. */

@@ -285,6 +285,7 @@ class CallingClient implements RpcClient {
       parent,
       key: options.key,
       routed: routedCall(method, options, inherited[TAG_KEY], choices.routing.length > 0),
+      sticky: options.sticky,
       earlier: 0,
       only: called.only,
     }

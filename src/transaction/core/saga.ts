@@ -14,6 +14,8 @@ export interface SagaStep {
   readonly input: string
   /** Without that there is nothing to tell it when the transaction has committed. */
   readonly hasConfirm: boolean
+  /** Its work has not committed but is prepared, and keeps others waiting until it hears the decision. */
+  readonly holdsLocks?: true
 }
 
 /** A decided transaction, with the steps that are not known to have heard of it. */

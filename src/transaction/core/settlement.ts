@@ -52,13 +52,19 @@ export class Settlement {
     assert(this.#called.delete(number), `step ${number} was asked once`)
   }
 
+  /** Those that hold locks go first, and together: any other undoing may be waiting for them. */
+  #nextToCancel(): readonly SagaStep[] {
+    const holding = this.#left.filter(({ holdsLocks }) => holdsLocks)
+    return holding.length > 0 ? holding : this.#left.slice(-1)
+  }
+
   #goOn(out: SettlementOutput): void {
     if (this.#called.size > 0) return
     if (this.#problem !== undefined) out.postpone(this.#left, this.#problem)
     else if (this.#left.length === 0) out.forget()
     else {
       const { decision } = this.#saga
-      const next = decision === 'confirm' ? this.#left : this.#left.slice(-1)
+      const next = decision === 'confirm' ? this.#left : this.#nextToCancel()
       for (const { number } of next) this.#called.add(number)
       for (const step of next) out.call(step, decision)
     }

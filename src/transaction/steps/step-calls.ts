@@ -38,14 +38,17 @@ export class StepCalls {
     this.#gid = gid
   }
 
-  async call<Input, Result>({ name, functions }: Step<Input, Result>, input: Input): Promise<Result> {
+  async call<Input, Result>(
+    { name, functions, ...traits }: Step<Input, Result>,
+    input: Input,
+  ): Promise<Result> {
     this.#underWay++
     try {
       const text = JSON.stringify(input)
       if (text === undefined) throw invalidOption('tx.call', 'input', input, 'what JSON can say')
       this.#checkThatItGoesOn()
       const number = this.#steps.length + 1
-      this.#steps.push({ number, name, input: text, hasConfirm: functions.confirm !== undefined })
+      this.#steps.push({ number, name, input: text, hasConfirm: functions.confirm !== undefined, ...traits })
       await this.#add([...this.#steps])
       this.#checkThatItGoesOn()
       return await this.#actions.run(this.#gid, number, (call) =>

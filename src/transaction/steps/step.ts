@@ -22,6 +22,8 @@ export interface StepFunctions<Input, Result> {
 /** What `tx.call` takes; made by `transactions.step`. */
 export interface Step<Input, Result> {
   readonly name: string
+  /** @internal */
+  readonly holdsLocks?: true
   readonly functions: StepFunctions<Input, Result>
 }
 

@@ -67,14 +67,18 @@ export class Steps {
     this.database = sagaDatabase(log, this.#actions, (saga) => this.#tell(saga))
   }
 
-  define<Input, Result>(name: string, functions: StepFunctions<Input, Result>): Step<Input, Result> {
+  define<Input, Result>(
+    name: string,
+    functions: StepFunctions<Input, Result>,
+    traits: Pick<SagaStep, 'holdsLocks'> = {},
+  ): Step<Input, Result> {
     if (typeof name !== 'string' || name === '' || this.#known.has(name))
       throw invalidOption('step', 'name', name, 'a text that no other step has')
     checkRecord(`step ${name}`, 'functions', functions, '{ action, cancel }, and confirm if there is any')
     checkFunction(`step ${name}`, 'action', functions.action)
     checkFunction(`step ${name}`, 'cancel', functions.cancel)
     if (functions.confirm !== undefined) checkFunction(`step ${name}`, 'confirm', functions.confirm)
-    const step = { name, functions }
+    const step = { name, functions, ...traits }
     this.#known.set(name, step)
     // Others may have left some that only this process knows.
     if (this.#known.size === 1) this.#lookLater()

@@ -1,0 +1,56 @@
+import type { TransactionId } from '../../atomic-commit/index.ts'
+import { checkFunction, checkRecord, invalidOption } from '../../base/index.ts'
+import { runningCall } from '../../rpc/index.ts'
+import { txError } from '../errors.ts'
+import type { Transaction } from '../open-transaction.ts'
+import type { CalledParts } from './called-parts.ts'
+import { callerOf, PART_KEY, type Participant, partName } from './protocol.ts'
+
+/** Each gets the transaction of its caller, and then what it was called with. */
+export type ParticipantMethods = Readonly<
+  Record<string, (tx: Transaction, ...values: never[]) => Promise<unknown>>
+>
+
+/** The same as a service. */
+export type ParticipantOf<Methods> = Participant & {
+  readonly [Name in keyof Methods]: Methods[Name] extends (
+    tx: Transaction,
+    ...values: infer Values
+  ) => infer Result
+    ? (...values: Values) => Result
+    : never
+}
+
+/** The door of the called side: names from the wire go into statements, and are checked here. */
+export function participantOf<Methods extends ParticipantMethods>(
+  parts: CalledParts,
+  methods: Methods,
+): ParticipantOf<Methods> {
+  checkRecord('participant', 'methods', methods, 'an object of functions')
+  const offered = Object.entries(methods).map(([method, work]) => {
+    checkFunction('participant', method, work)
+    const handler = async (...values: never[]): Promise<unknown> => {
+      const call = runningCall()
+      const name = call?.metadata[PART_KEY]
+      if (!call || !isPartName(name))
+        throw txError(
+          'TX_NO_CALLER',
+          `${method} was called for no transaction: call it as service.in(tx).${method}()`,
+        )
+      return parts.prepare(name, call.signal, (tx) => work.call(methods, tx, ...values))
+    }
+    return [method, handler]
+  })
+  const fenbuPart: Participant['fenbuPart'] = async (wanted, gid, secret) => {
+    const name = partName(gid, secret)
+    if (!isPartName(name)) throw invalidOption('fenbuPart', 'gid', gid, 'that of a transaction')
+    if (wanted === 'prepared') return (await parts.isPrepared(name)) ? wanted : 'absent'
+    if (wanted === 'committed' || wanted === 'rolled back') return parts.end(name, wanted)
+    throw invalidOption('fenbuPart', 'wanted', wanted, 'prepared, committed or rolled back')
+  }
+  return { ...Object.fromEntries(offered), fenbuPart }
+}
+
+function isPartName(name: string | undefined): name is TransactionId {
+  return name !== undefined && callerOf(name) !== undefined
+}

@@ -1,0 +1,118 @@
+import { randomUUID } from 'node:crypto'
+import { checkFunction, invalidOption, type Timer } from '../../base/index.ts'
+import type { Client } from '../../rpc/index.ts'
+import { partForgotten, txError } from '../errors.ts'
+import { OpenTransaction, type Transaction } from '../open-transaction.ts'
+import type { ResolvedTransactionsOptions } from '../options.ts'
+import type { Step } from '../steps/step.ts'
+import type { Steps } from '../steps/steps.ts'
+import type { TransactionWorld } from '../world.ts'
+import { PART_KEY, type PartEnd, type Participant, partName } from './protocol.ts'
+
+/** Another service whose database takes part in transactions of this one; made by `transactions.service`. */
+export interface ParticipatingService<Service> {
+  /** Its methods within the transaction, which cannot commit once one of them has failed. */
+  in(tx: Transaction): Omit<Client<Service>, 'with' | keyof Participant>
+}
+
+/** All that the log keeps of a call. */
+interface Ticket {
+  readonly gid: string
+  readonly secret: string
+}
+
+/** A call of this process whose part has not been told how it ended. */
+interface OpenCall {
+  readonly transaction: OpenTransaction
+  readonly method: string
+  readonly values: readonly unknown[]
+  /** Leads back to the instance that has the connection of the part. */
+  readonly client: Client<Participant>
+  /** Another process may end the transaction, and this one never hear of it. */
+  readonly expiry: Timer
+}
+
+/** The caller's side. Each call is a step: its action prepares a part, and the decision commits it or rolls it back. */
+export class RemoteService<Service> implements ParticipatingService<Service> {
+  readonly #client: Client<Participant>
+  readonly #step: Step<Ticket, unknown>
+  readonly #options: ResolvedTransactionsOptions
+  readonly #world: TransactionWorld
+  /** By secret. */
+  readonly #calls = new Map<string, OpenCall>()
+
+  constructor(
+    name: string,
+    client: Client<Participant>,
+    steps: Steps,
+    options: ResolvedTransactionsOptions,
+    world: TransactionWorld,
+  ) {
+    if (typeof name !== 'string' || name === '') throw invalidOption('service', 'name', name, 'a text')
+    checkFunction(`service ${name}`, 'client.with', client?.with)
+    this.#client = client
+    this.#options = options
+    this.#world = world
+    this.#step = steps.define<Ticket, unknown>(
+      `service ${name}`,
+      {
+        action: (ticket) => this.#prepare(ticket),
+        confirm: (ticket) => this.#end(ticket, 'committed'),
+        cancel: (ticket) => this.#end(ticket, 'rolled back'),
+      },
+      { holdsLocks: true },
+    )
+  }
+
+  in(tx: Transaction): ReturnType<ParticipatingService<Service>['in']> {
+    if (!(tx instanceof OpenTransaction))
+      throw invalidOption(this.#step.name, 'tx', tx, 'what run() has given to its function')
+    const get = (plain: object, name: string | symbol): unknown =>
+      // The client knows which names are no methods, such as `then`.
+      name in plain || Reflect.get(this.#client, name) === undefined
+        ? Reflect.get(plain, name)
+        : (...values: unknown[]) => this.#call(tx, String(name), values)
+    return new Proxy({}, { get }) as Client<Service>
+  }
+
+  #call(transaction: OpenTransaction, method: string, values: readonly unknown[]): Promise<unknown> {
+    const { timeoutMs, commitTimeoutMs } = this.#options
+    const secret = randomUUID()
+    const client = this.#client.with({ sticky: true })
+    const expiry = this.#world.timers.after(timeoutMs + 2 * commitTimeoutMs, () => this.#calls.delete(secret))
+    this.#calls.set(secret, { transaction, method, values, client, expiry })
+    return transaction.call(this.#step, { gid: transaction.gid, secret })
+  }
+
+  async #prepare({ gid, secret }: Ticket): Promise<unknown> {
+    const call = this.#calls.get(secret)
+    if (call === undefined) throw txError('TX_OVER', `${gid} ran out of time before ${this.#step.name}`)
+    const { client, method, values } = call
+    const carrying = client.with({ metadata: { [PART_KEY]: partName(gid, secret) } })
+    const result: unknown = await Reflect.get(carrying, method)(...values)
+    // An answer is no vote: a fallback or a mock may have given it, or a method that takes part in nothing.
+    if ((await client.fenbuPart('prepared', gid, secret)) === 'prepared') return result
+    const text = `${method} of ${this.#step.name} has prepared nothing for ${gid}: it is no method of participant(), or a fallback has answered`
+    throw txError('TX_ABORTED', text)
+  }
+
+  async #end({ gid, secret }: Ticket, wanted: PartEnd): Promise<void> {
+    const { name } = this.#step
+    const call = this.#calls.get(secret)
+    this.#calls.delete(secret)
+    call?.expiry.cancel()
+    const client = (call?.client ?? this.#client).with({ timeoutMs: this.#options.commitTimeoutMs })
+    const state = await client.fenbuPart(wanted, gid, secret)
+    if (state === wanted) return
+    if (state === 'rolled back') {
+      call?.transaction.goneInServices.push(name)
+      throw partForgotten(gid, [name])
+    }
+    throw state === 'committed'
+      ? txError(
+          'TX_PART_FORGOTTEN',
+          `${gid} is rolled back, but ${name} has committed: undo its changes there`,
+        )
+      : txError('TX_UNAVAILABLE', `a fallback has answered for ${name}`)
+  }
+}

@@ -1,0 +1,146 @@
+import { expect, it, onTestFinished } from 'vitest'
+import { currentCall, type ServiceOptions } from '../../src/rpc/index.ts'
+import { databaseOf } from '../../src/transaction/handle.ts'
+import {
+  connect,
+  type DatabaseHandle,
+  endCalledPart,
+  listInDoubt,
+  type Transaction,
+  type TransactionsOptions,
+} from '../../src/transaction/index.ts'
+import { partName } from '../../src/transaction/services/protocol.ts'
+import { withSession } from '../../src/transaction/session.ts'
+import { callFrom, MemoryRegistry, serve } from '../rpc/fixture.ts'
+import { add, openFileBank } from './file-bank.ts'
+
+export const GID = 'caller/1/1'
+export const REGRET = new Error('changed my mind')
+
+export async function execute(tx: Transaction, database: DatabaseHandle, text: string): Promise<void> {
+  await ((await tx.use(database)) as { query(text: string): Promise<unknown> }).query(text)
+}
+
+export function read<Row>(database: DatabaseHandle, text: string): Promise<readonly Row[]> {
+  return withSession(databaseOf('database', database), (session) => session.query<Row>(text))
+}
+
+/** A buyer and a seller with an account of 100 each, who share neither database nor log. */
+export async function openTrade(stock: DatabaseHandle, options: Partial<TransactionsOptions> = {}) {
+  const bank = await openFileBank()
+  const registry = new MemoryRegistry()
+  const targets = { log: `sqlite:${bank.folder}/seller.db`, databases: { stock } }
+  const hooks = {
+    within: async (_: Transaction): Promise<unknown> => undefined,
+    beforeAnswer: async () => {},
+  }
+  const startSeller = async (service = 'stock') => {
+    const seller = await connect({ ...targets, lockTimeoutMs: 600_000, ...options })
+    onTestFinished(() => seller.close())
+    const methods = seller.participant(stock, {
+      async take(tx, amount: number) {
+        await execute(tx, stock, `update account set balance = balance - ${amount} where id = 1`)
+        await hooks.within(tx)
+        return tx.gid
+      },
+      open: (tx, id: number) => execute(tx, stock, `insert into account values (${id}, 5)`),
+    })
+    const provided = {
+      ...methods,
+      take: (amount: number) => methods.take(amount).finally(hooks.beforeAnswer),
+      plain: async () => currentCall().method,
+    }
+    await (await serve(registry, { onHandlerFailure() {} })).provide(service, provided)
+    const clientWith = (more: Pick<ServiceOptions, 'mode'>) =>
+      callFrom(registry).service<typeof provided>(service, more)
+    const client = clientWith({})
+    /** The calls of one part, without a transaction that keeps them in order. */
+    const part = client.with({ metadata: { 'fenbu-part': partName(GID, 'secret') } })
+    return { seller, provided, client, clientWith, part }
+  }
+  const [buyer, first] = await Promise.all([bank.start({ databases: { left: bank.left } }), startSeller()])
+  const service = buyer.service('stock', first.client)
+  return {
+    ...first,
+    buyer,
+    service,
+    hooks,
+    targets,
+    registry,
+    startSeller,
+    buy: (then: (tx: Transaction) => Promise<unknown> = async () => {}) =>
+      buyer.run(async (tx) => {
+        expect(await service.in(tx).take(10)).toBe(tx.gid)
+        await add(tx, bank.left, 10)
+        await then(tx)
+      }),
+    /** What plain reads see of both, and how many parts the seller has prepared. */
+    books: async () => [
+      (await bank.balances())[0],
+      Number((await read<{ n: unknown }>(stock, 'select sum(balance) as n from account'))[0]!.n),
+      (await listInDoubt(targets)).length,
+    ],
+  }
+}
+
+/** What the part of a transaction does in another service, whatever make its database is of. */
+export function itTakesPartForCallers(open: () => Promise<DatabaseHandle>): void {
+  it('is prepared and invisible when the call returns, and commits or rolls back with the caller', async () => {
+    const { buy, books } = await openTrade(await open())
+    await buy(async () => expect(await books()).toEqual([100, 100, 1]))
+    await expect.poll(books).toEqual([110, 90, 0])
+    await expect(buy(() => Promise.reject(REGRET))).rejects.toBe(REGRET)
+    await expect.poll(books).toEqual([110, 90, 0])
+  })
+
+  it('hears the decision on its own connection, while all others of two instances wait for its row', async () => {
+    const { buy, books, startSeller, buyer, service } = await openTrade(await open())
+    await startSeller()
+    await buy()
+    await Promise.all(Array.from({ length: 24 }, () => buyer.run((tx) => service.in(tx).take(1))))
+    await expect.poll(books).toEqual([110, 66, 0])
+  })
+
+  it('is done once however often its call comes, and ended by any instance', async () => {
+    const { part, books, startSeller } = await openTrade(await open(), { lockTimeoutMs: 200 })
+    const other = (await startSeller('other')).part
+    await part.take(10)
+    const refused = { code: expect.stringMatching(/TX_STEP_OVER|TX_CONFLICT/) }
+    for (const each of [part, other]) await expect(each.take(10)).rejects.toMatchObject(refused)
+    expect(await other.fenbuPart('prepared', GID, 'secret')).toBe('prepared')
+    for (const each of [other, part])
+      await expect.poll(() => each.fenbuPart('committed', GID, 'secret')).toBe('committed')
+    await expect(part.take(10)).rejects.toMatchObject({ code: 'TX_STEP_OVER' })
+    expect(await books()).toEqual([100, 90, 0])
+  })
+
+  it.each(['first', 'second'])('refuses a %s call that comes after the rollback', async (which) => {
+    const { part, books } = await openTrade(await open())
+    if (which === 'second') await part.take(10)
+    expect(await part.fenbuPart('rolled back', GID, 'secret')).toBe('rolled back')
+    await expect(part.take(10)).rejects.toMatchObject({ code: 'TX_STEP_OVER' })
+    expect(await books()).toEqual([100, 100, 0])
+  })
+
+  it('tells the caller of a promise that was not kept', async () => {
+    const { buy, seller, targets, startSeller, registry } = await openTrade(await open())
+    const run = buy(async () => {
+      await seller.close()
+      registry.remove('instance-1')
+      await endCalledPart(targets, (await listInDoubt(targets))[0]!.gid, 'abort')
+      await startSeller()
+    })
+    await expect(run).rejects.toMatchObject({ code: 'TX_PART_FORGOTTEN' })
+  })
+}
+
+/** Where rows are locked, and not a whole file. */
+export function itTakesSeveralCalls(open: () => Promise<DatabaseHandle>): void {
+  it('commits two calls for different rows together, and neither of two for the same row', async () => {
+    const { buy, service, books } = await openTrade(await open(), { lockTimeoutMs: 200 })
+    await expect(buy((tx) => service.in(tx).take(1))).rejects.toMatchObject({ code: 'TX_CONFLICT' })
+    await expect.poll(books).toEqual([100, 100, 0])
+    await buy((tx) => service.in(tx).open(2))
+    await expect.poll(books).toEqual([110, 95, 0])
+  })
+}

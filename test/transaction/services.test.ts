@@ -1,0 +1,139 @@
+import { describe, expect, it, vi } from 'vitest'
+import { endCalledPart, listInDoubt, type TransactionsOptions } from '../../src/transaction/index.ts'
+import { partName } from '../../src/transaction/services/protocol.ts'
+import { serve } from '../rpc/fixture.ts'
+import { add, openFileBank } from './file-bank.ts'
+import { GID, itTakesPartForCallers, openTrade, REGRET } from './services-contract.ts'
+
+const UNTOUCHED = [100, 100, 0]
+
+async function open(options: Partial<TransactionsOptions> = {}) {
+  const { right } = await openFileBank()
+  return { ...(await openTrade(right, options)), right }
+}
+
+describe('a part in the SQLite file of another service', () => {
+  itTakesPartForCallers(async () => (await openFileBank()).right)
+
+  it.each([
+    ['its method throws', 'within'],
+    ['it is prepared, and its answer is lost', 'beforeAnswer'],
+  ] as const)('lets nothing commit if %s, although the caller catches that', async (_, hook) => {
+    const { buyer, service, hooks, books } = await open()
+    hooks[hook] = () => Promise.reject<never>(REGRET)
+    const run = buyer.run((tx) =>
+      service
+        .in(tx)
+        .take(10)
+        .catch(() => 'never mind'),
+    )
+    await expect(run).rejects.toMatchObject({ code: 'TX_ABORTED' })
+    await expect.poll(books).toEqual(UNTOUCHED)
+  })
+
+  it('is not taken for prepared because something has answered', async () => {
+    const { buyer, service, clientWith } = await open()
+    const careless = buyer.service('careless', clientWith({ mode: 'failsafe' }))
+    const aborted = { code: 'TX_ABORTED', message: expect.stringContaining('has prepared nothing') }
+    await expect(buyer.run((tx) => careless.in(tx).take(1_000))).rejects.toMatchObject(aborted)
+    await expect(buyer.run((tx) => service.in(tx).plain())).rejects.toMatchObject(aborted)
+  })
+
+  it('is not taken for told because something has answered', async () => {
+    const { buyer, clientWith, registry, provided, books } = await open()
+    const careless = buyer.service('careless', clientWith({ mode: 'failsafe' }))
+    await buyer.run(async (tx) => {
+      await careless.in(tx).take(10)
+      registry.remove('instance-1')
+    })
+    expect(buyer.problems).toEqual([expect.stringContaining('a fallback has answered')])
+    await (await serve(registry)).provide('stock', provided)
+    await expect.poll(books).toEqual([100, 90, 0])
+  })
+
+  it.each([
+    ['its caller gives up', 600_000],
+    ['its time is over', 100],
+  ])('gives the file free when %s, though its method hangs', async (_, timeoutMs) => {
+    const { part, hooks, right, books } = await open({ timeoutMs })
+    const caller = new AbortController()
+    hooks.within = () => new Promise(() => timeoutMs > 100 && caller.abort(REGRET))
+    await expect(part.with({ signal: caller.signal }).take(10)).rejects.toThrow(/my mind|more than 100 ms/)
+    await right.query('update account set balance = balance + 1')
+    expect(await books()).toEqual([100, 101, 0])
+  })
+
+  it('refuses a second call at once, and the first is rolled back', async () => {
+    const { buy, service, books, buyer } = await open({ lockTimeoutMs: 3_000 })
+    await expect(buy((tx) => service.in(tx).open(2))).rejects.toMatchObject({ code: 'TX_NESTED' })
+    expect(await books()).toEqual(UNTOUCHED)
+    expect(buyer.problems).toEqual([])
+  })
+
+  it('is joined by a run within it, and refuses to reach further', async () => {
+    const [{ buy, seller, hooks, right, books }, third] = await Promise.all([open(), open()])
+    const further = seller.service('further', third.client)
+    hooks.within = (tx) => further.in(tx).take(1)
+    await expect(buy()).rejects.toMatchObject({ code: 'TX_NESTED' })
+    hooks.within = () => third.client.take(1)
+    await expect(buy()).rejects.toMatchObject({ code: 'TX_NO_CALLER' })
+    hooks.within = () => seller.run((tx) => add(tx, right, 1))
+    await buy(async () => expect(await books()).toEqual([100, 100, 1]))
+    await expect.poll(books).toEqual([110, 91, 0])
+    expect(await third.books()).toEqual(UNTOUCHED)
+  })
+
+  it('publishes only if the caller commits, under the gid of the caller', async () => {
+    const topic = { name: 'taken', publish: vi.fn(async (_: string) => {}) }
+    const { buy, hooks } = await open({ topics: [topic] })
+    hooks.within = (tx) => tx.publish(topic, tx.gid)
+    await expect(buy(() => Promise.reject(REGRET))).rejects.toBe(REGRET)
+    let gid = ''
+    await buy(async (tx) => {
+      gid = tx.gid
+    })
+    await expect
+      .poll(() => topic.publish.mock.calls)
+      .toMatchObject([[gid, { headers: { 'fenbu-gid': gid } }]])
+  })
+
+  it('is neither begun by a forged name, nor ended without its secret', async () => {
+    const { client, part, books } = await open({ lockTimeoutMs: 1 })
+    const name = partName(GID, 'secret')
+    for (const forged of [
+      GID,
+      `${name}'; --`,
+      name.replace('caller', 'c'.repeat(60)),
+      `${name.slice(0, -1)}0`,
+    ]) {
+      const call = client.with({ metadata: { 'fenbu-part': forged } }).take(10)
+      await expect(call).rejects.toMatchObject({ code: 'TX_NO_CALLER' })
+    }
+    await part.take(10)
+    await expect(client.fenbuPart('committed', GID, 'guess')).rejects.toMatchObject({ code: 'TX_CONFLICT' })
+    await expect(client.fenbuPart('committed', `'`, '')).rejects.toMatchObject({ code: 'OPTION_INVALID' })
+    await expect(client.fenbuPart('' as never, GID, 'secret')).rejects.toMatchObject({
+      code: 'OPTION_INVALID',
+    })
+    expect(await books()).toEqual([100, 100, 1])
+  })
+
+  it('is no orphan to the next instance', async () => {
+    const { part, startSeller } = await open()
+    await part.take(10)
+    expect((await startSeller()).seller.problems).toEqual([])
+  })
+
+  it.each([
+    ['commit', 'has committed'],
+    ['abort', 'promise was gone'],
+  ] as const)('is reported if somebody made it %s against the decision', async (decision, problem) => {
+    const { buy, buyer, targets } = await open()
+    const run = buy(async () => {
+      await endCalledPart(targets, (await listInDoubt(targets))[0]!.gid, decision)
+      if (decision === 'commit') throw REGRET
+    })
+    await expect(run).rejects.toThrow()
+    expect(buyer.problems).toEqual([expect.stringMatching(`TX_PART_FORGOTTEN.*${problem}`)])
+  })
+})
