@@ -20,12 +20,21 @@ export const help = '--only fenbu   without ZooKeeper and etcd'
 
 const FULL = {
   rounds: 5,
-  roundMs: { full: 1_000, alone: 500 },
+  roundMs: { full: 1_000, alone: 200 },
+  /** Of each engine in a round: a slow moment of the machine is enough for a p99, and should meet all alike. */
+  turns: { full: 1, alone: 5 },
   warmUpMs: 10_000,
   strokes: 21,
   sessions: 10_000,
 }
-const QUICK = { rounds: 1, roundMs: { full: 200, alone: 100 }, warmUpMs: 1_000, strokes: 1, sessions: 200 }
+const QUICK = {
+  rounds: 1,
+  roundMs: { full: 200, alone: 100 },
+  turns: { full: 1, alone: 1 },
+  warmUpMs: 1_000,
+  strokes: 1,
+  sessions: 200,
+}
 const COUNTS = [1, 3]
 /** What etcd does, too. */
 const ETCD_OPERATIONS = ['get', 'set']
@@ -80,7 +89,7 @@ async function start(count, isAlone) {
   return [ours, theirs, new Engine('etcd', servers, ETCD_OPERATIONS, EtcdLoad.open)]
 }
 
-async function measure(engines, { rounds, roundMs, warmUpMs }, log) {
+async function measure(engines, { rounds, roundMs, turns, warmUpMs }, log) {
   for (const engine of engines) {
     await engine.prepare()
     const eachMs = warmUpMs / OPERATIONS.length
@@ -91,10 +100,15 @@ async function measure(engines, { rounds, roundMs, warmUpMs }, log) {
   for (let round = 0; round < rounds; round++) {
     for (const operation of OPERATIONS)
       for (const load of Object.keys(LOADS))
-        for (const engine of round % 2 === 0 ? engines : [...engines].reverse())
-          if (engine.operations.includes(operation)) await engine.run(operation, load, roundMs[load])
+        for (const engine of inTurns(engines, operation, round, turns[load]))
+          await engine.run(operation, load, roundMs[load])
     log(`round ${round + 1} of ${rounds}`)
   }
+}
+
+function inTurns(engines, operation, round, turns) {
+  const able = engines.filter(({ operations }) => operations.includes(operation))
+  return Array.from({ length: turns }, () => (round % 2 === 0 ? able : able.toReversed())).flat()
 }
 
 /** What the rounds have shown. */
@@ -199,7 +213,7 @@ export function report({ ratios, p99Ratios, etcdRatios, perSecond, gapMs, idle }
   return `${table(head, rows)}
 
 The digit is the number of servers. ${CONNECTIONS} connections with ${LOADS.full.inFlight} requests in flight on each, over all servers;
-\`Alone\`: one request at a time. Nodes of ${DATA_BYTES} bytes; a multi changes ten of them and counts as one, \`mixed\` reads and writes in
+\`Alone\`: one request at a time, of three servers at a follower (etcd: at any). Nodes of ${DATA_BYTES} bytes; a multi changes ten of them and counts as one, \`mixed\` reads and writes in
 turn, \`fanOut\` counts changes that ${WATCHERS} watchers were told, \`getIdle\` reads beside idle sessions. Every write is on the disk, or on
 those of a majority, before it is answered; all servers share one machine and one disk. ZooKeeper is Debian's 3.8 and etcd
 Debian's 3.4, over gRPC, whose client takes part of its time; all were warmed up for as long.

@@ -22,8 +22,6 @@ const WRITES = {
   large: { count: 1, data: new Uint8Array(512 * 1024), nodes: 1 },
 }
 const PAUSE_MS = 10
-/** As docs/guide/coordination.md advises where servers share cores. It also counts all collecting as the loop's own time. */
-const NODE_FLAG = '--single-threaded-gc'
 const GOAL_MS = 10
 const LOOK_MS = 100
 const CALL_MS = 120_000
@@ -31,7 +29,7 @@ const ROUNDS = { full: 3, quick: 1 }
 
 export async function run({ log, quick }) {
   const nodes = quick ? NODES.quick : NODES.full
-  const servers = await startFenbu(3, [NODE_FLAG])
+  const servers = await startFenbu(3)
   const bystander = fork(new URL('./coordination/bystander.js', import.meta.url))
   const leader = await servers.leader()
   const places = [leader, (leader + 1) % 3, (leader + 2) % 3]
@@ -46,7 +44,7 @@ export async function run({ log, quick }) {
     const stops = await Promise.all(watched.map(stopsOf))
     phases[name] ??= []
     phases[name].push({
-      stops: stops.map((each, at) => longest(each, at < places.length ? stops.at(-1) : [])),
+      stops: stops.map(longest),
       ...written,
     })
     log(`${name}: ${JSON.stringify(phases[name].at(-1))}`)
@@ -79,7 +77,7 @@ export function report({ nodes, phases, elections }) {
   const rows = Object.entries(phases).map(([name, rounds]) => {
     const each = (figure) => rounds.map(figure).join(', ')
     const stopsAt = (_, at) =>
-      `${each(({ stops }) => stops[at].ownMs)} (${each(({ stops }) => stops[at].wallMs)})`
+      `${each(({ stops }) => stops[at].cpuMs)} (${each(({ stops }) => stops[at].wallMs)})`
     return [
       name,
       ...rounds[0].stops.map(stopsAt),
@@ -98,10 +96,11 @@ export function report({ nodes, phases, elections }) {
   ]
   return `${table(head, rows)}
 
-A tree of ${nodes} nodes on three servers (\`node ${NODE_FLAG}\`); a client makes ${WRITES.small.count} writes of 1 KiB all over it, and
+A tree of ${nodes} nodes on three servers; a client makes ${WRITES.small.count} writes of 1 KiB all over it, and
 as many ${PAUSE_MS} ms after their answers. Elections meanwhile: ${elections}. For each round, the longest time in ms by which a timer of the
-event loop was late; the goal is ${GOAL_MS}. In brackets: by the clock. Before them: without the time in which the thread waited for a
-core (all share one machine) or the whole machine stood still, as the idle process shows. On a machine of its own a server
+event loop was late; the goal is ${GOAL_MS}. In brackets: by the clock. Before them: the time in which the thread itself ran,
+collecting garbage included; not that in which it waited for a core (all share one machine), for the collector's threads, or with
+the whole machine, as the idle process shows. On a machine of its own a server
 would lie between the two. Who installs a snapshot is watched from its first part until it has caught up with the log.`
 }
 

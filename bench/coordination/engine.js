@@ -27,7 +27,9 @@ export class Engine {
 
   async prepare() {
     const { ports } = this.servers
-    const open = (_, connection) => this.open(ports[connection % ports.length], connection)
+    // Who asks alone asks a follower, as most clients do: an election must not decide which engine has the shorter way.
+    const first = ports.length > 1 && this.servers.leader ? (await this.servers.leader()) + 1 : 0
+    const open = (_, connection) => this.open(ports[(first + connection) % ports.length], connection)
     this.#loads = await Promise.all(Array.from({ length: CONNECTIONS }, open))
   }
 

@@ -120,14 +120,14 @@ export async function startZooKeeper(count) {
 }
 
 /** So many of ours. */
-export async function startFenbu(count, nodeFlags = []) {
+export async function startFenbu(count) {
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-bench-'))
   const program = fileURLToPath(new URL('./server.js', import.meta.url))
   const flags = (process.env.FENBU_BENCH_NODE_FLAGS ?? '').split(' ').filter(Boolean)
   const ports = await freePorts(count)
   const members = count > 1 ? [ports.map((port) => `127.0.0.1:${port}`).join()] : []
   const commands = ports.map((port) => [
-    ...[process.execPath, ...nodeFlags, ...flags, program],
+    ...[process.execPath, ...flags, program],
     ...[join(folder, `${port}`), `${port}`, ...members],
   ])
   return await new Servers(folder, ports, commands).start()
