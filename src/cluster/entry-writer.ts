@@ -1,6 +1,7 @@
-import { assert } from '../base/index.ts'
+import { assert, isFenbuError } from '../base/index.ts'
 import type { LogStream, StreamWrite } from '../storage/index.ts'
-import { isForWantOfRoom } from './refusal.ts'
+
+const NO_ROOM: readonly string[] = ['STORAGE_OVERLOADED', 'STORAGE_DISK_FULL', 'STORAGE_LOG_FULL']
 
 interface WaitingWrite {
   readonly write: StreamWrite | (() => StreamWrite)
@@ -92,4 +93,9 @@ export class EntryWriter {
     this.#bytes -= bytes
     written()
   }
+}
+
+/** A write that had no effect and may be tried again later: there was no room for it. */
+export function isForWantOfRoom(error: unknown): boolean {
+  return isFenbuError(error) && NO_ROOM.includes(error.code)
 }

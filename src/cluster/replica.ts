@@ -116,8 +116,9 @@ export class Replica<Output> implements AsyncClosable {
     const fail = (error: unknown): void => this.#fail(error)
     this.#writes = new EntryWriter(stream, fail)
     this.#snapshotter = new Snapshotter(machine, snapshots, stream, this.#options, peers !== undefined, {
+      timers: world.timers,
       failed: fail,
-      besideDurable: setup.besideDurable ?? (async () => undefined),
+      besideDurable: setup.besideDurable,
       freed: (upTo) => this.#input({ type: 'entries-freed', upTo: upTo as LogIndex }),
     })
     this.#peers = peers?.join({

@@ -1,8 +1,9 @@
-import { isFenbuError } from '../base/index.ts'
+import { isFenbuError, type Timers } from '../base/index.ts'
 import type { Entry, ReplicatedStateMachine } from '../consensus/index.ts'
 import type { LogStream, SnapshotStore } from '../storage/index.ts'
-import { isForWantOfRoom } from './refusal.ts'
+import { isForWantOfRoom } from './entry-writer.ts'
 import type { ReplicaOptions } from './replica-options.ts'
+import { SnapshotThrottle } from './snapshot-throttle.ts'
 
 /**
  * By so many snapshots a peer may fall behind while it installs one. Loading a large state takes several times as long as writing
@@ -11,11 +12,12 @@ import type { ReplicaOptions } from './replica-options.ts'
 const SNAPSHOTS_BEHIND_MAX = 3
 
 export interface SnapshotterOwner {
+  readonly timers: Timers
   failed(error: unknown): void
   /** Entries up to this one are in a snapshot, and no longer in the log. */
   freed(upTo: number): void
   /** Resolves once what the machine keeps beside the log, and a snapshot refers to, is durable. */
-  besideDurable(): Promise<void>
+  readonly besideDurable?: (() => Promise<void>) | undefined
 }
 
 /** Decides when a replica writes a snapshot, and lets go of the entries that it covers. One at a time. */
@@ -33,6 +35,8 @@ export class Snapshotter {
   #bytes = 0
   #entries = 0
   #writing: Promise<void> | undefined
+  /** Of the snapshot that is being written. */
+  #throttle: SnapshotThrottle | undefined
   readonly #waitingForDisk: {
     readonly index: number
     readonly resolve: () => void
@@ -64,15 +68,19 @@ export class Snapshotter {
   applied(entry: Entry): void {
     this.#bytes += entry.data.length
     this.#entries++
-    if (this.#writing || this.#stopped !== undefined) return
+    this.#throttle?.logGrew(entry.data.length)
     if (this.#bytes < this.#options.snapshotAfterBytes && this.#entries < this.#options.snapshotAfterEntries)
       return
+    this.#throttle?.lift()
+    if (this.#writing || this.#stopped !== undefined) return
     this.#bytes = 0
     this.#entries = 0
-    this.#writing = this.#write(entry)
+    this.#throttle = new SnapshotThrottle(this.#owner.timers)
+    this.#writing = this.#write(entry, this.#throttle)
       .catch((error) => this.#report(error))
       .finally(() => {
         this.#writing = undefined
+        this.#throttle = undefined
       })
   }
 
@@ -90,6 +98,7 @@ export class Snapshotter {
 
   /** Resolves when no snapshot is being written. */
   async idle(): Promise<void> {
+    this.#throttle?.lift()
     await this.#writing
   }
 
@@ -103,17 +112,21 @@ export class Snapshotter {
 
   stop(error: unknown): void {
     this.#stopped = error
+    this.#throttle?.lift()
     for (const waiting of this.#waitingForDisk.splice(0)) waiting.reject(error)
   }
 
-  async #write(entry: Entry): Promise<void> {
+  async #write(entry: Entry, throttle: SnapshotThrottle): Promise<void> {
     const { index, epoch, leaseMs } = entry
     const info = { index, epoch, leaseMs, level: this.#machine.level, digest: this.#machine.digest() }
+    // What is kept beside the log stays until a snapshot no longer refers to it, and somebody may be waiting for that room.
+    if (this.#owner.besideDurable) throttle.lift()
     const cursor = this.#machine.snapshot()
-    await this.#snapshots.write(info, cursor, async () => {
+    const mayPublish = async (): Promise<void> => {
       await this.#durable(index)
-      await this.#owner.besideDurable()
-    })
+      await this.#owner.besideDurable?.()
+    }
+    await this.#snapshots.write(info, cursor, mayPublish, (bytes) => throttle.rest(bytes))
     const earlier = this.#keepsTail ? this.#covered.slice(-SNAPSHOTS_BEHIND_MAX) : []
     // Only the last of them, if none was sent.
     this.#covered = [...earlier.slice(earlier.findIndex((one) => this.#sent.includes(one))), index]
@@ -122,6 +135,8 @@ export class Snapshotter {
 
   /** Asks again for what there was no room to write: entries that a snapshot covers are let go sooner or later. */
   retry(): void {
+    // A log without room does not grow, and waits for the snapshot.
+    if (this.#throttle && this.#stream.refusal(this.#stream.maxRecordBytes)) this.#throttle.lift()
     if (this.#stopped === undefined && this.#refusedUpTo > 0) this.#letGo(this.#refusedUpTo)
   }
 

@@ -19,6 +19,8 @@ const FRAMES_PER_LOOK = 4
  * such chunks share one turn.
  */
 const BURST_CHUNK_BYTES = 16 * 1024
+/** That turn is a short one: as much again may follow before the timers, and then the write of it all to the disk. */
+const BURST_MS_MAX = 1
 
 /** Peers whose frames wait for another turn, in all of this thread. */
 let waitingPeers = 0
@@ -112,7 +114,7 @@ export class Inbox {
   /** Reads on, or stops reading while the peer does not read or while its frames wait for their turn. */
   settle(): void {
     if (!this.#open || this.#delivering) return
-    const waiting = this.#reader.stopped || this.#burstMs >= TURN_MS_MAX
+    const waiting = this.#reader.stopped || this.#burstMs >= BURST_MS_MAX
     const paused = waiting || this.#stalled
     if (paused !== this.#paused) {
       this.#paused = paused

@@ -21,6 +21,9 @@ const CHUNK_BYTES = 16 * 1024
 /** A file is synced as it grows, so that the last sync is short and does not hold up the log's. */
 export const SYNC_BYTES: number = 4 << 20
 
+/** Awaited between two slices, with the bytes of the first. */
+export type Rest = (writtenBytes: number) => Promise<void>
+
 /** What a snapshot file says that it is of. */
 export async function readSnapshotInfo(files: Files, path: string): Promise<SnapshotInfo> {
   const file = await files.open(path, 'read')
@@ -37,6 +40,7 @@ export async function writeSnapshot(
   info: SnapshotInfo,
   cursor: SnapshotCursor,
   pace: Pace,
+  rest: Rest | undefined,
 ): Promise<void> {
   const header = encodeSnapshotHeader(info)
   const slices = new Slices(cursor, snapshotSeed(header))
@@ -45,6 +49,7 @@ export async function writeSnapshot(
     const slice = pace.measure(() => slices.next(pace.bytes))
     await file.write(at, slice)
     at += slice.length
+    if (!slices.isOver) await rest?.(slice.length)
     if (at - synced < SYNC_BYTES && !slices.isOver) continue
     await file.datasync()
     synced = at

@@ -3,7 +3,7 @@ import type { SnapshotCursor, SnapshotLoader } from '../consensus/index.ts'
 import { Pace } from './pace.ts'
 import { SnapshotArrival } from './snapshot-arrival.ts'
 import type { SnapshotInfo } from './snapshot-codec.ts'
-import { readSnapshotChunks, readSnapshotInfo, writeSnapshot } from './snapshot-file.ts'
+import { type Rest, readSnapshotChunks, readSnapshotInfo, writeSnapshot } from './snapshot-file.ts'
 
 export interface SnapshotStoreOptions {
   /** Snapshots that are kept. Default 2: the one in use, and the one before it for people. */
@@ -82,13 +82,18 @@ export class SnapshotStore {
    * (entries in it may still be on their way to the log). Closes the cursor in any case. Rejects with `FILE_…`;
    * the snapshots that were there are untouched then.
    */
-  async write(info: SnapshotInfo, cursor: SnapshotCursor, mayPublish: () => Promise<void>): Promise<void> {
+  async write(
+    info: SnapshotInfo,
+    cursor: SnapshotCursor,
+    mayPublish: () => Promise<void>,
+    rest?: Rest,
+  ): Promise<void> {
     const path = `${this.#folder}/${snapshotName(info.index)}`
     const unfinished = `${path}.new`
     let file: OpenFile | undefined
     try {
       file = await this.#files.open(unfinished, 'create')
-      await writeSnapshot(file, info, cursor, this.#pace())
+      await writeSnapshot(file, info, cursor, this.#pace(), rest)
       await mayPublish()
     } catch (error) {
       await file?.close()

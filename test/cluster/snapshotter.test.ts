@@ -2,6 +2,7 @@ import { expect, test } from 'vitest'
 import { resolveReplicaOptions } from '../../src/cluster/replica-options.ts'
 import { Snapshotter } from '../../src/cluster/snapshotter.ts'
 import type { Entry } from '../../src/consensus/index.ts'
+import { VirtualTime } from '../../src/sim/index.ts'
 import type { LogStream, SnapshotInfo, SnapshotStore } from '../../src/storage/index.ts'
 
 /** The first entry that the log has after each of seven snapshots, which are ten entries apart. */
@@ -20,9 +21,9 @@ async function firstEntries(hasPeers: boolean, sent: readonly number[] = []): Pr
     resolveReplicaOptions({ snapshotAfterEntries: 10 }),
     hasPeers,
     {
+      timers: new VirtualTime(),
       failed: (error) => expect.unreachable(String(error)),
       freed: () => undefined,
-      besideDurable: async () => undefined,
     },
   )
   const found: number[] = []

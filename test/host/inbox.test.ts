@@ -29,5 +29,5 @@ test('large chunks that come in a row share one turn, and the rest is read after
     await new Promise(setImmediate)
     turnsMs.push(workedMs - beforeMs)
   }
-  expect(Math.max(...turnsMs)).toBe(3)
+  expect(Math.max(...turnsMs)).toBe(1)
 })

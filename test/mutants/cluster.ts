@@ -5,6 +5,14 @@ const PEERS = ['test/cluster/peers.test.ts']
 
 export const CLUSTER_MUTANTS: readonly Mutant[] = [
   {
+    id: 'pace: a snapshot rests while the log waits for room',
+    file: 'src/cluster/snapshotter.ts',
+    find: 'this.#throttle && this.#stream.refusal(',
+    replace: 'false && this.#stream.refusal(',
+    why: 'Writes would be refused for minutes.',
+    tests: ['test/cluster/snapshot-throttle.test.ts'],
+  },
+  {
     id: 'pace: the entries after a snapshot that was sent are let go',
     file: 'src/cluster/snapshotter.ts',
     find: '...this.#sent.slice(-SNAPSHOTS_BEHIND_MAX), index',
@@ -33,7 +41,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
   {
     id: 'pace: each chunk of a socket is a turn of its own',
     file: 'src/host/inbox.ts',
-    find: ' || this.#burstMs >= TURN_MS_MAX',
+    find: ' || this.#burstMs >= BURST_MS_MAX',
     replace: '',
     why: 'A server that catches up would apply 2 MiB of entries before it looks at a timer.',
     tests: ['test/host/inbox.test.ts'],

@@ -29,10 +29,11 @@ const BY_TYPE = new Map<string, CompiledMessage>(
 )
 const BY_CODE = new Map([...BY_TYPE.values()].map((message) => [message.code, message]))
 
-export function encodeRaftMessage(message: RaftMessage): Uint8Array {
+/** The bytes are those of `writer`, in place of what it had. */
+export function encodeRaftMessage(message: RaftMessage, writer: ByteWriter = new ByteWriter()): Uint8Array {
   const { code, fields } = BY_TYPE.get(message.type)!
   const values = message as unknown as Readonly<Record<string, FieldValue>>
-  const writer = new ByteWriter(64)
+  writer.reset()
   writer.uint8(VERSION)
   writer.uint8(code)
   for (const [name, type] of fields) writeField(writer, type, values[name]!)

@@ -21,7 +21,7 @@ export interface RaftOptions {
    * still while a virtual machine is suspended: never declare a bound where that happens. Default 0: no such reads.
    */
   readonly leaseClockDriftPercent?: number
-  /** Bytes of entries in one message; a larger entry travels alone. Default 256 KiB. */
+  /** Bytes of entries in one message; a larger entry travels alone. Default 64 KiB: who catches up applies them in one go. */
   readonly maxMessageBytes?: number
   /** Messages with entries on their way to one member. Default 64. Further entries then wait and travel together. */
   readonly maxInflightMessages?: number
@@ -42,7 +42,7 @@ const RAFT_DEFAULTS: ResolvedRaftOptions = {
   heartbeatMs: 50,
   preVote: true,
   leaseClockDriftPercent: 0,
-  maxMessageBytes: 256 * 2 ** 10,
+  maxMessageBytes: 64 * 2 ** 10,
   maxInflightMessages: 64,
   maxInflightBytes: 4 * 2 ** 20,
   maxUncommittedBytes: 32 * 2 ** 20,

@@ -39,7 +39,7 @@ export interface GroupListener {
   fellSilent?(peer: NodeId): void
 }
 
-/** The way of one group to its peers. */
+/** The way of one group to its peers. Payloads, also of answers, are copied before a call returns. */
 export interface PeerGroup {
   /** Whom to connect to; this node itself may be among them. */
   members(members: readonly Member[]): void

@@ -54,10 +54,11 @@ export const GROUP_FRAMES: FrameTable<GroupFrames> = {
 
 const codec = frameCodec(GROUP_FRAMES)
 
-export function encodeGroupFrame(frame: GroupFrame): Uint8Array {
-  const writer = new ByteWriter('data' in frame ? frame.data.length + 16 : 64)
+/** The bytes are those of `writer`, in place of what it had. */
+export function encodeGroupFrame(frame: GroupFrame, writer: ByteWriter = new ByteWriter()): Uint8Array {
+  writer.reset()
   codec.write(writer, frame)
-  return writer.take(0)
+  return writer.view()
 }
 
 /** Its bytes share memory with `bytes`. Throws `CLUSTER_PROTOCOL_VIOLATION`. */

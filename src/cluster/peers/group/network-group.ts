@@ -1,3 +1,4 @@
+import { ByteWriter } from '../../../bytes/index.ts'
 import type { Message, NodeId, ProposalEnd, WriteId } from '../../../consensus/index.ts'
 import type { GroupOwner, GroupPeers, GroupSetup, LeaderRequest, ReplicaPeers } from '../../group-peers.ts'
 import type { PeerGroup, Peers } from '../connection/peers.ts'
@@ -8,7 +9,8 @@ import { SnapshotSender } from './snapshot-sender.ts'
 
 /** How a log's messages become bytes. `decode` throws a typed error, and may keep the bytes. */
 export interface MessageCodec<M extends Message = Message> {
-  encode(message: M): Uint8Array
+  /** Into `writer`, if there is one, in place of what that had. */
+  encode(message: M, writer?: ByteWriter): Uint8Array
   decode(bytes: Uint8Array): M
 }
 
@@ -21,6 +23,8 @@ export function networkPeers(network: Peers, codec: MessageCodec): ReplicaPeers 
 class NetworkGroup implements GroupPeers {
   readonly #world: GroupSetup['world']
   readonly #codec: MessageCodec
+  /** For what a connection copies at once. New memory for each message is what makes the collector stop the server. */
+  readonly #scratch = new ByteWriter()
   readonly self: NodeId
   readonly #owner: GroupOwner
   /** Messages of the log go by the name of the group; what the hosts say has a name of its own. */
@@ -61,7 +65,9 @@ class NetworkGroup implements GroupPeers {
     this.#hosts = network.group(`${name} hosts`, {
       message: (from, payload) => this.#heard(from, decodeGroupFrame(payload)),
       request: (from, payload, answer) =>
-        this.#asked(from, decodeGroupFrame(payload), (frame) => answer(encodeGroupFrame(frame))),
+        this.#asked(from, decodeGroupFrame(payload), (frame) =>
+          answer(encodeGroupFrame(frame, this.#scratch)),
+        ),
     })
     this.#sender = new SnapshotSender(
       snapshots,
@@ -88,7 +94,7 @@ class NetworkGroup implements GroupPeers {
   }
 
   sendNow(to: NodeId, message: Message): void {
-    this.#log.send(to, this.#codec.encode(message))
+    this.#log.send(to, this.#codec.encode(message, this.#scratch))
   }
 
   sendAfter(write: WriteId, to: NodeId, claim: Message): void {
@@ -188,7 +194,7 @@ class NetworkGroup implements GroupPeers {
     lane: 'log' | 'bulk',
   ): boolean {
     const take = (answer: Uint8Array | undefined): void => answered(answer && decodeGroupFrame(answer))
-    return this.#hosts.request(to, encodeGroupFrame(frame), take, lane)
+    return this.#hosts.request(to, encodeGroupFrame(frame, this.#scratch), take, lane)
   }
 }
 

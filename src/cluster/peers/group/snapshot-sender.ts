@@ -3,8 +3,8 @@ import type { NodeId } from '../../../consensus/index.ts'
 import type { SnapshotStore } from '../../../storage/index.ts'
 import type { GroupFrame, GroupFrameOf } from './group-frames.ts'
 
-/** Sent at once, and answered before the next: what is on its way is bounded by it. */
-const PART_BYTES = 256 * 1024
+/** Sent at once, and answered before the next: what is on its way is bounded by it. With its head it is one write to a socket. */
+const PART_BYTES = 255 * 1024
 /** Pause before a peer that did not answer is asked again, and how often without any progress. */
 const RETRY_MS = 100
 const RETRIES_MAX = 100

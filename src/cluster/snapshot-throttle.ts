@@ -1,0 +1,46 @@
+import type { Timers } from '../base/index.ts'
+
+/** Bytes of snapshot for each byte of entries: so the log grows by an eighth of the state while that is written. */
+const BYTES_PER_LOG_BYTE = 8
+/** A state of this size is written without a rest. */
+const CREDIT_BYTES_MAX = 8 * 2 ** 20
+const REST_MS = 100
+
+/**
+ * Writes a snapshot as fast as the log grows, and otherwise a slice now and then. Nobody waits for it, and at full speed it
+ * takes a core and the disk from those who do wait (docs/adr/0139-snapshots-keep-step-with-the-log.md).
+ */
+export class SnapshotThrottle {
+  readonly #timers: Timers
+  #creditBytes = CREDIT_BYTES_MAX
+  #isLifted = false
+  #endRest: (() => void) | undefined
+
+  constructor(timers: Timers) {
+    this.#timers = timers
+  }
+
+  logGrew(bytes: number): void {
+    this.#creditBytes = Math.min(CREDIT_BYTES_MAX, this.#creditBytes + bytes * BYTES_PER_LOG_BYTE)
+    if (this.#creditBytes > 0) this.#endRest?.()
+  }
+
+  /** Somebody waits for the end after all. */
+  lift(): void {
+    this.#isLifted = true
+    this.#endRest?.()
+  }
+
+  /** Resolves when the slice after one of so many bytes is due. */
+  async rest(writtenBytes: number): Promise<void> {
+    this.#creditBytes -= writtenBytes
+    if (this.#creditBytes > 0 || this.#isLifted) return
+    const timer = this.#timers.after(REST_MS, () => this.#endRest?.())
+    await new Promise<void>((resolve) => {
+      this.#endRest = resolve
+    })
+    timer.cancel()
+    this.#endRest = undefined
+    this.#creditBytes = Math.max(0, this.#creditBytes)
+  }
+}

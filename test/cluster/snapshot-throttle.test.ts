@@ -1,0 +1,82 @@
+import { setImmediate as settle } from 'node:timers/promises'
+import { expect, test } from 'vitest'
+import { resolveReplicaOptions } from '../../src/cluster/replica-options.ts'
+import { Snapshotter } from '../../src/cluster/snapshotter.ts'
+import type { Entry } from '../../src/consensus/index.ts'
+import { VirtualTime } from '../../src/sim/index.ts'
+import type { LogStream, SnapshotStore } from '../../src/storage/index.ts'
+
+const MIB = 2 ** 20
+const STATE_MIB = 100
+
+class LargeSnapshot {
+  readonly time = new VirtualTime()
+  readonly snapshotter: Snapshotter
+  isLogFull = false
+  #slices = 0
+
+  constructor(besideDurable?: () => Promise<void>) {
+    const write: SnapshotStore['write'] = async (_info, _cursor, _mayPublish, rest) => {
+      while (++this.#slices < STATE_MIB) await rest!(MIB)
+    }
+    this.snapshotter = new Snapshotter(
+      { level: 1, digest: () => 0, snapshot: () => ({ next: () => undefined, close: () => undefined }) },
+      { write } as SnapshotStore,
+      {
+        firstIndex: 1,
+        refusal: () => (this.isLogFull ? new Error('full') : undefined),
+      } as unknown as LogStream,
+      resolveReplicaOptions(),
+      true,
+      {
+        timers: this.time,
+        failed: (error) => expect.unreachable(String(error)),
+        freed: () => undefined,
+        besideDurable,
+      },
+    )
+    this.apply(64 * MIB)
+  }
+
+  apply(length: number): void {
+    this.snapshotter.applied({ index: 1, data: { length } } as Entry)
+  }
+
+  async writtenMib(): Promise<number> {
+    await settle()
+    return this.#slices
+  }
+}
+
+test('a quiet server writes 8 MiB of a snapshot at once, and then ten slices a second', async () => {
+  const snapshot = new LargeSnapshot()
+  expect(await snapshot.writtenMib()).toBe(8)
+  await snapshot.time.run(settle, 1_000)
+  expect([await snapshot.writtenMib(), snapshot.time.nowMs]).toEqual([STATE_MIB, 9_200])
+})
+
+test('a busy one writes eight times what its log grows by, and makes up for no more than 8 MiB afterwards', async () => {
+  const snapshot = new LargeSnapshot()
+  await settle()
+  snapshot.apply(MIB / 2)
+  expect(await snapshot.writtenMib()).toBe(8 + 4)
+  snapshot.apply(10 * MIB)
+  expect(await snapshot.writtenMib()).toBe(8 + 4 + 8)
+})
+
+test.each<[string, (snapshot: LargeSnapshot) => unknown]>([
+  ['the next one is due', (snapshot) => snapshot.apply(64 * MIB)],
+  ['somebody waits for its end', ({ snapshotter }) => snapshotter.idle()],
+  ['the replica has failed', ({ snapshotter }) => snapshotter.stop(new Error('failed'))],
+  ['the log has no room', (snapshot) => Object.assign(snapshot, { isLogFull: true }).snapshotter.retry()],
+])('a snapshot rests no more once %s', async (_, happen) => {
+  const snapshot = new LargeSnapshot()
+  snapshot.snapshotter.retry()
+  expect(await snapshot.writtenMib()).toBe(8)
+  happen(snapshot)
+  expect(await snapshot.writtenMib()).toBe(STATE_MIB)
+})
+
+test('that of a machine with files of its own never rests', async () => {
+  expect(await new LargeSnapshot(async () => undefined).writtenMib()).toBe(STATE_MIB)
+})
