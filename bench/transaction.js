@@ -3,17 +3,16 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { connect } from 'fenbu/transaction'
+import { Child } from './harness/child.js'
 import { table } from './harness/page.js'
 import { peers } from './harness/peers.js'
 import { median, rounded } from './harness/statistics.js'
 import { startPostgres } from './transaction/postgres.js'
-import { plainCommits, rawTwoPhase } from './transaction/raw.js'
 
 export const title = 'Transactions over two databases'
 
-const FULL = { rounds: 9, roundMs: 700 }
-const QUICK = { rounds: 1, roundMs: 100 }
+const FULL = { warmUpMs: 4_000, rounds: 24, roundMs: 250 }
+const QUICK = { warmUpMs: 100, rounds: 1, roundMs: 100 }
 const AT_A_TIME = [1, 16]
 /** Nobody has accounts of another: two who take the same ones in both databases at a time may wait for each other for ever. */
 const ACCOUNTS = 16_000
@@ -24,18 +23,20 @@ const WAYS = {
   plain: 'two plain commits, not atomic',
 }
 
-/** Transfers per second. */
-async function rate(transfer, atATime, forMs) {
-  const startedMs = performance.now()
-  let transfers = 0
-  const worker = async (_, at) => {
-    while (performance.now() - startedMs < forMs) {
-      await transfer(at + atATime * Math.floor((Math.random() * ACCOUNTS) / atATime))
-      transfers++
-    }
-  }
-  await Promise.all(Array.from({ length: atATime }, worker))
-  return (transfers * 1000) / (performance.now() - startedMs)
+const TELLER = new URL('./transaction/teller.js', import.meta.url)
+
+/** Transfers per second, and the time on a processor that each has taken. */
+async function measure(teller, postgres, atATime, forMs) {
+  const before = postgres.cpuUs()
+  const { transfers, ms, cpuUs } = await teller.ask({ atATime, forMs })
+  const postgresUs = [...postgres.cpuUs()].reduce((sum, [pid, us]) => sum + us - (before.get(pid) ?? 0), 0)
+  return { perSecond: (transfers * 1000) / ms, nodeUs: cpuUs / transfers, postgresUs: postgresUs / transfers }
+}
+
+/** By way, and by how many are at work at a time. */
+function forEachCase(valueFor) {
+  const ofWay = (way) => Object.fromEntries(AT_A_TIME.map((atATime) => [atATime, valueFor(way, atATime)]))
+  return Object.fromEntries(Object.keys(WAYS).map((way) => [way, ofWay(way)]))
 }
 
 async function openPools(urlOf) {
@@ -45,7 +46,7 @@ async function openPools(urlOf) {
   const pools = []
   for (const name of ['left', 'right']) {
     await admin.query(`create database "${name}"`)
-    const pool = new pg.Pool({ connectionString: urlOf(name), max: Math.max(...AT_A_TIME) })
+    const pool = new pg.Pool({ connectionString: urlOf(name) })
     // At the end the server is stopped before the last connection is closed.
     pool.on('error', () => {})
     await pool.query(`create table account (id int primary key, balance int not null);
@@ -54,19 +55,6 @@ async function openPools(urlOf) {
   }
   await admin.end()
   return pools
-}
-
-async function fenbuTransfers(log, [left, right], lastAgent) {
-  const transactions = await connect({ log, databases: { left, right }, lastAgent })
-  const text = 'update account set balance = balance + $1 where id = $2'
-  const transfer = (account) =>
-    transactions.run((tx) =>
-      Promise.all([
-        tx.use(left).then((client) => client.query(text, [-1, account])),
-        tx.use(right).then((client) => client.query(text, [1, account])),
-      ]),
-    )
-  return { transfer, close: () => transactions.close() }
 }
 
 async function checkBooks(pools) {
@@ -78,7 +66,7 @@ async function checkBooks(pools) {
 }
 
 export async function run({ log, quick }) {
-  const { rounds, roundMs } = quick ? QUICK : FULL
+  const { warmUpMs, rounds, roundMs } = quick ? QUICK : FULL
   const versions = await peers(['pg'], log)
   const folder = mkdtempSync(join(tmpdir(), 'fenbu-bench-transaction-'))
   const postgres = await startPostgres()
@@ -86,28 +74,36 @@ export async function run({ log, quick }) {
   try {
     const pools = await openPools(postgres.urlOf)
     closing.push(...pools.map((pool) => () => pool.end()))
-    const fenbu = await fenbuTransfers(postgres.urlOf('left'), pools)
-    const last = await fenbuTransfers(postgres.urlOf('left'), pools, 'left')
-    const raw = await rawTwoPhase(pools, join(folder, 'decisions'))
-    closing.unshift(fenbu.close, last.close, raw.close)
-    const ways = {
-      fenbu: fenbu.transfer,
-      lastAgent: last.transfer,
-      raw: raw.transfer,
-      plain: plainCommits(pools),
+    const connections = Math.max(...AT_A_TIME)
+    const bank = {
+      urls: ['left', 'right'].map(postgres.urlOf),
+      decisions: join(folder, 'decisions'),
+      accounts: ACCOUNTS,
+      connections,
     }
-    const rates = Object.fromEntries(Object.keys(ways).map((way) => [way, { 1: [], 16: [] }]))
-    for (let round = 0; round <= rounds; round++) {
-      log(round === 0 ? 'warming up' : `round ${round} of ${rounds}`)
+    const tellers = []
+    log('warming up')
+    for (const way of Object.keys(WAYS)) {
+      const teller = new Child(TELLER, [JSON.stringify({ way, ...bank })])
+      closing.unshift(() => teller.stop())
+      await teller.answer()
+      await teller.ask({ atATime: connections, forMs: warmUpMs })
+      tellers.push([way, teller])
+    }
+    const measured = forEachCase(() => [])
+    for (let round = 1; round <= rounds; round++) {
+      log(`round ${round} of ${rounds}`)
       for (const atATime of AT_A_TIME)
-        for (const [way, transfer] of Object.entries(ways)) {
-          const measured = await rate(transfer, atATime, roundMs)
-          if (round > 0) rates[way][atATime].push(measured)
-        }
+        for (const [way, teller] of round % 2 ? tellers : tellers.toReversed())
+          measured[way][atATime].push(await measure(teller, postgres, atATime, roundMs))
+      if (round % 2 === 0) tellers.push(tellers.shift())
     }
     await checkBooks(pools)
+    const rates = forEachCase((way, atATime) => measured[way][atATime].map(({ perSecond }) => perSecond))
     const ratio = (way, atATime) =>
-      rounded(median(rates.fenbu[atATime].map((measured, round) => measured / rates[way][atATime][round])))
+      rounded(median(rates.fenbu[atATime].map((rate, round) => rate / rates[way][atATime][round])))
+    const medians = (what) =>
+      forEachCase((way, atATime) => rounded(median(measured[way][atATime].map((each) => each[what]))))
     return {
       bench: 'transaction',
       ratios: {
@@ -118,12 +114,9 @@ export async function run({ log, quick }) {
         plain1: ratio('plain', 1),
         plain16: ratio('plain', 16),
       },
-      perSecond: Object.fromEntries(
-        Object.entries(rates).map(([way, each]) => [
-          way,
-          Object.fromEntries(AT_A_TIME.map((atATime) => [atATime, rounded(median(each[atATime]))])),
-        ]),
-      ),
+      perSecond: medians('perSecond'),
+      nodeUs: medians('nodeUs'),
+      postgresUs: medians('postgresUs'),
       versions,
     }
   } finally {
@@ -133,19 +126,29 @@ export async function run({ log, quick }) {
   }
 }
 
-export function report({ ratios, perSecond, versions }) {
+export function report({ ratios, perSecond, nodeUs, postgresUs, versions }) {
   const rows = Object.entries(WAYS).map(([way, name]) => [
     name,
     perSecond[way][1],
     perSecond[way][16],
     ...(way === 'fenbu' ? [1, 1] : AT_A_TIME.map((n) => ratios[`${way === 'raw' ? 'raw2pc' : way}${n}`])),
+    nodeUs[way][16],
+    postgresUs[way][16],
   ])
-  const head = ['', 'per second, 1 at a time', '16 at a time', 'fenbu ÷ this, 1 at a time', '16 at a time']
+  const head = [
+    '',
+    'per second, 1 at a time',
+    '16 at a time',
+    'fenbu ÷ this, 1 at a time',
+    '16 at a time',
+    'µs of CPU for each of 16, Node',
+    'PostgreSQL',
+  ]
   return `${table(head, rows)}
 
 An update in each of two databases of one PostgreSQL, which syncs what it confirms. The goal is 0.95 of what two-phase commit by
 hand does, whose decisions are synced into a file that no other process reads: after a crash nobody finishes them. Both
-prepare both databases.
+prepare both databases; fenbu also writes a receipt in each. Each way has a process of its own, and they take turns in short rounds.
 
 pg ${versions.pg}`
 }

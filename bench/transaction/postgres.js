@@ -1,5 +1,5 @@
 import { execFileSync, spawn } from 'node:child_process'
-import { chownSync, existsSync, readdirSync } from 'node:fs'
+import { chownSync, existsSync, readdirSync, readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,7 +7,7 @@ import { freePort } from '../harness/ports.js'
 
 const VERSIONS = '/usr/lib/postgresql'
 
-/** Debian's PostgreSQL as it is installed, but that it prepares transactions. Resolves with `{ urlOf, stop }`. */
+/** Debian's PostgreSQL as it is installed, but that it prepares transactions and takes more connections. */
 export async function startPostgres() {
   if (!existsSync(VERSIONS))
     throw new Error('this bench needs databases of PostgreSQL: apt-get install postgresql')
@@ -27,6 +27,7 @@ export async function startPostgres() {
     },
   )
   const settings = ['-p', port, '-h', '127.0.0.1', '-k', folder, '-c', 'max_prepared_transactions=100']
+  settings.push('-c', 'max_connections=200')
   // It must not outlive a bench that is killed.
   const program = ['--pdeathsig', 'KILL', join(programs, 'postgres'), '-D', folder, ...settings.map(String)]
   const server = spawn('/usr/bin/setpriv', program, {
@@ -40,6 +41,7 @@ export async function startPostgres() {
   })
   return {
     urlOf: (database) => `postgres://postgres@127.0.0.1:${port}/${database}`,
+    cpuUs: () => cpuUsOfChildren(server.pid),
     async stop() {
       const exited = new Promise((resolve) => server.once('exit', resolve))
       server.kill('SIGINT')
@@ -47,6 +49,21 @@ export async function startPostgres() {
       await rm(folder, { recursive: true, force: true })
     },
   }
+}
+
+/** The time that each has spent on a processor, by its id. */
+function cpuUsOfChildren(parent) {
+  const times = new Map()
+  for (const pid of readdirSync('/proc').filter(Number)) {
+    try {
+      if (!readFileSync(`/proc/${pid}/status`, 'utf8').includes(`PPid:\t${parent}\n`)) continue
+      times.set(pid, Number.parseInt(readFileSync(`/proc/${pid}/schedstat`, 'utf8'), 10) / 1000)
+    } catch (error) {
+      // It has ended meanwhile.
+      if (!['ENOENT', 'ESRCH'].includes(error.code)) throw error
+    }
+  }
+  return times
 }
 
 /** It refuses to run as root. */

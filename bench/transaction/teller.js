@@ -1,0 +1,54 @@
+// Makes transfers in one way. Each way has a process of its own: once fenbu follows a transaction through `await`, Node 20 makes
+// every promise of the process dearer, also those of code that knows nothing of it.
+import pg from 'pg'
+import { plainCommits, rawTwoPhase } from './raw.js'
+
+const { way, urls, decisions, accounts, connections } = JSON.parse(process.argv[2])
+const pools = urls.map(
+  (connectionString) => new pg.Pool({ connectionString, max: connections, idleTimeoutMillis: 0 }),
+)
+const WAYS = {
+  fenbu: () => fenbuTransfers(),
+  lastAgent: () => fenbuTransfers('left'),
+  raw: () => rawTwoPhase(pools, decisions),
+  plain: () => ({ transfer: plainCommits(pools), close() {} }),
+}
+const { transfer, close } = await WAYS[way]()
+
+process.on('message', async ({ atATime, forMs }) => process.send(await measure(atATime, forMs)))
+process.once('disconnect', async () => {
+  await close()
+  await Promise.all(pools.map((pool) => pool.end()))
+})
+process.send('ready')
+
+async function measure(atATime, forMs) {
+  const [startedMs, usage] = [performance.now(), process.cpuUsage()]
+  let transfers = 0
+  const worker = async (_, at) => {
+    while (performance.now() - startedMs < forMs) {
+      await transfer(at + atATime * Math.floor((Math.random() * accounts) / atATime))
+      transfers++
+    }
+  }
+  await Promise.all(Array.from({ length: atATime }, worker))
+  const { user, system } = process.cpuUsage(usage)
+  return { transfers, ms: performance.now() - startedMs, cpuUs: user + system }
+}
+
+async function fenbuTransfers(lastAgent) {
+  const { connect } = await import('fenbu/transaction')
+  const [left, right] = pools
+  const transactions = await connect({ log: urls[0], databases: { left, right }, lastAgent })
+  const text = 'update account set balance = balance + $1 where id = $2'
+  return {
+    transfer: (account) =>
+      transactions.run((tx) =>
+        Promise.all([
+          tx.use(left).then((client) => client.query(text, [-1, account])),
+          tx.use(right).then((client) => client.query(text, [1, account])),
+        ]),
+      ),
+    close: () => transactions.close(),
+  }
+}
