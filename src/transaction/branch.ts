@@ -2,6 +2,8 @@ import type { TransactionId, Vote } from '../atomic-commit/index.ts'
 import type { Database, Dialect, Look, Part, PartLimits, Session } from './database.ts'
 import { txError } from './errors.ts'
 import type { LastAgent } from './last-agent.ts'
+import type { Receipts } from './receipts.ts'
+import { callerOf } from './services/protocol.ts'
 
 /** The application's own function, which works on the connections of a transaction. */
 export interface Work {
@@ -10,9 +12,10 @@ export interface Work {
 
 /**
  * `working`: what was done is lost with the connection. `committing`: the only branch, told to commit. `prepared`: the
- * server may have promised to do either, whatever becomes of this process.
+ * server may have promised to do either, whatever becomes of this process. `left`: to somebody else, who finds out how it
+ * ends. `forgotten`: it was to commit, and the database has neither its promise nor its receipt.
  */
-type State = 'working' | 'committing' | 'prepared' | 'over'
+type State = 'working' | 'committing' | 'prepared' | 'left' | 'forgotten' | 'over'
 
 /** The part of a transaction in one database. Its methods run in turn; each may be called again. */
 export class Branch {
@@ -20,20 +23,19 @@ export class Branch {
   readonly over: Promise<void>
   /** Why it could not commit, or not be told to. */
   problem: unknown
-  /** Its promise was gone when it was told how the transaction ended, and not by an earlier attempt to tell it. */
+  /** Its promise was gone when it was last told how the transaction ended. */
   wasGone = false
   /** What the application works with. */
   handle: unknown
   readonly #database: Database
   readonly #dialect: Dialect
+  readonly #receipts: Receipts | undefined
   readonly #part: Part
   readonly #work: Work | undefined
   #end: () => void = () => {}
   #state: State
   /** The coordinator has spoken: the connection is no longer that of the application. */
   #isRevoked = false
-  /** The answer to a decision was lost. Databases keep no trace of a promise that has ended. */
-  #mayHaveHeard = false
   #session: Session | undefined
   #look: Look | undefined
   #last: Promise<unknown> = Promise.resolve()
@@ -46,6 +48,8 @@ export class Branch {
     this.database = database.name
     this.#database = database
     this.#dialect = database.dialect
+    // The part of a caller has a row of its own to show, and no office here that would merge its receipt.
+    this.#receipts = callerOf(transaction) ? undefined : database.receipts
     this.#part = { transaction, database: database.name }
     this.#session = begun?.session
     this.#work = begun?.work
@@ -83,6 +87,10 @@ export class Branch {
     return this.#state === 'prepared' && this.problem !== undefined
   }
 
+  get isForgotten(): boolean {
+    return this.#state === 'forgotten'
+  }
+
   /** A statement of ours beside those of the application. */
   query<Row>(text: string, values: readonly unknown[]): Promise<readonly Row[]> {
     const error = this.#revocation()
@@ -95,8 +103,9 @@ export class Branch {
       if (this.#state !== 'working') return undefined
       const session = this.#session!
       try {
+        const receipt = this.#receipts?.rowFor(this.#part)
         this.#state = 'prepared'
-        if (await this.#dialect.prepareIfChanged?.(session, this.#part)) return 'yes'
+        if (await this.#dialect.prepareIfChanged?.(session, this.#part, receipt)) return 'yes'
         this.#state = 'working'
         if (!(await this.#dialect.look(session, this.#part)).hasChanged) {
           await this.#dialect.commit(session, this.#part)
@@ -104,7 +113,7 @@ export class Branch {
           return 'read-only'
         }
         this.#state = 'prepared'
-        await this.#dialect.prepare(session, this.#part)
+        await this.#dialect.prepare(session, this.#part, receipt)
         return 'yes'
       } catch (error) {
         this.problem = error
@@ -176,7 +185,7 @@ export class Branch {
     })
   }
 
-  /** The decision. False if the database did not take it: tell it again. */
+  /** The decision. False if the database did not take it, or has forgotten the part: tell it again. */
   commit(): Promise<boolean> {
     return this.#inTurn(() => this.#decide('commit'))
   }
@@ -194,8 +203,8 @@ export class Branch {
   async letGo(): Promise<void> {
     await this.#inTurn(async () => {
       if (this.#state === 'working') await this.#rollBack()
-      else if (this.#state === 'prepared') this.#finish(!this.#dialect.letsGoOfPrepared)
-      else if (this.#state !== 'over') this.#finish()
+      else if (this.#state === 'prepared') this.#finish(!this.#dialect.letsGoOfPrepared, 'left')
+      else if (this.#state === 'committing') this.#finish()
     })
   }
 
@@ -226,10 +235,19 @@ export class Branch {
   }
 
   async #decide(decision: 'commit' | 'rollback'): Promise<boolean> {
+    if (this.#state === 'left') return false
     try {
       if (this.#state !== 'over') {
-        const wasThere = await this.#dialect.end(await this.#opened(), this.#part, decision)
-        this.wasGone = !wasThere && !this.#mayHaveHeard
+        const wasThere = await this.#dialect.end(
+          this.#session ?? (await this.#opened()),
+          this.#part,
+          decision,
+        )
+        this.wasGone = !wasThere
+        if (this.wasGone && decision === 'commit' && !(await this.#wasKept())) {
+          this.#finish(false, 'forgotten')
+          return false
+        }
       }
       this.#finish()
       // Others see it already. The decision must not be forgotten before.
@@ -237,11 +255,16 @@ export class Branch {
       return true
     } catch (error) {
       this.problem = error
-      this.#mayHaveHeard ||= this.#session !== undefined && !this.#dialect.isRefusal(error)
       const mayHoldIt = this.#work !== undefined && !this.#dialect.letsGoOfPrepared
       this.#release(!this.#dialect.isRefusal(error) || mayHoldIt)
       return false
     }
+  }
+
+  /** By an attempt whose answer was lost, by another holder of the office, or by hand. */
+  async #wasKept(): Promise<boolean> {
+    const receipts = this.#receipts
+    return receipts === undefined || receipts.has(this.#session!, this.#part)
   }
 
   /** Never waits for the function of the application: that may be waiting for somebody who needs this connection. */
@@ -266,8 +289,8 @@ export class Branch {
     this.#session = undefined
   }
 
-  #finish(isLost = false): void {
-    this.#state = 'over'
+  #finish(isLost = false, state: State = 'over'): void {
+    this.#state = state
     this.#release(isLost)
     this.#end()
   }

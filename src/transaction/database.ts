@@ -1,4 +1,5 @@
 import type { TransactionId } from '../atomic-commit/index.ts'
+import type { ReceiptRow, Receipts } from './receipts.ts'
 import type { TableSql } from './tables.ts'
 
 /** Why the application may not work on a connection any more; undefined as long as it may. */
@@ -20,6 +21,8 @@ export interface Database {
   readonly dialect: Dialect
   /** Its path, if it is a file that a transaction has for itself. */
   readonly file?: string
+  /** Undefined for the steps, whose promises are kept by the log itself. */
+  readonly receipts?: Receipts
   open(): Promise<Session>
 }
 
@@ -76,9 +79,9 @@ export interface Dialect {
    * `look` and `prepare` with one question, where that can be; false if there is nothing to promise or the transaction is
    * another one, which `look` then tells.
    */
-  prepareIfChanged?(session: Session, part: Part): Promise<boolean>
+  prepareIfChanged?(session: Session, part: Part, receipt?: ReceiptRow): Promise<boolean>
   /** When it resolves the database has promised to end the part as it is told, whatever becomes of it or of us. */
-  prepare(session: Session, part: Part): Promise<void>
+  prepare(session: Session, part: Part, receipt?: ReceiptRow): Promise<void>
   /** Whether a connection can be given back with what it has prepared, and others can end that. */
   readonly letsGoOfPrepared: boolean
   /** Tells what is prepared how it ended. False if there is no such promise any more. */

@@ -1,6 +1,6 @@
 import type { CoordinatorRecord } from '../atomic-commit/index.ts'
 import type { AsyncClosable } from '../base/index.ts'
-import type { LastAgent } from './last-agent.ts'
+import type { CommitRecord, LastAgent } from './last-agent.ts'
 import type { SagaLog } from './saga-log.ts'
 
 /**
@@ -29,6 +29,8 @@ export interface DecisionView extends AsyncClosable {
   holders(databases: readonly string[]): Promise<readonly Holder[]>
   /** Offices that nobody holds take any database of this name for theirs from now on. */
   forgetIdentity(database: string): Promise<void>
+  /** The decisions of an office that are not forgotten yet. */
+  decided(office: string): Promise<readonly CommitRecord[]>
   /** Those of the transactions that are committed. */
   committed(transactions: readonly string[]): Promise<readonly string[]>
 }

@@ -116,7 +116,7 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
     meaning:
       'A transaction is committed, and a database no longer has the part that it had promised to commit.',
     remedy:
-      'Somebody has ended it by hand, or the database has lost it: look for its changes, and make those that are missing.',
+      'It was rolled back by hand, or lost. Make its changes there, then say so: fenbu tx resolve --repaired TRANSACTION.',
   },
   TX_KEY_REUSED: {
     outcome: 'not-executed',
@@ -157,8 +157,8 @@ export const txError: (
   details?: ErrorDetails,
 ) => FenbuError<TransactionErrorCode> = errorFactory(TX_ERRORS)
 
-export function partForgotten(gid: string, databases: readonly string[]): Error {
-  const text = `${gid} is committed, but its promise was gone in ${databases.join(', ')}: look for its changes there`
+export function partForgotten(gid: string, databases: readonly string[], flag = '--repaired'): Error {
+  const text = `${gid} is committed, but its part in ${databases.join(', ')} was lost or rolled back: make its changes there by hand, then run fenbu tx resolve ${flag} ${gid}`
   return txError('TX_PART_FORGOTTEN', text)
 }
 

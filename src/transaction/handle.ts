@@ -2,8 +2,12 @@ import { invalidOption, withoutCredentials } from '../base/index.ts'
 import type { Database } from './database.ts'
 import { mariadbDialect } from './mariadb/mariadb-dialect.ts'
 import { mariadbSession } from './mariadb/mariadb-session.ts'
+import { mariadbReceipts } from './mariadb/receipts.ts'
 import { postgresDialect } from './postgres/postgres-dialect.ts'
 import { kyselySession, postgresSession } from './postgres/postgres-sessions.ts'
+import { postgresReceipts } from './postgres/receipts.ts'
+import { Receipts } from './receipts.ts'
+import { sqliteReceipts } from './sqlite/receipts.ts'
 import { SqliteDialect } from './sqlite/sqlite-dialect.ts'
 import { type SqliteClient, type SqliteDatabase, SqliteFile } from './sqlite/sqlite-file.ts'
 import { sqliteSession } from './sqlite/sqlite-session.ts'
@@ -67,16 +71,28 @@ export function databaseOf(name: string, handle: DatabaseHandle): Database {
       name,
       file: handle.path,
       dialect: new SqliteDialect(handle),
+      receipts: new Receipts(sqliteReceipts),
       open: async () => sqliteSession(handle),
     }
   if ('connection' in handle && typeof handle.connection === 'function')
-    return { name, dialect: postgresDialect, open: () => kyselySession(handle) }
+    return {
+      name,
+      dialect: postgresDialect,
+      receipts: new Receipts(postgresReceipts),
+      open: () => kyselySession(handle),
+    }
   if ('getConnection' in handle && typeof handle.getConnection === 'function')
-    return { name, dialect: mariadbDialect, open: () => mariadbSession(handle) }
+    return {
+      name,
+      dialect: mariadbDialect,
+      receipts: new Receipts(mariadbReceipts),
+      open: () => mariadbSession(handle),
+    }
   if ('connect' in handle && typeof handle.connect === 'function')
     return {
       name,
       dialect: postgresDialect,
+      receipts: new Receipts(postgresReceipts),
       async open() {
         const session = await postgresSession(handle)
         // A single client has connect(), too.

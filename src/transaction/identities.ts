@@ -11,7 +11,7 @@ const LOG = ':log'
 /**
  * What a process can reach, as the log keeps it with an office: each database as `NAME` and as `NAME@IDENTITY`. Only who
  * reaches all of that takes the office. Another database of the same name has none of its promises, and would seem to have
- * kept them. The log itself is among them: with a copy of it, two processes would hold one office.
+ * lost them. The log itself is among them: with a copy of it, two processes would hold one office.
  */
 export async function reachOf(
   log: TransactionsOptions['log'],

@@ -1,21 +1,25 @@
 import { parseTransactionId, type TransactionId } from '../atomic-commit/index.ts'
 import { Branch } from './branch.ts'
-import type { Held } from './database.ts'
+import type { Database, Held } from './database.ts'
 import { databasesOf } from './databases.ts'
-import type { Holder } from './decisions.ts'
+import type { DecisionView, Holder } from './decisions.ts'
+import { txError } from './errors.ts'
 import { checkIdentities, missingNames, reachOf } from './identities.ts'
 import { viewDecisions } from './open-decisions.ts'
 import type { TransactionsOptions } from './options.ts'
+import { receiptOf } from './receipts.ts'
 import type { WaitingSaga } from './saga-log.ts'
 import { callerOf } from './services/protocol.ts'
 import { preparedIn, withSession } from './session.ts'
 import { NODE_WORLD, pause } from './world.ts'
 
-/** A transaction that at least one database has promised to end either way, or with steps that are not at their end. */
+/** A transaction that at least one database has promised to end either way or has forgotten, or with steps that are not at their end. */
 export interface InDoubt {
   readonly gid: string
   /** Those that wait for the decision. */
   readonly databases: readonly string[]
+  /** Those that have lost their part of it, though it is committed. A person has to make their changes. */
+  readonly forgotten: readonly string[]
   /** Steps that have yet to hear it, by their names. */
   readonly steps: readonly string[]
   /** What went wrong when the steps were last told. */
@@ -61,6 +65,9 @@ export async function listInDoubt({ log, databases }: Targets): Promise<readonly
       if (!found.has(gid) && stepsOf(saga).steps.length > 0)
         found.set(gid, { databases: [], sinceMs: Date.now() - saga.ageMs })
     }
+    const forgotten = await forgottenParts(view, all)
+    for (const gid of forgotten.keys())
+      if (!found.has(gid)) found.set(gid, { databases: [], sinceMs: undefined })
     // Read last: what was decided meanwhile is not taken for abandoned.
     const holders = await view.holders(reach)
     checkIdentities(holders, reach)
@@ -68,14 +75,56 @@ export async function listInDoubt({ log, databases }: Targets): Promise<readonly
     return [...found]
       .map(([gid, each]) => {
         const saga = sagas.get(gid)
-        const isCommitted = committed.has(gid) || saga?.decision === 'confirm'
+        const isCommitted = committed.has(gid) || forgotten.has(gid) || saga?.decision === 'confirm'
         const state = saga?.decision === 'cancel' ? ABORTED : judged(gid, holders, isCommitted)
-        return { gid, ...each, ...stepsOf(saga), ...state }
+        return { gid, ...each, forgotten: forgotten.get(gid) ?? [], ...stepsOf(saga), ...state }
       })
       .sort((a, b) => (a.sinceMs ?? 0) - (b.sinceMs ?? 0))
   } finally {
     await view.close()
   }
+}
+
+/** The names of the databases, by transaction. Asks in the order in which things happen: decision, promise, receipt. */
+async function forgottenParts(
+  view: DecisionView,
+  databases: readonly Database[],
+): Promise<ReadonlyMap<TransactionId, readonly string[]>> {
+  const offices = (await view.holders([])).filter(({ isFinished }) => !isFinished)
+  const decided = (await Promise.all(offices.map(({ name }) => view.decided(name)))).flat()
+  const forgotten = new Map<TransactionId, readonly string[]>()
+  for (const database of databases) {
+    const { name, receipts } = database
+    const promised = new Set((await preparedIn(database)).map(({ transaction }) => transaction))
+    const gone = decided.filter(
+      ({ transaction, participants }) =>
+        participants.some((each) => each === name) && !promised.has(transaction),
+    )
+    await withSession(database, async (session) => {
+      for (const { transaction } of gone)
+        if (!(await receipts!.has(session, { transaction, database: name })))
+          forgotten.set(transaction, [...(forgotten.get(transaction) ?? []), name])
+    })
+  }
+  return forgotten
+}
+
+/**
+ * Gives a receipt for the parts of a transaction that databases have forgotten, and returns whether there were any. Only who
+ * has made their changes by hand may say this.
+ */
+export async function markRepaired(targets: Targets, gid: string): Promise<boolean> {
+  const names = (await listInDoubt(targets)).find((each) => each.gid === gid)?.forgotten ?? []
+  const databases = [...databasesOf(targets.databases).values()].filter(({ name }) => names.includes(name))
+  for (const database of databases)
+    await withSession(database, async (session) => {
+      await database.receipts!.open(session)
+      await database.receipts!.add(
+        session,
+        receiptOf({ transaction: gid as TransactionId, database: database.name }),
+      )
+    })
+  return databases.length > 0
 }
 
 const ABORTED = { state: 'aborted', missing: [] } as const
@@ -184,6 +233,11 @@ async function endByHand(
     for (const database of databases.filter(({ name }) => names.includes(name))) {
       const branch = Branch.found(database, gid as TransactionId)
       for (let waitedMs = 0; !(await branch[decision]()); waitedMs += RETRY_MS) {
+        if (branch.isForgotten)
+          throw txError(
+            'TX_PART_FORGOTTEN',
+            `${gid} was rolled back in ${database.name} meanwhile: make its changes there by hand`,
+          )
         if (waitedMs >= RETRY_MS_MAX) throw branch.problem
         await pause(NODE_WORLD, RETRY_MS)
       }

@@ -10,6 +10,7 @@ export {
   heldBy,
   type InDoubt,
   listInDoubt,
+  markRepaired,
   rollBackUnknown,
 } from './in-doubt.ts'
 export type { Transaction } from './open-transaction.ts'

@@ -3,6 +3,7 @@ import {
   type Coordinator,
   type CoordinatorOutput,
   type CoordinatorRecord,
+  parseTransactionId,
   RECOVERED,
   type TransactionEnd,
   type TransactionId,
@@ -12,12 +13,13 @@ import {
 } from '../atomic-commit/index.ts'
 import { assert } from '../base/index.ts'
 import type { NodeId, RequestId, WriteId } from '../consensus/index.ts'
+import { Account } from './account.ts'
 import { AgentWriter } from './agent-writer.ts'
 import { Branch } from './branch.ts'
 import type { Database } from './database.ts'
 import { DecisionWriter } from './decision-writer.ts'
 import type { HeldOffice } from './decisions.ts'
-import { partForgotten, txError } from './errors.ts'
+import { txError } from './errors.ts'
 import { type TransactionWorld, within } from './world.ts'
 
 export interface OfficeOptions {
@@ -41,7 +43,6 @@ interface Open {
 const NO_WORK = new Uint8Array(0)
 /** How long a connection may take to be given back when the office is left, ms. */
 const LEAVE_MS = 2_000
-const FORGOTTEN_MAX = 1_000
 
 /**
  * Drives the coordinator of two-phase commit over real databases. They are its participants: they keep their promises by
@@ -49,8 +50,8 @@ const FORGOTTEN_MAX = 1_000
  */
 export class Office {
   readonly name: string
-  /** Committed transactions of which a database has lost its part: that may show long after `run` has returned. */
-  readonly forgotten: Map<TransactionId, Error> = new Map()
+  /** By database. */
+  readonly accounts: ReadonlyMap<string, Account>
   readonly #held: HeldOffice
   readonly #databases: ReadonlyMap<string, Database>
   readonly #world: TransactionWorld
@@ -62,6 +63,7 @@ export class Office {
     { begun(id: TransactionId): void; rejected(reason: string): void }
   >()
   #lastRequest = 0
+  #lastBegun: TransactionId | undefined
   #isLost = false
   readonly #open = new Map<TransactionId, Open>()
   /** What was left by an earlier holder of the office, or by a connection that was lost; by transaction and database. */
@@ -82,6 +84,8 @@ export class Office {
     this.#held = held
     this.#databases = databases
     this.#world = world
+    const withReceipts = [...databases.values()].filter(({ receipts }) => receipts)
+    this.accounts = new Map(withReceipts.map((each) => [each.name, new Account(held.name, each)]))
     this.#machine = twoPhaseCommit.coordinator({
       id: held.name as NodeId,
       records: held.records,
@@ -146,6 +150,7 @@ export class Office {
       const ended = new Promise<TransactionEnd>((end) => {
         this.#open.set(id, { branches: new Map(), end, hasEnded: false })
       })
+      this.#lastBegun = id
       return { id, ended }
     } finally {
       this.#requests.delete(request)
@@ -186,6 +191,7 @@ export class Office {
 
   /** Keeps the office, and writes what nobody waits for. */
   renew(): Promise<void> {
+    void this.#mergeReceipts()
     // The log may take longer to answer than until the next time.
     this.#renewal ??= this.#renew().finally(() => {
       this.#renewal = undefined
@@ -193,17 +199,14 @@ export class Office {
     return this.#renewal
   }
 
-  /** Whether the log says now that nobody else has taken the office, and so nobody has ended what was begun here. */
-  async isSurelyHeld(): Promise<boolean> {
-    return this.#held.renew().catch(() => false)
-  }
-
   /** Gives back the connections, and leaves what is not finished to others. */
   async leave(): Promise<void> {
     const { isFinished, isLost } = this
     this.#agentWriter?.close()
     const isWritten = await this.#writer.close()
-    const free = Promise.all(this.#branches().map((branch) => branch.letGo())).then(() => {})
+    const free = Promise.all(this.#branches().map((branch) => branch.letGo())).then(() =>
+      this.#mergeReceipts(),
+    )
     await within(this.#world, LEAVE_MS, free, () => {})
     if (!isLost) await this.#held.leave(isFinished && isWritten)
   }
@@ -219,9 +222,17 @@ export class Office {
     }
   }
 
-  async #noteForgotten(id: TransactionId, databases: readonly string[]): Promise<void> {
-    if ((await this.isSurelyHeld()) && this.forgotten.size < FORGOTTEN_MAX)
-      this.forgotten.set(id, partForgotten(id, databases))
+  async #mergeReceipts(): Promise<void> {
+    const { epoch, undecided, isSuperseded } = this.#machine.status()
+    // It no longer knows what is owed. Until it has heard of that, what it knows stays true.
+    if (isSuperseded) return
+    const last = this.#lastBegun ? parseTransactionId(this.#lastBegun)! : { epoch, number: 0 }
+    const decided = this.#machine.records().filter((record) => record.type === 'commit')
+    const merged = [...this.accounts].map(([name, account]) => {
+      const owed = decided.filter(({ participants }) => participants.includes(name as NodeId))
+      return account.merge(last, [...undecided, ...owed.map(({ transaction }) => transaction)])
+    })
+    await Promise.all(merged)
   }
 
   #persist(write: CommitWrite<CoordinatorRecord>): void {
@@ -253,7 +264,7 @@ export class Office {
     const { transaction } = message
     const branch = this.#branch(transaction, to)
     if (message.type === 'abort') await branch.abort()
-    else if (message.type === 'commit') this.#heard(to, transaction, (await branch.commit()) || undefined)
+    else if (message.type === 'commit') this.#told(branch, transaction, await branch.commit())
     else if (message.type === 'prepare') {
       if (message.participants.length > 1) this.#vote(to, transaction, await this.#prepare(branch))
       else this.#heard(to, transaction, await branch.commitAlone())
@@ -268,6 +279,14 @@ export class Office {
   #vote(from: NodeId, transaction: TransactionId, vote: Vote | 'forgotten' | undefined): void {
     if (vote === 'yes') this.#hear(from, { type: vote, transaction, claim: 'durable' })
     else if (vote !== undefined) this.#hear(from, { type: vote, transaction })
+  }
+
+  /** A forgotten part is not acknowledged: the decision stays in the log, and is told again until there is a receipt. */
+  #told({ database, isForgotten }: Branch, transaction: TransactionId, isCommitted: boolean): void {
+    const account = this.accounts.get(database)
+    if (isCommitted) account?.kept(transaction)
+    else if (isForgotten) account?.forgotten.add(transaction)
+    this.#heard(database as NodeId, transaction, isCommitted || undefined)
   }
 
   /** Undefined if that is not known yet: then the coordinator says again what it has said. */
@@ -298,11 +317,7 @@ export class Office {
     open.hasEnded = true
     const branches = [...open.branches.values()]
     if (end.type !== 'committed') for (const branch of branches) void branch.letGo()
-    void Promise.all(branches.map(({ over }) => over)).then(() => {
-      this.#open.delete(id)
-      const goneIn = branches.filter(({ wasGone }) => wasGone).map(({ database }) => database)
-      if (end.type === 'committed' && goneIn.length > 0) void this.#noteForgotten(id, goneIn)
-    })
+    void Promise.all(branches.map(({ over }) => over)).then(() => this.#open.delete(id))
     const isUncertain =
       end.type === 'aborted' && (this.#writer.isUncertain(id) || this.#agentWriter?.isUncertain(id))
     open.end(isUncertain ? { type: 'unknown', reason: end.reason } : end)

@@ -1,7 +1,7 @@
 import { shownError, type Timer } from '../base/index.ts'
 import type { Database, Prepared } from './database.ts'
 import type { Decisions, HeldOffice } from './decisions.ts'
-import { txError } from './errors.ts'
+import { partForgotten, txError } from './errors.ts'
 import { fewAtATime } from './few-at-a-time.ts'
 import { Office, type OfficeOptions } from './office.ts'
 import { callerOf } from './services/protocol.ts'
@@ -81,7 +81,11 @@ export class Offices {
     const problems = new Map(this.#unseen)
     const unwritten = this.#present?.problem
     if (unwritten !== undefined) problems.set('decisions wait', unwritten)
-    for (const [gid, error] of this.#present?.forgotten ?? []) problems.set(`${gid} needs repair`, error)
+    const accounts = [...this.#offices.values()].flatMap((office) => [...office.accounts])
+    for (const [name, { forgotten, problem }] of accounts) {
+      for (const gid of forgotten) problems.set(`${gid} needs repair in ${name}`, partForgotten(gid, [name]))
+      if (problem !== undefined) problems.set(`receipts in ${name} pile up`, problem)
+    }
     for (const [gid, why] of this.#present?.unanswered ?? [])
       problems.set(`${gid} waits for the last agent`, why)
     for (const { stuck } of this.#offices.values())
@@ -114,7 +118,6 @@ export class Offices {
   async #take(): Promise<Office> {
     try {
       const office = this.#begin(await this.#decisions.take())
-      for (const [gid, error] of this.#present?.forgotten ?? []) office.forgotten.set(gid, error)
       this.#present = office
       return office
     } catch (cause) {

@@ -175,9 +175,9 @@ export class OpenTransaction implements Transaction, Work {
     await this.#steps.told(this.gid)
   }
 
-  /** The databases that no longer had their promise when they were told how it ended. */
-  get goneIn(): readonly string[] {
-    return this.#begun.filter(({ wasGone }) => wasGone).map(({ database }) => database)
+  /** The databases that were told to commit, and had lost their part. */
+  get forgottenIn(): readonly string[] {
+    return this.#begun.filter(({ isForgotten }) => isForgotten).map(({ database }) => database)
   }
 
   #checkJoined(): void {

@@ -21,6 +21,7 @@ import { Offices } from './offices.ts'
 import { OpenTransaction, type Transaction } from './open-transaction.ts'
 import { checkRunOptions, type ResolvedTransactionsOptions, type RunOptions } from './options.ts'
 import { type EventTopic, Outbox } from './outbox.ts'
+import { openReceipts } from './receipts.ts'
 import { CalledParts, type PartHost } from './services/called-parts.ts'
 import { CalledTransaction } from './services/called-transaction.ts'
 import { type ParticipantMethods, type ParticipantOf, participantOf } from './services/participant.ts'
@@ -33,7 +34,7 @@ import { Steps } from './steps/steps.ts'
 import { type TransactionWorld, within } from './world.ts'
 
 /** What is decided is carried out whatever happens; this long `run` waits to see it, ms. */
-const SETTLE_MS = 2_000
+export const SETTLE_MS = 2_000
 /** How often events are looked for that other processes have left, ms. */
 const POLL_MS = 1_000
 
@@ -80,6 +81,7 @@ export class Transactions implements AsyncClosable {
 
   /** Resolves when it can begin transactions, and has looked for what others left behind. */
   async open(): Promise<this> {
+    await openReceipts([...this.#databases.values()])
     await this.#offices.open()
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.open()))
     this.#sendLeft()
@@ -307,9 +309,9 @@ export class Transactions implements AsyncClosable {
       throw errorOf(begun, end, await Promise.all(transaction.branches.values()), office)
     await this.#settled(transaction)
     for (const name of transaction.publishedIn) this.#outboxes.get(name)!.wake()
-    if (transaction.goneInServices.length > 0) throw partForgotten(begun.id, transaction.goneInServices)
-    const { goneIn } = transaction
-    if (goneIn.length > 0 && (await office.isSurelyHeld())) throw partForgotten(begun.id, goneIn)
+    if (transaction.goneInServices.length > 0) throw partForgotten(begun.id, transaction.goneInServices, '--steps-done')
+    const { forgottenIn } = transaction
+    if (forgottenIn.length > 0) throw partForgotten(begun.id, forgottenIn)
     return result
   }
 

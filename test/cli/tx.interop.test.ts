@@ -49,6 +49,7 @@ describe('fenbu tx', () => {
         state: 'unknown',
         missing: [],
         databases: ['left', 'right'],
+        forgotten: [],
         steps: [],
         sinceMs: expect.any(Number),
       },
@@ -93,6 +94,22 @@ describe('fenbu tx', () => {
     const done = await fenbu('tx', 'resolve', '--steps-done', gid, ...options)
     expect(done).toMatchObject({ exitCode: EXIT.OK, stdout: '1 finished\n' })
     expect((await fenbu('tx', 'show', gid, ...options)).stdout).toContain('is not in doubt')
+  })
+
+  it('shows a part that a database has forgotten, until somebody has repaired it', async () => {
+    const { urls, left, right } = await server.open()
+    await (await connect({ log: urls.left, databases: { left, right } })).close()
+    await left.query(`insert into fenbu_coordinator values ('robbed', 3, '{left,right}', now() - interval '1 s');
+      insert into fenbu_decision values ('robbed/3/1', 'robbed', '{right}')`)
+    const tx = (...words: string[]) => fenbu('tx', ...words, ...optionsOf(urls))
+    expect(await tx('resolve')).toMatchObject({
+      exitCode: EXIT.FAILED,
+      stderr: expect.stringMatching(/robbed\/3\/1.* in right was lost.*--repaired/),
+    })
+    expect((await tx('list')).stdout).toMatch(/^robbed\/3\/1\tright\t-\t.* in right was lost/m)
+    expect((await tx('show', 'robbed/3/1')).stdout).toMatch(/^do .*--repaired/m)
+    expect(await tx('resolve', '--repaired', 'robbed/3/1')).toMatchObject({ exitCode: EXIT.OK })
+    expect(await tx('resolve', '--repaired', 'robbed/3/1')).toMatchObject({ exitCode: EXIT.USAGE })
   })
 
   it('says which database is missing to finish what was left', async () => {

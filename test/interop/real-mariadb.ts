@@ -23,6 +23,8 @@ export async function startRealMariaDb(): Promise<RealMariaDb> {
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-mariadb-'))
   const port = await freePort()
   const where = ['--no-defaults', `--datadir=${join(folder, 'data')}`, `--user=${userInfo().username}`]
+  // A server that starts removes the temporary tables that it finds, also those of another one.
+  where.push(`--tmpdir=${folder}`)
   const [installer, withoutPassword] = MYSQLD
     ? [MYSQLD, '--initialize-insecure']
     : ['/usr/bin/mariadb-install-db', '--auth-root-authentication-method=normal']

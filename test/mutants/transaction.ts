@@ -7,6 +7,7 @@ const REDO_TESTS = ['test/transaction/sqlite-redo.test.ts']
 const STEPS = { tests: ['test/transaction/steps.test.ts'] }
 const SAGA_LOG = { tests: ['test/transaction/saga-log.test.ts'] }
 const SAGAS = { tests: ['test/transaction/cores.sim.test.ts'], title: 'steps' }
+const FORGETTING = { tests: ['test/transaction/sqlite-losses.test.ts'], title: 'a promise that is gone' }
 const CORE = 'src/transaction/core'
 
 export const TRANSACTION_MUTANTS: readonly Mutant[] = [
@@ -99,12 +100,36 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     tests: ['test/transaction/coordinators.test.ts'],
   },
   {
-    id: 'transaction takes a refused commit for one that may have been done',
+    id: 'receipt is not asked for',
     file: 'src/transaction/branch.ts',
-    find: '!wasThere && !this.#mayHaveHeard',
-    replace: '!wasThere && this.problem === undefined',
+    find: 'receipts === undefined || receipts.has',
+    replace: 'receipts !== undefined || receipts.has',
     why: 'Nobody would hear that a part is missing.',
-    tests: ['test/transaction/transactions.test.ts'],
+    ...FORGETTING,
+  },
+  {
+    id: 'receipt is not written',
+    file: 'src/transaction/sqlite/sqlite-dialect.ts',
+    find: 'if (receipt)',
+    replace: 'if (false)',
+    why: 'Somebody would be told to make changes a second time.',
+    ...FORGETTING,
+  },
+  {
+    id: 'receipt is given for what is still owed',
+    file: 'src/transaction/office.ts',
+    find: 'participants.includes(name as NodeId)',
+    replace: 'false',
+    why: 'A part that is lost before it hears the decision would pass for committed.',
+    ...FORGETTING,
+  },
+  {
+    id: 'receipt is given for what is forgotten',
+    file: 'src/transaction/account.ts',
+    find: 'placesOf([...this.forgotten])',
+    replace: '[]',
+    why: 'The error would go away though nobody has repaired anything.',
+    ...FORGETTING,
   },
   {
     id: 'transaction recovery takes all connections',
@@ -133,7 +158,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'transaction rolls back what the next coordinator decides',
     file: 'src/transaction/branch.ts',
-    find: "else if (this.#state === 'prepared') this.#finish(!this.#dialect.letsGoOfPrepared)",
+    find: "else if (this.#state === 'prepared') this.#finish(!this.#dialect.letsGoOfPrepared, 'left')",
     replace: "else if (this.#state === 'prepared') await this.#decide('rollback')",
     why: 'A process that wakes up late would undo in one database what is committed in the other.',
     tests: TESTS,

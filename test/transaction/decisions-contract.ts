@@ -49,6 +49,7 @@ export function itIsALogOfDecisions(
     await first.leave(true)
     const view = await viewOf(log)
     expect(await view.committed([early.transaction, late.transaction])).toEqual([early.transaction])
+    expect(await view.decided(first.name)).toEqual([early])
     expect(await view.holders(REACH)).toEqual([
       { name: first.name, epoch: 2, lives: true, isFinished: false, missing: [] },
     ])

@@ -1,7 +1,12 @@
 import { AsyncResource } from 'node:async_hooks'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { connect, type Transactions, type TransactionsOptions } from '../../src/transaction/index.ts'
+import {
+  connect,
+  listInDoubt,
+  type Transactions,
+  type TransactionsOptions,
+} from '../../src/transaction/index.ts'
 import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from './bank.ts'
 import { openFileBank } from './file-bank.ts'
 import { gate } from './impatient.ts'
@@ -84,6 +89,18 @@ describe('the last agent', () => {
     expect(sent.match(/prepare transaction|insert into|commit prepared/g)).toEqual(forced)
     await transactions.close()
     expect((await left.query('table fenbu_decision')).rows).toEqual([])
+  })
+
+  it('is not said to have forgotten its part, nor is a database that was only read', async () => {
+    const { transactions, move, takeOver, urls, left, right } = await open()
+    await move()
+    await transactions.run(async (tx) => {
+      await (await tx.use(left)).query(TAKE)
+      await (await tx.use(right)).query('table account')
+    })
+    expect((await left.query('table fenbu_decision')).rowCount).toBe(2)
+    expect(await listInDoubt({ log: urls.left, databases: { left, right } })).toEqual([])
+    await takeOver()
   })
 
   it('rolls the others back if it cannot commit, and is rolled back if one of them cannot', async () => {

@@ -11,6 +11,7 @@ import {
 import { MYSQLD, type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type Bank, type BankServer, interrupt, startBankServer } from './bank.ts'
 import { openFileBank } from './file-bank.ts'
+import { itTellsLostPromisesFromKeptOnes } from './forgetting.ts'
 import { connectImpatient, gate } from './impatient.ts'
 import { itKeepsKeys } from './key-behaviour.ts'
 import { itDoesStepsForOthers } from './market.ts'
@@ -168,6 +169,11 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
       (await tx.use(right)).query('select @@wait_timeout as seconds'),
     )
     expect(rows).toEqual([{ seconds: 60 }])
+  })
+
+  itTellsLostPromisesFromKeptOnes(async () => {
+    const { urls, left, right } = await openMixedBank(server, mariadb.url)
+    return { log: urls.left, databases: { left, right } }
   })
 
   it('is not called a success if somebody has rolled back its promise by hand', async () => {

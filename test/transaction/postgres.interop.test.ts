@@ -4,6 +4,7 @@ import { connect, forgetDatabase, type Transaction, type Transactions } from '..
 import { clientOfOthers } from '../interop/clients-of-others.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from './bank.ts'
+import { itTellsLostPromisesFromKeptOnes } from './forgetting.ts'
 import { connectImpatient, gate } from './impatient.ts'
 
 let server: BankServer
@@ -364,6 +365,60 @@ describe('a transaction over two PostgreSQL databases', () => {
     await transactions.run((tx) => add(tx, bank.left, -100))
     expect(lost.hasHappened).toBe(true)
     expect(await bank.balances()).toEqual([0, 100])
+  })
+
+  itTellsLostPromisesFromKeptOnes(async () => {
+    const { urls, left, right } = await server.open()
+    return { log: urls.left, databases: { left, right } }
+  })
+
+  it.each([
+    'update account set balance = 1; set local search_path = elsewhere',
+    'do $$begin update account set balance = 1; end$$',
+  ])('is a success if somebody commits its promise by hand: %s', async (text) => {
+    const bank = await server.open()
+    const transactions = await transactionsOf(bank)
+    await transactions.run(async (tx) => {
+      await add(tx, bank.left, -10)
+      await (await tx.use(bank.right)).query(text)
+      interrupt(/^commit prepared.*right/, 'before', async () => {
+        await bank.right.query(`commit prepared 'fenbu:${tx.gid}:right'`)
+      })
+    })
+    expect(await bank.balances()).toEqual([90, 1])
+  })
+
+  it('promises nothing without a receipt, and says what it needs for one', async () => {
+    const bank = await server.open()
+    await bank.right.query('create role teller login; grant all on account to teller')
+    const right = poolOf(bank.urls.right.replace('postgres@', 'teller@'))
+    await expect(transactionsOf({ ...bank, right })).rejects.toThrow('right has no table fenbu_receipt')
+    await transactionsOf(bank)
+    const transactions = await transactionsOf({ ...bank, right })
+    const move = () => transactions.run((tx) => Promise.all([add(tx, bank.left, -10), add(tx, right, 10)]))
+    await expect(move()).rejects.toMatchObject({
+      code: 'TX_ABORTED',
+      message: expect.stringContaining('permission denied for table fenbu_receipt'),
+    })
+    await bank.right.query('grant select, insert, delete on fenbu_receipt to teller')
+    await move()
+    expect(await bank.balances()).toEqual([90, 110])
+  })
+
+  it.each([
+    ['has the server keep its statements, also after they were discarded', false, 3],
+    ['has no statements kept behind a pooler', true, 0],
+  ])('%s', async (_, isPooled, kept) => {
+    const bank = await server.open()
+    const right = new pg.Pool({ connectionString: bank.urls.right, max: 1, idleTimeoutMillis: 0 })
+    onTestFinished(() => right.end())
+    if (isPooled) right.on('connect', (client) => Object.assign(client, { processID: -7 }))
+    const transactions = await transactionsOf({ ...bank, right })
+    for (const text of ['', '', 'discard all', 'deallocate all', '']) {
+      await right.query(text)
+      await transactions.run((tx) => Promise.all([add(tx, bank.left, -1), add(tx, right, 1)]))
+    }
+    expect((await right.query('table pg_prepared_statements')).rowCount).toBe(kept)
   })
 
   it('gives connections back as they were, also those that have prepared something', async () => {

@@ -126,7 +126,7 @@ describe('a part in the SQLite file of another service', () => {
 
   it.each([
     ['commit', 'has committed'],
-    ['abort', 'promise was gone'],
+    ['abort', 'was lost or rolled back.*--steps-done'],
   ] as const)('is reported if somebody made it %s against the decision', async (decision, problem) => {
     const { buy, buyer, targets } = await open()
     const run = buy(async () => {

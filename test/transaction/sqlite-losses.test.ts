@@ -11,6 +11,7 @@ import {
 } from '../../src/transaction/index.ts'
 import type { SqliteFile } from '../../src/transaction/sqlite/sqlite-file.ts'
 import { add, type FileBank, move, openFileBank } from './file-bank.ts'
+import { itTellsLostPromisesFromKeptOnes } from './forgetting.ts'
 
 const WAIT = { timeout: 30_000 }
 /** Nothing happens by itself while a test runs. */
@@ -187,20 +188,37 @@ describe('a promise that is gone after the decision', () => {
     await move(transactions, bank)
   }
 
+  itTellsLostPromisesFromKeptOnes(async () => {
+    const { log, left, right } = await openBank()
+    return { log, databases: { left, right } }
+  })
+
   it('is not called a success', async () => {
     const bank = await openBank()
     await expect(moveWith(bank, () => bank.right.query('delete from fenbu_prepared'))).rejects.toMatchObject({
       code: 'TX_PART_FORGOTTEN',
-      message: expect.stringMatching(/\w+\/1\/\d+ is committed, but its promise was gone in right/),
+      message: expect.stringMatching(/\w+\/1\/\d+ is committed, but its part in right was lost/),
     })
   })
 
-  it('is one if another process has taken over and kept it', async () => {
+  it('is noticed while the log is out of reach', async () => {
+    const bank = await openBank()
+    const moved = moveWith(bank, async (log) => {
+      const away = () => Promise.reject(new Error('the log is away'))
+      Object.assign(log, { query: away, write: away })
+      await bank.right.query('delete from fenbu_prepared')
+    })
+    await expect(moved).rejects.toMatchObject({ code: 'TX_PART_FORGOTTEN' })
+  })
+
+  it('is a success if another process has taken over, kept it and merged its receipt', async () => {
     const bank = await openBank()
     await moveWith(bank, async (log) => {
       await log.query('update fenbu_coordinator set lease_ends_ms = 0')
-      await bank.start(PATIENT)
-      await vi.waitFor(async () => expect(await bank.prepared()).toBe(0), WAIT)
+      await bank.start({ ...PATIENT, leaseMs: 400 })
+      const receipts = async () =>
+        (await bank.right.query('select low < high as merged from fenbu_receipt')).rows
+      await expect.poll(receipts, WAIT).toEqual([{ merged: 1 }])
     })
     expect(await bank.balances()).toEqual([90, 110])
   })

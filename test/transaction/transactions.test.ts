@@ -87,27 +87,6 @@ describe('transactions over several databases', () => {
     expect(transactions.problems).toEqual([])
   })
 
-  it('name a database that forgets its promise while it refuses to commit, also after run has returned', async () => {
-    const shop = openShop()
-    const transactions = await shop.start()
-    shop.stock.onStatement = (statement) => {
-      if (statement.startsWith('commit prepared'))
-        throw Object.assign(new Error('read only'), { code: '25006' })
-    }
-    await buy(transactions, shop, 'tea')
-    shop.stock.prepared.clear()
-    shop.stock.onStatement = () => {}
-    await expect
-      .poll(() => transactions.problems, WAIT)
-      .toEqual([expect.stringMatching(/TX_PART_FORGOTTEN: \S+\/1 is committed, .* gone in stock: look/)])
-
-    // It still needs repair when this process has lost its office.
-    shop.decisions.offices.get('c1')!.epoch++
-    await expect.poll(() => shop.decisions.offices.size, WAIT).toBe(2)
-    await buy(transactions, shop, 'milk')
-    expect(transactions.problems.join()).toContain('c1/1/1 needs repair')
-  })
-
   it('do not end early or late because somebody sets the clock of the machine', async () => {
     const shop = openShop()
     let offMs = 0

@@ -18,6 +18,7 @@ interface ResolveFlags extends Flags {
   readonly commitPart?: string
   readonly rollBackPart?: string
   readonly replaced?: string
+  readonly repaired?: string
   readonly stepsDone?: string
 }
 
@@ -41,6 +42,9 @@ const STATES: Readonly<Record<InDoubt['state'], string>> = {
 const STEPS_TO_DO =
   'Any process tells its steps again and again that has defined them. If that cannot succeed, do it by hand, and then: ' +
   'fenbu tx resolve --steps-done TRANSACTION'
+
+const FORGOTTEN_TO_DO =
+  'Make by hand the changes that are missing there, and then: fenbu tx resolve --repaired TRANSACTION'
 
 const WHAT_TO_DO: Readonly<Record<InDoubt['state'], string>> = {
   'under-way': 'Nothing: its process ends it, or others do once that is gone.',
@@ -103,6 +107,7 @@ export function txCommand(): Command {
           ).conflicts('rollBackPart'),
         )
         .option('--roll-back-part <transaction>', 'roll back what a caller has not committed and never will')
+        .option('--repaired <transaction>', 'you have made by hand the changes that a database had forgotten')
         .option('--steps-done <transaction>', 'forget its steps: you have done by hand what they could not')
         .action((flags: ResolveFlags) => withPools(flags, (targets) => resolve(targets, flags))),
     )
@@ -126,8 +131,8 @@ async function list(targets: Targets, { json }: Flags): Promise<void> {
 }
 
 function row(found: InDoubt): readonly string[] {
-  const { gid, databases, steps } = found
-  return [gid, [...databases, ...steps].join(), sinceOf(found), stateOf(found)]
+  const { gid, databases, forgotten, steps } = found
+  return [gid, [...databases, ...forgotten, ...steps].join(), sinceOf(found), stateOf(found)]
 }
 
 /** Not every database says when it gave its promise. */
@@ -135,8 +140,10 @@ function sinceOf({ sinceMs }: InDoubt): string {
   return sinceMs === undefined ? '-' : new Date(sinceMs).toISOString()
 }
 
-function stateOf({ state, missing, problem, caller }: InDoubt): string {
+function stateOf({ state, missing, problem, caller, forgotten }: InDoubt): string {
   if (caller !== undefined) return `${STATES[state]} ${caller}`
+  if (forgotten.length > 0)
+    return `it is committed, but its part in ${forgotten.join()} was lost or rolled back`
   const others = state === 'committed' || state === 'abandoned' ? missing : []
   const why = problem === undefined ? '' : ` (${problem})`
   return others.length === 0
@@ -147,6 +154,11 @@ function stateOf({ state, missing, problem, caller }: InDoubt): string {
 /** Databases can be told from here; steps only by the application. */
 function waitsForSteps({ state, databases }: InDoubt): boolean {
   return state === 'aborted' || (state === 'committed' && databases.length === 0)
+}
+
+function whatToDo(found: InDoubt): string {
+  if (found.forgotten.length > 0) return FORGOTTEN_TO_DO
+  return waitsForSteps(found) ? STEPS_TO_DO : WHAT_TO_DO[found.state]
 }
 
 /** Databases name it with their own name behind it. */
@@ -168,13 +180,13 @@ async function show(targets: Targets, name: string): Promise<void> {
     ['state', stateOf(found)],
     ...held.map(([database, { tables, owner }]) => [database, `holds rows of ${tables.join()} for ${owner}`]),
     ...(found.steps.length > 0 ? [['steps', found.steps.join()]] : []),
-    ['do', waitsForSteps(found) ? STEPS_TO_DO : WHAT_TO_DO[found.state]],
+    ['do', whatToDo(found)],
   ]
   process.stdout.write(lines.map(([what, text]) => `${what!.padEnd(11)}  ${text}\n`).join(''))
 }
 
 async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
-  const { timeoutMs, rollBackUnknown, commitUnknown, stepsDone } = flags
+  const { timeoutMs, rollBackUnknown, commitUnknown, stepsDone, repaired } = flags
   const transaction = await import('../../transaction/index.ts')
   if (flags.replaced !== undefined) await transaction.forgetDatabase(targets.log, flags.replaced)
   if (stepsDone !== undefined) {
@@ -186,6 +198,12 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
   if (part !== undefined) {
     if (!(await transaction.endCalledPart(targets, part, flags.commitPart ? 'commit' : 'abort')))
       throw cliError('CLI_ARGUMENT_INVALID', `${part} waits for no caller: name it as fenbu tx list does`)
+    process.stdout.write('1 finished\n')
+    return
+  }
+  if (repaired !== undefined) {
+    if (!(await transaction.markRepaired(targets, repaired)))
+      throw cliError('CLI_ARGUMENT_INVALID', `none of these databases has forgotten a part of ${repaired}`)
     process.stdout.write('1 finished\n')
     return
   }
@@ -212,6 +230,8 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
       await new Promise((done) => setTimeout(done, LOOK_MS))
     }
     const unknown = rollBackUnknown ? await transaction.rollBackUnknown(targets) : 0
+    const broken = (await transaction.listInDoubt(targets)).filter(({ forgotten }) => forgotten.length > 0)
+    if (broken.length > 0) throw notRepaired(broken)
     process.stdout.write(`${before.length + unknown} finished\n`)
   } finally {
     await transactions.close()
@@ -226,6 +246,11 @@ function notResolved(left: readonly InDoubt[], { problems }: Transactions): Erro
   const why = missing.length > 0 ? [`--database is missing for ${missing.join()}`, ...problems] : problems
   const text = `${left.length} transactions are still in doubt${why.map((each) => `; ${each}`).join('')}`
   return cliError('CLI_TRANSACTIONS_LEFT', text)
+}
+
+function notRepaired(broken: readonly InDoubt[]): Error {
+  const each = broken.map((found) => `${found.gid}: ${stateOf(found)}. `)
+  return cliError('CLI_TRANSACTIONS_LEFT', `${each.join('')}${FORGOTTEN_TO_DO}`)
 }
 
 /** In what is no URL, nobody knows where the password stands. */

@@ -2,6 +2,7 @@ import { isFenbuError } from '../../base/index.ts'
 import { mysqlErrnoOf, mysqlFindings, whyUnfit } from '../../engines/index.ts'
 import type { Dialect, Part, PartLimits, Prepared, Session } from '../database.ts'
 import { txError } from '../errors.ts'
+import type { ReceiptRow } from '../receipts.ts'
 import { hold, isHandedOver, letGo } from './handover.ts'
 import { mariadbTables } from './tables.ts'
 import { partOf, type Recovered, xidOf } from './xid.ts'
@@ -74,7 +75,8 @@ export const mariadbDialect: Dialect = {
     return { hasChanged: true }
   },
 
-  async prepare(session: Session, part: Part): Promise<void> {
+  async prepare(session: Session, part: Part, receipt?: ReceiptRow): Promise<void> {
+    if (receipt) await session.query(receipt.text, receipt.values)
     await session.query(`xa end ${xidOf(part)}`)
     await session.query(`xa prepare ${xidOf(part)}`)
   },

@@ -81,16 +81,25 @@ export const mariadbTables: TableSql = {
     return added
   },
 
-  async removeWhere(session, table, key, condition) {
-    for (;;) {
-      const rows = await alone<object>(
-        session,
-        `select ${key} from ${table} where ${condition} limit ${REMOVED_MAX}`,
-      )
-      if (rows.length === 0) return
-      await remove(session, table, key, rows.map(Object.values), condition)
-    }
-  },
+  removeWhere,
+}
+
+/** `still`: what must hold when a row that was found is removed. */
+export async function removeWhere(
+  session: Session,
+  table: string,
+  key: readonly string[],
+  condition: string,
+  still: string = condition,
+): Promise<void> {
+  for (;;) {
+    const rows = await alone<object>(
+      session,
+      `select ${key} from ${table} where ${condition} limit ${REMOVED_MAX}`,
+    )
+    if (rows.length === 0) return
+    await remove(session, table, key, rows.map(Object.values), still)
+  }
 }
 
 /** By a join: for `delete … where key in (…)` MariaDB reads the whole table in spite of the hint. */
@@ -110,7 +119,7 @@ async function remove(
 }
 
 /** Without `autocommit` a statement begins a transaction, which would go back to the pool with the connection. */
-async function alone<Row>(
+export async function alone<Row>(
   session: Session,
   text: string,
   values?: readonly unknown[],

@@ -3,25 +3,24 @@ import type { PartLimits } from '../database.ts'
 /** The longest time that the server takes. */
 const INT_MAX = 2 ** 31 - 1
 
-/** True as long as nobody has ended the transaction that `beginning` began. */
+/** True as long as nobody has ended the transaction in which `limiting` ran. */
 export const IS_BEGUN = `coalesce(current_setting('fenbu.begun', true) = 'yes', false)`
 
+const statements = new WeakMap<PartLimits, string>()
+
 /**
- * The statements that begin a part. A `statement_timeout` that the connection has of its own stays. To ask for it costs the
- * server more than all the rest, and gives a row if there is none.
+ * The statement that follows `begin`; it gives no row. One costs the server less than four times `set local`. A
+ * `statement_timeout` that the connection has of its own stays.
  */
-export function beginning(
-  { lockTimeoutMs, timeoutMs }: PartLimits,
-  ownTimeout: 'none' | 'unknown',
-): readonly string[] {
-  return [
-    'begin',
-    `set local lock_timeout = ${lockTimeoutMs}`,
-    // This process ends it in time; the server does, a while later, if the process is frozen.
-    `set local idle_in_transaction_session_timeout = ${Math.min(2 * timeoutMs, INT_MAX)}`,
-    `set local fenbu.begun = 'yes'`,
-    ownTimeout === 'none'
-      ? `set local statement_timeout = ${timeoutMs}`
-      : `select set_config('statement_timeout', '${timeoutMs}', true) where current_setting('statement_timeout') = '0'`,
-  ]
+export function limiting(limits: PartLimits): string {
+  const known = statements.get(limits)
+  if (known) return known
+  const { lockTimeoutMs, timeoutMs } = limits
+  // This process ends it in time; the server does, a while later, if the process is frozen.
+  const idleMs = Math.min(2 * timeoutMs, INT_MAX)
+  const text = `select where concat(set_config('fenbu.begun', 'yes', true), set_config('lock_timeout', '${lockTimeoutMs}', true),
+  set_config('idle_in_transaction_session_timeout', '${idleMs}', true),
+  case when current_setting('statement_timeout') = '0' then set_config('statement_timeout', '${timeoutMs}', true) end) = ''`
+  statements.set(limits, text)
+  return text
 }

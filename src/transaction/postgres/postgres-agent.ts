@@ -53,7 +53,9 @@ export class PostgresAgent implements LastAgent {
 
   /** One message: a process that freezes never has the row of its office locked, which would keep others from taking it. */
   async commit(session: Session, { transaction, participants }: CommitRecord): Promise<void> {
-    const decision = deciding(this.#schema, this.#name, this.#epoch, transaction, participants)
+    // Nobody has to ask for this part, nor for a receipt of it: the decision is that.
+    const others = participants.filter((name) => name !== this.database)
+    const decision = deciding(this.#schema, this.#name, this.#epoch, transaction, others)
     await session.query(`${decision}; commit`)
   }
 

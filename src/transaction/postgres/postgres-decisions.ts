@@ -5,7 +5,7 @@ import { openPostgres, type PostgresClient, type PostgresEngine } from '../../en
 import type { Database } from '../database.ts'
 import type { Decisions, DecisionView, HeldOffice, Holder } from '../decisions.ts'
 import { txError } from '../errors.ts'
-import type { LastAgent } from '../last-agent.ts'
+import type { CommitRecord, LastAgent } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
 import { SqlSagaLog } from '../sql-saga-log.ts'
 import { type AgentPlace, agentPlaceOf, PostgresAgent } from './postgres-agent.ts'
@@ -97,13 +97,7 @@ export class PostgresDecisions implements Decisions {
 
   /** Read after the office was taken: nothing is added by who held it before. */
   async #held({ name, epoch }: OfficeRow): Promise<HeldOffice> {
-    const decided = await this.#engine.query<{ transaction: TransactionId; databases: NodeId[] }>(
-      statements.DECIDED,
-      [name],
-    )
-    const records = decided.map(({ transaction, databases }): CoordinatorRecord => {
-      return { type: 'commit', transaction, participants: databases }
-    })
+    const records = await new PostgresView(this.#engine).decided(name)
     return new PostgresOffice(this.#engine, name, Number(epoch), records, this.#leaseMs, this.#agent)
   }
 }
@@ -125,6 +119,18 @@ export class PostgresView implements DecisionView {
 
   async forgetIdentity(database: string): Promise<void> {
     await this.#engine.query(statements.FORGET_IDENTITY, [database])
+  }
+
+  async decided(office: string): Promise<readonly CommitRecord[]> {
+    const rows = await this.#engine.query<{ transaction: TransactionId; databases: NodeId[] }>(
+      statements.DECIDED,
+      [office],
+    )
+    return rows.map(({ transaction, databases }) => ({
+      type: 'commit',
+      transaction,
+      participants: databases,
+    }))
   }
 
   async committed(transactions: readonly string[]): Promise<readonly string[]> {
@@ -165,20 +171,29 @@ class PostgresOffice implements HeldOffice {
   readonly #leaseMs: number
   readonly #epoch: number
   /** What is not forgotten yet: that can wait, and is cheaper together. */
-  #ended: TransactionId[] = []
+  #ended: TransactionId[]
+  /** A write that has failed is made again before any other. */
+  #lastDecided: TransactionId | undefined
 
   constructor(
     engine: PostgresEngine,
     name: string,
     epoch: number,
-    decided: readonly CoordinatorRecord[],
+    decided: readonly CommitRecord[],
     leaseMs: number,
     agent: AgentPlace | undefined,
   ) {
     this.name = name
     this.lastAgent = agent && new PostgresAgent(engine, agent, name, epoch)
     // The coordinator takes the next epoch, which is this one: it was raised when the office was taken.
-    this.records = [{ type: 'office', epoch: epoch - 1 }, ...decided]
+    this.records = [
+      { type: 'office', epoch: epoch - 1 },
+      ...decided.filter(({ participants }) => participants.length > 0),
+    ]
+    // Only the last agent has changed something in these.
+    this.#ended = decided
+      .filter(({ participants }) => participants.length === 0)
+      .map(({ transaction }) => transaction)
     this.#engine = engine
     this.#epoch = epoch
     this.#leaseMs = leaseMs
@@ -188,19 +203,31 @@ class PostgresOffice implements HeldOffice {
     const commits = records.filter((record) => record.type === 'commit')
     const ends = records.filter((record) => record.type === 'end')
     // That the office is held was written when it was taken.
-    if (commits.length > 0) {
-      const offices = await this.#engine.repeat('fenbu_decide', statements.DECIDE, [
-        this.name,
-        this.#epoch,
-        commits.map(({ transaction }) => transaction),
-        commits.map(({ participants }) => participants.join()),
-      ])
-      if (offices.length === 0) return false
-    }
+    if (commits.length > 0 && (await this.#decide(commits)).length === 0) return false
     this.#ended.push(...ends.map(({ transaction }) => transaction))
     // If it fails, it is done when the office is kept.
     if (this.#ended.length >= ENDED_MAX) void this.#forget().catch(() => {})
     return true
+  }
+
+  #decide(commits: readonly CommitRecord[]): Promise<readonly unknown[]> {
+    const transactions = commits.map(({ transaction }) => transaction)
+    const databases = commits.map(({ participants }) => participants.join())
+    const isOneNew = commits.length === 1 && transactions[0] !== this.#lastDecided
+    this.#lastDecided = transactions[0]
+    return isOneNew
+      ? this.#engine.repeat('fenbu_decide_one', statements.DECIDE_ONE, [
+          this.name,
+          this.#epoch,
+          transactions[0],
+          databases[0],
+        ])
+      : this.#engine.repeat('fenbu_decide', statements.DECIDE, [
+          this.name,
+          this.#epoch,
+          transactions,
+          databases,
+        ])
   }
 
   /** If somebody else holds the office, it is for him to do. */

@@ -1,7 +1,8 @@
 import { isPostgresRefusal, postgresFindings, whyUnfit } from '../../engines/index.ts'
 import type { Dialect, Held, Look, Part, PartLimits, Prepared, Session } from '../database.ts'
 import { txError } from '../errors.ts'
-import { beginning, IS_BEGUN } from './beginning.ts'
+import type { ReceiptRow } from '../receipts.ts'
+import { IS_BEGUN, limiting } from './beginning.ts'
 import { gidOf, partOf } from './gid.ts'
 import type { PostgresSession } from './postgres-sessions.ts'
 import { postgresTables } from './tables.ts'
@@ -56,7 +57,7 @@ export const postgresDialect: Dialect = {
 
   async begin({ wire, query }: PostgresSession, _: Part, limits: PartLimits): Promise<void> {
     if (wire) wire.begin(limits)
-    else await query(beginning(limits, 'unknown').join('; '))
+    else await query(`begin; ${limiting(limits)}`)
   },
 
   async look(session: Session, part: Part): Promise<PostgresLook> {
@@ -68,16 +69,17 @@ export const postgresDialect: Dialect = {
     throw endedWithin(part)
   },
 
-  async prepareIfChanged(session: PostgresSession, part: Part): Promise<boolean> {
+  async prepareIfChanged(session: PostgresSession, part: Part, receipt?: ReceiptRow): Promise<boolean> {
     const gid = gidOf(part)
     if (session.wire?.hasWritten) {
+      if (receipt) session.wire.addReceipt(receipt)
       await session.query(`prepare transaction '${gid}'`)
       if (session.wire.isPrepared) return true
       throw txError('TX_ABORTED', `a statement that nobody waited for has ended the part in ${part.database}`)
     }
     try {
       await session.query(`savepoint fenbu; select 1 / (txid_current_if_assigned() is not null and ${IS_BEGUN})::int;
-prepare transaction '${gid}'`)
+${spelledOut(receipt)}prepare transaction '${gid}'`)
       return true
     } catch (error) {
       if (codeOf(error) === NO_TRANSACTION) return false
@@ -90,8 +92,8 @@ prepare transaction '${gid}'`)
     }
   },
 
-  async prepare(session: Session, part: Part): Promise<void> {
-    await session.query(`${UNLESS_FAILED}prepare transaction '${gidOf(part)}'`)
+  async prepare(session: Session, part: Part, receipt?: ReceiptRow): Promise<void> {
+    await session.query(`${UNLESS_FAILED}${spelledOut(receipt)}prepare transaction '${gidOf(part)}'`)
   },
 
   async end(session: Session, part: Part, decision: 'commit' | 'rollback'): Promise<boolean> {
@@ -145,6 +147,11 @@ export function endedWithin({ database }: Part): Error {
     'TX_ENDED_WITHIN',
     `the transaction in ${database} was ended by a commit or rollback within it`,
   )
+}
+
+/** Several statements in one message take no parameters. */
+function spelledOut(receipt: ReceiptRow | undefined): string {
+  return receipt ? receipt.text.replace(/\([^(]*\)$/, `('${receipt.values.join(`', '`)}'); `) : ''
 }
 
 function codeOf(error: unknown): unknown {

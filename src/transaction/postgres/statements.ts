@@ -18,7 +18,6 @@ create table if not exists fenbu_decision (
   databases text[] not null,
   decided_at timestamptz not null default now()
 );
-create index if not exists fenbu_decision_coordinator on fenbu_decision (coordinator);
 create table if not exists fenbu_saga (${SAGA_COLUMNS});
 create index if not exists fenbu_saga_due on fenbu_saga (due_ms);
 commit`
@@ -74,7 +73,10 @@ const OFFICE = `with office as (
   select name from fenbu_coordinator where name = $1 and epoch = $2::bigint for share
 )`
 
-/** Name, epoch, transactions that commit, the databases of each with commas. */
+/**
+ * Name, epoch, transactions that commit, the databases of each with commas. Gives a row if the office is held, also if they
+ * were written before.
+ */
 export const DECIDE: string = `${OFFICE}, decided as (
   insert into fenbu_decision (transaction, coordinator, databases)
   select transaction, name, string_to_array(databases, ',')
@@ -82,6 +84,11 @@ export const DECIDE: string = `${OFFICE}, decided as (
   on conflict do nothing
 )
 select name, ${POSTGRES_ON_DISK} from office`
+
+/** The same for one transaction that was surely not written before, which costs the server less. */
+export const DECIDE_ONE: string = `insert into fenbu_decision (transaction, coordinator, databases)
+select $3, name, string_to_array($4, ',') from fenbu_coordinator where name = $1 and epoch = $2::bigint for share
+returning ${POSTGRES_ON_DISK}`
 
 /** Name, epoch, transactions that have ended. */
 export const FORGET: string = `${OFFICE}, ended as (

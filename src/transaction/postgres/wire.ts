@@ -1,39 +1,49 @@
 import type { PartLimits } from '../database.ts'
-import { beginning } from './beginning.ts'
+import type { ReceiptRow } from '../receipts.ts'
+import { limiting } from './beginning.ts'
+import { execute, parse } from './messages.ts'
 
 /** What is used of a client of `pg` beside its queries; cursors and `copy` streams stand on the same connection. */
 export interface WiredClient {
   /** Nothing is asked of the server at the moment. */
   readonly readyForQuery?: boolean
   readonly pipeline?: boolean
+  /** Of the server, or one that a pooler has made up. */
+  readonly processID?: number
   readonly connection?: Connection
 }
 
 interface Connection {
-  readonly stream: { cork(): void; uncork(): void; write(bytes: Uint8Array): unknown; destroy(): unknown }
+  readonly stream: {
+    cork(): void
+    uncork(): void
+    write(bytes: string, encoding: 'latin1'): unknown
+    destroy(): unknown
+  }
   /** Called with each message of the server. */
   emit(event: string, message?: { readonly text?: string }): boolean
 }
 
-/** How the server confirms statements that have changed rows, that may have ended the transaction, or changed a setting. */
+/** How the server confirms statements that have changed rows, that may have ended the transaction, or dropped statements. */
 const WROTE = /^(?:INSERT 0|UPDATE|DELETE|MERGE) [1-9]/
 const ENDED = /^(?:COMMIT|ROLLBACK|PREPARE TRANSACTION)/
-const SET = /^(?:SET|RESET|DISCARD)/
-/** For so many transactions it is believed that a connection has no `statement_timeout`: not each way to get one shows. */
-const BELIEVED_MAX = 100
+const DROPPED = /^(?:DEALLOCATE|DISCARD ALL)/
 
 const wires = new WeakMap<Connection, Wire>()
 
 /**
  * Listens to what the server says on a connection, so that it need not be asked; and sends the beginning of a transaction in
- * one packet with its first statement (ADR 110).
+ * one packet with its first statement, and its receipt with the last (ADR 110, 134).
  */
 export class Wire {
   readonly #client: WiredClient
   readonly #stream: Connection['stream']
-  /** Statements of the beginning that are not confirmed yet. The driver did not send them, and must not hear of them. */
+  /** Statements of ours that are not confirmed yet. The driver did not send them, and must not hear of them. */
   #unconfirmed = 0
-  #believed = 0
+  /** Whether it leads to one process of the server for good, which can keep statements. Undefined until that was asked. */
+  #isDirect: boolean | undefined
+  /** The statements that it keeps, by name. */
+  readonly #kept = new Map<string, string>()
   /** `unclear`: something has failed or was rolled back, if only to a savepoint. Then the server has to be asked. */
   #state: 'begun' | 'written' | 'prepared' | 'unclear' = 'unclear'
 
@@ -62,14 +72,33 @@ export class Wire {
     return this.#state === 'prepared'
   }
 
-  /** Without a Sync: the server answers with the next statement, and skips that if one of these fails (protocol §55.2.4). */
   begin(limits: PartLimits): void {
-    const { asking, believing } = messagesOf(limits)
-    const { bytes, statements } = this.#believed-- > 0 ? believing : asking
     this.#state = 'begun'
-    this.#unconfirmed = statements
+    let messages = this.#statement('fenbu_begin', 'begin') + this.#statement('fenbu_limit', limiting(limits))
+    if (this.#isDirect === undefined) {
+      this.#isDirect = false
+      messages += this.#statement('', `select where pg_backend_pid() = ${this.#client.processID ?? 0}`)
+    }
+    this.#send(messages)
+  }
+
+  /** Only if it `hasWritten`. */
+  addReceipt({ text, values }: ReceiptRow): void {
+    this.#send(this.#statement('fenbu_receipt', text, values))
+  }
+
+  #statement(name: string, text: string, values?: readonly string[]): string {
+    this.#unconfirmed++
+    if (!this.#isDirect) return parse('', text) + execute('', values)
+    if (this.#kept.get(name) === text) return execute(name, values)
+    this.#kept.set(name, text)
+    return parse(name, text) + execute(name, values)
+  }
+
+  /** Without a Sync: the server answers with the next statement, and skips that if one of these fails (protocol §55.2.4). */
+  #send(messages: string): void {
     this.#stream.cork()
-    this.#stream.write(bytes)
+    this.#stream.write(messages, 'latin1')
     process.nextTick(() => this.#stream.uncork())
   }
 
@@ -78,15 +107,15 @@ export class Wire {
       this.#state = 'unclear'
       // There may be no transaction, and statements that wait in the driver would each commit by themselves.
       if (this.#unconfirmed > 0) this.#stream.destroy()
-    } else if (this.#unconfirmed > 0) return this.#takesOfBeginning(event)
+    } else if (this.#unconfirmed > 0) return this.#takesOfOurs(event)
     else if (event === 'commandComplete') this.#confirmed(tag)
     return false
   }
 
-  #takesOfBeginning(event: string): boolean {
+  #takesOfOurs(event: string): boolean {
     if (event === 'commandComplete') this.#unconfirmed--
-    else if (event === 'dataRow') this.#believed = BELIEVED_MAX
-    else return event === 'parseComplete' || event === 'bindComplete'
+    else if (event === 'dataRow') this.#isDirect = true
+    else return event === 'bindComplete' || event === 'parseComplete' || event === 'closeComplete'
     return true
   }
 
@@ -94,39 +123,6 @@ export class Wire {
     if (this.#state === 'begun' && WROTE.test(tag)) this.#state = 'written'
     else if (this.#state === 'written' && tag === 'PREPARE TRANSACTION') this.#state = 'prepared'
     else if (ENDED.test(tag)) this.#state = 'unclear'
-    else if (SET.test(tag)) this.#believed = 0
+    else if (DROPPED.test(tag)) this.#kept.clear()
   }
-}
-
-interface Messages {
-  readonly bytes: Uint8Array
-  readonly statements: number
-}
-
-const messages = new WeakMap<PartLimits, Record<'asking' | 'believing', Messages>>()
-
-function messagesOf(limits: PartLimits): Record<'asking' | 'believing', Messages> {
-  if (!messages.has(limits))
-    messages.set(limits, {
-      asking: encoded(beginning(limits, 'unknown')),
-      believing: encoded(beginning(limits, 'none')),
-    })
-  return messages.get(limits)!
-}
-
-/** Parse, Bind and Execute for each: without names, parameters, formats or a limit of rows, which are all zeros (§55.7). */
-function encoded(statements: readonly string[]): Messages {
-  const each = statements.flatMap((text) => [
-    message('P', `\0${text}\0\0\0`),
-    message('B', '\0'.repeat(8)),
-    message('E', '\0'.repeat(5)),
-  ])
-  return { bytes: Buffer.concat(each), statements: statements.length }
-}
-
-/** A letter, the length of the rest in four bytes that count themselves, and the body. */
-function message(type: string, body: string): Uint8Array {
-  const bytes = Buffer.from(`${type}\0\0\0\0${body}`)
-  bytes.writeUInt32BE(bytes.length - 1, 1)
-  return bytes
 }

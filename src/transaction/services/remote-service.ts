@@ -106,7 +106,7 @@ export class RemoteService<Service> implements ParticipatingService<Service> {
     if (state === wanted) return
     if (state === 'rolled back') {
       call?.transaction.goneInServices.push(name)
-      throw partForgotten(gid, [name])
+      throw partForgotten(gid, [name], '--steps-done')
     }
     throw state === 'committed'
       ? txError(

@@ -3,6 +3,7 @@ import type { CoordinatorRecord, TransactionId } from '../../atomic-commit/index
 import type { NodeId } from '../../consensus/index.ts'
 import type { SqliteConnection } from '../../engines/index.ts'
 import type { Decisions, DecisionView, HeldOffice, Holder } from '../decisions.ts'
+import type { CommitRecord } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
 import { SAGA_COLUMNS, SqlSagaLog } from '../sql-saga-log.ts'
 import { NOW_MS } from './schema.ts'
@@ -62,6 +63,14 @@ lease_ends_ms is null as finished, (
 const FORGET_IDENTITY = `update fenbu_coordinator
 set databases = (select json_group_array(value) from json_each(databases) where instr(value, $1 || '@') <> 1)
 where lease_ends_ms is null or lease_ends_ms <= ${NOW_MS}`
+
+/** Name. */
+const DECIDED = 'select gid, databases from fenbu_decision where coordinator = $1'
+
+interface DecisionRow {
+  readonly gid: TransactionId
+  readonly databases: string
+}
 
 interface OfficeRow {
   readonly name: string
@@ -149,6 +158,10 @@ export class SqliteDecisions implements Decisions, DecisionView {
     await this.#file.query(FORGET_IDENTITY, [database])
   }
 
+  async decided(office: string): Promise<readonly CommitRecord[]> {
+    return (await this.#file.query<DecisionRow>(DECIDED, [office])).rows.map(recordOf)
+  }
+
   async committed(transactions: readonly string[]): Promise<readonly string[]> {
     const text = 'select gid from fenbu_decision where gid in (select value from json_each($1))'
     const { rows } = await this.#file.query<{ gid: string }>(text, [JSON.stringify(transactions)])
@@ -170,13 +183,13 @@ export class SqliteDecisions implements Decisions, DecisionView {
   }
 
   #held({ name, epoch }: OfficeRow, connection: SqliteConnection): HeldOffice {
-    const text = 'select gid, databases from fenbu_decision where coordinator = $1'
-    const decided = connection.query<{ gid: TransactionId; databases: string }>(text, [name]).rows
-    const records = decided.map(({ gid, databases }): CoordinatorRecord => {
-      return { type: 'commit', transaction: gid, participants: JSON.parse(databases) as NodeId[] }
-    })
+    const records = connection.query<DecisionRow>(DECIDED, [name]).rows.map(recordOf)
     return new SqliteOffice(this.#file, name, epoch, records, this.#leaseMs)
   }
+}
+
+function recordOf({ gid, databases }: DecisionRow): CommitRecord {
+  return { type: 'commit', transaction: gid, participants: JSON.parse(databases) as NodeId[] }
 }
 
 /** To a log of an earlier version, unless another process was faster. */

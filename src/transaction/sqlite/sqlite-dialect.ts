@@ -3,6 +3,7 @@ import { isFenbuError } from '../../base/index.ts'
 import { isSqliteRefusal } from '../../engines/index.ts'
 import type { Dialect, Held, Look, Part, PartLimits, Prepared, Session } from '../database.ts'
 import { promised } from '../promised.ts'
+import type { ReceiptRow } from '../receipts.ts'
 import { standardTables } from '../standard-tables.ts'
 import type { TableSql } from '../tables.ts'
 import { NOW_MS } from './schema.ts'
@@ -56,7 +57,8 @@ export class SqliteDialect implements Dialect {
     return { hasChanged: workOf(session).look() }
   }
 
-  async prepare(session: Session, { transaction, database }: Part): Promise<void> {
+  async prepare(session: Session, { transaction, database }: Part, receipt?: ReceiptRow): Promise<void> {
+    if (receipt) await session.query(receipt.text, receipt.values)
     await workOf(session).prepare(transaction, database)
   }
 

@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import type { CoordinationClient } from '../../engines/index.ts'
 import type { Decisions, DecisionView, HeldOffice, Holder } from '../decisions.ts'
 import { txError } from '../errors.ts'
+import type { CommitRecord } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
 import {
   DECISIONS,
@@ -15,7 +16,7 @@ import {
   ROUNDS_MAX,
   unless,
 } from './log-tree.ts'
-import { decisionPath, type Tenure, TreeOffice } from './tree-office.ts'
+import { decidedIn, decisionPath, type Tenure, TreeOffice } from './tree-office.ts'
 import { TreeSagaLog } from './tree-saga-log.ts'
 
 interface FoundHolder extends Found<Tenure> {
@@ -104,6 +105,10 @@ export class TreeDecisions implements Decisions, DecisionView {
       const data = encoded({ ...value, databases, leaseMs: value.leaseMs === null ? null : 0 })
       await unless(OVERTAKEN, this.#tree.client.set(`${HOLDERS}/${name}`, data, { version }))
     }
+  }
+
+  decided(office: string): Promise<readonly CommitRecord[]> {
+    return decidedIn(this.#tree, office)
   }
 
   async committed(transactions: readonly string[]): Promise<readonly string[]> {

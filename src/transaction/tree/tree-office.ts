@@ -7,6 +7,7 @@ import {
 import { isFenbuError } from '../../base/index.ts'
 import type { NodeId } from '../../consensus/index.ts'
 import type { HeldOffice } from '../decisions.ts'
+import type { CommitRecord } from '../last-agent.ts'
 import { DECISIONS, encoded, inBatches, type LogTree, unless } from './log-tree.ts'
 
 /** What the node of a holder says. */
@@ -42,15 +43,7 @@ export class TreeOffice implements HeldOffice {
 
   /** After the node at `holder` was made: nothing is added by who held the office before. */
   static async read(tree: LogTree, holder: string, tenure: Tenure): Promise<TreeOffice> {
-    const coordinator = tenure.office as NodeId
-    const nodes = await tree.upToDate(() => tree.readAll<NodeId[]>(`${DECISIONS}/${coordinator}`))
-    const decided = nodes
-      .filter((node) => node !== undefined)
-      .map(({ name, value: participants }): CoordinatorRecord => {
-        const [epoch, number] = name.split('.').map(Number) as [number, number]
-        return { type: 'commit', transaction: transactionId({ coordinator, epoch, number }), participants }
-      })
-    return new TreeOffice(tree, holder, tenure, decided)
+    return new TreeOffice(tree, holder, tenure, await decidedIn(tree, tenure.office))
   }
 
   async write(records: readonly CoordinatorRecord[]): Promise<boolean> {
@@ -98,6 +91,17 @@ export class TreeOffice implements HeldOffice {
       this.#ended.delete(transaction)
     })
   }
+}
+
+export async function decidedIn(tree: LogTree, office: string): Promise<readonly CommitRecord[]> {
+  const coordinator = office as NodeId
+  const nodes = await tree.upToDate(() => tree.readAll<NodeId[]>(`${DECISIONS}/${coordinator}`))
+  return nodes
+    .filter((node) => node !== undefined)
+    .map(({ name, value: participants }) => {
+      const [epoch, number] = name.split('.').map(Number) as [number, number]
+      return { type: 'commit', transaction: transactionId({ coordinator, epoch, number }), participants }
+    })
 }
 
 export function decisionPath(transaction: string): string {

@@ -1,0 +1,29 @@
+import type { ReceiptSql } from '../receipts.ts'
+import { alone, removeWhere } from './tables.ts'
+
+const FIND = `select database() as name from information_schema.tables
+where table_schema = database() and table_name = 'fenbu_receipt'`
+
+const MAKE = `create table if not exists fenbu_receipt (
+  owner varbinary(128), low varbinary(34), high varbinary(34), primary key (owner, low, high)
+) engine = InnoDB`
+
+export const mariadbReceipts: ReceiptSql = {
+  async find(session) {
+    const [schema] = await alone<{ name: string }>(session, FIND)
+    return schema && `\`${schema.name.replaceAll('`', '``')}\`.fenbu_receipt`
+  },
+
+  async make(session) {
+    await session.query(MAKE)
+  },
+
+  has: async (session, table, condition) =>
+    (await alone(session, `select 1 from ${table} where ${condition} limit 1`)).length > 0,
+
+  async replace(session, table, row, condition) {
+    await alone(session, `insert ignore into ${table} values ${row}`)
+    // These rows never change.
+    await removeWhere(session, table, ['owner', 'low', 'high'], condition, 'true')
+  },
+}

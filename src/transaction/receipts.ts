@@ -1,0 +1,100 @@
+import { parseTransactionId } from '../atomic-commit/index.ts'
+import { assert, isFenbuError, shownError } from '../base/index.ts'
+import { type Span, spanOf } from './core/index.ts'
+import type { Database, Part, Session } from './database.ts'
+import { txError } from './errors.ts'
+import { withSession } from './session.ts'
+
+/** Where the makes of database differ in `fenbu_receipt (owner, low, high)`. All is done outside of any transaction. */
+export interface ReceiptSql {
+  /** A name of the table that holds whatever schema the application turns to; undefined if there is no table. */
+  find(session: Session): Promise<string | undefined>
+  make(session: Session): Promise<void>
+  /** Whether a committed row meets the condition. */
+  has(session: Session, table: string, condition: string): Promise<boolean>
+  /** Adds the row unless it is there, and no sooner removes those that meet the condition. Waits for no promise. */
+  replace(session: Session, table: string, row: string, condition: string): Promise<void>
+}
+
+/**
+ * Tells a promise that was kept from one that was lost: a row commits with each prepared part (ADR 133). A row speaks for a
+ * span of transactions, and is removed only for one that includes it. So what had a receipt once has one for ever.
+ */
+export class Receipts {
+  readonly #sql: ReceiptSql
+  #table = 'fenbu_receipt'
+  #insert = insertInto(this.#table)
+
+  constructor(sql: ReceiptSql) {
+    this.#sql = sql
+  }
+
+  /** Makes the table unless it is there: an application that may not make tables finds it made. */
+  async open(session: Session): Promise<void> {
+    if ((await this.#sql.find(session)) === undefined) await this.#sql.make(session)
+    this.#table = (await this.#sql.find(session))!
+    this.#insert = insertInto(this.#table)
+  }
+
+  rowFor(part: Part): ReceiptRow {
+    const { owner, low, high } = receiptOf(part)
+    return { text: this.#insert, values: [owner, low, high] }
+  }
+
+  /** Of a part that was decided to commit, and whose promise was found gone before: whether it has committed. */
+  async has(session: Session, part: Part): Promise<boolean> {
+    const receipt = receiptOf(part)
+    // What has lost a promise may have lost the table with it.
+    const table = await this.#sql.find(session)
+    const condition = `owner = '${receipt.owner}' and low <= '${receipt.low}' and high >= '${receipt.high}'`
+    return table !== undefined && this.#sql.has(session, table, condition)
+  }
+
+  /** Takes the place of all that it includes. */
+  add(session: Session, { owner, low, high }: Receipt): Promise<void> {
+    const included = `owner = '${owner}' and low >= '${low}' and high <= '${high}' and (low <> '${low}' or high <> '${high}')`
+    return this.#sql.replace(session, this.#table, `('${owner}', '${low}', '${high}')`, included)
+  }
+}
+
+/** A database owes nothing to these transactions of an office; `ownerOf` names the two. */
+interface Receipt extends Span {
+  readonly owner: string
+}
+
+/** The last statement of a part before it is prepared. Its values can stand between quotes as they are. */
+export interface ReceiptRow {
+  readonly text: string
+  readonly values: readonly string[]
+}
+
+export function receiptOf({ transaction, database }: Part): Receipt {
+  const name = parseTransactionId(transaction)!
+  const { low, high } = spanOf(name)
+  return { owner: ownerOf(name.coordinator, database), low, high }
+}
+
+/** Fails with `TX_PREPARE_DISABLED` if one of several databases refuses the table. */
+export async function openReceipts(databases: readonly Database[]): Promise<void> {
+  for (const database of databases) {
+    try {
+      await withSession(database, async (session) => database.receipts?.open(session))
+    } catch (cause) {
+      if (isFenbuError(cause) || !database.dialect.isRefusal(cause)) throw cause
+      // It may never have to promise. If it has, that fails for want of the table.
+      if (databases.length === 1) return
+      const text = `${database.name} has no table fenbu_receipt: connect once with a role that may create it, and grant this one select, insert and delete on it (${shownError(cause)})`
+      throw txError('TX_PREPARE_DISABLED', text, { cause })
+    }
+  }
+}
+
+function insertInto(table: string): string {
+  return `insert into ${table} values ($1, $2, $3)`
+}
+
+export function ownerOf(office: string, database: string): string {
+  const owner = `${office}:${database}`
+  assert(/^[\w/:-]+$/.test(owner), 'names stand in statements as they are')
+  return owner
+}

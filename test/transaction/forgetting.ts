@@ -1,0 +1,139 @@
+import { expect, it, onTestFinished } from 'vitest'
+import type { Database, Dialect, Session } from '../../src/transaction/database.ts'
+import { databasesOf } from '../../src/transaction/databases.ts'
+import {
+  listInDoubt,
+  markRepaired,
+  type Transaction,
+  type TransactionsOptions,
+} from '../../src/transaction/index.ts'
+import { openDecisions } from '../../src/transaction/open-decisions.ts'
+import { resolveTransactionsOptions } from '../../src/transaction/options.ts'
+import { withSession } from '../../src/transaction/session.ts'
+import { SETTLE_MS, Transactions } from '../../src/transaction/transactions.ts'
+import { NODE_WORLD } from '../../src/transaction/world.ts'
+
+type Targets = Pick<TransactionsOptions, 'log' | 'databases'>
+
+const WAIT = { timeout: 30_000 }
+const LONG_MS = 600_000
+
+/** A process that changes the accounts in `left` and `right`. What it asks again, it asks when the test says so. */
+class Teller {
+  transactions!: Transactions
+  /** How the next part in `right` ends, whatever was decided; the answer is lost. */
+  next: 'commit' | 'rollback' | undefined
+  /** Whether `right` can be asked about that part afterwards. */
+  isCutOff = false
+  gid = ''
+  #cutOffFrom = ''
+  #nowMs = 0
+  #targets!: Targets
+  #right!: Database
+
+  static async start(targets: Targets): Promise<Teller> {
+    const teller = new Teller()
+    const databases = new Map(databasesOf(targets.databases))
+    const handle = targets.databases['right']!
+    teller.#targets = targets
+    teller.#right = databases.get(handle)!
+    databases.set(handle, { ...teller.#right, dialect: teller.#faulty(teller.#right.dialect) })
+    const options = resolveTransactionsOptions({ ...targets, timeoutMs: LONG_MS, commitTimeoutMs: LONG_MS })
+    const decisions = await openDecisions(targets.log, ['left', 'right'], LONG_MS)
+    const clock = { ...NODE_WORLD.clock, monotonicMs: () => teller.#nowMs }
+    // It waits for a part for as long as that can be asked.
+    const after = (ms: number, action: () => void) =>
+      NODE_WORLD.timers.after(ms === SETTLE_MS ? (teller.isCutOff ? 0 : LONG_MS) : ms, action)
+    teller.transactions = new Transactions(decisions, databases, options, { clock, timers: { after } })
+    onTestFinished(() => teller.transactions.close())
+    await teller.transactions.open()
+    return teller
+  }
+
+  move(): Promise<void> {
+    return this.transactions.run(async (tx: Transaction) => {
+      this.gid = tx.gid
+      for (const handle of Object.values(this.#targets.databases))
+        await ((await tx.use(handle)) as unknown as Session).query('update account set balance = balance + 1')
+    })
+  }
+
+  /** All that it repeats is due. */
+  later(): this {
+    this.#nowMs += 30_000
+    return this
+  }
+
+  async receipts(): Promise<number> {
+    return (await withSession(this.#right, (session) => session.query('select * from fenbu_receipt'))).length
+  }
+
+  #faulty(dialect: Dialect): Dialect {
+    const end: Dialect['end'] = async (session, part, decision) => {
+      const { next } = this
+      this.next = undefined
+      if (next === undefined && part.transaction !== this.#cutOffFrom)
+        return dialect.end(session, part, decision)
+      if (next) await dialect.end(session, part, next)
+      if (this.isCutOff) this.#cutOffFrom = part.transaction
+      this.later()
+      throw new Error('the connection was reset')
+    }
+    return new Proxy(dialect, {
+      get(_, name: keyof Dialect) {
+        const member = name === 'end' ? end : dialect[name]
+        return typeof member === 'function' ? member.bind(dialect) : member
+      },
+    })
+  }
+}
+
+/** What every make of database does, as `right`, about promises that are gone. */
+export function itTellsLostPromisesFromKeptOnes(open: () => Promise<Targets>): void {
+  const errorFor = (gid: string): unknown =>
+    expect.stringMatching(`${gid} is committed, but its part in right .*fenbu tx resolve --repaired ${gid}`)
+
+  it('tells a kept promise from a lost one when the answer to the commit is lost', async () => {
+    const targets = await open()
+    const teller = await Teller.start(targets)
+    teller.next = 'commit'
+    await teller.move()
+    teller.next = 'rollback'
+    const error = await teller.move().catch((thrown) => thrown)
+    const { gid } = teller
+    expect(error).toMatchObject({ code: 'TX_PART_FORGOTTEN', message: errorFor(gid) })
+
+    // One receipt is left for all before it, and one for all after it.
+    for (let moves = 0; moves < 10; moves++) await teller.move()
+    await expect.poll(() => teller.later().receipts(), WAIT).toBe(2)
+    expect(teller.transactions.problems).toEqual([errorFor(gid)])
+    expect(await listInDoubt(targets)).toMatchObject([{ gid, state: 'committed', forgotten: ['right'] }])
+
+    expect([await markRepaired(targets, teller.gid), await markRepaired(targets, gid)]).toEqual([false, true])
+    expect(await listInDoubt(targets)).toEqual([])
+    await expect.poll(() => teller.later().transactions.problems, WAIT).toEqual([])
+    await expect.poll(() => teller.later().receipts(), WAIT).toBe(1)
+  })
+
+  it('tells them apart in each process that recovers, and without any', async () => {
+    const targets = await open()
+    const gids: string[] = []
+    for (const end of ['commit', 'rollback'] as const) {
+      const teller = await Teller.start(targets)
+      Object.assign(teller, { next: end, isCutOff: true })
+      await teller.move()
+      gids.push(teller.gid)
+      await expect.poll(() => teller.transactions.problems.join(), WAIT).toContain('was reset')
+      teller.isCutOff = false
+      await teller.move()
+      await teller.transactions.close()
+    }
+    const gid = gids[1]!
+    for (let starts = 0; starts < 2; starts++) {
+      expect(await listInDoubt(targets)).toMatchObject([{ gid, forgotten: ['right'] }])
+      const next = await Teller.start(targets)
+      await expect.poll(() => next.later().transactions.problems, WAIT).toEqual([errorFor(gid)])
+      await next.transactions.close()
+    }
+  })
+}
