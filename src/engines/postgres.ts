@@ -122,8 +122,9 @@ class Postgres implements PostgresEngine {
     values: readonly unknown[] = [],
     options: EngineCallOptions = {},
   ): Promise<readonly Row[]> {
-    const asked = this.#last.then(() => this.#query<Row>(text, values, options))
-    this.#last = asked.catch(() => {})
+    const ask = () => this.#query<Row>(text, values, options)
+    const asked = this.#last.then(ask, ask)
+    this.#last = asked
     return asked
   }
 

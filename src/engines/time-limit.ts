@@ -1,22 +1,25 @@
 /** The value, or an error once the time is over or with the signal's reason. What was asked goes on. */
-export async function withinTime<Value>(
+export function withinTime<Value>(
   promise: Promise<Value>,
   { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal | undefined },
 ): Promise<Value> {
-  let end = (): void => {}
-  const limit = new Promise<never>((_, reject) => {
-    const onAbort = (): void => reject(signal?.reason)
-    const timer = setTimeout(() => reject(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs)
-    signal?.addEventListener('abort', onAbort)
-    if (signal?.aborted) onAbort()
-    end = () => {
+  return new Promise((resolve, reject) => {
+    const end = (): void => {
       clearTimeout(timer)
       signal?.removeEventListener('abort', onAbort)
     }
+    const fail = (error: unknown): void => {
+      end()
+      reject(error)
+    }
+    const onAbort = (): void => fail(signal?.reason)
+    const timer = setTimeout(() => fail(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs)
+    signal?.addEventListener('abort', onAbort)
+    promise.then((value) => {
+      end()
+      resolve(value)
+    }, fail)
+    // A value that is there already comes first.
+    if (signal?.aborted) queueMicrotask(onAbort)
   })
-  try {
-    return await Promise.race([promise, limit])
-  } finally {
-    end()
-  }
 }

@@ -38,7 +38,9 @@ export class Branch {
   #isRevoked = false
   #session: Session | undefined
   #look: Look | undefined
-  #last: Promise<unknown> = Promise.resolve()
+  #last: Promise<unknown> | undefined
+  /** Calls that have not ended. */
+  #turns = 0
 
   private constructor(
     database: Database,
@@ -68,8 +70,11 @@ export class Branch {
     const session = await database.open()
     const branch = new Branch(database, transaction, { session, work })
     try {
-      branch.handle = await session.lend(() => branch.#revocation())
-      await database.dialect.begin(session, branch.#part, limits)
+      // Here and below nothing is awaited that is there: each promise costs the hooks that follow a transaction (ADR 134).
+      const lent = session.lend(() => branch.#revocation())
+      branch.handle = lent instanceof Promise ? await lent : lent
+      const begun = database.dialect.begin(session, branch.#part, limits)
+      if (begun) await begun
       return branch
     } catch (error) {
       session.release(true)
@@ -215,8 +220,9 @@ export class Branch {
 
   #inTurn<Result>(action: () => Promise<Result>): Promise<Result> {
     this.#isRevoked = true
-    const done = this.#last.then(action)
-    this.#last = done.catch(() => {})
+    const done = this.#turns++ === 0 ? action() : this.#last!.then(action)
+    const ended = (): void => void this.#turns--
+    this.#last = done.then(ended, ended)
     return done
   }
 
@@ -251,7 +257,7 @@ export class Branch {
       }
       this.#finish()
       // Others see it already. The decision must not be forgotten before.
-      await this.#dialect.keep?.(decision)
+      if (this.#dialect.keep) await this.#dialect.keep(decision)
       return true
     } catch (error) {
       this.problem = error

@@ -70,7 +70,8 @@ export interface Dialect {
   identity(session: Session): Promise<string | undefined>
   /** Gives it an identity that no crash takes back, unless it has one; undefined if each has one by itself. */
   mark?(session: Session): Promise<void>
-  begin(session: Session, part: Part, limits: PartLimits): Promise<void>
+  /** Undefined if there is nothing to wait for. */
+  begin(session: Session, part: Part, limits: PartLimits): Promise<unknown> | undefined
   /** A condition that is false once the application has ended the part; undefined where no statement is taken after that. */
   readonly isBegunSql?: string
   /** Fails if the transaction cannot commit any more, or is not the one that was begun. */

@@ -51,7 +51,7 @@ export class DecisionWriter {
 
   /** Resolves when nothing waits any more. */
   flush(): Promise<void> {
-    this.#running ??= this.#run().finally(() => {
+    this.#running ??= this.#run().then(() => {
       this.#running = undefined
       // Something may have come after the last look.
       if (this.#queue.length > 0 && !this.#isClosed) void this.flush()

@@ -4,7 +4,7 @@ import { mariadbDialect } from './mariadb/mariadb-dialect.ts'
 import { mariadbSession } from './mariadb/mariadb-session.ts'
 import { mariadbReceipts } from './mariadb/receipts.ts'
 import { postgresDialect } from './postgres/postgres-dialect.ts'
-import { kyselySession, postgresSession } from './postgres/postgres-sessions.ts'
+import { kyselySession, type PoolClient, postgresSession } from './postgres/postgres-sessions.ts'
 import { postgresReceipts } from './postgres/receipts.ts'
 import { Receipts } from './receipts.ts'
 import { sqliteReceipts } from './sqlite/receipts.ts'
@@ -93,12 +93,12 @@ export function databaseOf(name: string, handle: DatabaseHandle): Database {
       name,
       dialect: postgresDialect,
       receipts: new Receipts(postgresReceipts),
-      async open() {
-        const session = await postgresSession(handle)
-        // A single client has connect(), too.
-        if (session === undefined) throw noDatabase(name, handle)
-        return session
-      },
+      open: () =>
+        Promise.resolve<PoolClient | undefined>(handle.connect()).then((client) => {
+          // A single client has connect(), too.
+          if (client === undefined) throw noDatabase(name, handle)
+          return postgresSession(client)
+        }),
     }
   throw noDatabase(name, handle)
 }

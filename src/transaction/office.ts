@@ -16,6 +16,7 @@ import type { NodeId, RequestId, WriteId } from '../consensus/index.ts'
 import { Account } from './account.ts'
 import { AgentWriter } from './agent-writer.ts'
 import { Branch } from './branch.ts'
+import type { Waiter } from './core/index.ts'
 import type { Database } from './database.ts'
 import { DecisionWriter } from './decision-writer.ts'
 import type { HeldOffice } from './decisions.ts'
@@ -58,10 +59,7 @@ export class Office {
   readonly #machine: Coordinator<TwoPhaseMessage>
   readonly #writer: DecisionWriter
   readonly #agentWriter: AgentWriter | undefined
-  readonly #requests = new Map<
-    RequestId,
-    { begun(id: TransactionId): void; rejected(reason: string): void }
-  >()
+  readonly #requests = new Map<RequestId, Waiter<Begun>>()
   #lastRequest = 0
   #lastBegun: TransactionId | undefined
   #isLost = false
@@ -102,8 +100,9 @@ export class Office {
         const tell = (): void => void this.#tell(to, message)
         if (!this.#agentWriter?.after(message.transaction, tell)) this.#writer.after(write, tell)
       },
-      begun: (request, id) => this.#requests.get(request)!.begun(id),
-      rejected: (request, reason) => this.#requests.get(request)!.rejected(reason),
+      begun: (request, id) => this.#answer(request).resolve(this.#begun(id)),
+      rejected: (request, reason) =>
+        this.#answer(request).reject(txError('TX_UNAVAILABLE', `no transaction was begun: ${reason}`)),
       outcome: (id, end) => this.#ended(id, end),
       dropped() {},
       trace() {},
@@ -138,23 +137,12 @@ export class Office {
   }
 
   /** Fails with `TX_UNAVAILABLE`. */
-  async begin(): Promise<Begun> {
+  begin(): Promise<Begun> {
     const request = ++this.#lastRequest as RequestId
-    try {
-      const id = await new Promise<TransactionId>((begun, reject) => {
-        const rejected = (reason: string): void =>
-          reject(txError('TX_UNAVAILABLE', `no transaction was begun: ${reason}`))
-        this.#requests.set(request, { begun, rejected })
-        this.#machine.step({ type: 'begin', request, nowMs: this.#nowMs }, this.#out)
-      })
-      const ended = new Promise<TransactionEnd>((end) => {
-        this.#open.set(id, { branches: new Map(), end, hasEnded: false })
-      })
-      this.#lastBegun = id
-      return { id, ended }
-    } finally {
-      this.#requests.delete(request)
-    }
+    return new Promise((resolve, reject) => {
+      this.#requests.set(request, { resolve, reject })
+      this.#machine.step({ type: 'begin', request, nowMs: this.#nowMs }, this.#out)
+    })
   }
 
   /** A part of a transaction that was begun here and has not ended. */
@@ -211,6 +199,20 @@ export class Office {
     if (!isLost) await this.#held.leave(isFinished && isWritten)
   }
 
+  #answer(request: RequestId): Waiter<Begun> {
+    const waiter = this.#requests.get(request)!
+    this.#requests.delete(request)
+    return waiter
+  }
+
+  #begun(id: TransactionId): Begun {
+    this.#lastBegun = id
+    const ended = new Promise<TransactionEnd>((end) => {
+      this.#open.set(id, { branches: new Map(), end, hasEnded: false })
+    })
+    return { id, ended }
+  }
+
   async #renew(): Promise<void> {
     try {
       const isHeld = await this.#held.renew()
@@ -260,15 +262,16 @@ export class Office {
   }
 
   /** Does in a database what the coordinator says, and answers for it. */
-  async #tell(to: NodeId, message: TwoPhaseMessage): Promise<void> {
+  #tell(to: NodeId, message: TwoPhaseMessage): Promise<unknown> {
     const { transaction } = message
     const branch = this.#branch(transaction, to)
-    if (message.type === 'abort') await branch.abort()
-    else if (message.type === 'commit') this.#told(branch, transaction, await branch.commit())
-    else if (message.type === 'prepare') {
-      if (message.participants.length > 1) this.#vote(to, transaction, await this.#prepare(branch))
-      else this.#heard(to, transaction, await branch.commitAlone())
-    } else assert(false, `a database is told no ${message.type}`)
+    if (message.type === 'abort') return branch.abort()
+    if (message.type === 'commit')
+      return branch.commit().then((isCommitted) => this.#told(branch, transaction, isCommitted))
+    assert(message.type === 'prepare', 'a database is told to prepare, to commit or to abort')
+    return message.participants.length > 1
+      ? this.#prepare(branch).then((vote) => this.#vote(to, transaction, vote))
+      : branch.commitAlone().then((isCommitted) => this.#heard(to, transaction, isCommitted))
   }
 
   #prepare(branch: Branch): Promise<Vote | 'forgotten' | undefined> {
@@ -317,7 +320,11 @@ export class Office {
     open.hasEnded = true
     const branches = [...open.branches.values()]
     if (end.type !== 'committed') for (const branch of branches) void branch.letGo()
-    void Promise.all(branches.map(({ over }) => over)).then(() => this.#open.delete(id))
+    void Promise.all(branches.map(({ over }) => over)).then(() => {
+      this.#open.delete(id)
+      // Tables that a map has outgrown hold on to their entries until the next full collection.
+      open.branches.clear()
+    })
     const isUncertain =
       end.type === 'aborted' && (this.#writer.isUncertain(id) || this.#agentWriter?.isUncertain(id))
     open.end(isUncertain ? { type: 'unknown', reason: end.reason } : end)

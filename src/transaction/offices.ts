@@ -61,9 +61,14 @@ export class Offices {
     this.#tick()
   }
 
+  /** What `own` gives, if that is there. */
+  get present(): Office | undefined {
+    return this.#present?.isLost === false ? this.#present : undefined
+  }
+
   /** Another one if that of before was lost, as after a long standstill. */
   async own(): Promise<Office> {
-    if (this.#present?.isLost === false) return this.#present
+    if (this.present) return this.present
     const own = this.#own
     if (own !== undefined && !(await own).isLost) return own
     // Others may have asked meanwhile.

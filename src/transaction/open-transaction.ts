@@ -82,11 +82,13 @@ export class OpenTransaction implements Transaction, Work {
     this.#limits = limits
   }
 
-  async use<Handle extends DatabaseHandle>(handle: Handle): Promise<SessionOf<Handle>> {
+  use<Handle extends DatabaseHandle>(handle: Handle): Promise<SessionOf<Handle>> {
     const database = this.#databases.get(handle)
     if (database === undefined)
-      throw invalidOption('tx.use', 'database', handle, 'what connect() was given under databases')
-    return (await this.branch(database)).handle as SessionOf<Handle>
+      return Promise.reject(
+        invalidOption('tx.use', 'database', handle, 'what connect() was given under databases'),
+      )
+    return this.branch(database).then((branch) => branch.handle as SessionOf<Handle>)
   }
 
   async publish<Event>(topic: EventTopic<Event>, event: Event): Promise<void> {

@@ -292,7 +292,7 @@ export class Transactions implements AsyncClosable {
 
   async #run<Result>(work: (tx: OpenTransaction) => Promise<Result>): Promise<Result> {
     if (this.#closing) throw txError('TX_UNAVAILABLE', 'no transaction was begun: close() was called')
-    const office = await this.#offices.own()
+    const office = this.#offices.present ?? (await this.#offices.own())
     const begun = await office.begin()
     const transaction = new OpenTransaction(
       begun.id,
@@ -309,7 +309,8 @@ export class Transactions implements AsyncClosable {
       throw errorOf(begun, end, await Promise.all(transaction.branches.values()), office)
     await this.#settled(transaction)
     for (const name of transaction.publishedIn) this.#outboxes.get(name)!.wake()
-    if (transaction.goneInServices.length > 0) throw partForgotten(begun.id, transaction.goneInServices, '--steps-done')
+    if (transaction.goneInServices.length > 0)
+      throw partForgotten(begun.id, transaction.goneInServices, '--steps-done')
     const { forgottenIn } = transaction
     if (forgottenIn.length > 0) throw partForgotten(begun.id, forgottenIn)
     return result

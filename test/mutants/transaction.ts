@@ -214,7 +214,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'transaction is forgotten before its end is on disk',
     file: 'src/transaction/branch.ts',
-    find: 'await this.#dialect.keep?.(decision)',
+    find: 'if (this.#dialect.keep) await this.#dialect.keep(decision)',
     replace: '',
     why: 'After a loss of power a file has its promise again, and nobody knows the decision.',
     tests: DISK_TESTS,

@@ -1,5 +1,7 @@
 // What a client says in the extended protocol of PostgreSQL (§55.7), as texts with a character for each byte.
 
+const EXECUTE = message('E', '\0\0\0\0\0')
+
 /** Without a name the statement lasts until the next one. One that has the name already is closed first. */
 export function parse(name: string, text: string): string {
   const bytes = Buffer.from(text).toString('latin1')
@@ -10,7 +12,7 @@ export function parse(name: string, text: string): string {
 export function execute(name: string, values: readonly string[] = []): string {
   let body = `\0${name}\0${int32(values.length)}`
   for (const value of values) body += int32(value.length) + value
-  return message('B', `${body}\0\0`) + message('E', '\0\0\0\0\0')
+  return message('B', `${body}\0\0`) + EXECUTE
 }
 
 /** A letter, the length of the rest in four bytes that count themselves, and the body. */

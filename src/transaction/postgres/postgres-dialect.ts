@@ -55,9 +55,8 @@ export const postgresDialect: Dialect = {
 
   identity: async (session) => (await session.query<{ id: string }>(IDENTITY))[0]!.id,
 
-  async begin({ wire, query }: PostgresSession, _: Part, limits: PartLimits): Promise<void> {
-    if (wire) wire.begin(limits)
-    else await query(`begin; ${limiting(limits)}`)
+  begin({ wire, query }: PostgresSession, _: Part, limits: PartLimits) {
+    return wire ? void wire.begin(limits) : query(`begin; ${limiting(limits)}`)
   },
 
   async look(session: Session, part: Part): Promise<PostgresLook> {
@@ -69,41 +68,29 @@ export const postgresDialect: Dialect = {
     throw endedWithin(part)
   },
 
-  async prepareIfChanged(session: PostgresSession, part: Part, receipt?: ReceiptRow): Promise<boolean> {
+  prepareIfChanged(session: PostgresSession, part: Part, receipt?: ReceiptRow): Promise<boolean> {
     const gid = gidOf(part)
-    if (session.wire?.hasWritten) {
-      if (receipt) session.wire.addReceipt(receipt)
-      await session.query(`prepare transaction '${gid}'`)
-      if (session.wire.isPrepared) return true
+    const { wire } = session
+    if (!wire?.hasWritten) return askAndPrepare(session, gid, receipt)
+    if (receipt) wire.addReceipt(receipt)
+    return session.query(`prepare transaction '${gid}'`).then(() => {
+      if (wire.isPrepared) return true
       throw txError('TX_ABORTED', `a statement that nobody waited for has ended the part in ${part.database}`)
-    }
-    try {
-      await session.query(`savepoint fenbu; select 1 / (txid_current_if_assigned() is not null and ${IS_BEGUN})::int;
-${spelledOut(receipt)}prepare transaction '${gid}'`)
-      return true
-    } catch (error) {
-      if (codeOf(error) === NO_TRANSACTION) return false
-      if (codeOf(error) !== DIVISION_BY_ZERO) throw error
-      // If it was something of the application that has divided, the transaction is gone.
-      await session.query('rollback to savepoint fenbu').catch(() => {
-        throw error
-      })
-      return false
-    }
+    })
   },
 
   async prepare(session: Session, part: Part, receipt?: ReceiptRow): Promise<void> {
     await session.query(`${UNLESS_FAILED}${spelledOut(receipt)}prepare transaction '${gidOf(part)}'`)
   },
 
-  async end(session: Session, part: Part, decision: 'commit' | 'rollback'): Promise<boolean> {
-    try {
-      await session.query(`${decision} prepared '${gidOf(part)}'`)
-      return true
-    } catch (error) {
-      if (codeOf(error) !== UNDEFINED_OBJECT) throw error
-      return false
-    }
+  end(session: Session, part: Part, decision: 'commit' | 'rollback'): Promise<boolean> {
+    return session.query(`${decision} prepared '${gidOf(part)}'`).then(
+      () => true,
+      (error) => {
+        if (codeOf(error) !== UNDEFINED_OBJECT) throw error
+        return false
+      },
+    )
   },
 
   async commit(session: Session): Promise<void> {
@@ -147,6 +134,26 @@ export function endedWithin({ database }: Part): Error {
     'TX_ENDED_WITHIN',
     `the transaction in ${database} was ended by a commit or rollback within it`,
   )
+}
+
+async function askAndPrepare(
+  session: Session,
+  gid: string,
+  receipt: ReceiptRow | undefined,
+): Promise<boolean> {
+  try {
+    await session.query(`savepoint fenbu; select 1 / (txid_current_if_assigned() is not null and ${IS_BEGUN})::int;
+${spelledOut(receipt)}prepare transaction '${gid}'`)
+    return true
+  } catch (error) {
+    if (codeOf(error) === NO_TRANSACTION) return false
+    if (codeOf(error) !== DIVISION_BY_ZERO) throw error
+    // If it was something of the application that has divided, the transaction is gone.
+    await session.query('rollback to savepoint fenbu').catch(() => {
+      throw error
+    })
+    return false
+  }
 }
 
 /** Several statements in one message take no parameters. */

@@ -1,5 +1,5 @@
 import type { Revocation, Session } from '../database.ts'
-import type { KyselyInstance, PostgresPool } from '../handle.ts'
+import type { KyselyInstance } from '../handle.ts'
 import { revocable } from '../revocable.ts'
 import { Wire, type WiredClient } from './wire.ts'
 
@@ -8,7 +8,7 @@ export interface PostgresSession extends Session {
   readonly wire?: Wire | undefined
 }
 
-interface PoolClient extends WiredClient {
+export interface PoolClient extends WiredClient {
   query(text: string, values?: readonly unknown[]): Promise<{ readonly rows: readonly unknown[] }>
   release(isLost: boolean): void
   on(event: 'error', listener: () => void): unknown
@@ -24,10 +24,7 @@ interface KyselySession extends KyselyInstance {
   executeQuery(query: object): Promise<{ readonly rows: readonly unknown[] }>
 }
 
-/** Undefined if it is no pool. */
-export async function postgresSession(pool: PostgresPool): Promise<PostgresSession | undefined> {
-  const client = (await pool.connect()) as PoolClient | undefined
-  if (client === undefined) return undefined
+export function postgresSession(client: PoolClient): PostgresSession {
   // While it is lent out the pool does not listen, and an error that nobody hears ends the process.
   const heard = (): void => {}
   client.on('error', heard)
@@ -35,8 +32,8 @@ export async function postgresSession(pool: PostgresPool): Promise<PostgresSessi
     handle: client,
     lend: (revocation) => revocable(client, revocation),
     wire: Wire.of(client),
-    query: async <Row>(text: string, values?: readonly unknown[]) =>
-      (await client.query(text, values)).rows as readonly Row[],
+    query: <Row>(text: string, values?: readonly unknown[]) =>
+      client.query(text, values).then(({ rows }) => rows as readonly Row[]),
     release(isLost) {
       client.release(isLost)
       client.off('error', heard)

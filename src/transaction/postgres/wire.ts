@@ -51,7 +51,7 @@ export class Wire {
     this.#client = client
     this.#stream = connection.stream
     const emit = connection.emit.bind(connection)
-    connection.emit = (event, message) => this.#takes(event, message?.text) || emit(event, message)
+    connection.emit = (event, message) => this.#takes(event, message) || emit(event, message)
   }
 
   /** Undefined if the client shows no connection, as that of `pg-native`, or if answers to others may come first. */
@@ -102,13 +102,13 @@ export class Wire {
     process.nextTick(() => this.#stream.uncork())
   }
 
-  #takes(event: string, tag = ''): boolean {
+  #takes(event: string, message?: { readonly text?: string }): boolean {
     if (event === 'errorMessage') {
       this.#state = 'unclear'
       // There may be no transaction, and statements that wait in the driver would each commit by themselves.
       if (this.#unconfirmed > 0) this.#stream.destroy()
     } else if (this.#unconfirmed > 0) return this.#takesOfOurs(event)
-    else if (event === 'commandComplete') this.#confirmed(tag)
+    else if (event === 'commandComplete') this.#confirmed(message!.text!)
     return false
   }
 
