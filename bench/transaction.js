@@ -11,7 +11,7 @@ import { startPostgres } from './transaction/postgres.js'
 
 export const title = 'Transactions over two databases'
 
-const FULL = { warmUpMs: 4_000, rounds: 24, roundMs: 250 }
+const FULL = { warmUpMs: 6_000, rounds: 24, roundMs: 250 }
 const QUICK = { warmUpMs: 100, rounds: 1, roundMs: 100 }
 const AT_A_TIME = [1, 16]
 /** Nobody has accounts of another: two who take the same ones in both databases at a time may wait for each other for ever. */

@@ -15,6 +15,10 @@ export function execute(name: string, values: readonly string[] = []): string {
   return message('B', `${body}\0\0`) + EXECUTE
 }
 
+export function bytesOf(messages: string): Uint8Array {
+  return Buffer.from(messages, 'latin1')
+}
+
 /** A letter, the length of the rest in four bytes that count themselves, and the body. */
 function message(type: string, body: string): string {
   return type + int32(body.length + 4) + body

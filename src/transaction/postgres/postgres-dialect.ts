@@ -72,8 +72,8 @@ export const postgresDialect: Dialect = {
     const gid = gidOf(part)
     const { wire } = session
     if (!wire?.hasWritten) return askAndPrepare(session, gid, receipt)
-    if (receipt) wire.addReceipt(receipt)
-    return session.query(`prepare transaction '${gid}'`).then(() => {
+    const prepare = () => session.query(`prepare transaction '${gid}'`)
+    return (receipt ? wire.withReceipt(receipt, prepare) : prepare()).then(() => {
       if (wire.isPrepared) return true
       throw txError('TX_ABORTED', `a statement that nobody waited for has ended the part in ${part.database}`)
     })

@@ -13,7 +13,7 @@ create table if not exists fenbu_coordinator (
 alter table fenbu_coordinator add column if not exists lease_ms bigint;
 create unique index if not exists fenbu_coordinator_epoch on fenbu_coordinator (name, epoch);
 create table if not exists fenbu_decision (
-  transaction text primary key,
+  transaction text collate "C" primary key,
   coordinator text not null,
   databases text[] not null,
   decided_at timestamptz not null default now()

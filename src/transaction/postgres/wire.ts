@@ -1,7 +1,7 @@
 import type { PartLimits } from '../database.ts'
 import type { ReceiptRow } from '../receipts.ts'
 import { limiting } from './beginning.ts'
-import { execute, parse } from './messages.ts'
+import { bytesOf, execute, parse } from './messages.ts'
 
 /** What is used of a client of `pg` beside its queries; cursors and `copy` streams stand on the same connection. */
 export interface WiredClient {
@@ -17,7 +17,7 @@ interface Connection {
   readonly stream: {
     cork(): void
     uncork(): void
-    write(bytes: string, encoding: 'latin1'): unknown
+    write(bytes: Uint8Array): unknown
     destroy(): unknown
   }
   /** Called with each message of the server. */
@@ -28,6 +28,8 @@ interface Connection {
 const WROTE = /^(?:INSERT 0|UPDATE|DELETE|MERGE) [1-9]/
 const ENDED = /^(?:COMMIT|ROLLBACK|PREPARE TRANSACTION)/
 const DROPPED = /^(?:DEALLOCATE|DISCARD ALL)/
+/** A beginning whose statements the server keeps. */
+const BEGIN = bytesOf(execute('fenbu_begin') + execute('fenbu_limit'))
 
 const wires = new WeakMap<Connection, Wire>()
 
@@ -74,17 +76,31 @@ export class Wire {
 
   begin(limits: PartLimits): void {
     this.#state = 'begun'
-    let messages = this.#statement('fenbu_begin', 'begin') + this.#statement('fenbu_limit', limiting(limits))
-    if (this.#isDirect === undefined) {
-      this.#isDirect = false
-      messages += this.#statement('', `select where pg_backend_pid() = ${this.#client.processID ?? 0}`)
-    }
-    this.#send(messages)
+    this.#hold(this.#beginning(limiting(limits)))
+    process.nextTick(() => this.#stream.uncork())
   }
 
-  /** Only if it `hasWritten`. */
-  addReceipt({ text, values }: ReceiptRow): void {
-    this.#send(this.#statement('fenbu_receipt', text, values))
+  /** Sends the receipt in one packet with what `ask` does. Only if it `hasWritten`. */
+  withReceipt<Answer>({ text, values }: ReceiptRow, ask: () => Answer): Answer {
+    this.#hold(bytesOf(this.#statement('fenbu_receipt', text, values)))
+    try {
+      return ask()
+    } finally {
+      this.#stream.uncork()
+    }
+  }
+
+  #beginning(limit: string): Uint8Array {
+    if (this.#kept.get('fenbu_limit') === limit) {
+      this.#unconfirmed += 2
+      return BEGIN
+    }
+    const messages = this.#statement('fenbu_begin', 'begin') + this.#statement('fenbu_limit', limit)
+    if (this.#isDirect !== undefined) return bytesOf(messages)
+    this.#isDirect = false
+    return bytesOf(
+      messages + this.#statement('', `select where pg_backend_pid() = ${this.#client.processID ?? 0}`),
+    )
   }
 
   #statement(name: string, text: string, values?: readonly string[]): string {
@@ -96,10 +112,9 @@ export class Wire {
   }
 
   /** Without a Sync: the server answers with the next statement, and skips that if one of these fails (protocol §55.2.4). */
-  #send(messages: string): void {
+  #hold(messages: Uint8Array): void {
     this.#stream.cork()
-    this.#stream.write(messages, 'latin1')
-    process.nextTick(() => this.#stream.uncork())
+    this.#stream.write(messages)
   }
 
   #takes(event: string, message?: { readonly text?: string }): boolean {
