@@ -15,6 +15,8 @@ import { execute, REGRET, read } from './services-contract.ts'
 /** A database for each point: a file has one promise at a time, a server may give the same database under further handles. */
 type Open = (count: number) => Promise<readonly (readonly [url: string, database: DatabaseHandle])[]>
 
+/** However slow the machine is, no transaction leaves its point because time is over. */
+const PATIENT = { timeoutMs: 600_000, lockTimeoutMs: 600_000, commitTimeoutMs: 600_000, leaseMs: 600_000 }
 const COMMITTED = ['after-committed', 'before-committed']
 const POINTS = [
   'at-work',
@@ -82,7 +84,7 @@ async function setUp(open: Open) {
     halted: once(callee, 'message'),
     async startCaller() {
       const client = callFrom(registry)
-      const transactions = await bank.start({ databases: { left }, lockTimeoutMs: 60_000 })
+      const transactions = await bank.start({ databases: { left }, ...PATIENT })
       const services = POINTS.map((point) =>
         transactions.service(point, client.service<Participant & { work(): Promise<void> }>(point)),
       )
