@@ -1,4 +1,5 @@
 import { defineConfig } from 'vitest/config'
+import { joinedTests } from './test/joined.ts'
 import { mutantPlugin } from './test/mutants/plugin.ts'
 
 /** Tests load this package's own sources. */
@@ -19,8 +20,14 @@ const CLUSTERS = ['test/cluster/*.interop.test.ts', 'test/coordination/cluster.i
 /** For what must come, however late; a test says itself when something must come soon. */
 const PATIENCE_MS = 240_000
 
+/** They spend their time in our own code, which is faster when it is joined. */
+const COMPUTING = /\.sim\.test\.ts$/
+
+/** The id of one with which the tests are run. */
+const MUTANT = process.env['FENBU_MUTANT']
+
 export default defineConfig({
-  plugins: [mutantPlugin(process.env['FENBU_MUTANT'])],
+  plugins: [joinedTests({ files: MUTANT ? /\.test\.ts$/ : COMPUTING, sourcemap: true, plugins: MUTANT ? [mutantPlugin(MUTANT)] : [] })],
   resolve: { conditions },
   ssr: { resolve: { conditions } },
   test: {

@@ -1,28 +1,19 @@
 import { existsSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import type { Plugin } from 'vitest/config'
+import type { Plugin } from 'rolldown'
 import { MUTANTS } from './index.ts'
 import type { Mutant } from './mutant.ts'
 import { ROOT } from './root.ts'
 
-/** With FENBU_MUTANT=<id> the source is loaded with that one change in it; otherwise as it is. */
-export function mutantPlugin(id: string | undefined): Plugin {
-  const mutant = id === undefined ? undefined : mutantOf(id)
-  const path = mutant && resolve(ROOT, mutant.file)
-  let own: unknown
+/** Loads the source with the one change of that mutant in it. */
+export function mutantPlugin(id: string): Plugin {
+  const mutant = mutantOf(id)
   return {
     name: 'mutant',
-    enforce: 'pre',
-    configResolved: (config) => {
-      own = config
+    transform: {
+      filter: { id: resolve(ROOT, mutant.file) },
+      handler: (source) => ({ code: mutated(source, mutant), map: null }),
     },
-    // All projects share the modules that they transformed, but for the one that is changed here.
-    configureVitest: ({ experimental_defineCacheKeyGenerator: define }) =>
-      define(({ environment, id }) =>
-        id === path && environment.getTopLevelConfig() === own ? false : null,
-      ),
-    transform: (source, moduleId) =>
-      mutant && moduleId.split('?')[0] === path ? { code: mutated(source, mutant), map: null } : undefined,
   }
 }
 

@@ -1,5 +1,6 @@
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { conditions } from '../../vitest.config.ts'
+import { joinedTests } from '../joined.ts'
 import { MUTANTS } from './index.ts'
 import type { Mutant } from './mutant.ts'
 import { mutantPlugin, problemsOf } from './plugin.ts'
@@ -35,7 +36,7 @@ function project(
 ): TestProjectInlineConfiguration {
   return {
     root: ROOT,
-    plugins: [mutantPlugin(mutant?.id)],
+    plugins: [joinedTests({ files: /\.test\.ts$/, sourcemap: !mutant, plugins: mutant ? [mutantPlugin(mutant.id)] : [] })],
     resolve: { conditions },
     ssr: { resolve: { conditions } },
     test: {
