@@ -1,5 +1,6 @@
 import type { Model } from '../sim/index.ts'
 import { threePhaseCommitModel, twoPhaseCommitModel } from './atomic-commit/commit-model.ts'
+import { barrierModel } from './barrier/barrier-model.ts'
 import { outboxModel, sqliteModel } from './files/files-model.ts'
 import { mqModel } from './mq/mq-model.ts'
 import { paxosModel } from './paxos/paxos-model.ts'
@@ -44,6 +45,7 @@ export const MODELS: readonly Model[] = [
   mqModel,
   sagaModel,
   tccModel,
+  barrierModel,
   sqliteModel,
   outboxModel,
   treeModel,

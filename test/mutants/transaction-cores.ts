@@ -4,6 +4,7 @@ const CORE = 'src/transaction/core'
 const tests = ['test/transaction/cores.sim.test.ts']
 const FILES = { tests, title: 'files commit' }
 const EVENTS = { tests, title: 'events of commits' }
+const BARRIER = { tests, title: 'a barrier lets' }
 const TCC = { tests, title: 'steps that reserve' }
 
 /** Each is caught by seeds that know nothing of it. */
@@ -127,5 +128,45 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
     replace: "return operation === 'confirm' || added.includes(operation) ?",
     why: 'What was reserved once would be taken twice.',
     ...TCC,
+  },
+  {
+    id: 'simulated barrier confirms what it has forgotten',
+    file: `${CORE}/barrier.ts`,
+    find: "'skip' : 'forgotten'",
+    replace: "'skip' : 'skip'",
+    why: 'A reservation would never be taken, and nobody told.',
+    ...BARRIER,
+  },
+  {
+    id: 'simulated barrier refuses a cancel that comes first',
+    file: `${CORE}/barrier.ts`,
+    find: "'skip' : 'forgotten'",
+    replace: "'forgotten' : 'forgotten'",
+    why: 'The transaction would never end, and its action could still come.',
+    ...BARRIER,
+  },
+  {
+    id: 'simulated barrier skips every end',
+    file: `${CORE}/barrier.ts`,
+    find: "? 'do' : 'skip'",
+    replace: "? 'skip' : 'skip'",
+    why: 'Nothing would be given back.',
+    ...BARRIER,
+  },
+  {
+    id: 'simulated barrier calls an action done that was called off',
+    file: `${CORE}/barrier.ts`,
+    find: "? 'too late' :",
+    replace: "? 'skip' :",
+    why: 'Its caller would go on as if it had the goods.',
+    ...BARRIER,
+  },
+  {
+    id: 'simulated barrier marks a message by its digest alone',
+    file: `${CORE}/inbox.ts`,
+    find: '[HANDLED, digest]',
+    replace: '[digest]',
+    why: 'Every new message would be refused.',
+    ...BARRIER,
   },
 ]

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest'
+import { barrierModel } from '../../src/models/barrier/barrier-model.ts'
 import { outboxModel, sqliteModel } from '../../src/models/files/files-model.ts'
 import { sagaModel, tccModel } from '../../src/models/saga/saga-model.ts'
 import { drawPlan, type Model, Simulation, Tally } from '../../src/sim/index.ts'
@@ -9,6 +10,7 @@ const SEEDS = Math.ceil(100 * effort)
 it.each<[string, Model]>([
   ['steps of a saga end as a whole, each once', sagaModel],
   ['steps that reserve first end as a whole, each once', tccModel],
+  ['a barrier lets each call through once, and none after its cancel', barrierModel],
   ['files commit all or none, and keep what was committed', sqliteModel],
   ['events of commits are handled once, and no others', outboxModel],
 ])('%s, whatever befalls processes, disks and network', (_, model) => {

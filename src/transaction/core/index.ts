@@ -3,7 +3,7 @@ export { type FileHost, type FilePromises, type FileWriter, Taken } from './file
 export { FilePart } from './file-part.ts'
 export { FileParticipant } from './file-participant.ts'
 export { GroupSync } from './group-sync.ts'
-export { judgeMessage, marksOfMessage } from './inbox.ts'
+export { judgeMessage, type MessageVerdict, marksOfMessage } from './inbox.ts'
 export { Relay, type RelayHost } from './relay.ts'
 export { retryDelayMs } from './retry-delay.ts'
 export type { Decision, Saga, SagaStep, StepOperation } from './saga.ts'

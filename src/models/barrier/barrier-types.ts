@@ -1,0 +1,42 @@
+import type { ModelTypes } from '../../sim/index.ts'
+import type { MessageVerdict, StepOperation, Verdict } from '../../transaction/core/index.ts'
+import type { MarkTable } from './mark-table.ts'
+
+/** Marks are kept for so long: a run outlasts them, and so do some of its calls. */
+export const RETENTION_MS = 800
+
+/** An operation of a step, or the digest of one of two messages. */
+export type Wish = StepOperation | 'message' | 'other message'
+
+export interface BarrierCall {
+  readonly type: 'call'
+  /** The step, or the id of the message. */
+  readonly subject: number
+  readonly wish: Wish
+}
+
+export interface BarrierAnswer {
+  readonly type: 'answer'
+  readonly call: BarrierCall
+  readonly verdict: Verdict | MessageVerdict | 'failed'
+}
+
+/** The marks of a call, with its work if that was done. */
+export interface Commit {
+  readonly type: 'commit'
+  readonly call: BarrierCall
+  readonly marks: readonly string[]
+  readonly isDone: boolean
+  readonly atMs: number
+}
+
+/** What a caller does about one subject. `given up`: the cancel does not wait for the action. */
+export type Story = 'confirmed' | 'cancelled' | 'given up' | 'delivered' | 'id reused'
+
+export interface BarrierTypes extends ModelTypes {
+  message: BarrierCall | BarrierAnswer
+  unit: Commit | { readonly type: 'sweep'; readonly beforeMs: number }
+  disk: MarkTable
+  operation: Story
+  settings: { readonly workMs: number; readonly failing: number }
+}

@@ -1,0 +1,77 @@
+import type { Run } from '../../sim/index.ts'
+import {
+  type BarrierAnswer,
+  type BarrierCall,
+  type Commit,
+  RETENTION_MS,
+  type Wish,
+} from './barrier-types.ts'
+
+interface Subject {
+  /** Of its first commit: the barrier promises "once" for `RETENTION_MS` from then on. */
+  readonly sinceMs: number
+  readonly done: Wish[]
+  isCancelled: boolean
+}
+
+/** All work that was ever committed, and what must be true of it. It looks at no mark. */
+export class Deeds {
+  readonly #run: Pick<Run, 'saw' | 'violated' | 'nowMs'>
+  readonly #subjects = new Map<number, Subject>()
+
+  constructor(run: Pick<Run, 'saw' | 'violated' | 'nowMs'>) {
+    this.#run = run
+  }
+
+  committed({ call, isDone, atMs }: Commit): void {
+    const { wish } = call
+    const subject = this.#subjects.get(call.subject) ?? { sinceMs: atMs, done: [], isCancelled: false }
+    this.#subjects.set(call.subject, subject)
+    if (isDone) this.#worked(call, subject, atMs)
+    else if (subject.done.length === 0) this.#run.saw('called off before it came')
+    subject.isCancelled ||= wish === 'cancel'
+  }
+
+  /** What a caller hears is true, and durable. */
+  answered({ call, verdict }: BarrierAnswer): void {
+    if (verdict === 'failed') return
+    const subject = this.#subjects.get(call.subject)
+    if (subject === undefined) this.#violated('answers follow a commit', call)
+    else if (verdict === 'do' || verdict === 'skip') {
+      const isDone = subject.done.includes(call.wish)
+      const isNeedless =
+        call.wish === 'cancel' && (subject.done.length === 0 || isExpired(subject, this.#run.nowMs))
+      if (!isDone && !isNeedless) this.#violated('what is acknowledged was done', call)
+      if (isDone && verdict === 'skip') this.#run.saw('came twice')
+    } else {
+      this.#run.saw(verdict)
+      if (!this.#mayRefuse(verdict, call.wish, subject))
+        this.#violated('nothing is refused without a reason', call)
+    }
+  }
+
+  #worked(call: BarrierCall, subject: Subject, atMs: number): void {
+    const { done, isCancelled } = subject
+    const isEnd = call.wish === 'confirm' || call.wish === 'cancel'
+    if (isEnd && !done.includes('action')) this.#violated('only what was done is ended', call)
+    if (isCancelled || done.length > (isEnd ? 1 : 0)) {
+      if (isExpired(subject, atMs)) this.#run.saw('done again after expiry')
+      else this.#violated(isCancelled ? 'nothing is done after a cancel' : 'each is done once', call)
+    }
+    done.push(call.wish)
+  }
+
+  #mayRefuse(verdict: 'too late' | 'forgotten' | 'reused', wish: Wish, subject: Subject): boolean {
+    if (verdict === 'too late') return wish === 'action'
+    if (verdict === 'forgotten') return wish === 'confirm' && isExpired(subject, this.#run.nowMs)
+    return subject.done.some((other) => other !== wish)
+  }
+
+  #violated(invariant: string, { wish, subject }: BarrierCall): void {
+    this.#run.violated(invariant, `${wish} of ${subject}, after [${this.#subjects.get(subject)?.done ?? ''}]`)
+  }
+}
+
+function isExpired({ sinceMs }: Subject, atMs: number): boolean {
+  return sinceMs < atMs - RETENTION_MS
+}

@@ -1,0 +1,117 @@
+import { between, chance, type Draws, type Host, type Run } from '../../sim/index.ts'
+import { judge, judgeMessage, marksOf, marksOfMessage } from '../../transaction/core/index.ts'
+import { type BarrierAnswer, type BarrierCall, type BarrierTypes, RETENTION_MS } from './barrier-types.ts'
+import { type MarkTable, rowOf } from './mark-table.ts'
+
+interface Transaction {
+  readonly from: number
+  readonly call: BarrierCall
+  /** How many of its marks it has added or found. */
+  passed: number
+  readonly added: string[]
+  /** Those that want to add one of the same. */
+  readonly waiting: Transaction[]
+}
+
+/**
+ * The shipped barrier before a database that locks rows: each call is a transaction, many are open at a time, and who adds a
+ * mark that another one has added waits for its end.
+ */
+export class GuardedService {
+  readonly #host: Host<BarrierTypes>
+  readonly #table: MarkTable
+  readonly #run: Run<BarrierTypes>
+  readonly #random: Draws
+  readonly #locks = new Map<number, Transaction>()
+  /** What follows each write that is under way, in their order. */
+  readonly #writing: (() => void)[] = []
+  #writes = 0
+
+  constructor(host: Host<BarrierTypes>, table: MarkTable, run: Run<BarrierTypes>, random: Draws) {
+    this.#host = host
+    this.#table = table
+    this.#run = run
+    this.#random = random
+  }
+
+  get isAtWork(): boolean {
+    return this.#locks.size > 0
+  }
+
+  called(from: number, call: BarrierCall): void {
+    this.#goOn({ from, call, passed: 0, added: [], waiting: [] })
+  }
+
+  sweep(): void {
+    this.#write({ type: 'sweep', beforeMs: this.#run.nowMs - RETENTION_MS }, () => {})
+  }
+
+  written(): void {
+    this.#writing.shift()!()
+  }
+
+  #goOn(transaction: Transaction): void {
+    const {
+      call: { wish },
+      added,
+    } = transaction
+    if (wish === 'message' || wish === 'other message') {
+      if (this.#add(transaction, marksOfMessage(wish))) this.#obey(transaction, judgeMessage(added))
+      return
+    }
+    const marks = marksOf(wish)
+    if (!this.#add(transaction, marks)) return
+    const fresh = marks.filter((mark) => added.includes(mark))
+    this.#obey(transaction, judge(wish, fresh))
+  }
+
+  /** False if it has to wait. */
+  #add(transaction: Transaction, marks: readonly string[]): boolean {
+    const { subject, wish } = transaction.call
+    for (; transaction.passed < marks.length; transaction.passed++) {
+      const mark = marks[transaction.passed]!
+      const row = rowOf(subject, mark)
+      const holder = this.#locks.get(row)
+      if (holder) {
+        this.#run.saw(holder.call.wish === wish ? 'waited for its copy' : 'waited for its rival')
+        holder.waiting.push(transaction)
+        return false
+      }
+      if (this.#table.has(row)) continue
+      this.#locks.set(row, transaction)
+      transaction.added.push(mark)
+    }
+    return true
+  }
+
+  #obey(transaction: Transaction, verdict: BarrierAnswer['verdict']): void {
+    if (verdict === 'do')
+      this.#host.after(between(this.#random, 0, this.#run.settings.workMs), () => this.#worked(transaction))
+    else if (verdict === 'skip' && transaction.added.length > 0) this.#commit(transaction, verdict)
+    else this.#end(transaction, verdict)
+  }
+
+  #worked(transaction: Transaction): void {
+    if (chance(this.#random, this.#run.settings.failing)) {
+      if (transaction.waiting.length > 0) this.#run.saw('rolled back under a waiter')
+      this.#end(transaction, 'failed')
+    } else this.#commit(transaction, 'do')
+  }
+
+  #commit(transaction: Transaction, verdict: 'do' | 'skip'): void {
+    const { call, added: marks } = transaction
+    const commit = { type: 'commit', call, marks, isDone: verdict === 'do', atMs: this.#run.nowMs } as const
+    this.#write(commit, () => this.#end(transaction, verdict))
+  }
+
+  #write(unit: BarrierTypes['unit'], then: () => void): void {
+    this.#writing.push(then)
+    this.#host.persist(++this.#writes, unit)
+  }
+
+  #end({ from, call, added, waiting }: Transaction, verdict: BarrierAnswer['verdict']): void {
+    for (const mark of added) this.#locks.delete(rowOf(call.subject, mark))
+    this.#host.send(from, { type: 'answer', call, verdict })
+    for (const next of waiting) this.#goOn(next)
+  }
+}
