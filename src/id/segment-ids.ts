@@ -3,6 +3,7 @@ import type { SharedCounter } from '../lock/index.ts'
 import { type IdFormat, type IdRange, idError, Segment, type SegmentOptions } from './core/index.ts'
 import type { IdsStatus, ReadyIds, TakeOptions } from './ids.ts'
 import { halvesOf } from './numbered.ts'
+import { WatchedCounter } from './rewinding.ts'
 import type { Sealing } from './sealing.ts'
 import { type IdWorld, within } from './waiting.ts'
 
@@ -19,7 +20,7 @@ export interface SegmentSetup<Id> extends SegmentOptions {
 /** Ids out of ranges that a counter gives to this process, fetched ahead. */
 export class SegmentIds<Id> implements ReadyIds<Id> {
   readonly #setup: SegmentSetup<Id>
-  readonly #counter: SharedCounter
+  readonly #counter: WatchedCounter
   readonly #segment: Segment
   #loading: Promise<void> | undefined
   #problem: Error | undefined
@@ -27,12 +28,14 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
 
   constructor(setup: SegmentSetup<Id>, counter: SharedCounter) {
     this.#setup = setup
-    this.#counter = counter
+    this.#counter = new WatchedCounter(setup.name, counter)
     this.#segment = new Segment(setup)
   }
 
   next(): Id {
     if (this.#isClosed) throw idError('ID_CLOSED', `ids ${this.#setup.name}: closed`)
+    // What is left of its ranges may be given to others, too.
+    if (this.#counter.rewound) throw this.#counter.rewound
     const number = this.#segment.take()
     const wanted = this.#segment.wanted()
     if (wanted > 0) this.#loading ??= this.#load(wanted)
@@ -54,6 +57,7 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
         if (this.#segment.left > 0 || this.#isClosed) return this.next()
         this.#loading ??= this.#load(this.#segment.wanted())
         await this.#loading
+        if (this.#counter.rewound) throw this.#counter.rewound
         if (this.#problem)
           throw idError('ID_SOURCE_FAILED', `ids ${name}: no range came: ${shownError(this.#problem)}`, {
             cause: this.#problem,

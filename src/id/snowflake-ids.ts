@@ -9,6 +9,7 @@ import {
   splitSnowflake,
 } from './core/index.ts'
 import type { IdsStatus, ReadyIds, TakeOptions } from './ids.ts'
+import { rewoundError } from './rewinding.ts'
 import type { Sealing } from './sealing.ts'
 import { type IdWorld, pause, within } from './waiting.ts'
 import type { Worker, Workers } from './worker.ts'
@@ -49,6 +50,8 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
   #isReplacing = false
   #isExtending = false
   #problem: Error | undefined
+  /** The engine has forgotten a reservation, and may give its time to others. */
+  #rewound: Error | undefined
 
   private constructor(setup: SnowflakeSetup<Id>, workers: Workers, worker: Worker) {
     this.#setup = setup
@@ -77,6 +80,7 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
 
   next(): Id {
     if (this.#end.signal.aborted) throw this.#end.signal.reason
+    if (this.#rewound) throw this.#rewound
     try {
       this.#core.advance(this.#setup.world.clock.wallMs())
     } catch (error) {
@@ -151,12 +155,14 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
   /** What fails is seen in the status, and tried again at the next time. */
   #change(step: () => Promise<void>): void {
     this.#changing = this.#changing.then(async () => {
-      if (this.#end.signal.aborted) return
+      if (this.#end.signal.aborted || this.#rewound) return
       try {
         await step()
         this.#problem = undefined
       } catch (error) {
-        this.#problem = error as Error
+        if (isFenbuError(error, 'LOCK_RECORD_LOST'))
+          this.#rewound = rewoundError(this.#setup.name, error.message)
+        this.#problem = this.#rewound ?? (error as Error)
       }
     })
   }
@@ -199,6 +205,11 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
     const worker = await takeWorker(this.#workers, this.#setup.world, this.#end.signal)
     // Read only now: ids went on with the former number until here.
     const [former, usedUntilMs] = [this.#worker, this.#core.usedUntilMs]
+    if (worker.number === former.number && worker.freeFromMs < former.reservedUntilMs) {
+      this.#rewound = rewoundError(this.#setup.name, `time of worker ${worker.number} was given again`)
+      await worker.close()
+      throw this.#rewound
+    }
     this.#worker = worker
     this.#core.change(timeOf(worker), next)
     await leave(former, usedUntilMs)

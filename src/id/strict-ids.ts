@@ -3,6 +3,7 @@ import type { SharedCounter } from '../lock/index.ts'
 import { type IdFormat, idError } from './core/index.ts'
 import type { Ids, TakeOptions } from './ids.ts'
 import { halvesOf } from './numbered.ts'
+import { WatchedCounter } from './rewinding.ts'
 import type { Sealing } from './sealing.ts'
 import { type IdWorld, within } from './waiting.ts'
 
@@ -24,14 +25,14 @@ interface Asked {
  */
 export class StrictIds<Id> implements Ids<Id> {
   readonly #setup: StrictSetup<Id>
-  readonly #counter: SharedCounter
+  readonly #counter: WatchedCounter
   #asked: Asked[] = []
   #asking: Promise<void> | undefined
   #isClosed = false
 
   constructor(setup: StrictSetup<Id>, counter: SharedCounter) {
     this.#setup = setup
-    this.#counter = counter
+    this.#counter = new WatchedCounter(setup.name, counter)
   }
 
   async take(options: TakeOptions = {}): Promise<Id> {
@@ -70,7 +71,8 @@ export class StrictIds<Id> implements Ids<Id> {
         for (const [index, { given }] of batch.entries()) given(sum - batch.length + 1 + index)
       } catch (cause) {
         const { name } = this.#setup
-        const error = idError('ID_SOURCE_FAILED', `ids ${name}: ${shownError(cause)}`, { cause })
+        const error =
+          this.#counter.rewound ?? idError('ID_SOURCE_FAILED', `ids ${name}: ${shownError(cause)}`, { cause })
         for (const { failed } of batch) failed(error)
       }
     }

@@ -22,7 +22,7 @@ export interface WorkerNumber extends FencedLease {
    * costs nothing. At most an hour ahead of this process's clock; reserve less: a number whose holder is gone is not given out before its reservation is over.
    *
    * Fails with `LOCK_LOST` once somebody else has the number, and with `LOCK_UNREACHABLE` where the engine does not
-   * answer; `reservedUntilMs` then stays, and it can be tried again.
+   * answer; `reservedUntilMs` then stays, and it can be tried again. After `LOCK_RECORD_LOST` nothing is reserved any more.
    */
   reserve(untilMs: number): Promise<void>
   /**

@@ -127,4 +127,28 @@ export const ID_MUTANTS: readonly Mutant[] = [
     why: TWICE,
     tests: ['test/id/without-workers.test.ts'],
   },
+  {
+    id: 'ids: a rewound counter is believed',
+    file: 'src/id/rewinding.ts',
+    find: 'sum - by < this.#sum',
+    replace: 'sum < this.#sum',
+    why: 'The last range would be given twice.',
+    tests: ['test/id/rewinding.test.ts'],
+  },
+  {
+    id: 'ids: a rewound counter is asked again',
+    file: 'src/id/rewinding.ts',
+    find: 'if (this.rewound) throw this.rewound',
+    replace: '',
+    why: 'The ids of other processes would come again.',
+    tests: ['test/id/rewinding.test.ts'],
+  },
+  {
+    id: 'ids: a rewound reservation is believed',
+    file: 'src/lock/core/reservation.ts',
+    find: 'reservedUntilMs(found) < this.#leastMs',
+    replace: 'false',
+    why: 'Two processes could have one worker number at the same time.',
+    tests: ['test/id/rewinding.test.ts'],
+  },
 ]

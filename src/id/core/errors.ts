@@ -7,6 +7,7 @@ export type IdErrorCode =
   | 'ID_BUFFER_EMPTY'
   | 'ID_SOURCE_FAILED'
   | 'ID_SOURCE_UNSAFE'
+  | 'ID_SOURCE_REWOUND'
   | 'ID_TIMEOUT'
   | 'ID_INVALID'
   | 'ID_KEY_UNKNOWN'
@@ -47,6 +48,13 @@ export const ID_ERRORS: ErrorTable<IdErrorCode> = {
     meaning:
       'Redis, MariaDB or MySQL is set up so that it can forget which ids it gave; or a Redis has no record of ids.',
     remedy: 'The message says what to change; the guide on ids says what to do if its data is lost.',
+  },
+  ID_SOURCE_REWOUND: {
+    outcome: 'not-executed',
+    meaning:
+      'The engine has forgotten ids that it gave to this generator: its data was deleted or restored. The generator stays stopped.',
+    remedy:
+      'Stop all processes that make these ids; the guide on ids says how to begin again. A restart alone repeats ids.',
   },
   ID_TIMEOUT: {
     outcome: 'not-executed',

@@ -4,6 +4,7 @@ export type LockErrorCode =
   | 'LOCK_TIMEOUT'
   | 'LOCK_UNREACHABLE'
   | 'LOCK_LOST'
+  | 'LOCK_RECORD_LOST'
   | 'LOCK_RELEASED'
   | 'LOCK_CLOSED'
   | 'LOCK_NOT_FENCED'
@@ -25,6 +26,12 @@ export const LOCK_ERRORS: ErrorTable<LockErrorCode> = {
     outcome: 'unknown',
     meaning: 'A lease ended under its holder: the engine was silent for too long, or gave the lock away.',
     remedy: 'Stop what the lock protects and take it again; the fencing token keeps out what is under way.',
+  },
+  LOCK_RECORD_LOST: {
+    outcome: 'not-executed',
+    meaning:
+      'The engine has forgotten time that it reserved for a worker number: its data was deleted or restored.',
+    remedy: 'Stop using the number at once: others may be given the same times.',
   },
   LOCK_RELEASED: {
     outcome: 'not-executed',

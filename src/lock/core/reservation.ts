@@ -26,6 +26,8 @@ export class Reservation {
   readonly #holder: string
   #version: string | undefined
   #untilMs: number
+  /** The record never says less, whoever writes it: successors begin where this holder has ended. */
+  #leastMs = 0
   #writing: Promise<void> = Promise.resolve()
 
   constructor(records: Records, key: string, holder: string, found: KeptRecord | undefined) {
@@ -67,6 +69,8 @@ export class Reservation {
   async #write(untilMs: number): Promise<void> {
     const text = JSON.stringify({ holder: this.#holder, untilMs } satisfies Reserved)
     let cause: unknown
+    // Time may be given back though no reply says so.
+    this.#leastMs = Math.min(this.#leastMs, untilMs)
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       try {
         const version = await this.#records.store(this.#key, text, this.#version)
@@ -74,10 +78,11 @@ export class Reservation {
         else {
           this.#version = version
           this.#untilMs = untilMs
+          this.#leastMs = untilMs
           return
         }
       } catch (error) {
-        if (isFenbuError(error, 'LOCK_LOST')) throw error
+        if (isFenbuError(error, 'LOCK_LOST') || isFenbuError(error, 'LOCK_RECORD_LOST')) throw error
         cause = error
       }
     }
@@ -91,6 +96,10 @@ export class Reservation {
   /** Somebody has written the record: this holder, by an attempt whose reply was lost, or its successor. */
   async #findOwn(): Promise<void> {
     const found = await this.#records.load(this.#key)
+    if (reservedUntilMs(found) < this.#leastMs) {
+      const text = `${this.#key} was reserved until ${this.#leastMs}, and the engine now says ${reservedUntilMs(found)}`
+      throw lockError('LOCK_RECORD_LOST', text)
+    }
     if (found === undefined || (JSON.parse(found.text) as Reserved).holder !== this.#holder)
       throw lockError('LOCK_LOST', `${this.#key}: somebody else has this worker number now`)
     this.#version = found.version

@@ -22,10 +22,8 @@ export class ZooKeeperRecords implements Records {
   async store(key: string, text: string, version: string | undefined): Promise<string | undefined> {
     const data = new TextEncoder().encode(text)
     if (version === undefined) return (await this.#client.ensure(pathOf(key), data)) ? '0' : undefined
-    const stat = await unless(
-      'COORDINATION_BAD_VERSION',
-      this.#client.set(pathOf(key), data, { version: Number(version) }),
-    )
+    const set = this.#client.set(pathOf(key), data, { version: Number(version) })
+    const stat = await unless('COORDINATION_NO_NODE', unless('COORDINATION_BAD_VERSION', set))
     return stat && String(stat.version)
   }
 }

@@ -1,0 +1,32 @@
+import type { SharedCounter } from '../lock/index.ts'
+import { idError } from './core/index.ts'
+
+/** The counter of one generator, which adds to it in turn: notices when it gives numbers a second time. */
+export class WatchedCounter implements SharedCounter {
+  /** Stays: that the counter passes this generator's numbers again says nothing of those of others. */
+  rewound: Error | undefined
+  readonly #name: string
+  readonly #counter: SharedCounter
+  #sum = 0
+
+  constructor(name: string, counter: SharedCounter) {
+    this.#name = name
+    this.#counter = counter
+  }
+
+  async add(by: number): Promise<number> {
+    if (this.rewound) throw this.rewound
+    const sum = await this.#counter.add(by)
+    if (sum - by < this.#sum) {
+      this.rewound = rewoundError(this.#name, `the counter was at ${this.#sum}, and is back at ${sum - by}`)
+      throw this.rewound
+    }
+    this.#sum = sum
+    return sum
+  }
+}
+
+export function rewoundError(name: string, evidence: string): Error {
+  const text = `ids ${name}: the engine has lost data, so ids may repeat (${evidence}): stop all processes that make them`
+  return idError('ID_SOURCE_REWOUND', text)
+}
