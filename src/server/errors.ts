@@ -8,6 +8,7 @@ export type ServerErrorCode =
   | 'SERVER_IDENTITY_CORRUPT'
   | 'SERVER_ROLE_DIFFERS'
   | 'SERVER_EPOCHS_EXHAUSTED'
+  | 'SERVER_LEDGER_DIFFERS'
   | 'SERVER_FEATURE_UNAVAILABLE'
   | 'SERVER_START_FAILED'
   | 'SERVER_DIED'
@@ -52,6 +53,11 @@ export const SERVER_ERRORS: ErrorTable<ServerErrorCode> = {
       'The data folder belongs to a member of a cluster and the server was started alone, or the reverse.',
     remedy:
       'Start it as before: with --cluster or without. A member of a new cluster starts with an empty folder.',
+  },
+  SERVER_LEDGER_DIFFERS: {
+    outcome: 'not-executed',
+    meaning: 'The ledger of a restore has no note of an earlier one; or it has, and was said to be new.',
+    remedy: 'Name the ledger of the earlier restores. Only the very first one takes --new-ledger.',
   },
   SERVER_FEATURE_UNAVAILABLE: {
     outcome: 'not-executed',

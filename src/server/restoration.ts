@@ -20,7 +20,12 @@ const EPOCH_MAX = 2 ** 31 - EPOCH_LEAP
 const CLOCK_ORIGIN_MS = Date.UTC(2025, 0, 1)
 
 /** What `restoreData` does. */
-export async function restored(path: string, address: string, ledger: string): Promise<ServerIdentity> {
+export async function restored(
+  path: string,
+  address: string,
+  ledger: string,
+  isNewLedger: boolean,
+): Promise<ServerIdentity> {
   const reachedAt = formatAddress(parseAddress(address))
   // In the copy it would be forgotten with it.
   if (typeof ledger !== 'string' || ledger === '' || (resolve(ledger) + sep).startsWith(resolve(path) + sep))
@@ -40,7 +45,7 @@ export async function restored(path: string, address: string, ledger: string): P
     const world: World = { clock: nodeClock, timers: nodeTimers, random: nodeRandom, files: folder.files }
     const identity = newIdentity()
     const founder: Member = { id: identity.nodeId as NodeId, address: reachedAt }
-    await withLedger(ledger, (notedEpoch) => refoundGroups(world, folder, founder, notedEpoch))
+    await withLedger(ledger, isNewLedger, (notedEpoch) => refoundGroups(world, folder, founder, notedEpoch))
     const restored = { ...identity, founders: [founder] }
     await replaceIdentity(folder.files, restored)
     return restored

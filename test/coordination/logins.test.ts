@@ -23,3 +23,29 @@ it('an address gets only so many sessions without a password, until those have e
   await time.advance(40_000)
   await visit()
 })
+
+it('who was admitted can try only so many other passwords, on however many connections', async () => {
+  const time = new ManualTime()
+  const engine = await startEmbedded({
+    time,
+    server: { requireAuth: ['alice:aYXlLOpEooaV1cRAvUL1fp9Qt7E='] },
+  })
+  onTestFinished(() => engine.stop())
+  const admitted = async () => {
+    const { client } = await RawClient.join(engine.port)
+    onTestFinished(() => client.end())
+    const show = async (secret: string): Promise<number> => {
+      const proof = { type: 0, scheme: 'digest', credentials: new TextEncoder().encode(secret) }
+      return (await client.request(-4, operations.auth, proof)).error
+    }
+    await show('alice:secret')
+    return show
+  }
+  const [wrong, right] = [await admitted(), await admitted()]
+  for (let tried = 0; tried < UNPROVED_LOGINS_MAX; ) {
+    const show = await admitted()
+    for (let i = 0; i < 25; i++) expect(await show(`bob:${tried++}`)).toBe(ERROR_CODE.OK)
+  }
+  expect(await wrong('bob:more')).toBe(ERROR_CODE.AUTH_FAILED)
+  expect(await right('alice:secret')).toBe(ERROR_CODE.AUTH_FAILED)
+})

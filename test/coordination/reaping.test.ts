@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest'
 import { CREATE_FLAGS, OPEN_ACL, operations as op } from '../../src/coordination/core/index.ts'
+import { Reaper } from '../../src/coordination/core/serving/reaper.ts'
+import { VirtualTime } from '../../src/sim/index.ts'
 import { MemoryCoordinator } from './memory-coordinator.ts'
 
 it('keeps a node that was written to after its end was proposed, for its whole time to live', () => {
@@ -16,4 +18,17 @@ it('keeps a node that was written to after its end was proposed, for its whole t
   server.leaseMs = 500
   server.request(client, 2, op.setData, { ...node, version: -1 })
   expect([500, 600, 601].map(survivesAt)).toEqual([true, true, false])
+})
+
+it('finds a node at the first look after its time, though nothing was written since', () => {
+  const [server, time] = [new MemoryCoordinator(), new VirtualTime()]
+  const found: string[] = []
+  new Reaper(time, 60_000, server.machine, (path) => found.push(path)).start()
+  const client = server.connect('client')
+  const node = { data: new Uint8Array(0), acl: OPEN_ACL, flags: CREATE_FLAGS.TTL }
+  server.leaseMs = 1_000
+  server.request(client, 1, op.createTtl, { ...node, path: '/over', ttlMs: 58_000 })
+  server.request(client, 2, op.createTtl, { ...node, path: '/alive', ttlMs: 60_000 })
+  time.runNext()
+  expect(found).toEqual(['/over'])
 })

@@ -64,4 +64,22 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     tests: ['test/server/required-authentication.test.ts'],
     title: 'its users alone',
   },
+  {
+    id: 'admitted users guess passwords without end',
+    file: 'src/coordination/core/serving/authentication.ts',
+    find: 'this.isAdmitted && !logins.begin(this.#remoteHost)',
+    replace: 'false',
+    why: 'One user could find the password of another.',
+    tests: ['test/coordination/logins.test.ts'],
+    title: 'who was admitted',
+  },
+  {
+    id: 'restore begins a ledger in any folder',
+    file: 'src/server/restore-ledger.ts',
+    find: 'isNew !== (lastEpoch === 0)',
+    replace: 'false',
+    why: 'After a slip of the finger fencing tokens could come twice.',
+    tests: ['test/server/restoration.test.ts'],
+    title: 'a ledger is begun',
+  },
 ]

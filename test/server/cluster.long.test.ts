@@ -150,6 +150,7 @@ it('the copy of a member is restored as a cluster of its own, whose versions are
       join(folder, 'copy'),
       '--address',
       addresses[1]!,
+      '--new-ledger',
       '--ledger',
       join(folder, 'restores'),
     ),

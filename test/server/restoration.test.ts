@@ -63,7 +63,9 @@ test('tokens rise over restores of one backup at the same moment, and with a clo
       filter: (path) => !basename(path).startsWith('lock.'),
     })
     const clock = vi.spyOn(nodeClock, 'wallMs').mockReturnValue(wallMs)
-    await restoreData(copy, address, join(folder, 'ledger')).finally(() => clock.mockRestore())
+    await restoreData(copy, address, join(folder, 'ledger'), { newLedger: i === 0 }).finally(() =>
+      clock.mockRestore(),
+    )
     const token = await tokenOf(copy)
     expect(token).toBeGreaterThan(last)
     last = token
@@ -72,11 +74,22 @@ test('tokens rise over restores of one backup at the same moment, and with a clo
 
 test('a ledger serves one restore at a time, and does not lie in the copy', async () => {
   const folder = await newFolder()
-  await withLedger(folder, async () => {
-    await expect(withLedger(folder, async () => 2)).rejects.toMatchObject({ code: 'FILE_LOCKED' })
+  await withLedger(folder, true, async () => {
+    await expect(withLedger(folder, true, async () => 2)).rejects.toMatchObject({ code: 'FILE_LOCKED' })
     return 1
   })
   await expect(restoreData(folder, 'a:1', join(folder, 'ledger'))).rejects.toMatchObject({
     code: 'OPTION_INVALID',
   })
+})
+
+test('a ledger is begun only when that is asked for, and only once', async () => {
+  const folder = await newFolder()
+  const restore = vi.fn(async () => 7)
+  const differs = { code: 'SERVER_LEDGER_DIFFERS' }
+  await withLedger(join(folder, 'ledger'), true, restore)
+  for (const mistyped of [join(folder, 'legder'), folder])
+    await expect(withLedger(mistyped, false, restore)).rejects.toMatchObject(differs)
+  await expect(withLedger(join(folder, 'ledger'), true, restore)).rejects.toMatchObject(differs)
+  expect(restore).toHaveBeenCalledOnce()
 })

@@ -58,6 +58,12 @@ export function clusterCommand(): Command {
     .addCommand(restoreCommand())
 }
 
+interface RestoreFlags {
+  readonly address: string
+  readonly ledger: string
+  readonly newLedger: boolean
+}
+
 function restoreCommand(): Command {
   return new Command('restore')
     .description("Make the copy of one member's data folder the beginning of a new cluster.")
@@ -67,9 +73,10 @@ function restoreCommand(): Command {
       '--ledger <folder>',
       'where restores are noted, so that no fencing token comes twice: always the same, kept with the backups',
     )
-    .action(async (folder: string, { address, ledger }: Readonly<Record<'address' | 'ledger', string>>) => {
+    .option('--new-ledger', 'begin the ledger: only if this cluster has never been restored', false)
+    .action(async (folder: string, { address, ledger, newLedger }: RestoreFlags) => {
       const { restoreData } = await import('../../server/index.ts')
-      const { clusterId } = await restoreData(folder, address, ledger)
+      const { clusterId } = await restoreData(folder, address, ledger, { newLedger })
       const { isLoopback, parseAddress } = await import('../../host/index.ts')
       const { host, port } = parseAddress(address)
       const start = `fenbu server --data ${folder} --host ${host} --port ${port} --cluster ${address}`

@@ -41,7 +41,7 @@ export class Authentication {
   prove(scheme: string, credentials: Uint8Array | null): boolean {
     const { options, sha1 } = this.#coordinator
     const proved = identitiesOf(scheme, credentials, this.#address, options.superDigest, sha1)
-    if (proved === undefined || !(this.isAdmitted || this.#admit(proved))) return false
+    if (proved === undefined || !this.#admit(proved)) return false
     const added = proved.filter(
       ({ scheme, id }) => !this.identities.some((known) => known.scheme === scheme && known.id === id),
     )
@@ -52,10 +52,11 @@ export class Authentication {
 
   #admit(proved: Identities): boolean {
     const { options, logins } = this.#coordinator
-    this.isAdmitted = proved.some(
-      (identity) => identity === SUPER || options.requireAuth.includes(identity.id),
-    )
-    if (this.isAdmitted) logins.proved(this.#remoteHost)
+    // The first try was counted with the session. Beyond the bound a right password is refused like a wrong one.
+    if (this.isAdmitted && !logins.begin(this.#remoteHost)) return false
+    const isUser = proved.some((identity) => identity === SUPER || options.requireAuth.includes(identity.id))
+    if (isUser) logins.proved(this.#remoteHost)
+    this.isAdmitted ||= isUser
     return this.isAdmitted
   }
 }
@@ -65,7 +66,7 @@ export const UNPROVED_LOGINS_MAX = 1_000
 
 /**
  * The protocol gives a session before it hears a password. Under `requireAuth` this bounds how many sessions an address
- * gets without one, and so how many passwords it can try.
+ * gets without one, and how many passwords it can try, on those and on connections that were admitted.
  */
 export class Logins {
   readonly #clock: Clock

@@ -17,9 +17,8 @@ export class Reaper {
   readonly #propose: (path: string) => void
   #nodes: Iterator<Node> | undefined
   #timer: Timer | undefined
-  /** Replicated time as it was last seen, and when that was. */
-  #seenLeaseMs = 0
-  #seenAtMs = 0
+  /** By so much replicated time is ahead of this server's clock, at least. */
+  #aheadMs = 0
 
   constructor(
     world: Pick<CoordinatorWorld, 'clock' | 'timers'>,
@@ -34,6 +33,7 @@ export class Reaper {
   }
 
   start(): void {
+    this.#aheadMs = this.#machine.leaseMs - this.#world.clock.monotonicMs()
     this.#timer = this.#world.timers.after(this.#intervalMs, () => this.#turn())
   }
 
@@ -57,13 +57,10 @@ export class Reaper {
     this.#timer = this.#world.timers.after(this.#nodes ? 0 : this.#intervalMs, () => this.#turn())
   }
 
-  /** Entries tell the replicated time; where there are none it goes on all the same. */
+  /** Replicated time goes on with the clock of the leader; the last entry may be old, and tells only the least that it is. */
   #estimatedLeaseMs(): number {
     const nowMs = this.#world.clock.monotonicMs()
-    if (this.#machine.leaseMs !== this.#seenLeaseMs) {
-      this.#seenLeaseMs = this.#machine.leaseMs
-      this.#seenAtMs = nowMs
-    }
-    return this.#seenLeaseMs + nowMs - this.#seenAtMs
+    this.#aheadMs = Math.max(this.#aheadMs, this.#machine.leaseMs - nowMs)
+    return nowMs + this.#aheadMs
   }
 }
