@@ -1,3 +1,4 @@
+import { EventEmitter, once } from 'node:events'
 import { onTestFinished } from 'vitest'
 import type { FenbuError } from '../../src/base/index.ts'
 import {
@@ -36,6 +37,7 @@ export class PeerNode {
   /** Why peers could not be reached, and what became of connections. */
   readonly problems: FenbuError[]
   readonly events: string[]
+  readonly #reached = new EventEmitter()
 
   private constructor(
     id: string,
@@ -50,7 +52,10 @@ export class PeerNode {
     this.group = peers.group('talk', {
       message: (from, payload) => void this.heard.push(`${from}: ${text(payload)}`),
       request: (from, payload, answer) => answer(bytes(`${id} answers ${from}: ${text(payload)}`)),
-      reachable: (peer) => void this.events.push(`reachable ${peer}`),
+      reachable: (peer) => {
+        this.events.push(`reachable ${peer}`)
+        this.#reached.emit(peer)
+      },
       lost: (peer) => void this.events.push(`lost ${peer}`),
       fellSilent: (peer) => void this.heard.push(`${peer} fell silent`),
     })
@@ -79,6 +84,11 @@ export class PeerNode {
 
   get member(): Member {
     return { id: this.peers.identity.nodeId, address: formatAddress(this.listener.address) }
+  }
+
+  /** Resolves when the peer next becomes reachable. */
+  async reaches(peer: NodeId): Promise<void> {
+    await once(this.#reached, peer)
   }
 
   async close(): Promise<void> {

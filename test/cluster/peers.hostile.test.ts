@@ -50,7 +50,8 @@ hostilePeers({
               const ask = (): void => {
                 const answered = (answer: Uint8Array | undefined): void =>
                   answer ? resolve() : reject(new Error('the honest member lost its connection'))
-                if (!node.group.request(attacked.member.id, bytes('?'), answered)) setTimeout(ask, 5)
+                if (!node.group.request(attacked.member.id, bytes('?'), answered))
+                  node.reaches(attacked.member.id).then(ask, reject)
               }
               ask()
             }),
