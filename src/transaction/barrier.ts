@@ -5,7 +5,7 @@ import { judgeMessage, marksOfMessage, type StepOperation } from './core/index.t
 import type { Database } from './database.ts'
 import { txError } from './errors.ts'
 import { ExpiringTable } from './expiring-table.ts'
-import { calledTwice } from './steps/guard.ts'
+import { calledTwice, isWanted } from './steps/guard.ts'
 import type { RunningStep } from './steps/running-step.ts'
 import { KEY_BYTES_MAX } from './tables.ts'
 
@@ -17,6 +17,11 @@ const TABLE = {
   retentionMs: 30 * 24 * 3_600_000,
 }
 
+/** A mark that is there only while the work is done: others see it only if that has committed by itself. */
+const UNFINISHED = 'unfinished'
+/** Id, who. */
+const UNFINISHED_ROW = `from ${TABLE.name} where gid = $1 and branch = $2 and op = '${UNFINISHED}'`
+
 /** Remembers what was done, in the transaction that does it: so it is done once, however often it is asked for. */
 export class Barrier {
   readonly database: Database
@@ -27,21 +32,65 @@ export class Barrier {
     this.table = new ExpiringTable(database, TABLE, clock)
   }
 
-  /** False if the mark was there. Fails with `TX_STEP_TWICE` if another method has confirmed or cancelled the step. */
-  async passStep(branch: Branch, step: RunningStep, mark: StepOperation): Promise<boolean> {
-    const pass = (...marks: string[]) => this.#pass(branch, step.gid, String(step.number), marks)
-    if (mark === 'action' || step.method === undefined) return (await pass(mark)).length > 0
-    const added = await pass(mark, `${mark} by ${step.method}`)
-    if (added.length === 1) throw calledTwice(step, this.database)
-    return added.length > 0
+  /** Does the work of a step if it is wanted; undefined if not. */
+  async step<Result>(
+    branch: Branch,
+    step: RunningStep,
+    work: () => Promise<Result>,
+  ): Promise<Result | undefined> {
+    const isNew = await isWanted(step, (mark) => this.#passStep(branch, step, mark))
+    return isNew ? this.#whole(branch, step.gid, String(step.number), work) : undefined
   }
 
-  /** False if it was handled before. Fails with `TX_KEY_REUSED` if another message was, under this id. */
-  async passMessage(branch: Branch, id: string, who: string, message: unknown): Promise<boolean> {
+  /** Does the work unless the message was handled before. Fails with `TX_KEY_REUSED` if another one was, under this id. */
+  async message(
+    branch: Branch,
+    id: string,
+    who: string,
+    message: unknown,
+    work: () => Promise<void>,
+  ): Promise<void> {
     const verdict = judgeMessage(await this.#pass(branch, id, who, marksOfMessage(digestOf(message))))
-    if (verdict !== 'reused') return verdict === 'do'
+    if (verdict === 'do') return this.#whole(branch, id, who, work)
+    if (verdict === 'skip') return this.#checkFinished(branch, id, who)
     const text = `${who} has handled another message with the id ${id} in ${this.database.name}: give this one an id of its own`
     throw txError('TX_KEY_REUSED', text)
+  }
+
+  /** False if the mark was there. Fails with `TX_STEP_TWICE` if another method has confirmed or cancelled the step. */
+  async #passStep(branch: Branch, step: RunningStep, mark: StepOperation): Promise<boolean> {
+    const { gid, number, method, operation } = step
+    const marks = mark === 'action' || method === undefined ? [mark] : [mark, `${mark} by ${method}`]
+    const added = await this.#pass(branch, gid, String(number), marks)
+    if (added.length === marks.length) return true
+    if (added.length > 0) throw calledTwice(step, this.database)
+    if (mark === operation) await this.#checkFinished(branch, gid, String(number))
+    return false
+  }
+
+  /** A `commit` within the work commits the marks with a part of it: they must not pass for the whole. */
+  async #whole<Result>(
+    branch: Branch,
+    gid: string,
+    who: string,
+    work: () => Promise<Result>,
+  ): Promise<Result> {
+    if ((await this.#pass(branch, gid, who, [UNFINISHED])).length === 0) throw this.#torn(gid, who)
+    const result = await work()
+    await branch.query(`delete ${UNFINISHED_ROW} and ${this.database.dialect.isBegunSql ?? 'true'}`, [
+      gid,
+      who,
+    ])
+    return result
+  }
+
+  async #checkFinished(branch: Branch, gid: string, who: string): Promise<void> {
+    if ((await branch.query(`select op ${UNFINISHED_ROW}`, [gid, who])).length > 0) throw this.#torn(gid, who)
+  }
+
+  #torn(gid: string, who: string): Error {
+    const text = `the work for ${gid} (${who}) was ended by a commit within it: complete its changes in ${this.database.name} by hand, then delete its row '${UNFINISHED}' from ${TABLE.name}`
+    return txError('TX_ENDED_WITHIN', text)
   }
 
   /** Returns the marks that are new. Waits for another transaction that is leaving the same. */

@@ -27,7 +27,7 @@ import { CalledTransaction } from './services/called-transaction.ts'
 import { type ParticipantMethods, type ParticipantOf, participantOf } from './services/participant.ts'
 import type { Participant } from './services/protocol.ts'
 import { type ParticipatingService, RemoteService } from './services/remote-service.ts'
-import { alone, isWanted } from './steps/guard.ts'
+import { alone } from './steps/guard.ts'
 import { runningStep } from './steps/running-step.ts'
 import type { Step, StepFunctions } from './steps/step.ts'
 import { Steps } from './steps/steps.ts'
@@ -161,7 +161,8 @@ export class Transactions implements AsyncClosable {
       await barrier.table.open()
       await this.#start(async (tx) => {
         const branch = await tx.branch(barrier.database)
-        if (await barrier.passMessage(branch, messageId, name, message)) await handler(message, tx, context)
+        const handle = () => tx.perform(() => handler(message, tx, context))
+        await barrier.message(branch, messageId, name, message, handle)
       })
     }
   }
@@ -200,9 +201,9 @@ export class Transactions implements AsyncClosable {
       return alone(step, barrier.database, () =>
         this.#start(async (tx) => {
           const branch = await tx.branch(barrier.database)
-          const isNew = await isWanted(step, (operation) => barrier.passStep(branch, step, operation))
-          // Only `confirm` and `cancel` end like that, and nobody asks what they return.
-          return isNew ? work(tx, ...values) : (undefined as Result)
+          const result = await barrier.step(branch, step, () => tx.perform(() => work(tx, ...values)))
+          // Only `confirm` and `cancel` are skipped, and nobody asks what they return.
+          return result as Result
         }),
       )
     }

@@ -28,3 +28,26 @@ it('a step may try a guarded function again, and is told that it cannot call a s
   await expect.poll(() => transactions.problems).toEqual([expect.stringContaining('TX_STEP_TWICE')])
   expect(await balances()).toEqual([94, 100])
 })
+
+it.each(['action', 'cancel'] as const)(
+  '%s of a step that a commit within it has torn apart waits for a person',
+  async (torn) => {
+    const { start, left, balances } = await openFileBank()
+    const transactions = await start()
+    const change = transactions.guarded(left, async (tx, operation: string, half: number) => {
+      await add(tx, left, half)
+      if (operation === torn) await (await tx.use(left)).query('commit')
+      await add(tx, left, half)
+    })
+    const take = transactions.step('take', {
+      action: () => change('action', -5),
+      cancel: () => change('cancel', 5).catch(() => change('cancel', 5)),
+    })
+    const run = transactions.run((tx) => tx.call(take, {}).then(() => Promise.reject(new Error('sold out'))))
+    await expect(run).rejects.toThrow()
+    await expect
+      .poll(() => transactions.problems)
+      .toEqual([expect.stringContaining("delete its row 'unfinished'")])
+    expect(await balances()).toEqual([95, 100])
+  },
+)

@@ -214,6 +214,8 @@ describe('the last agent', () => {
     await expect(connect({ ...options, lastAgent: 'middle' })).rejects.toThrow('one of left, right')
     for (const log of [urls.right, (await openFileBank()).log])
       await expect(connect({ ...options, log })).rejects.toThrow('in which the log lies')
+    const file = (await openFileBank()).left
+    await expect(connect({ ...options, databases: { left: file } })).rejects.toThrow('PostgreSQL database')
     await left.query('create role clerk login')
     const asClerk = { ...options, databases: { left: poolOf(urls.left.replace('postgres@', 'clerk@')) } }
     await expect(connect(asClerk)).rejects.toThrow('whose role may insert into fenbu_decision')
@@ -289,4 +291,19 @@ describe('a key in the last agent', () => {
     await expect(transactions.run({ key: 'a' }, () => Promise.reject(new Error('no')))).rejects.toThrow('no')
     expect(await callbacks[0]!()).toBe('by itself')
   })
+})
+
+it('a message whose handler has sent a commit is not taken for handled, until a person says so', async () => {
+  const { transactions, left } = await open()
+  let calls = 0
+  const handle = transactions.idempotent('pay', left, async (_, tx) => {
+    calls++
+    await (await tx.use(left)).query('commit')
+  })
+  const deliver = () => handle(1, { messageId: 'a' })
+  await expect(deliver()).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
+  await expect(deliver()).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
+  await left.query("delete from fenbu_barrier where op = 'unfinished'")
+  await deliver()
+  expect(calls).toBe(1)
 })

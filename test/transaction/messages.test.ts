@@ -38,3 +38,19 @@ it('a step that is a message is done once, and not at all if its undoing has ove
   expect(await balances()).toEqual([100, 110])
   await expect(book(1, { headers: {} })).rejects.toMatchObject({ code: 'TX_NO_STEP' })
 })
+
+it('a message whose handler has sent a commit is not taken for handled, until a person says so', async () => {
+  const { start, left } = await openFileBank()
+  const transactions = await start()
+  let calls = 0
+  const handle = transactions.idempotent('pay', left, async (_, tx) => {
+    calls++
+    await (await tx.use(left)).query('commit')
+  })
+  const deliver = () => handle(1, { messageId: 'a' })
+  await expect(deliver()).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
+  await expect(deliver()).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
+  await left.query("delete from fenbu_barrier where op = 'unfinished'")
+  await deliver()
+  expect(calls).toBe(1)
+})
