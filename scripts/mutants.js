@@ -82,7 +82,8 @@ function judge(testModule) {
   }
   if (results.get(name)) return
   results.set(name, true)
-  const tookMs = failed[0].diagnostic()?.duration ?? 0
+  // With the tests before it that noticed nothing: a `title` saves their time.
+  const tookMs = testModule.diagnostic().duration
   console.log(`caught    ${name}: by "${failed[0].name}" in ${(tookMs / 1000).toFixed(1)} s`)
 }
 
