@@ -27,7 +27,13 @@ const COMPUTING = /\.sim\.test\.ts$/
 const MUTANT = process.env['FENBU_MUTANT']
 
 export default defineConfig({
-  plugins: [joinedTests({ files: MUTANT ? /\.test\.ts$/ : COMPUTING, sourcemap: true, plugins: MUTANT ? [mutantPlugin(MUTANT)] : [] })],
+  plugins: [
+    joinedTests({
+      files: MUTANT ? /\.test\.ts$/ : COMPUTING,
+      sourcemap: true,
+      plugins: MUTANT ? [mutantPlugin(MUTANT)] : [],
+    }),
+  ],
   resolve: { conditions },
   ssr: { resolve: { conditions } },
   test: {

@@ -51,7 +51,9 @@ async function joinInto(dir: string, test: string, { plugins, sourcemap }: JoinO
     plugins: [...plugins, OWN_PLACES],
   })
   const names = { entryFileNames: '[name].mjs', chunkFileNames: '[name].mjs' }
-  await joined.write({ dir, sourcemap, keepNames: true, comments: false, ...names }).finally(() => joined.close())
+  await joined
+    .write({ dir, sourcemap, keepNames: true, comments: false, ...names })
+    .finally(() => joined.close())
   return join(dir, 'test.mjs')
 }
 

@@ -5,9 +5,12 @@ import { wholeNumber } from './numbers.ts'
 import { readSecret } from './secret.ts'
 import { readTls, type TlsFlags, withTlsFlags } from './tls.ts'
 
-export interface CoordinationFlags extends TlsFlags {
-  readonly coordination?: string
+export interface AccessFlags extends TlsFlags {
   readonly credentialsFile?: string
+}
+
+export interface CoordinationFlags extends AccessFlags {
+  readonly coordination?: string
   readonly timeoutMs: number
 }
 
@@ -18,8 +21,13 @@ const CREDENTIALS_VARIABLE = 'FENBU_CREDENTIALS'
 export function withCoordinationFlags(verb: Command, meaning: string): Command {
   verb
     .option('--coordination <url>', `where ${meaning}, such as fenbu://localhost or zookeeper://zk1,zk2/shop`)
-    .option('--credentials-file <file>', `user:password (default: what ${CREDENTIALS_VARIABLE} holds)`)
     .option('--timeout-ms <ms>', 'time for the servers to answer', wholeNumber(1, 600_000), 5_000)
+  return withAccessFlags(verb)
+}
+
+/** Adds what a coordinator may ask of its clients. */
+export function withAccessFlags(verb: Command): Command {
+  verb.option('--credentials-file <file>', `user:password (default: what ${CREDENTIALS_VARIABLE} holds)`)
   return withTlsFlags(verb, 'authority that signed the certificate of the servers; makes the connection TLS')
 }
 

@@ -31,6 +31,10 @@ export interface SagaLog {
   postpone(saga: Saga, left: readonly SagaStep[], delayMs: number, problem: string): Promise<void>
   /** All steps are at their end. */
   forget(gid: string): Promise<void>
+  /** The gids of all that are there. */
+  gids(): Promise<readonly string[]>
+  /** The gids of those that are open. */
+  undecided(): Promise<readonly string[]>
   /** Everything that is there, oldest first. */
   waiting(): Promise<readonly WaitingSaga[]>
 }

@@ -96,6 +96,14 @@ export class SqlSagaLog implements SagaLog {
     await this.#query('delete from fenbu_saga where gid = $1', [gid])
   }
 
+  gids(): Promise<readonly string[]> {
+    return this.#gidsWhere('true')
+  }
+
+  undecided(): Promise<readonly string[]> {
+    return this.#gidsWhere('decision is null')
+  }
+
   async waiting(): Promise<readonly WaitingSaga[]> {
     const rows = await this.#query<Row>(`select ${this.#columns} from fenbu_saga order by begun_ms, gid`, [])
     return rows.map((row) => ({
@@ -103,6 +111,11 @@ export class SqlSagaLog implements SagaLog {
       decision: row.decision ?? undefined,
       problem: row.problem ?? undefined,
     }))
+  }
+
+  async #gidsWhere(condition: string): Promise<readonly string[]> {
+    const rows = await this.#query<Pick<Row, 'gid'>>(`select gid from fenbu_saga where ${condition}`, [])
+    return rows.map(({ gid }) => gid)
   }
 
   get #claimed(): string {

@@ -1,4 +1,7 @@
-import { describe, expect, it } from 'vitest'
+import { readFileSync } from 'node:fs'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { connect } from '../../src/coordination/index.ts'
+import { startServer } from '../../src/server/index.ts'
 import { openSqlite } from '../../src/transaction/index.ts'
 import { openFileBank } from '../transaction/file-bank.ts'
 import { GID, openTrade } from '../transaction/services-contract.ts'
@@ -35,6 +38,24 @@ describe('fenbu tx', () => {
     expect(stdout).toMatch(new RegExp(`another service.* to decide ${GID}.*rows of account.*${flag}`, 's'))
     expect((await tx('resolve', flag, stdout.split(/\s+/)[1]!)).stdout).toBe('1 finished\n')
     expect(await books()).toEqual([100, balance, 0])
+  })
+
+  it('reaches a replicated log over TLS, and takes no such flag for another log', async () => {
+    const { folder, log, start, left } = await openFileBank()
+    const pathOf = (name: string): string => `test/host/certificates/${name}`
+    const pem = (name: string): string => readFileSync(pathOf(name), 'utf8')
+    const tls = { cert: pem('server.crt'), key: pem('server.key') }
+    const server = await startServer({ data: `${folder}/server`, port: 0, only: ['coordination'], tls })
+    onTestFinished(() => server.close())
+    const client = connect(server.url, { tls: { ca: pem('ca.crt') } })
+    onTestFinished(() => client.close())
+    await (await start({ log: client, databases: { left } })).close()
+    const flags = ['--database', `left=sqlite:${left.path}`, '--tls-ca', pathOf('ca.crt')]
+    expect(await fenbu('tx', 'resolve', '--log', server.url, ...flags)).toMatchObject({
+      exitCode: EXIT.OK,
+      stdout: '0 finished\n',
+    })
+    expect((await fenbu('tx', 'list', '--log', log, ...flags)).stderr).toContain('are for a log at fenbu://')
   })
 
   it('takes another database under a known name only when it is told to', async () => {

@@ -130,4 +130,13 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     tests: AGENT,
     title: 'torn apart',
   },
+  {
+    id: 'saga is taken by an old note',
+    file: 'src/transaction/tree/tree-saga-log.ts',
+    find: ' || !isFree(noteOf(node, nowMs), names, nowMs)',
+    replace: '',
+    why: 'All processes would tell its steps at once.',
+    tests: ['test/transaction/decisions.test.ts'],
+    title: 'reads neither',
+  },
 ]

@@ -36,7 +36,13 @@ function project(
 ): TestProjectInlineConfiguration {
   return {
     root: ROOT,
-    plugins: [joinedTests({ files: /\.test\.ts$/, sourcemap: !mutant, plugins: mutant ? [mutantPlugin(mutant.id)] : [] })],
+    plugins: [
+      joinedTests({
+        files: /\.test\.ts$/,
+        sourcemap: !mutant,
+        plugins: mutant ? [mutantPlugin(mutant.id)] : [],
+      }),
+    ],
     resolve: { conditions },
     ssr: { resolve: { conditions } },
     test: {

@@ -28,6 +28,14 @@ describe('the log in an SQLite file', () => {
       later: (ms) => log.query('update fenbu_coordinator set lease_ends_ms = lease_ends_ms - $1', [ms]),
     }
   })
+
+  it('has no last agent, and says which database can be one', async () => {
+    const { start } = await openFileBank()
+    await expect(start({ lastAgent: 'left' })).rejects.toMatchObject({
+      code: 'OPTION_INVALID',
+      message: expect.stringMatching(/lastAgent.*PostgreSQL database in which the log lies/),
+    })
+  })
 })
 
 describe('the log in the tree of fenbu', () => {
@@ -106,6 +114,45 @@ describe('the log in the tree of fenbu', () => {
     await sagas.decide('a/1/1', 'cancel')
     await later(-LEASE_MS)
     expect(await sagas.take([STEP.name])).toHaveLength(1)
+  })
+
+  it('reads neither sagas that wait nor those that end soon, however often it looks', async () => {
+    const { log, later } = openTree(server.url)
+    const [get, children] = [vi.fn(log.get), vi.fn(log.children)]
+    const [{ sagas: others }, { sagas }] = [await join(log), await join(altered(log, { get, children }))]
+    const stuck = Array.from({ length: 20 }, (_, number) => `a/1/${number + 1}`)
+    for (const gid of stuck) {
+      await others.add(gid, [STEP])
+      await others.postpone((await others.decide(gid, 'cancel'))!, [STEP], 100_000, 'away')
+    }
+    await sagas.take([STEP.name])
+    for (const call of [get, children]) call.mockClear()
+    expect([await sagas.take([STEP.name]), await sagas.undecided()]).toEqual([[], []])
+    expect(new Set(await sagas.gids())).toEqual(new Set(stuck))
+    expect(children).not.toHaveBeenCalled()
+    await others.add('b/1/1', [STEP])
+    await sagas.take([STEP.name])
+    expect(get.mock.calls.filter(([path]) => path !== SAGAS)).toEqual([])
+    expect(await sagas.undecided()).toEqual(['b/1/1'])
+    await later(100_000)
+    expect(await sagas.take([STEP.name])).toHaveLength(stuck.length)
+    // By their notes these are due, too.
+    expect(await others.take([STEP.name])).toEqual([])
+  })
+
+  it('takes sagas that were open, had other steps or were not there when it last looked', async () => {
+    const { log, later } = openTree(server.url)
+    const [{ sagas: others }, { sagas }] = [await join(log), await join(log)]
+    await others.add('a/1/1', [STEP])
+    await others.add('a/1/2', [{ ...STEP, name: 'unknown' }])
+    const foreign = await others.decide('a/1/2', 'cancel')
+    await sagas.take([STEP.name])
+    await others.add('a/1/3', [STEP])
+    await sagas.take([STEP.name])
+    await others.postpone(foreign!, [STEP], 0, 'away')
+    for (const gid of ['a/1/1', 'a/1/3']) await others.decide(gid, 'cancel')
+    await later(120_000)
+    expect(await sagas.take([STEP.name])).toHaveLength(3)
   })
 
   it('ends nothing that was promised when it is lost, and says so', async () => {

@@ -40,6 +40,14 @@ export class SimpleSagaLog implements SagaLog {
     this.#ledger.forget(gid)
   }
 
+  async gids(): Promise<readonly string[]> {
+    return (await this.waiting()).map(({ gid }) => gid)
+  }
+
+  async undecided(): Promise<readonly string[]> {
+    return (await this.waiting()).filter(({ decision }) => decision === undefined).map(({ gid }) => gid)
+  }
+
   async waiting(): Promise<readonly WaitingSaga[]> {
     return [...this.#ledger.entries].map(([gid, { decision, steps, attempt, sinceMs }]) => {
       return { gid, decision, steps, attempt, ageMs: this.nowMs - sinceMs, problem: this.#problems.get(gid) }

@@ -1,11 +1,13 @@
 import { existsSync } from 'node:fs'
 import { Command, Option } from 'commander'
+import type { CoordinationClient } from '../../engines/index.ts'
 import type { DatabaseHandle, InDoubt, Transactions } from '../../transaction/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { formatTable } from '../table.ts'
+import { type AccessFlags, withAccessFlags, withCoordination } from '../with-coordination.ts'
 
-interface Flags {
+interface Flags extends AccessFlags {
   readonly log: string
   readonly database: readonly string[]
   readonly json?: true
@@ -23,7 +25,7 @@ interface ResolveFlags extends Flags {
 }
 
 interface Targets {
-  readonly log: string
+  readonly log: string | CoordinationClient
   readonly databases: Readonly<Record<string, DatabaseHandle>>
 }
 
@@ -114,9 +116,10 @@ export function txCommand(): Command {
 }
 
 function withTargets(verb: Command): Command {
-  return verb
+  verb
     .requiredOption('--log <url>', 'where decisions are kept: a database, fenbu:// or zookeeper://')
     .requiredOption('--database <name=url>', 'one that takes part; may be given several times', collect)
+  return withAccessFlags(verb)
 }
 
 function collect(value: string, before: readonly string[] = []): readonly string[] {
@@ -256,15 +259,11 @@ function notRepaired(broken: readonly InDoubt[]): Error {
 /** In what is no URL, nobody knows where the password stands. */
 const BEFORE_CREDENTIALS = /^[\w-]*(=\w+:)?/
 
-async function withPools(
-  { log, database }: Flags,
-  action: (targets: Targets) => Promise<void>,
-): Promise<void> {
+async function withPools(flags: Flags, action: (targets: Targets) => Promise<void>): Promise<void> {
   const databases: Record<string, DatabaseHandle> = {}
   const closing: (() => Promise<void>)[] = []
   try {
-    await checkFile(log)
-    for (const each of database) {
+    for (const each of flags.database) {
       const [, name, url] = /^([\w-]+)=((?:(?:postgres(?:ql)?|mysql):\/\/|sqlite:).+)$/.exec(each) ?? []
       if (name === undefined || url === undefined || Object.hasOwn(databases, name))
         throw cliError(
@@ -275,10 +274,26 @@ async function withPools(
       databases[name] = handle
       closing.push(close)
     }
-    await action({ log, databases })
+    await withLog(flags, (log) => action({ log, databases }))
   } finally {
     await Promise.all(closing.map((close) => close()))
   }
+}
+
+/** For the servers of a replicated log to answer. */
+const LOG_TIMEOUT_MS = 10_000
+
+async function withLog(flags: Flags, use: (log: Targets['log']) => Promise<void>): Promise<void> {
+  const { log, tlsCa, tlsCert, tlsKey, credentialsFile } = flags
+  if (/^(fenbu|zookeeper):/.test(log))
+    return withCoordination({ ...flags, coordination: log, timeoutMs: LOG_TIMEOUT_MS }, use)
+  if ((tlsCa ?? tlsCert ?? tlsKey ?? credentialsFile) !== undefined)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      '--tls-… and --credentials-file are for a log at fenbu:// or zookeeper://; a database takes both in its URL',
+    )
+  await checkFile(log)
+  await use(log)
 }
 
 async function openDatabase(

@@ -62,8 +62,8 @@ export function sagaDatabase(log: SagaLog, actions: Actions, tell: (saga: Saga) 
       await decide(transaction, 'cancel')
     },
     async prepared(_session, database) {
-      const open = (await log.waiting()).filter(({ decision }) => decision === undefined)
-      return open.map(({ gid }) => {
+      const open = await log.undecided()
+      return open.map((gid) => {
         const transaction = gid as TransactionId
         const { coordinator } = parseTransactionId(transaction)!
         return { transaction, coordinator, database, sinceMs: undefined }

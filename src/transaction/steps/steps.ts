@@ -121,7 +121,7 @@ export class Steps {
     await this.#write(async () => {
       for (const saga of await this.#log.take([...this.#known.keys()])) this.#tell(saga)
       if (this.#stuck.size === 0) return
-      const waiting = new Set((await this.#log.waiting()).map(({ gid }) => gid))
+      const waiting = new Set(await this.#log.gids())
       // Others have ended them meanwhile.
       for (const gid of this.#stuck.keys()) if (!waiting.has(gid)) this.#stuck.delete(gid)
     })

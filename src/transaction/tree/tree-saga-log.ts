@@ -1,8 +1,18 @@
-import { claimMsOf, isDue } from '../claim.ts'
+import { claimMsOf } from '../claim.ts'
 import type { Decision, Saga, SagaStep } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import type { SagaLog, WaitingSaga } from '../saga-log.ts'
-import { encoded, type Found, type LogTree, OVERTAKEN, ROUNDS_MAX, SAGAS, unless } from './log-tree.ts'
+import {
+  encoded,
+  type Found,
+  inBatches,
+  type LogTree,
+  OVERTAKEN,
+  ROUNDS_MAX,
+  SAGAS,
+  unless,
+} from './log-tree.ts'
+import { isFree, type SagaNote, SagaNotes } from './saga-notes.ts'
 
 /** What the node of a saga says. */
 interface Stored {
@@ -26,10 +36,13 @@ const TAKEN_MAX = 100
 export class TreeSagaLog implements SagaLog {
   readonly #tree: LogTree
   readonly #claimMs: number
+  readonly #notes: SagaNotes
+  #listed: { readonly pzxid: bigint; readonly names: ReadonlySet<string> } | undefined
 
   constructor(tree: LogTree, leaseMs: number) {
     this.#tree = tree
     this.#claimMs = claimMsOf(leaseMs)
+    this.#notes = new SagaNotes(this.#claimMs)
   }
 
   async add(gid: string, steps: readonly SagaStep[]): Promise<boolean> {
@@ -63,15 +76,17 @@ export class TreeSagaLog implements SagaLog {
   }
 
   async take(names: readonly string[]): Promise<readonly Saga[]> {
-    const { nodes, nowMs } = await this.#all()
-    const due = nodes
-      .filter((node) => node.value.decision !== undefined && isDue(dueMsOf(node), nowMs))
-      .filter(({ value }) => value.steps.every(({ name }) => names.includes(name)))
-      .sort((a, b) => dueMsOf(a) - dueMsOf(b))
-      .slice(0, TAKEN_MAX)
+    const nowMs = await this.#tree.upToDate(async (nowMs) => {
+      const unclear = this.#notes.look(await this.#list(), names, nowMs)
+      await inBatches(unclear, async (name) => void (await this.#study(name, nowMs)))
+      return nowMs
+    })
     const taken: Saga[] = []
     // In turn: together they may be more bytes than a client has under way.
-    for (const node of due) {
+    for (const name of this.#notes.free(names, nowMs)) {
+      if (taken.length === TAKEN_MAX) break
+      const node = await this.#study(name, nowMs)
+      if (node === undefined || !isFree(noteOf(node, nowMs), names, nowMs)) continue
       const saga = await this.#replace(node, this.#claimed(node.value))
       if (saga) taken.push(saga)
     }
@@ -89,21 +104,47 @@ export class TreeSagaLog implements SagaLog {
   }
 
   forget(gid: string): Promise<void> {
+    this.#notes.forget(nameOf(gid))
     return this.#tree.remove(`${SAGAS}/${nameOf(gid)}`)
   }
 
-  async waiting(): Promise<readonly WaitingSaga[]> {
-    const { nodes, nowMs } = await this.#all()
-    return nodes
-      .sort((a, b) => a.createdMs - b.createdMs)
-      .map((node) => ({ ...sagaOf(node, nowMs), problem: node.value.problem }))
+  async gids(): Promise<readonly string[]> {
+    return [...(await this.#tree.upToDate(() => this.#list()))].map(decodeURIComponent)
   }
 
-  #all(): Promise<{ readonly nodes: Found<Stored>[]; readonly nowMs: number }> {
+  undecided(): Promise<readonly string[]> {
     return this.#tree.upToDate(async (nowMs) => {
-      const nodes = await this.#tree.readAll<Stored>(SAGAS)
-      return { nodes: nodes.filter((node) => node !== undefined), nowMs }
+      const names = [...(await this.#list())].filter((name) => !this.#notes.isDecided(name))
+      const nodes = await inBatches(names, (name) => this.#study(name, nowMs))
+      return nodes.flatMap((node) => (node && !node.value.decision ? [decodeURIComponent(node.name)] : []))
     })
+  }
+
+  waiting(): Promise<readonly WaitingSaga[]> {
+    return this.#tree.upToDate(async (nowMs) =>
+      (await this.#tree.readAll<Stored>(SAGAS))
+        .filter((node) => node !== undefined)
+        .sort((a, b) => a.createdMs - b.createdMs)
+        .map((node) => ({ ...sagaOf(node, nowMs), problem: node.value.problem })),
+    )
+  }
+
+  /** The names are fetched only if one has come or gone. */
+  async #list(): Promise<ReadonlySet<string>> {
+    const { client } = this.#tree
+    const { pzxid } = (await client.get(SAGAS)).stat
+    if (this.#listed?.pzxid !== pzxid) {
+      this.#listed = { pzxid, names: new Set((await client.children(SAGAS)).children) }
+      this.#notes.keepOnly(this.#listed.names)
+    }
+    return this.#listed.names
+  }
+
+  async #study(name: string, nowMs: number): Promise<Found<Stored> | undefined> {
+    const node = await this.#tree.read<Stored>(SAGAS, name)
+    if (node) this.#notes.note(name, noteOf(node, nowMs))
+    else this.#notes.forget(name)
+    return node
   }
 
   #read(gid: string): Promise<Found<Stored> | undefined> {
@@ -133,6 +174,7 @@ export class TreeSagaLog implements SagaLog {
   async #replace(node: Found<Stored>, value: Stored): Promise<Saga | undefined> {
     const set = this.#tree.client.set(`${SAGAS}/${node.name}`, encoded(value), { version: node.version })
     const stat = await unless(OVERTAKEN, set)
+    if (stat) this.#notes.note(node.name, noteOf({ value, changedMs: stat.mtimeMs }, stat.mtimeMs))
     return stat && sagaOf({ ...node, value }, stat.mtimeMs)
   }
 }
@@ -141,8 +183,9 @@ function nameOf(gid: string): string {
   return encodeURIComponent(gid)
 }
 
-function dueMsOf({ changedMs, value }: Found<Stored>): number {
-  return changedMs + value.dueInMs!
+function noteOf({ changedMs, value }: Pick<Found<Stored>, 'changedMs' | 'value'>, seenMs: number): SagaNote {
+  const dueMs = value.decision && changedMs + value.dueInMs!
+  return { seenMs, dueMs, steps: value.steps.map(({ name }) => name) }
 }
 
 function sagaOf(
