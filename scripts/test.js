@@ -12,7 +12,9 @@ const LEFT_OUT = ['interop', 'crash', 'long']
 
 const [mode = 'fast', ...rest] = process.argv.slice(2)
 const isRest = rest.includes('--rest')
-const filters = isRest ? [...LEFT_OUT.flatMap(filesOf), ...testsOfMoreEffort()] : rest
+// With FENBU_SEEDS `npm test` has drawn as many as would be drawn now.
+const again = isRest && process.env.FENBU_SEEDS === undefined ? testsOfMoreEffort() : []
+const filters = isRest ? [...LEFT_OUT.flatMap(filesOf), ...again] : rest
 const report = `.fenbu/test-${mode}.json`
 mkdirSync('.fenbu', { recursive: true })
 

@@ -44,7 +44,8 @@ async function joinInto(dir: string, test: string, { plugins, sourcemap }: JoinO
   const joined = await rolldown({
     input: { test },
     platform: 'node',
-    external: /^[^./\0]/,
+    // All packages but the helpers for `using`, which Rolldown has in itself.
+    external: /^(?!@oxc-project\/runtime)[^./\0]/,
     tsconfig: false,
     transform: { target: 'node20' },
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },

@@ -8,6 +8,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
     replace: 'Math.ceil(windowMs / this.bucketMs)',
     why: 'A limit would admit more than it says in windows that begin within a bucket.',
     tests: ['test/governance/limiters.test.ts'],
+    title: 'admits in no span of its length more',
   },
   {
     id: 'governance bucket keeps more tokens than its burst',
@@ -57,6 +58,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
     replace: 'else',
     why: 'Under lasting overload the limit would grow to its maximum.',
     tests: ['test/governance/capacity.test.ts'],
+    title: 'grows while calls stay fast, and stays near',
   },
   {
     id: 'governance budget does not count retries',
@@ -137,6 +139,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
     replace: 'member.load.inFlight <= Math.ceil',
     why: 'A hot key could load one instance above its bound.',
     tests: ['test/governance/balancers.test.ts'],
+    title: 'never gives anyone more than its bound, whatever',
   },
   {
     id: 'refusal taken for a fast answer',
@@ -145,6 +148,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
     replace: "outcome === 'ok' || outcome === 'late' || outcome === 'refused'",
     why: 'The instance that refuses everything would look like the fastest, and get every call.',
     tests: ['test/governance/balancers.test.ts'],
+    title: 'does not take a fast refusal, or a',
   },
   {
     id: 'main lane sees the instances of others',

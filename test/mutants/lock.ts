@@ -18,6 +18,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'A plain lease would write where only fenced ones may, as long as nobody fenced has.',
     tests: ['test/app/wrong-arguments.test.ts'],
+    title: 'is refused at the door: no token to',
   },
   {
     id: 'lock asks for another place when a reply is lost',

@@ -52,6 +52,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: '() => this.#deliver()',
     why: 'A handler would run with the user, tenant or transaction of whoever happened to call first.',
     tests: ['test/rpc/in-process.test.ts'],
+    title: 'leaves the context of its caller behind, as',
   },
   {
     id: 'calls in process keep the event loop to themselves',
@@ -69,6 +70,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: 'host',
     why: 'A server that knows its callers by certificate would let some in without one.',
     tests: ['test/rpc/in-process.test.ts'],
+    title: 'crosses a socket to a server that asks',
   },
   {
     id: 'instance asked again before the time that it said',

@@ -26,6 +26,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: 'mayBeWritten &&= !isFenbuError',
     why: 'Whoever runs it again would buy twice.',
     tests: TESTS,
+    title: 'are not called aborted if the office was',
   },
   {
     id: 'transaction is called aborted when its lease cannot be kept',
@@ -34,6 +35,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'The decision may be on disk, and whoever took over carries it out.',
     tests: TESTS,
+    title: 'are not called aborted if the office was',
   },
   {
     id: 'transaction runs again under its key',
@@ -82,6 +84,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: 'this.#take(delivery)',
     why: 'The message would be acknowledged, and its work rolled back with that of another.',
     tests: ['test/transaction/app.test.ts'],
+    title: 'are not joined by handlers of calls and',
   },
   {
     id: 'transaction takes a copied log for the original',
@@ -98,6 +101,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Files that have promised would take no write for an hour.',
     tests: ['test/transaction/coordinators.test.ts'],
+    title: 'does not delay the recovery of what a',
   },
   {
     id: 'receipt is not asked for',
@@ -138,6 +142,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: 'fewAtATime(database, Number.POSITIVE_INFINITY)',
     why: 'The application would wait until a thousand others are finished.',
     tests: TESTS,
+    title: 'leave connections to the application while many are',
   },
   {
     id: 'transaction lets go of a promise that it has not heard of',
@@ -146,6 +151,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: "return 'no'",
     why: 'Its rows would stay locked until somebody looks for what is left.',
     tests: TESTS,
+    title: 'are rolled back where a promise was given',
   },
   {
     id: 'transaction believes that a lost answer was a commit',
@@ -154,6 +160,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: 'mayHoldIt)\n      return true',
     why: 'The decision would be forgotten, and what the database has promised rolled back.',
     tests: TESTS,
+    title: 'are committed in the end where the decision',
   },
   {
     id: 'transaction rolls back what the next coordinator decides',
@@ -162,6 +169,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: "else if (this.#state === 'prepared') await this.#decide('rollback')",
     why: 'A process that wakes up late would undo in one database what is committed in the other.',
     tests: TESTS,
+    title: 'are not called aborted if the office was',
   },
   {
     id: 'transaction in a file begins while it keeps a promise',
@@ -202,6 +210,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: 'promised.resolve()',
     why: 'After a loss of power one database has committed, and the other knows nothing.',
     tests: DISK_TESTS,
+    title: 'nobody hears of anything that is not on',
   },
   {
     id: 'transaction is decided before that is on disk',
@@ -218,6 +227,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'After a loss of power a file has its promise again, and nobody knows the decision.',
     tests: DISK_TESTS,
+    title: 'nobody hears of anything that is not on',
   },
   {
     id: 'transaction in a file does not write down what a replacement removes',
@@ -226,6 +236,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: 'false}',
     why: 'The commit would break a unique key, for ever.',
     tests: REDO_TESTS,
+    title: 'what an SQLite file has promised is what',
   },
   {
     id: 'transaction in a file rounds what it writes down',
@@ -250,6 +261,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Each further statement would commit by itself.',
     tests: ['test/transaction/sqlite-losses.test.ts'],
+    title: 'a transaction that SQLite has rolled back by',
   },
   {
     id: 'step is done after it was cancelled',
