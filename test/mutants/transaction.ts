@@ -7,7 +7,7 @@ const REDO_TESTS = ['test/transaction/sqlite-redo.test.ts']
 const STEPS = { tests: ['test/transaction/steps.test.ts'] }
 const SAGA_LOG = { tests: ['test/transaction/saga-log.test.ts'] }
 const SAGAS = { tests: ['test/transaction/cores.sim.test.ts'], title: 'steps' }
-const FORGETTING = { tests: ['test/transaction/sqlite-losses.test.ts'], title: 'a promise that is gone' }
+const FORGETTING = { tests: ['test/transaction/sqlite-losses.test.ts'], title: 'tells ' }
 const CORE = 'src/transaction/core'
 
 export const TRANSACTION_MUTANTS: readonly Mutant[] = [
