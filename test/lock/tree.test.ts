@@ -1,7 +1,9 @@
 import { connect as connectTcp, createServer, type Socket } from 'node:net'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectCoordination } from '../../src/coordination/client/index.ts'
+import { fenceHeader, readFenceHeader } from '../../src/lock/core/index.ts'
 import { connect } from '../../src/lock/index.ts'
+import { NodeWatches } from '../../src/lock/zookeeper/node-watches.ts'
 import { startEmbedded } from '../coordination/embedded-engine.ts'
 
 it('finds the place again whose creation was never confirmed, and holds it with its token', async () => {
@@ -41,6 +43,37 @@ it('begins anew, with tokens of another domain, when somebody has deleted all lo
   for (const path of ['/fenbu/locks/lock%3Asku', '/fenbu/locks']) await direct.delete(path)
   const after = await locks.lock('sku')
   expect(after.token.domain).not.toBe(before.token.domain)
+})
+
+it.each(['', 'team/locks'])(
+  'gives tokens a domain of their own where the root was made by hand, with "%s"',
+  async (text) => {
+    const engine = await startEmbedded()
+    onTestFinished(() => engine.stop())
+    const direct = connectCoordination(engine.url)
+    onTestFinished(() => direct.close())
+    const takeToken = async () => {
+      await direct.ensure('/fenbu/locks', new TextEncoder().encode(text))
+      const locks = connect(engine.url as `fenbu://${string}`)
+      return (await locks.lock('sku').finally(() => locks.close())).token
+    }
+    const first = await takeToken()
+    expect(readFenceHeader(fenceHeader(first))).toEqual(first)
+    expect((await takeToken()).domain).toBe(first.domain)
+    for (const path of ['/fenbu/locks/lock%3Asku', '/fenbu/locks']) await direct.delete(path)
+    expect((await takeToken()).domain).not.toBe(first.domain)
+  },
+)
+
+it('leaves no watch behind for a place that went before it could be watched', async () => {
+  const engine = await startEmbedded()
+  onTestFinished(() => engine.stop())
+  const direct = connectCoordination(engine.url)
+  onTestFinished(() => direct.close())
+  const wake = vi.fn()
+  await new NodeWatches(direct).watch('/gone', 'left', new AbortController().signal, wake)
+  expect(wake).toHaveBeenCalled()
+  expect(engine.server.status().watchCount).toBe(0)
 })
 
 /** Stands before a server; hands on what `cut` names and ends the connection before the reply. */

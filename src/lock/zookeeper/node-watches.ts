@@ -1,5 +1,6 @@
 import type { CoordinationClient } from '../../engines/index.ts'
 import type { Departure } from '../core/index.ts'
+import { unless } from './unless.ts'
 
 /** Who waits for nodes to go or to change. However many wait for one, the server watches it once. */
 export class NodeWatches {
@@ -23,8 +24,12 @@ export class NodeWatches {
       if (waiting?.size === 0) this.#waiting.delete(path)
     }
     try {
-      const stat = await this.#client.exists(path, { watch: this.#onEvent, signal })
-      if (stat === undefined || (how === 'passed' && stat.version > 0)) wake()
+      // `exists` would watch a node that is gone for its return, for ever.
+      const node = await unless(
+        'COORDINATION_NO_NODE',
+        this.#client.get(path, { watch: this.#onEvent, signal }),
+      )
+      if (node === undefined || (how === 'passed' && node.stat.version > 0)) wake()
       return end
     } catch (error) {
       end()

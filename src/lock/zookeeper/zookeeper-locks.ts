@@ -7,6 +7,7 @@ import { ZooKeeperLockSession } from './zookeeper-session.ts'
 
 /** Where the locks lie in the tree. */
 const ROOT = '/fenbu/locks'
+const UUID = /^[0-9a-f-]{36}$/
 
 /** Locks in the tree of ZooKeeper or of a fenbu server. */
 export class ZooKeeperLocks implements LockEngine {
@@ -46,6 +47,8 @@ export class ZooKeeperLocks implements LockEngine {
  */
 async function tokenDomain({ client }: ZooKeeperEngine): Promise<string> {
   await client.ensure(ROOT, new TextEncoder().encode(randomUUID()))
-  const { data } = await client.get(ROOT)
-  return new TextDecoder().decode(data)
+  const { data, stat } = await client.get(ROOT)
+  const text = new TextDecoder().decode(data)
+  // An operator may have made the node, to give it an ACL.
+  return UUID.test(text) ? text : `${stat.ctimeMs}-${stat.czxid}`
 }
