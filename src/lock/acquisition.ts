@@ -14,6 +14,8 @@ export interface Wish {
   readonly place: Place
   /** How many hold a semaphore at a time; 1 for everything else. */
   readonly permits: number
+  /** Told if others are ahead. */
+  readonly onQueued: (() => void) | undefined
 }
 
 /**
@@ -32,6 +34,7 @@ export async function acquire(
     const { places, token } = await patience.await(entering)
     if (standing(places, place.id, wish.permits).state === 'held') return token
     patience.queued = true
+    wish.onQueued?.()
     await wait(session, wish, places, patience, world)
     if (place.kind === 'permit') void session.pass(queue, place)
     return token

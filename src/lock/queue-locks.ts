@@ -147,7 +147,6 @@ export class QueueLocks implements Locks<FencedLease> {
     try {
       const records = this.#records(what, ttlMs)
       await patience.await(records.there())
-      patience.queued = true
       const tryLock = (name: string): Promise<FencedLease> => this.lock(name, { ttlMs, timeoutMs: 0 })
       return await takeWorkerNumber({ records, tryLock }, space, numbers, patience, this.#world)
     } finally {
@@ -228,20 +227,31 @@ export class QueueLocks implements Locks<FencedLease> {
   }
 
   async #leaseWithin(asked: Asked, options: ResolvedLockOptions, patience: Patience): Promise<FencedLease> {
-    const take = (): Promise<Hold> => this.#hold(asked, options.ttlMs, patience)
+    const take = (onQueued?: () => void): Promise<Hold> =>
+      this.#hold(asked, options.ttlMs, patience, onQueued)
     const { owner } = options
     if (owner === undefined) return (await take()).lease(asked.name)
     return await this.#owned.lease(asked, owner, take, patience)
   }
 
   /** In another session if one ends meanwhile. */
-  async #hold({ what, queue, kind, permits }: Asked, ttlMs: number, patience: Patience): Promise<Hold> {
+  async #hold(
+    { what, queue, kind, permits }: Asked,
+    ttlMs: number,
+    patience: Patience,
+    onQueued: (() => void) | undefined,
+  ): Promise<Hold> {
     for (;;) {
       patience.limit.throwIfCome()
       const session = await patience.await(this.#sessions.get(ttlMs))
       const place = { id: newPlaceId(), kind }
       try {
-        const entered = await acquire(session, { what, queue, place, permits }, patience, this.#world)
+        const entered = await acquire(
+          session,
+          { what, queue, place, permits, onQueued },
+          patience,
+          this.#world,
+        )
         if (!session.alive || patience.limit.hasCome) {
           void session.leave(queue, place)
           continue

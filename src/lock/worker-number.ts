@@ -37,7 +37,7 @@ export interface WorkerOptions {
   readonly count?: number
   /** As for a lock: how long a number stays taken when its holder falls silent, ms. */
   readonly ttlMs?: number
-  /** How long to wait for a number while all are taken or reserved, ms. */
+  /** How long to wait for a number while all are taken or reserved, ms; 0 tries each once. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
 }

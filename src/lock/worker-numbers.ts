@@ -1,5 +1,5 @@
 import { isFenbuError, wholeNumberOption } from '../base/index.ts'
-import { type Records, Reservation, reservedUntilMs } from './core/index.ts'
+import { lockError, type Records, Reservation, reservedUntilMs } from './core/index.ts'
 import type { FencedLease } from './lease.ts'
 import type { Patience } from './patience.ts'
 import type { WorkerNumber } from './worker-number.ts'
@@ -29,10 +29,26 @@ export async function takeWorkerNumber(
   for (;;) {
     for (let step = 0; step < count; step++) {
       patience.limit.throwIfCome()
-      const taken = await tryNumber(locks, space, (first + step) % count, world)
+      const taken = await within(patience, tryNumber(locks, space, (first + step) % count, world))
       if (taken !== undefined) return taken
+      patience.queued = true
     }
+    if (patience.timeoutMs === 0)
+      throw lockError('LOCK_TIMEOUT', `workerNumber ${space}: all ${count} numbers are taken or reserved`)
     await patience.await(pause(world, ROUND_PAUSE_MS))
+  }
+}
+
+/** A number that comes too late is given back. */
+async function within(
+  patience: Patience,
+  trying: Promise<WorkerNumber | undefined>,
+): Promise<WorkerNumber | undefined> {
+  try {
+    return await patience.await(trying)
+  } catch (error) {
+    void Promise.allSettled([trying.then((late) => late?.close())])
+    throw error
   }
 }
 

@@ -89,6 +89,42 @@ describe('whoever loses its session half-way', () => {
   })
 })
 
+describe('nobody waits longer than it said', () => {
+  it.each([0, 500])('for a worker number while all are taken: %i ms', async (timeoutMs) => {
+    const stage = new Stage()
+    const { locks } = stage.join()
+    const take = () => stage.settled(locks.workerNumber('order', { count: 1, timeoutMs }))
+    await take()
+    await expect(take()).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' })
+  })
+
+  it('for a worker number that is being taken, which is then free again', async () => {
+    const stage = new Stage()
+    const { locks } = stage.join()
+    const stop = new AbortController()
+    const store = stage.engine.store.bind(stage.engine)
+    stage.engine.store = (...record) => {
+      stop.abort(new Error('enough'))
+      return store(...record)
+    }
+    const taking = locks.workerNumber('order', { count: 1, signal: stop.signal })
+    await expect(stage.settled(taking)).rejects.toThrow('enough')
+    expect((await stage.settled(locks.workerNumber('order', { count: 1 }))).number).toBe(0)
+  })
+
+  it.each([0, 500])('for a lock that its owner is already asking for: %i ms', async (timeoutMs) => {
+    const stage = new Stage()
+    const { locks } = stage.join()
+    const twice = (owner: string) =>
+      [locks.lock('a', { owner }), locks.lock('a', { owner, timeoutMs })] as const
+    const held = await stage.settled(Promise.all(twice('alice')))
+    const [patient, hasty] = twice('bob')
+    await expect(stage.settled(hasty)).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' })
+    await stage.settled(Promise.all([patient, ...held.map((lease) => lease.close())]))
+    await stage.settled(Promise.all(twice('bob')))
+  })
+})
+
 describe('a candidate', () => {
   it('stands again after an outage, and keeps its process alive until then', async () => {
     const stage = new Stage()
