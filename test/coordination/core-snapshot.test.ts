@@ -40,6 +40,19 @@ describe('a snapshot', () => {
     expect(contents(load(readAll(cursor)))).toEqual(before)
   })
 
+  test('comes in small chunks, however much was deleted since the last one', () => {
+    const { coordinator, alice } = populated()
+    const paths = Array.from({ length: 100 }, (_, i) => `/large-${i}`)
+    for (const path of paths)
+      coordinator.request(alice, 1, operations.create, { path, data: bytes(10_000), acl: OPEN_ACL, flags: 0 })
+    const digest = coordinator.machine.digest()
+    const cursor = coordinator.machine.snapshot()
+    for (const path of paths) coordinator.request(alice, 1, operations.deleteNode, { path, version: -1 })
+    const chunks = readAll(cursor)
+    expect(Math.max(...chunks.map(({ length }) => length))).toBeLessThan(80_000)
+    expect(load(chunks).digest()).toBe(digest)
+  })
+
   test('costs later changes nothing once it is closed, and the next one is of the new state', () => {
     const { coordinator, alice } = populated()
     const abandoned = coordinator.machine.snapshot()

@@ -8,6 +8,9 @@ import { RECORD, SNAPSHOT_MAGIC, SNAPSHOT_VERSION } from './snapshot-format.ts'
 import type { CoordinationState } from './state.ts'
 import { aclList, idList } from './wire/acl.ts'
 
+/** A chunk is checked, written and loaded in one piece, and a few small deletions can hand in any amount. */
+const FULL_CHUNK_BYTES = 64 * 1024
+
 /**
  * Writes the state as it was when this object was made, a chunk at a time, while the state goes on changing: what
  * is about to change and not yet written is handed in and written first.
@@ -18,6 +21,8 @@ export class SnapshotWriter implements SnapshotCursor, FrozenState {
   readonly #sessions: Iterator<SessionState>
   readonly #nodes: Iterator<Node>
   readonly #acls = new Map<AclList, number>()
+  /** Chunks that come before what is pending. */
+  readonly #full: Uint8Array[] = []
   #pending = new ByteWriter(4096)
   /** What was handed out last is in it. */
   #handedOut = new ByteWriter(4096)
@@ -36,7 +41,8 @@ export class SnapshotWriter implements SnapshotCursor, FrozenState {
   }
 
   next(bytes: number): Uint8Array | undefined {
-    while (this.#pending.length < bytes && this.#phase !== 'done') this.#advance()
+    while (this.#full.length === 0 && this.#pending.length < bytes && this.#phase !== 'done') this.#advance()
+    if (this.#full.length > 0) return this.#full.shift()
     if (this.#pending.length === 0) return undefined
     const full = this.#pending
     this.#pending = this.#handedOut
@@ -47,6 +53,7 @@ export class SnapshotWriter implements SnapshotCursor, FrozenState {
 
   close(): void {
     this.#phase = 'done'
+    this.#full.length = 0
     this.#pending.reset()
     this.#state.freeze.end(this)
   }
@@ -57,7 +64,7 @@ export class SnapshotWriter implements SnapshotCursor, FrozenState {
     const { owner } = node
     if (owner !== undefined) this.saveSession(owner)
     const acl = this.#aclNumber(node.acl)
-    const writer = this.#pending
+    const writer = this.#room()
     writer.uint8(RECORD.NODE)
     node.writePath(writer)
     writer.uint32(acl)
@@ -75,7 +82,7 @@ export class SnapshotWriter implements SnapshotCursor, FrozenState {
   saveSession(session: SessionState): void {
     if (session.frozen === this.#generation) return
     session.frozen = this.#generation
-    const writer = this.#pending
+    const writer = this.#room()
     writer.uint8(RECORD.SESSION)
     writer.uint32(session.idHigh)
     writer.uint32(session.idLow)
@@ -86,6 +93,12 @@ export class SnapshotWriter implements SnapshotCursor, FrozenState {
     writer.counter(session.lastIndex)
     writer.counter(session.lastLeaseMs)
     idList.write(writer, session.identities)
+  }
+
+  /** For one more record. */
+  #room(): ByteWriter {
+    if (this.#pending.length >= FULL_CHUNK_BYTES) this.#full.push(this.#pending.copyAndReset())
+    return this.#pending
   }
 
   #advance(): void {
