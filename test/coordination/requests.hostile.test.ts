@@ -91,6 +91,35 @@ describe('a hostile client', () => {
     expect(await honest.next()).toMatchObject({ xid: 2, error: 0 })
   })
 
+  it('gets no recursive watch below 32 levels, while one above tells of any depth', async () => {
+    const client = await join(await start())
+    const level = (depth: number): string => '/a'.repeat(depth)
+    const refused = { error: ERROR_CODE.BAD_ARGUMENTS }
+    for (let depth = 1; depth < 40; depth++) await client.create(level(depth))
+    expect(await client.request(1, op.addWatch, { path: level(33), mode: 1 })).toMatchObject(refused)
+    const again = {
+      relativeZxid: 0n,
+      data: [],
+      exist: [],
+      children: [],
+      persistent: [],
+      recursive: [level(33)],
+    }
+    expect(await client.request(2, op.setWatches2, again)).toMatchObject(refused)
+    expect(await client.request(3, op.addWatch, { path: level(32), mode: 1 })).toMatchObject({ error: 0 })
+    client.send(4, op.create, { path: level(40), data: EMPTY, acl: OPEN_ACL, flags: 0 })
+    expect(eventOf(await client.next())).toMatchObject({ path: level(40) })
+  })
+
+  it('gets no ephemeral node with a path of more than 4 096 characters', async () => {
+    const client = await join(await start())
+    const create = (length: number, flags: number) =>
+      client.request(1, op.create, { path: '/'.padEnd(length, 'x'), data: EMPTY, acl: OPEN_ACL, flags })
+    expect(await create(4_096, 1)).toMatchObject({ error: 0 })
+    expect(await create(4_097, 1)).toMatchObject({ error: ERROR_CODE.BAD_ARGUMENTS })
+    expect(await create(4_097, 0)).toMatchObject({ error: 0 })
+  })
+
   it('that does not read its events is closed at the bound; other watchers are told', async () => {
     const port = await start({
       // No session ends while its client only listens, however long this takes.
@@ -99,7 +128,7 @@ describe('a hostile client', () => {
       connection: { maxUnsentBytes: 256 * 1024, pauseReadingBytes: 64 * 1024 },
     })
     const [writer, watcher, deaf] = [await join(port), await join(port), await join(port)]
-    const paths = Array.from({ length: 800 }, (_, i) => `/${i}-${'x'.repeat(20_000)}`)
+    const paths = Array.from({ length: 1_000 }, (_, i) => `/${i}-${'x'.repeat(16_000)}`)
     for (const path of paths) writer.send(1, op.create, { path, data: EMPTY, acl: OPEN_ACL, flags: 0 })
     for (let i = 0; i < paths.length; i++) await writer.next()
     for (const client of [watcher, deaf]) {

@@ -2,6 +2,9 @@ import { expect, it, vi } from 'vitest'
 import { AclTable } from '../../src/coordination/core/acl-table.ts'
 import { seededHash } from '../../src/coordination/core/hash.ts'
 import { NodeTable } from '../../src/coordination/core/node-table.ts'
+import { Watches } from '../../src/coordination/core/watches.ts'
+import { OPEN_ACL } from '../../src/coordination/core/wire/acl.ts'
+import { EVENT_TYPE } from '../../src/coordination/core/wire/watch-event.ts'
 
 it('paths that were chosen to meet in the index of one server do not in that of another', () => {
   const paths: string[] = []
@@ -15,6 +18,40 @@ it('paths that were chosen to meet in the index of one server do not in that of 
   }
   expect(looks(1)).toBeGreaterThan(5_000)
   expect(looks(2)).toBeLessThan(100)
+})
+
+it('a change deep in the tree is not looked up at each of its levels', () => {
+  const watches = new Watches({ fired: () => undefined })
+  watches.add('recursive', '/other', { identities: [] })
+  const acl = new AclTable().intern(OPEN_ACL)
+  const zxid = { epoch: 1, counter: 1 }
+  const get = vi.spyOn(Map.prototype, 'get')
+  watches.changed({ type: EVENT_TYPE.CREATED, path: '/a'.repeat(3_000), acl, parentAcl: acl, zxid })
+  const looks = get.mock.calls.length
+  get.mockRestore()
+  expect(looks).toBeLessThan(50)
+})
+
+it('watches that are too long to be hashed count for so much that few of them fit', () => {
+  const text = '/'.padEnd(16_384, 'x')
+  const watches = new Watches({ fired: () => undefined })
+  watches.add('data', text, { identities: [] })
+  expect(watches.bytes).toBeGreaterThan(2 ** 20)
+})
+
+it('lists that are too long to be hashed are told apart without being read to their end', () => {
+  const table = new AclTable()
+  const listOf = (end: string) =>
+    table.intern([{ permissions: 1, id: { scheme: 'digest', id: `${'x'.repeat(16_384)}:${end}` } }])
+  const lists = ['a', 'b'].map(listOf)
+  const set = vi.spyOn(Map.prototype, 'set')
+  for (const list of lists) table.retain(list)
+  const [one, other] = set.mock.calls.map(([key]) => String(key).slice(0, 12))
+  set.mockRestore()
+  expect(one).not.toBe(other)
+  expect(listOf('a')).toBe(lists[0])
+  for (const list of lists) table.release(list)
+  expect(table.size).toBe(0)
 })
 
 it('short lists that stand for long names of their author take bounded memory', () => {

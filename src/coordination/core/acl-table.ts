@@ -1,4 +1,4 @@
-import { hashText } from './hash.ts'
+import { HASHED_CHARS_MAX, hashText, seededHash } from './hash.ts'
 import { type IpNetwork, isInNetwork, parseIp, parseIpNetwork } from './ip-network.ts'
 import { type Acl, ANYONE, type Id, PERMISSION } from './wire/acl.ts'
 
@@ -86,6 +86,11 @@ export class AclTable {
   #bytes = 0
   /** Entries that the present transaction may still resolve; an operation by itself is bound by its list. */
   #entriesLeft = Number.POSITIVE_INFINITY
+  readonly #seed: number
+
+  constructor(seed = 0) {
+    this.#seed = seed
+  }
 
   /**
    * The list as a node may have it, duplicates dropped; undefined if it is not a valid one (-114). The scheme `auth`
@@ -123,7 +128,12 @@ export class AclTable {
   intern(entries: readonly Acl[]): AclList {
     const unique = new Map(entries.map((entry) => [aclKey(entry), entry]))
     const key = [...unique.keys()].join('\n')
-    return this.#lists.get(key) ?? new AclList([...unique.values()], key)
+    return this.#lists.get(this.#indexKey(key)) ?? new AclList([...unique.values()], key)
+  }
+
+  /** Keys that are compared one by one differ at their beginning. */
+  #indexKey(key: string): string {
+    return key.length > HASHED_CHARS_MAX ? `${seededHash(key, this.#seed)}${key}` : key
   }
 
   /** What nearly every node has, found without making a key. */
@@ -138,7 +148,7 @@ export class AclTable {
 
   retain(list: AclList): void {
     if (list.references === 0) {
-      this.#lists.set(list.key, list)
+      this.#lists.set(this.#indexKey(list.key), list)
       list.number = this.#freeNumbers.pop() ?? this.#byNumber.length
       this.#byNumber[list.number] = list
       this.#bytes += list.bytes
@@ -149,7 +159,7 @@ export class AclTable {
   release(list: AclList): void {
     list.references -= 1
     if (list.references > 0) return
-    this.#lists.delete(list.key)
+    this.#lists.delete(this.#indexKey(list.key))
     this.#freeNumbers.push(list.number)
     this.#bytes -= list.bytes
   }

@@ -26,3 +26,6 @@ export function mix(hash: number, value: number): number {
 export function mixCounter(hash: number, value: number): number {
   return mix(mix(hash, Math.floor(value / 0x1_0000_0000)), value >>> 0)
 }
+
+/** V8 hashes a longer text by its length alone: a `Map` compares it with every key of that length. */
+export const HASHED_CHARS_MAX = 16_383

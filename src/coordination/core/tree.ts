@@ -38,7 +38,7 @@ export interface LoadedNode {
  * check nothing: operations do. Between `begin` and `commit` every change can be taken back.
  */
 export class Tree {
-  readonly acls: AclTable = new AclTable()
+  readonly acls: AclTable
   readonly #table: NodeTable
   /** Containers and TTL nodes. */
   readonly #mortal = new Map<number, Mortality>()
@@ -57,6 +57,7 @@ export class Tree {
   readonly #orphans = new Map<string, number[]>()
 
   constructor(freeze: Freeze, sessions: NodeContext['sessions'], seed: number) {
+    this.acls = new AclTable(seed)
     this.#table = new NodeTable(seed)
     this.#freeze = freeze
     this.#context = { table: this.#table, acls: this.acls, sessions, mortal: this.#mortal }

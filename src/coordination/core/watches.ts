@@ -1,4 +1,5 @@
 import type { AclList, Identities } from './acl-table.ts'
+import { HASHED_CHARS_MAX } from './hash.ts'
 import type { NodeChange } from './output.ts'
 import { PERMISSION } from './wire/acl.ts'
 import { EVENT_TYPE, type EventType } from './wire/watch-event.ts'
@@ -95,8 +96,11 @@ export class Watches<Watcher extends WatcherIdentity> {
     const { recursive } = this.#tables
     if (recursive.count === 0) return NO_LISTS
     const found = [recursive.of(path), path === '/' ? undefined : recursive.of('/')]
-    for (let end = path.lastIndexOf('/'); end > 0; end = path.lastIndexOf('/', end - 1))
+    let end = path.indexOf('/', 1)
+    for (let level = 1; level <= RECURSIVE_LEVELS_MAX && end > 0; level++) {
       found.push(recursive.of(path.slice(0, end)))
+      end = path.indexOf('/', end + 1)
+    }
     return found
   }
 
@@ -161,6 +165,13 @@ export class Watches<Watcher extends WatcherIdentity> {
   }
 }
 
+/** Each level at which a recursive watch may stand costs every change below it another pass over its path. */
+const RECURSIVE_LEVELS_MAX = 32
+
+export function isTooDeepForRecursiveWatch(path: string): boolean {
+  return path.split('/', RECURSIVE_LEVELS_MAX + 2).length > RECURSIVE_LEVELS_MAX + 1
+}
+
 const NO_LISTS: readonly undefined[] = []
 
 function mayRead(acl: AclList, { identities }: WatcherIdentity): boolean {
@@ -169,6 +180,8 @@ function mayRead(acl: AclList, { identities }: WatcherIdentity): boolean {
 
 /** What one watch takes beside its path: a place in two tables. */
 const WATCH_OVERHEAD_BYTES = 200
+/** Paths that are not hashed cost time by their number: so they count for much, and few of them fit. */
+const UNHASHED_WATCH_BYTES = 2 * 2 ** 20
 
 interface WatchedPaths {
   readonly paths: Set<string>
@@ -258,7 +271,7 @@ class WatchTable<Watcher extends object> {
 }
 
 function bytesOfWatch(path: string): number {
-  return path.length * 2 + WATCH_OVERHEAD_BYTES
+  return path.length * 2 + (path.length > HASHED_CHARS_MAX ? UNHASHED_WATCH_BYTES : WATCH_OVERHEAD_BYTES)
 }
 
 function entryOf<Key, Value>(map: Map<Key, Value>, key: Key, make: () => Value): Value {

@@ -1,5 +1,5 @@
 import { booleanOption } from '../../../base/index.ts'
-import type { WatchKind } from '../watches.ts'
+import { isTooDeepForRecursiveWatch, type WatchKind } from '../watches.ts'
 import { ERROR_CODE } from '../wire/error-code.ts'
 import { int, type JuteRecord, record, ustring } from '../wire/jute.ts'
 import { type Change, Changes } from './changes.ts'
@@ -47,10 +47,11 @@ export const addWatch: ReadOperation<AddWatchRequest, AddWatchReply> & {
   kind: 'read',
   request: record('AddWatchRequest', { path: ustring, mode: int }),
   reply: addWatchReply,
-  errors: [],
+  errors: [ERROR_CODE.BAD_ARGUMENTS],
   read({ path, mode }, _tree, context, reply) {
     const kind = KINDS[mode]
     if (kind === undefined) return ERROR_CODE.MARSHALLING
+    if (kind === 'recursive' && isTooDeepForRecursiveWatch(path)) return ERROR_CODE.BAD_ARGUMENTS
     context.watch(kind, path)
     reply.int32(ERROR_CODE.OK)
     return ERROR_CODE.OK

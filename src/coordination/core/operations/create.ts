@@ -108,6 +108,8 @@ export const TTL_MS_MAX: number = 2 ** 40 - 1
  * many, whose paths are too long for one of its packets.
  */
 export const SESSION_EPHEMERALS_MAX = 20_000
+/** That step takes as long as their paths are, and beyond `HASHED_CHARS_MAX` as the square of their number. */
+const EPHEMERAL_PATH_CHARS_MAX = 4_096
 
 /** What all creates do: the node, or why not. Only createTTL has a `ttlMs`. */
 function createNode(request: CreateRequest, transaction: Transaction, ttlMs = -1): Node | ErrorCode {
@@ -123,6 +125,7 @@ function createNode(request: CreateRequest, transaction: Transaction, ttlMs = -1
   if (!parent.acl.permits(PERMISSION.CREATE, session.identities)) return ERROR_CODE.NO_AUTH
   const path = SEQUENTIAL.includes(flags) ? request.path + sequenceSuffix(parent.creates) : request.path
   if (!isValidPath(path)) return ERROR_CODE.BAD_ARGUMENTS
+  if (path.length > EPHEMERAL_PATH_CHARS_MAX && EPHEMERAL.includes(flags)) return ERROR_CODE.BAD_ARGUMENTS
   if (tree.get(path) !== undefined) return ERROR_CODE.NODE_EXISTS
   if (parent.owner !== undefined) return ERROR_CODE.NO_CHILDREN_FOR_EPHEMERALS
   if (EPHEMERAL.includes(flags) && session.ephemerals.size >= SESSION_EPHEMERALS_MAX)

@@ -1,3 +1,4 @@
+import { isTooDeepForRecursiveWatch } from '../watches.ts'
 import { ERROR_CODE } from '../wire/error-code.ts'
 import { type JuteRecord, nothing, record, ustring, vector } from '../wire/jute.ts'
 import type { ReadOperation } from './operation.ts'
@@ -21,8 +22,9 @@ export const setWatches2: ReadOperation<SetWatches2Request, undefined> = {
   kind: 'watch',
   request: setWatches2Request,
   reply: nothing,
-  errors: [],
+  errors: [ERROR_CODE.BAD_ARGUMENTS],
   read(request, tree, context) {
+    if (request.recursive.some(isTooDeepForRecursiveWatch)) return ERROR_CODE.BAD_ARGUMENTS
     watchAgain(request, tree, context)
     for (const path of request.persistent) context.watch('persistent', path)
     for (const path of request.recursive) context.watch('recursive', path)
