@@ -55,7 +55,13 @@ describe('a log on three servers, whose leader is killed with -9 together with t
     expect((await fenbu('doctor', urlOf('any'), '--timeout-ms', '1500')).stdout).toContain('UNFIT')
 
     await cluster.kill((leader + 2) % 3)
-    const options = ['--address', cluster.places.addresses[leader]!, '--ledger', `${cluster.folder}/ledger`]
+    const options = [
+      '--address',
+      cluster.places.addresses[leader]!,
+      '--new-ledger',
+      '--ledger',
+      `${cluster.folder}/ledger`,
+    ]
     await fenbu('cluster', 'restore', cluster.data(leader), ...options)
     await cluster.start(leader)
     const { start } = await openFileBank()
