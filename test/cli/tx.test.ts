@@ -24,6 +24,13 @@ describe('fenbu tx', () => {
     expect(stderr).not.toContain('secret')
   })
 
+  it('does not take two repairs and leave one of them out', async () => {
+    const { left, right } = await openFileBank()
+    const where = ['--log', `sqlite:${left.path}`, '--database', `stock=sqlite:${right.path}`]
+    const { stderr } = await fenbu('tx', 'resolve', ...where, '--steps-done', GID, '--repaired', GID)
+    expect(stderr).toContain('one at a time')
+  })
+
   it.each([
     ['--commit-part', 90],
     ['--roll-back-part', 100],

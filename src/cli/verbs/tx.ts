@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs'
-import { Command, Option } from 'commander'
+import { Command } from 'commander'
 import type { CoordinationClient } from '../../engines/index.ts'
 import type { DatabaseHandle, InDoubt, Transactions } from '../../transaction/index.ts'
 import { cliError } from '../errors.ts'
@@ -102,12 +102,7 @@ export function txCommand(): Command {
           '--replaced <name>',
           'the database that had this name is gone for good, with its promises; :log for the original of a copied log',
         )
-        .addOption(
-          new Option(
-            '--commit-part <transaction>',
-            'commit what a caller has committed and will never tell',
-          ).conflicts('rollBackPart'),
-        )
+        .option('--commit-part <transaction>', 'commit what a caller has committed and will never tell')
         .option('--roll-back-part <transaction>', 'roll back what a caller has not committed and never will')
         .option('--repaired <transaction>', 'you have made by hand the changes that a database had forgotten')
         .option('--steps-done <transaction>', 'forget its steps: you have done by hand what they could not')
@@ -190,6 +185,12 @@ async function show(targets: Targets, name: string): Promise<void> {
 
 async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
   const { timeoutMs, rollBackUnknown, commitUnknown, stepsDone, repaired } = flags
+  const byHand = [rollBackUnknown, commitUnknown, stepsDone, repaired, flags.commitPart, flags.rollBackPart]
+  if (byHand.filter((flag) => flag !== undefined).length > 1)
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      'give --commit-…, --roll-back-…, --repaired and --steps-done one at a time',
+    )
   const transaction = await import('../../transaction/index.ts')
   if (flags.replaced !== undefined) await transaction.forgetDatabase(targets.log, flags.replaced)
   if (stepsDone !== undefined) {
