@@ -16,6 +16,7 @@ export {
 export type { Transaction } from './open-transaction.ts'
 export type { KeysOptions, RunOptions, TransactionsOptions } from './options.ts'
 export type { EventTopic } from './outbox.ts'
+export { PARTICIPANT_METHODS } from './services/definition.ts'
 export type { ParticipantMethods, ParticipantOf } from './services/participant.ts'
 export type { Participant } from './services/protocol.ts'
 export type { ParticipatingService } from './services/remote-service.ts'

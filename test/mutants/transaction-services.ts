@@ -84,4 +84,13 @@ export const TRANSACTION_SERVICE_MUTANTS: readonly Mutant[] = [
     tests,
     title: 'promise that was not kept',
   },
+  {
+    id: 'across services: part is prepared that nobody can end',
+    file: 'src/transaction/services/remote-service.ts',
+    find: '#hasAnswered = false',
+    replace: '#hasAnswered = true',
+    why: 'Its rows would stay locked.',
+    tests,
+    title: 'nobody could end',
+  },
 ]

@@ -28,9 +28,15 @@ async function callee() {
     const { work, fenbuPart } = transactions.participant(databases[point], {
       work: (tx) => note(tx, databases[point], point).then(() => reach('at-work')),
     })
+    let wasCalled = false
     await server.provide(point, {
-      work: () => work().then(() => reach('before-answer')),
+      work() {
+        wasCalled = true
+        return work().then(() => reach('before-answer'))
+      },
       async fenbuPart(wanted, ...ticket) {
+        // That is no vote yet.
+        if (wanted === 'prepared' && !wasCalled) return fenbuPart(wanted, ...ticket)
         await reach(`before-${wanted}`)
         return fenbuPart(wanted, ...ticket).finally(() => reach(`after-${wanted}`))
       },

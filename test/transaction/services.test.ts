@@ -1,7 +1,14 @@
 import { describe, expect, it, vi } from 'vitest'
-import { endCalledPart, listInDoubt, type TransactionsOptions } from '../../src/transaction/index.ts'
+import { z } from 'zod'
+import { defineService } from '../../src/rpc/index.ts'
+import {
+  endCalledPart,
+  listInDoubt,
+  PARTICIPANT_METHODS,
+  type TransactionsOptions,
+} from '../../src/transaction/index.ts'
 import { partName } from '../../src/transaction/services/protocol.ts'
-import { serve } from '../rpc/fixture.ts'
+import { callFrom, serve } from '../rpc/fixture.ts'
 import { add, openFileBank } from './file-bank.ts'
 import { GID, itTakesPartForCallers, openTrade, REGRET } from './services-contract.ts'
 
@@ -37,6 +44,23 @@ describe('a part in the SQLite file of another service', () => {
     const aborted = { code: 'TX_ABORTED', message: expect.stringContaining('has prepared nothing') }
     await expect(buyer.run((tx) => careless.in(tx).take(1_000))).rejects.toMatchObject(aborted)
     await expect(buyer.run((tx) => service.in(tx).plain())).rejects.toMatchObject(aborted)
+  })
+
+  it('is made by a service with a definition, but not begun where nobody could end it', async () => {
+    const { buyer, registry, provided, books } = await open()
+    const take = { input: [z.number()], output: z.string() } as const
+    const whole = defineService('whole', { methods: { ...PARTICIPANT_METHODS, take } })
+    const server = await serve(registry)
+    await server.provide(whole, provided)
+    await server.provide(defineService('half', { methods: { take } }), provided)
+
+    const half = buyer.service('half', callFrom(registry).service<typeof provided>('half'))
+    await expect(buyer.run((tx) => half.in(tx).take(10))).rejects.toThrow('PARTICIPANT_METHODS')
+    expect([await books(), buyer.problems]).toEqual([UNTOUCHED, []])
+
+    const service = buyer.service('whole', callFrom(registry).service(whole))
+    await buyer.run((tx) => service.in(tx).take(10))
+    await expect.poll(books).toEqual([100, 90, 0])
   })
 
   it('is not taken for told because something has answered', async () => {
@@ -125,7 +149,7 @@ describe('a part in the SQLite file of another service', () => {
   })
 
   it.each([
-    ['commit', 'has committed'],
+    ['commit', 'has committed.*--steps-done'],
     ['abort', 'was lost or rolled back.*--steps-done'],
   ] as const)('is reported if somebody made it %s against the decision', async (decision, problem) => {
     const { buy, buyer, targets } = await open()

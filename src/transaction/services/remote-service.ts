@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { checkFunction, invalidOption, type Timer } from '../../base/index.ts'
+import { checkFunction, invalidOption, isFenbuError, type Timer } from '../../base/index.ts'
 import type { Client } from '../../rpc/index.ts'
 import { partForgotten, txError } from '../errors.ts'
 import { OpenTransaction, type Transaction } from '../open-transaction.ts'
@@ -30,6 +30,8 @@ interface OpenCall {
   readonly client: Client<Participant>
   /** Another process may end the transaction, and this one never hear of it. */
   readonly expiry: Timer
+  /** Until the method is called, the service has nothing to roll back. */
+  isSent: boolean
 }
 
 /** The caller's side. Each call is a step: its action prepares a part, and the decision commits it or rolls it back. */
@@ -40,6 +42,7 @@ export class RemoteService<Service> implements ParticipatingService<Service> {
   readonly #world: TransactionWorld
   /** By secret. */
   readonly #calls = new Map<string, OpenCall>()
+  #hasAnswered = false
 
   constructor(
     name: string,
@@ -80,7 +83,7 @@ export class RemoteService<Service> implements ParticipatingService<Service> {
     const secret = randomUUID()
     const client = this.#client.with({ sticky: true })
     const expiry = this.#world.timers.after(timeoutMs + 2 * commitTimeoutMs, () => this.#calls.delete(secret))
-    this.#calls.set(secret, { transaction, method, values, client, expiry })
+    this.#calls.set(secret, { transaction, method, values, client, expiry, isSent: false })
     return transaction.call(this.#step, { gid: transaction.gid, secret })
   }
 
@@ -88,7 +91,9 @@ export class RemoteService<Service> implements ParticipatingService<Service> {
     const call = this.#calls.get(secret)
     if (call === undefined) throw txError('TX_OVER', `${gid} ran out of time before ${this.#step.name}`)
     const { client, method, values } = call
+    if (!this.#hasAnswered) await this.#checkThatItAnswers(client, { gid, secret })
     const carrying = client.with({ metadata: { [PART_KEY]: partName(gid, secret) } })
+    call.isSent = true
     const result: unknown = await Reflect.get(carrying, method)(...values)
     // An answer is no vote: a fallback or a mock may have given it, or a method that takes part in nothing.
     if ((await client.fenbuPart('prepared', gid, secret)) === 'prepared') return result
@@ -96,11 +101,24 @@ export class RemoteService<Service> implements ParticipatingService<Service> {
     throw txError('TX_ABORTED', text)
   }
 
+  /** A service that hides `fenbuPart`, by its definition or by `authorize`, would prepare what nobody can end. */
+  async #checkThatItAnswers(client: Client<Participant>, { gid, secret }: Ticket): Promise<void> {
+    const { name } = this.#step
+    const state = await client.fenbuPart('prepared', gid, secret).catch((cause) => {
+      if (!isFenbuError(cause, 'RPC_NO_SUCH_METHOD')) throw cause
+      const text = `${name} cannot take part in ${gid}: provide all that participant() returns, and give defineService() the PARTICIPANT_METHODS too`
+      throw txError('TX_ABORTED', text, { cause })
+    })
+    if (state !== 'absent') throw txError('TX_UNAVAILABLE', `a fallback has answered for ${name}`)
+    this.#hasAnswered = true
+  }
+
   async #end({ gid, secret }: Ticket, wanted: PartEnd): Promise<void> {
     const { name } = this.#step
     const call = this.#calls.get(secret)
     this.#calls.delete(secret)
     call?.expiry.cancel()
+    if (call?.isSent === false) return
     const client = (call?.client ?? this.#client).with({ timeoutMs: this.#options.commitTimeoutMs })
     const state = await client.fenbuPart(wanted, gid, secret)
     if (state === wanted) return
@@ -111,7 +129,7 @@ export class RemoteService<Service> implements ParticipatingService<Service> {
     throw state === 'committed'
       ? txError(
           'TX_PART_FORGOTTEN',
-          `${gid} is rolled back, but ${name} has committed: undo its changes there`,
+          `${gid} is rolled back, but ${name} has committed: undo its changes there by hand, then run fenbu tx resolve --steps-done ${gid}`,
         )
       : txError('TX_UNAVAILABLE', `a fallback has answered for ${name}`)
   }
