@@ -114,9 +114,9 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   TX_PART_FORGOTTEN: {
     outcome: 'unknown',
     meaning:
-      'A transaction is committed, and a database no longer has the part that it had promised to commit.',
+      'A part of a transaction has not ended as was decided: a database or service has broken its promise, or the log has lost steps.',
     remedy:
-      'It was rolled back by hand, or lost. Make its changes there, then say so: fenbu tx resolve --repaired TRANSACTION.',
+      'Do not run it again. The message says how it has ended, what to repair by hand, and what to tell fenbu tx resolve.',
   },
   TX_KEY_REUSED: {
     outcome: 'not-executed',

@@ -187,6 +187,11 @@ export class Office {
     return this.#renewal
   }
 
+  /** Whether the log says now that nobody else has taken the office, and so nobody has ended what was begun here. */
+  isSurelyHeld(): Promise<boolean> {
+    return this.#held.renew().catch(() => false)
+  }
+
   /** Gives back the connections, and leaves what is not finished to others. */
   async leave(): Promise<void> {
     const { isFinished, isLost } = this

@@ -182,6 +182,12 @@ export class OpenTransaction implements Transaction, Work {
     return this.#begun.filter(({ isForgotten }) => isForgotten).map(({ database }) => database)
   }
 
+  /** See `StepCalls.loss`. */
+  get lossOfSteps(): Error | undefined {
+    const branch = this.#begun.find(({ database }) => database === this.#steps.database.name)
+    return branch && callsOf(branch).loss
+  }
+
   #checkJoined(): void {
     if (this.#failure === undefined && this.#joined === 0) return
     const cause = this.#failure?.cause

@@ -307,9 +307,14 @@ export class Transactions implements AsyncClosable {
     office.commit(begun.id)
     const end = await this.#endOf(begun, office)
     if (end.type !== 'committed')
-      throw errorOf(begun, end, await Promise.all(transaction.branches.values()), office)
+      throw (
+        (await lossOfSteps(transaction, office)) ??
+        errorOf(begun, end, await Promise.all(transaction.branches.values()), office)
+      )
     await this.#settled(transaction)
     for (const name of transaction.publishedIn) this.#outboxes.get(name)!.wake()
+    const loss = transaction.lossOfSteps && (await lossOfSteps(transaction, office))
+    if (loss) throw loss
     if (transaction.goneInServices.length > 0)
       throw partForgotten(begun.id, transaction.goneInServices, '--steps-done')
     const { forgottenIn } = transaction
@@ -344,7 +349,7 @@ export class Transactions implements AsyncClosable {
       // If it is the time that is over, the function may still be at work.
       if (transaction.isOver) await this.#settled(transaction)
       else transaction.cutOff()
-      throw this.#explained(error, transaction)
+      throw (await lossOfSteps(transaction, office)) ?? this.#explained(error, transaction)
     }
   }
 
@@ -367,6 +372,14 @@ export class Transactions implements AsyncClosable {
       return { type: 'unknown', reason: `the decision could not be written yet (${why})` }
     })
   }
+}
+
+/** Steps leave no receipt: those that a successor has told are gone from the log, too. */
+async function lossOfSteps(
+  { lossOfSteps: loss }: OpenTransaction,
+  office: Office,
+): Promise<Error | undefined> {
+  return loss && (await office.isSurelyHeld()) ? loss : undefined
 }
 
 function errorOf({ id }: Begun, end: TransactionEnd, branches: readonly Branch[], office: Office): Error {

@@ -240,6 +240,40 @@ describe('steps of a transaction', () => {
     await expect(run).rejects.toMatchObject({ code: 'TX_ABORTED', outcome: 'not-executed' })
   })
 
+  it.each([
+    ['commits with a database', /is committed, .* steps \(reserve\): confirm them/],
+    ['has only steps', /is rolled back, .* steps \(reserve, charge\): cancel them/],
+    ['throws', /is rolled back, .* steps \(reserve, charge\): cancel them/],
+  ])('are named if the log has lost them, and the transaction %s', async (how, text) => {
+    const shop = new Shop()
+    const { transactions, reserve, charge } = await shop.start()
+    const run = transactions.run(async (tx) => {
+      if (how !== 'has only steps') (await tx.use(shop.orders.handle)).note('tea')
+      await tx.call(reserve, { sku: 'tea' })
+      await tx.call(charge, { sku: 'tea' })
+      await shop.decisions.sagas.forget(tx.gid)
+      if (how === 'throws') throw new Error('sold out')
+    })
+    await expect(run).rejects.toMatchObject({
+      code: 'TX_PART_FORGOTTEN',
+      message: expect.stringMatching(text),
+    })
+  })
+
+  it('are not taken for lost if a successor has told them', async () => {
+    const shop = new Shop()
+    const { transactions, reserve } = await shop.start()
+    const run = transactions.run(async (tx) => {
+      ;(await tx.use(shop.orders.handle)).note('tea')
+      await tx.call(reserve, { sku: 'tea' })
+      shop.decisions.sagas.onWrite = () => {
+        shop.decisions.offices.get('c1')!.epoch++
+        return shop.decisions.sagas.forget(tx.gid)
+      }
+    })
+    await expect(run).resolves.toBeUndefined()
+  })
+
   it('share one decision with the databases of the transaction', async () => {
     const shop = new Shop()
     const { transactions, reserve } = await shop.start()

@@ -1,7 +1,7 @@
 import { parseTransactionId, type TransactionId } from '../../atomic-commit/index.ts'
 import { isFenbuError } from '../../base/index.ts'
 import type { Decision, Saga } from '../core/index.ts'
-import type { Database, Dialect, Look } from '../database.ts'
+import type { Database, Dialect, Look, Session } from '../database.ts'
 import { txError } from '../errors.ts'
 import type { SagaLog } from '../saga-log.ts'
 import type { Actions } from './actions.ts'
@@ -19,9 +19,10 @@ interface SagaLook extends Look {
  * as it is told; that it was begun is in the log before, and is its promise. Whoever decides has to `tell` the steps.
  */
 export function sagaDatabase(log: SagaLog, actions: Actions, tell: (saga: Saga) => void): Database {
-  const decide = async (gid: string, decision: Decision): Promise<boolean> => {
+  const decide = async (session: Session, gid: string, decision: Decision): Promise<boolean> => {
     const saga = await log.decide(gid, decision)
     if (saga) tell(saga)
+    else await callsOf(session).lookForLoss(decision)
     return saga !== undefined
   }
 
@@ -44,22 +45,22 @@ export function sagaDatabase(log: SagaLog, actions: Actions, tell: (saga: Saga) 
       return { hasChanged: true, gid: transaction }
     },
     async prepare() {},
-    end(_session, { transaction }, decision) {
-      return decide(transaction, decision === 'commit' ? 'confirm' : 'cancel')
+    end(session, { transaction }, decision) {
+      return decide(session, transaction, decision === 'commit' ? 'confirm' : 'cancel')
     },
-    async commit(_session, { transaction }) {
-      if (!(await decide(transaction, 'confirm')))
+    async commit(session, { transaction }) {
+      if (!(await decide(session, transaction, 'confirm')))
         throw txError('TX_ABORTED', 'another process has taken over, and cancels the steps')
     },
-    async hasCommitted(_session, look) {
+    async hasCommitted(session, look) {
       const { gid } = look as SagaLook
-      if (await decide(gid, 'confirm')) return true
+      if (await decide(session, gid, 'confirm')) return true
       const decision = await log.decisionOf(gid)
       return decision && decision === 'confirm'
     },
     async rollBack(session, { transaction }) {
       await callsOf(session).recorded
-      await decide(transaction, 'cancel')
+      await decide(session, transaction, 'cancel')
     },
     async prepared(_session, database) {
       const open = await log.undecided()

@@ -1,5 +1,5 @@
 import { invalidOption, shownError } from '../../base/index.ts'
-import type { SagaStep } from '../core/index.ts'
+import type { Decision, SagaStep } from '../core/index.ts'
 import type { Revocation } from '../database.ts'
 import { txError } from '../errors.ts'
 import type { SagaLog } from '../saga-log.ts'
@@ -8,6 +8,8 @@ import type { Step } from './step.ts'
 
 /** The steps of one transaction while its function runs. */
 export class StepCalls {
+  /** The log had no trace of steps that must hear the decision. They are lost, unless a successor has told them. */
+  loss: Error | undefined
   readonly #log: SagaLog
   readonly #steps: SagaStep[] = []
   readonly #actions: Actions
@@ -15,6 +17,7 @@ export class StepCalls {
   #gid = ''
   /** One after the other: the first one begins the saga. */
   #added: Promise<unknown> = Promise.resolve()
+  #onRecord: readonly SagaStep[] = []
   #underWay = 0
   /** Why the transaction cannot commit. */
   #failure: string | undefined
@@ -68,6 +71,21 @@ export class StepCalls {
     if (this.#underWay > 0) throw txError('TX_ABORTED', 'the function ended before a step that it had called')
   }
 
+  /** The log has not taken the decision. Only the first attempt knows the steps: a later one may find its own work done. */
+  async lookForLoss(decision: Decision): Promise<void> {
+    const gid = this.#gid
+    const untold = this.#onRecord.filter(({ hasConfirm }) => hasConfirm || decision === 'cancel')
+    if (untold.length === 0 || (await this.#log.decisionOf(gid)) !== undefined) return
+    const end = decision === 'confirm' ? 'committed' : 'rolled back'
+    const names = untold.map(({ name }) => name).join(', ')
+    const flag = decision === 'confirm' ? '--commit-part' : '--roll-back-part'
+    const how = untold.some(({ holdsLocks }) => holdsLocks)
+      ? `, at a service with fenbu tx resolve ${flag}`
+      : ''
+    const text = `${gid} is ${end}, but the log has lost its steps (${names}): ${decision} them by hand${how}`
+    this.loss = txError('TX_PART_FORGOTTEN', text)
+  }
+
   #checkThatItGoesOn(): void {
     const error = this.#revocation?.()
     if (error) throw error
@@ -77,5 +95,6 @@ export class StepCalls {
     const added = this.#added.then(() => this.#log.add(this.#gid, steps))
     this.#added = added.catch(() => {})
     if (!(await added)) throw txError('TX_OVER', `${this.#gid} was rolled back before this step began`)
+    this.#onRecord = steps
   }
 }
