@@ -34,6 +34,7 @@ export type {
 } from './participant/participant.ts'
 export { coordinatorRecords, participantRecords, type RecordCodec } from './record-codec.ts'
 export type { CoordinatorRecord, ParticipantRecord } from './records.ts'
+export { renewed } from './renewed.ts'
 export type { ThreePhaseMessage } from './three-phase/messages.ts'
 export type { Termination } from './three-phase/termination.ts'
 export { threePhaseCommit } from './three-phase/three-phase-commit.ts'

@@ -5,6 +5,7 @@ import {
   type CoordinatorRecord,
   parseTransactionId,
   RECOVERED,
+  renewed,
   type TransactionEnd,
   type TransactionId,
   type TwoPhaseMessage,
@@ -59,11 +60,11 @@ export class Office {
   readonly #machine: Coordinator<TwoPhaseMessage>
   readonly #writer: DecisionWriter
   readonly #agentWriter: AgentWriter | undefined
-  readonly #requests = new Map<RequestId, Waiter<Begun>>()
+  #requests = new Map<RequestId, Waiter<Begun>>()
   #lastRequest = 0
   #lastBegun: TransactionId | undefined
   #isLost = false
-  readonly #open = new Map<TransactionId, Open>()
+  #open = new Map<TransactionId, Open>()
   /** What was left by an earlier holder of the office, or by a connection that was lost; by transaction and database. */
   readonly #found = new Map<string, Branch>()
   #renewal: Promise<void> | undefined
@@ -139,6 +140,8 @@ export class Office {
   /** Fails with `TX_UNAVAILABLE`. */
   begin(): Promise<Begun> {
     const request = ++this.#lastRequest as RequestId
+    this.#requests = renewed(this.#requests, request)
+    this.#open = renewed(this.#open, request)
     return new Promise((resolve, reject) => {
       this.#requests.set(request, { resolve, reject })
       this.#machine.step({ type: 'begin', request, nowMs: this.#nowMs }, this.#out)
@@ -325,11 +328,7 @@ export class Office {
     open.hasEnded = true
     const branches = [...open.branches.values()]
     if (end.type !== 'committed') for (const branch of branches) void branch.letGo()
-    void Promise.all(branches.map(({ over }) => over)).then(() => {
-      this.#open.delete(id)
-      // Tables that a map has outgrown hold on to their entries until the next full collection.
-      open.branches.clear()
-    })
+    void Promise.all(branches.map(({ over }) => over)).then(() => this.#open.delete(id))
     const isUncertain =
       end.type === 'aborted' && (this.#writer.isUncertain(id) || this.#agentWriter?.isUncertain(id))
     open.end(isUncertain ? { type: 'unknown', reason: end.reason } : end)

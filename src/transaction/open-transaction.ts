@@ -177,6 +177,16 @@ export class OpenTransaction implements Transaction, Work {
     await this.#steps.told(this.gid)
   }
 
+  /**
+   * After the commit. Every promise that was made within the transaction leads here, and some outlive it: V8 would take all its
+   * parts for long-lived, and leave them to major collections from then on.
+   */
+  dropBranches(): void {
+    this.branches.clear()
+    this.#begun.length = 0
+    this.#waiting.length = 0
+  }
+
   /** The databases that were told to commit, and had lost their part. */
   get forgottenIn(): readonly string[] {
     return this.#begun.filter(({ isForgotten }) => isForgotten).map(({ database }) => database)

@@ -1,4 +1,4 @@
-import type { TransactionEnd } from '../atomic-commit/index.ts'
+import { renewed, type TransactionEnd } from '../atomic-commit/index.ts'
 import {
   type AsyncClosable,
   checkFunction,
@@ -54,7 +54,8 @@ export class Transactions implements AsyncClosable {
   readonly #outboxes: ReadonlyMap<string, Outbox>
   readonly #calledParts: CalledParts[] = []
   #poll: Timer | undefined
-  readonly #running = new Set<Promise<unknown>>()
+  #running = new Map<number, Promise<unknown>>()
+  #runs = 0
   #closing: Promise<void> | undefined
 
   constructor(
@@ -131,8 +132,9 @@ export class Transactions implements AsyncClosable {
 
   #start<Result>(work: (tx: OpenTransaction) => Promise<Result>): Promise<Result> {
     const running = this.#run(work)
-    this.#running.add(running)
-    const done = (): void => void this.#running.delete(running)
+    const number = ++this.#runs
+    this.#running = renewed(this.#running, number).set(number, running)
+    const done = (): void => void this.#running.delete(number)
     running.then(done, done)
     return running
   }
@@ -259,7 +261,7 @@ export class Transactions implements AsyncClosable {
 
   /** Waits for the transactions that are running, and for a moment for their events to leave: before a broker is closed. */
   async flush(): Promise<void> {
-    await Promise.allSettled(this.#running)
+    await Promise.allSettled(this.#running.values())
     const sent = Promise.all([...this.#outboxes.values()].map((outbox) => outbox.flush()))
     await within<unknown>(this.#world, SETTLE_MS, sent, () => {})
   }
@@ -275,7 +277,7 @@ export class Transactions implements AsyncClosable {
   }
 
   async #close(): Promise<void> {
-    await Promise.allSettled(this.#running)
+    await Promise.allSettled(this.#running.values())
     await Promise.all(this.#calledParts.map((parts) => parts.close()))
     this.#poll?.cancel()
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.close()))
@@ -319,6 +321,7 @@ export class Transactions implements AsyncClosable {
       throw partForgotten(begun.id, transaction.goneInServices, '--steps-done')
     const { forgottenIn } = transaction
     if (forgottenIn.length > 0) throw partForgotten(begun.id, forgottenIn)
+    transaction.dropBranches()
     return result
   }
 

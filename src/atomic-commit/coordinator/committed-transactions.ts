@@ -3,6 +3,7 @@ import type { NodeId, WriteId } from '../../consensus/index.ts'
 import { RECOVERED } from '../atomic-commit.ts'
 import type { CommitMessage } from '../messages.ts'
 import type { CoordinatorRecord } from '../records.ts'
+import { renewed } from '../renewed.ts'
 import { msUntil, type Repetition, repeatAgain, repeatAtOnce, repeatFrom } from '../repetition.ts'
 import type { TransactionId } from '../transaction-id.ts'
 import type { CoordinatorOutput } from './coordinator.ts'
@@ -21,9 +22,9 @@ interface Committed {
 export class CommittedTransactions {
   readonly #office: Office
   readonly #repeatMs: number
-  readonly #transactions = new Map<TransactionId, Committed>()
+  #transactions = new Map<TransactionId, Committed>()
   /** Those whose record is on its way to the disk. */
-  readonly #recording = new Map<WriteId, TransactionId>()
+  #recording = new Map<WriteId, TransactionId>()
 
   constructor(office: Office, repeatMs: number) {
     this.#office = office
@@ -57,6 +58,8 @@ export class CommittedTransactions {
   /** The decision, told as soon as its record is durable. */
   add(id: TransactionId, participants: readonly NodeId[], nowMs: number, out: Output): void {
     const write = this.#office.persist(recordOf(id, participants), true, out)
+    this.#transactions = renewed(this.#transactions, write)
+    this.#recording = renewed(this.#recording, write)
     const repetition = repeatFrom(nowMs, this.#repeatMs)
     this.#transactions.set(id, { write, unacknowledged: participants, repetition })
     this.#recording.set(write, id)

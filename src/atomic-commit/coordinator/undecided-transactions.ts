@@ -2,6 +2,7 @@ import type { NodeId, RequestId } from '../../consensus/index.ts'
 import type { Vote } from '../atomic-commit.ts'
 import type { CommitMessage } from '../messages.ts'
 import type { CoordinatorOptions } from '../options.ts'
+import { renewed } from '../renewed.ts'
 import { msUntil, type Repetition, repeatAgain, repeatAtOnce, repeatFrom } from '../repetition.ts'
 import type { TransactionId } from '../transaction-id.ts'
 import type { Branch, CoordinatorOutput, TransactionEnd } from './coordinator.ts'
@@ -31,7 +32,7 @@ export class UndecidedTransactions {
   readonly #office: Office
   readonly #options: Required<CoordinatorOptions>
   /** In the order of their numbers. */
-  readonly #transactions = new Map<TransactionId, Undecided>()
+  #transactions = new Map<TransactionId, Undecided>()
   /** Asked for before the office was on disk. After a crash the next coordinator would give their names again. */
   #early: readonly (readonly [request: RequestId, nowMs: number])[] = []
 
@@ -58,6 +59,7 @@ export class UndecidedTransactions {
       return
     }
     const { id, number } = this.#office.nextTransaction()
+    this.#transactions = renewed(this.#transactions, number)
     const deadlineMs = nowMs + this.#options.openTimeoutMs
     const repetition = repeatAtOnce(this.#options.repeatMs)
     this.#transactions.set(id, { id, number, branches: [], votes: NO_VOTES, deadlineMs, repetition })
