@@ -11,8 +11,9 @@ import { startPostgres } from './transaction/postgres.js'
 
 export const title = 'Transactions over two databases'
 
-const FULL = { warmUpMs: 6_000, rounds: 24, roundMs: 250 }
-const QUICK = { warmUpMs: 100, rounds: 1, roundMs: 100 }
+/** By count: what is called once for each transfer is compiled after thousands of them, however long they take. */
+const FULL = { warmUp: { 1: 3_000, 16: 12_000 }, rounds: 24, roundMs: 250 }
+const QUICK = { warmUp: { 1: 1, 16: 1 }, rounds: 1, roundMs: 100 }
 const AT_A_TIME = [1, 16]
 /** Nobody has accounts of another: two who take the same ones in both databases at a time may wait for each other for ever. */
 const ACCOUNTS = 16_000
@@ -66,7 +67,7 @@ async function checkBooks(pools) {
 }
 
 export async function run({ log, quick }) {
-  const { warmUpMs, rounds, roundMs } = quick ? QUICK : FULL
+  const { warmUp, rounds, roundMs } = quick ? QUICK : FULL
   const versions = await peers(['pg'], log)
   const folder = mkdtempSync(join(tmpdir(), 'fenbu-bench-transaction-'))
   const postgres = await startPostgres()
@@ -87,7 +88,9 @@ export async function run({ log, quick }) {
       const teller = new Child(TELLER, [JSON.stringify({ way, ...bank })])
       closing.unshift(() => teller.stop())
       await teller.answer()
-      await teller.ask({ atATime: connections, forMs: warmUpMs })
+      for (const atATime of AT_A_TIME)
+        for (let done = 0; done < warmUp[atATime]; )
+          done += (await teller.ask({ atATime, forMs: roundMs })).transfers
       tellers.push([way, teller])
     }
     const measured = forEachCase(() => [])
@@ -148,7 +151,8 @@ export function report({ ratios, perSecond, nodeUs, postgresUs, versions }) {
 
 An update in each of two databases of one PostgreSQL, which syncs what it confirms. The goal is 0.95 of what two-phase commit by
 hand does, whose decisions are synced into a file that no other process reads: after a crash nobody finishes them. Both
-prepare both databases; fenbu also writes a receipt in each. Each way has a process of its own, and they take turns in short rounds.
+prepare both databases; fenbu also writes a receipt in each. Each way has a process of its own, and they take turns in short rounds,
+after ${FULL.warmUp[1] + FULL.warmUp[16]} transfers each. Until then the ratio is lower, at first about 0.65: fenbu has more code to be compiled.
 
 pg ${versions.pg}`
 }

@@ -104,16 +104,13 @@ class Postgres implements PostgresEngine {
     this.#open = open
   }
 
-  async repeat<Row>(name: string, text: string, values: readonly unknown[]): Promise<readonly Row[]> {
+  repeat<Row>(name: string, text: string, values: readonly unknown[]): Promise<readonly Row[]> {
     if (!this.#keepsNames) return this.query(text, values)
-    try {
-      return await this.query({ name, text }, values)
-    } catch (error) {
-      if (!NAMES_LOST.test(String((error as { readonly cause?: { code?: unknown } }).cause?.code)))
-        throw error
+    return this.query<Row>({ name, text }, values).catch((error: { readonly cause?: { code?: unknown } }) => {
+      if (!NAMES_LOST.test(String(error.cause?.code))) throw error
       this.#keepsNames = false
       return this.query(text, values)
-    }
+    })
   }
 
   /** The driver takes one statement at a time. */

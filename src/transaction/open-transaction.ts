@@ -174,7 +174,7 @@ export class OpenTransaction implements Transaction, Work {
   async settled(): Promise<void> {
     if (this.#begun.length < this.branches.size) await Promise.allSettled(this.branches.values())
     for (const { over } of this.#begun) await over
-    await this.#steps.told(this.gid)
+    return this.#steps.told(this.gid)
   }
 
   /**

@@ -1,5 +1,6 @@
 import pg from 'pg'
 import { onTestFinished, vi } from 'vitest'
+import { Command } from '../../src/transaction/postgres/command.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 
 /** What one database has, and all others together have the rest of. */
@@ -82,9 +83,9 @@ export function interrupt(
 ): { readonly hasHappened: boolean } {
   const interruption = { hasHappened: false }
   const send = pg.Client.prototype.query as (this: pg.Client, ...args: unknown[]) => Promise<unknown>
-  async function interrupted(client: pg.Client, args: readonly unknown[]): Promise<unknown> {
+  async function interrupted(ask: () => Promise<unknown>): Promise<unknown> {
     if (when === 'before') await action()
-    const answer = send.apply(client, [...args])
+    const answer = ask()
     // What is heard of it comes after the interruption.
     const heard = answer.then(
       (result) => () => result,
@@ -105,7 +106,15 @@ export function interrupt(
     const { text = String(args[0]) } = args[0] as { readonly text?: string }
     if (interruption.hasHappened || !statement.test(text)) return send.apply(this, args)
     interruption.hasHappened = true
-    return interrupted(this, args)
+    const [command] = args
+    if (!(command instanceof Command)) return interrupted(() => send.apply(this, args))
+    const { callback } = command
+    const ask = () =>
+      new Promise<void>((resolve, reject) => {
+        command.callback = (error) => (error ? reject(error) : resolve())
+        void send.call(this, command)
+      })
+    return interrupted(ask).then(() => callback(), callback)
   } as never)
   onTestFinished(() => spy.mockRestore())
   return interruption

@@ -28,6 +28,12 @@ function watched(statement, send) {
 
 const query = pg.Client.prototype.query
 pg.Client.prototype.query = function (statement, ...rest) {
+  if (statement.submit) {
+    const { callback } = statement
+    const send = () =>
+      new Promise((resolve) => query.call(this, Object.assign(statement, { callback: resolve })))
+    return watched(statement.text, send).then(callback)
+  }
   // Those that are asked often have a name beside their text.
   return watched(statement.text ?? statement, () => query.call(this, statement, ...rest))
 }

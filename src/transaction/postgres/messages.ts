@@ -1,4 +1,4 @@
-// What a client says in the extended protocol of PostgreSQL (§55.7), as texts with a character for each byte.
+// What a client says in the protocol of PostgreSQL (§55.7), as texts with a character for each byte.
 
 const EXECUTE = message('E', '\0\0\0\0\0')
 
@@ -13,6 +13,11 @@ export function execute(name: string, values: readonly string[] = []): string {
   let body = `\0${name}\0${int32(values.length)}`
   for (const value of values) body += int32(value.length) + value
   return message('B', `${body}\0\0`) + EXECUTE
+}
+
+/** A statement in ASCII by the simple protocol, which the server answers at once. */
+export function query(text: string): string {
+  return message('Q', `${text}\0`)
 }
 
 export function bytesOf(messages: string): Uint8Array {

@@ -72,25 +72,27 @@ export const postgresDialect: Dialect = {
     const gid = gidOf(part)
     const { wire } = session
     if (!wire?.hasWritten) return askAndPrepare(session, gid, receipt)
-    const prepare = () => session.query(`prepare transaction '${gid}'`)
-    return (receipt ? wire.withReceipt(receipt, prepare) : prepare()).then(() => {
-      if (wire.isPrepared) return true
-      throw txError('TX_ABORTED', `a statement that nobody waited for has ended the part in ${part.database}`)
-    })
+    return new Promise((resolve, reject) =>
+      wire.command(`prepare transaction '${gid}'`, receipt, (error) => {
+        if (!error && wire.isPrepared) return resolve(true)
+        const text = `a statement that nobody waited for has ended the part in ${part.database}`
+        reject(error ?? txError('TX_ABORTED', text))
+      }),
+    )
   },
 
   async prepare(session: Session, part: Part, receipt?: ReceiptRow): Promise<void> {
     await session.query(`${UNLESS_FAILED}${spelledOut(receipt)}prepare transaction '${gidOf(part)}'`)
   },
 
-  end(session: Session, part: Part, decision: 'commit' | 'rollback'): Promise<boolean> {
-    return session.query(`${decision} prepared '${gidOf(part)}'`).then(
-      () => true,
-      (error) => {
-        if (codeOf(error) !== UNDEFINED_OBJECT) throw error
-        return false
-      },
-    )
+  end({ wire, query }: PostgresSession, part: Part, decision: 'commit' | 'rollback'): Promise<boolean> {
+    const text = `${decision} prepared '${gidOf(part)}'`
+    return new Promise((resolve, reject) => {
+      const answered = (error?: unknown): void =>
+        !error || codeOf(error) === UNDEFINED_OBJECT ? resolve(!error) : reject(error)
+      if (wire) wire.command(text, undefined, answered)
+      else query(text).then(() => answered(), answered)
+    })
   },
 
   async commit(session: Session): Promise<void> {

@@ -8,7 +8,7 @@ export interface PostgresSession extends Session {
   readonly wire?: Wire | undefined
 }
 
-export interface PoolClient extends WiredClient {
+export type PoolClient = WiredClient & {
   query(text: string, values?: readonly unknown[]): Promise<{ readonly rows: readonly unknown[] }>
   release(isLost: boolean): void
   on(event: 'error', listener: () => void): unknown

@@ -1,6 +1,7 @@
 import type { PartLimits } from '../database.ts'
 import type { ReceiptRow } from '../receipts.ts'
 import { limiting } from './beginning.ts'
+import { Command } from './command.ts'
 import { bytesOf, execute, parse } from './messages.ts'
 
 /** What is used of a client of `pg` beside its queries; cursors and `copy` streams stand on the same connection. */
@@ -11,6 +12,7 @@ export interface WiredClient {
   /** Of the server, or one that a pooler has made up. */
   readonly processID?: number
   readonly connection?: Connection
+  query(command: Command): unknown
 }
 
 interface Connection {
@@ -76,18 +78,15 @@ export class Wire {
 
   begin(limits: PartLimits): void {
     this.#state = 'begun'
-    this.#hold(this.#beginning(limiting(limits)))
+    this.#stream.cork()
+    this.#stream.write(this.#beginning(limiting(limits)))
     process.nextTick(() => this.#stream.uncork())
   }
 
-  /** Sends the receipt in one packet with what `ask` does. Only if it `hasWritten`. */
-  withReceipt<Answer>({ text, values }: ReceiptRow, ask: () => Answer): Answer {
-    this.#hold(bytesOf(this.#statement('fenbu_receipt', text, values)))
-    try {
-      return ask()
-    } finally {
-      this.#stream.uncork()
-    }
+  /** A statement without rows. With a receipt, which goes before it in the same packet, only if it `hasWritten`. */
+  command(text: string, receipt: ReceiptRow | undefined, answered: (error?: unknown) => void): void {
+    const before = receipt ? this.#statement('fenbu_receipt', receipt.text, receipt.values) : ''
+    this.#client.query(new Command(text, before, answered))
   }
 
   #beginning(limit: string): Uint8Array {
@@ -103,18 +102,13 @@ export class Wire {
     )
   }
 
+  /** Without a Sync: the server answers with the next statement, and skips that if this one fails (protocol §55.2.4). */
   #statement(name: string, text: string, values?: readonly string[]): string {
     this.#unconfirmed++
     if (!this.#isDirect) return parse('', text) + execute('', values)
     if (this.#kept.get(name) === text) return execute(name, values)
     this.#kept.set(name, text)
     return parse(name, text) + execute(name, values)
-  }
-
-  /** Without a Sync: the server answers with the next statement, and skips that if one of these fails (protocol §55.2.4). */
-  #hold(messages: Uint8Array): void {
-    this.#stream.cork()
-    this.#stream.write(messages)
   }
 
   #takes(event: string, message?: { readonly text?: string }): boolean {

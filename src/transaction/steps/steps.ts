@@ -98,8 +98,8 @@ export class Steps {
   }
 
   /** Resolves when this process has told all steps of a transaction, or left the rest for later. */
-  async told(gid: string): Promise<void> {
-    await this.#telling.get(gid)
+  told(gid: string): Promise<void> | undefined {
+    return this.#telling.get(gid)
   }
 
   async close(): Promise<void> {
