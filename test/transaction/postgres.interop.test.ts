@@ -1,6 +1,11 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import type { Session } from '../../src/transaction/database.ts'
+import { databaseOf } from '../../src/transaction/handle.ts'
 import { connect, forgetDatabase, type Transaction, type Transactions } from '../../src/transaction/index.ts'
+import { postgresReceipts } from '../../src/transaction/postgres/receipts.ts'
+import { postgresTables } from '../../src/transaction/postgres/tables.ts'
+import { withSession } from '../../src/transaction/session.ts'
 import { clientOfOthers } from '../interop/clients-of-others.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from './bank.ts'
@@ -387,6 +392,30 @@ describe('a transaction over two PostgreSQL databases', () => {
     })
     expect(await bank.balances()).toEqual([90, 1])
   })
+
+  it.each([
+    ['fenbu_receipt', (session: Session) => postgresReceipts.make(session)],
+    [
+      'work',
+      (session: Session) => postgresTables.makeTable(session, 'work', 'a text, b text, c text', '(a)'),
+    ],
+  ])(
+    'does not wait for a promise in the table %s, which another process made a moment earlier',
+    async (name, make) => {
+      const { right } = await server.open()
+      const database = databaseOf('right', right)
+      const earlier = interrupt(/pg_advisory_xact_lock/, 'before', async () => {
+        await withSession(database, make)
+        await right.query(`begin; insert into ${name} values ('a', 'b', 'c'); prepare transaction '${name}'`)
+      })
+      await withSession(database, async (session) => {
+        await session.query('set lock_timeout = 1')
+        await make(session)
+      })
+      expect(earlier.hasHappened).toBe(true)
+      await right.query(`commit prepared '${name}'`)
+    },
+  )
 
   it('promises nothing without a receipt, and says what it needs for one', async () => {
     const bank = await server.open()

@@ -1,4 +1,5 @@
 import type { ReceiptSql } from '../receipts.ts'
+import { makeOnce } from './make-once.ts'
 
 /** Also outside of the `search_path`: whoever recovers may have another one, and must not begin a second table. */
 const FIND = `select relnamespace::regnamespace || '.fenbu_receipt' as name from pg_class
@@ -9,17 +10,14 @@ order by pg_table_is_visible(oid) desc, oid limit 1`
  * No index: every transaction would pay for it, and the table holds those of a few seconds. Without an identity nothing could
  * be deleted where all tables are published.
  */
-const MAKE = `begin; select pg_advisory_xact_lock(hashtext('fenbu_receipt'));
-create table if not exists fenbu_receipt (owner text not null, low text collate "C" not null, high text collate "C" not null)
+const MAKE = `create table fenbu_receipt (owner text not null, low text collate "C" not null, high text collate "C" not null)
   with (vacuum_truncate = false);
-alter table fenbu_receipt replica identity full; commit`
+alter table fenbu_receipt replica identity full`
 
 export const postgresReceipts: ReceiptSql = {
   find: async (session) => (await session.query<{ name: string }>(FIND))[0]?.name,
 
-  async make(session) {
-    await session.query(MAKE)
-  },
+  make: (session) => makeOnce(session, 'fenbu_receipt', MAKE),
 
   has: async (session, table, condition) =>
     (await session.query(`select from ${table} where ${condition} limit 1`)).length > 0,

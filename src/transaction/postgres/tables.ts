@@ -1,5 +1,6 @@
 import { standardTables } from '../standard-tables.ts'
 import type { TableSql } from '../tables.ts'
+import { makeOnce } from './make-once.ts'
 
 export const postgresTables: TableSql = standardTables({
   nowMs: '(extract(epoch from now()) * 1000)::bigint',
@@ -11,9 +12,6 @@ export const postgresTables: TableSql = standardTables({
       `select to_regclass('${name}') is not null as there`,
     )
     if (found!.there) return
-    // Processes that start together would each find that it is missing.
-    await session.query(`begin; select pg_advisory_xact_lock(hashtext('${name}'));
-create table if not exists ${name} (${columns});
-create index if not exists ${name}_index on ${name} ${index}; commit`)
+    await makeOnce(session, name, `create table ${name} (${columns}); create index on ${name} ${index}`)
   },
 })
