@@ -1,5 +1,6 @@
-import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
+import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { launchChromium, patientPage } from '../pages/chromium.ts'
 import { LOW_CONTRAST } from '../pages/low-contrast.ts'
 import { openLab } from './lab-server.ts'
 
@@ -8,10 +9,7 @@ describe('the lab in Chromium', () => {
   let browser: Browser
 
   beforeAll(async () => {
-    browser = await chromium.launch({
-      executablePath: process.env['FENBU_CHROMIUM'] ?? '/usr/bin/chromium',
-      args: ['--no-sandbox'],
-    })
+    browser = await launchChromium()
     lab = await openLab()
   })
 
@@ -163,7 +161,7 @@ describe('the lab in Chromium', () => {
     const context = await browser.newContext({ locale: 'en-US', ...options })
     const problems: string[] = []
     try {
-      const page = await context.newPage()
+      const page = await patientPage(context)
       page.on('pageerror', ({ message }) => problems.push(message))
       page.on('console', (message) => {
         if (message.type() === 'error') problems.push(message.text())

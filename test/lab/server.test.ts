@@ -11,7 +11,7 @@ test.each([
   ['/', 'text/html; charset=utf-8'],
   ['/web/lab/page/main.js', 'text/javascript; charset=utf-8'],
   ['/web/lab/page/page.css', 'text/css; charset=utf-8'],
-  ['/dist/models/index.js', 'text/javascript; charset=utf-8'],
+  ['/dist/models/lab/index.js', 'text/javascript; charset=utf-8'],
   ['/dist/governance/core/index.js', 'text/javascript; charset=utf-8'],
 ])('serves %s', async (path, type) => {
   const { status, headers } = await fetch(lab.url + path)

@@ -10,7 +10,7 @@ import {
   raftScene,
   threePhaseScene,
   twoPhaseScene,
-} from '../../src/models/index.ts'
+} from '../../src/models/lab/index.ts'
 import { Simulation } from '../../src/sim/index.ts'
 
 const DEEDS: readonly Interference[] = [

@@ -1,5 +1,6 @@
-import { type Browser, type BrowserContextOptions, chromium, type Page } from 'playwright-core'
+import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
+import { launchChromium, patientPage } from '../pages/chromium.ts'
 import { LOW_CONTRAST } from '../pages/low-contrast.ts'
 import { booksOf } from './books.ts'
 import { insist } from './customer.ts'
@@ -10,10 +11,7 @@ describe('the page of the shop in Chromium', () => {
   let browser: Browser
 
   beforeAll(async () => {
-    browser = await chromium.launch({
-      executablePath: process.env['FENBU_CHROMIUM'] ?? '/usr/bin/chromium',
-      args: ['--no-sandbox'],
-    })
+    browser = await launchChromium()
     shop = await openShop()
   })
 
@@ -306,8 +304,7 @@ describe('the page of the shop in Chromium', () => {
     const context = await browser.newContext(options)
     const problems: string[] = []
     try {
-      const page = await context.newPage()
-      page.setDefaultTimeout(60_000)
+      const page = await patientPage(context)
       page.on('pageerror', ({ message }) => problems.push(message))
       page.on('request', (request) => {
         if (!request.url().startsWith(`${shop.url}/`)) problems.push(`asks for ${request.url()}`)

@@ -2,21 +2,18 @@ import { readFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join, normalize } from 'node:path'
-import { chromium } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { MODELS } from '../../src/models/index.ts'
 import { drawPlan, Simulation } from '../../src/sim/index.ts'
+import { launchChromium, patientPage } from '../pages/chromium.ts'
 
 const SEEDS = 20
 
 test('a run in Chromium is the same as in Node, event by event', async () => {
   const server = await serveCompiled()
-  const browser = await chromium.launch({
-    executablePath: process.env['FENBU_CHROMIUM'] ?? '/usr/bin/chromium',
-    args: ['--no-sandbox'],
-  })
+  const browser = await launchChromium()
   try {
-    const page = await browser.newPage()
+    const page = await patientPage(browser)
     await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`)
     const inBrowser = await page.evaluate(`(async () => {
       const { MODELS } = await import('/models/index.js')

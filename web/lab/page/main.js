@@ -1,4 +1,4 @@
-import { parseAddress } from '../../../dist/models/index.js'
+import { parseAddress } from '../../../dist/models/lab/index.js'
 import { find, make } from './dom.js'
 import { SPEEDS } from './time.js'
 import { goTo, open, planAsJson, SCENES, showAll, step, tick, togglePlaying } from './visit.js'

@@ -5,7 +5,7 @@ import {
   raftScene,
   threePhaseScene,
   twoPhaseScene,
-} from '../../../dist/models/index.js'
+} from '../../../dist/models/lab/index.js'
 import { showRun, showTime } from './controls.js'
 import { messages, showMessages } from './messages.js'
 import { setStage, showLinks, showMachines } from './stage.js'

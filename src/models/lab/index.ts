@@ -1,0 +1,8 @@
+// A door of its own: a browser fetches each module by itself, and the lab needs less than half of what all models do.
+export { type Address, formatAddress, parseAddress } from './address.ts'
+export type { CommitLook, RecordLook } from './commit-look.ts'
+export { threePhaseScene, twoPhaseScene } from './commit-scene.ts'
+export type { Deed, Interference } from './interference.ts'
+export type { EntryLook, LogLook } from './log-look.ts'
+export { raftScene } from './raft-scene.ts'
+export { planWith, play, type Scene as LabScene } from './scene.ts'
