@@ -55,6 +55,20 @@ export function itIsALogOfDecisions(
     ])
   })
 
+  it('keeps the databases of each decision apart, however often they are written together', async () => {
+    const { log } = await open()
+    const office = await (await join(log)).take()
+    const decisions = [['left', 'right'], ['right'], ['right', 'left']].map((participants, at) => ({
+      ...commitOf(office, at + 1),
+      participants: participants as NodeId[],
+    }))
+    const view = await viewOf(log)
+    for (const attempt of ['first', 'second']) {
+      expect(await office.write(decisions), attempt).toBe(true)
+      expect(new Set(await view.decided(office.name)), attempt).toEqual(new Set(decisions))
+    }
+  })
+
   it('leaves an office to who renews it, and then gives it to one of those who ask', async () => {
     const { log, later } = await open()
     const [a, b, c] = [await join(log), await join(log), await join(log)]

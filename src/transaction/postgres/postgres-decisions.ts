@@ -173,7 +173,7 @@ class PostgresOffice implements HeldOffice {
   /** What is not forgotten yet: that can wait, and is cheaper together. */
   #ended: TransactionId[]
   /** A write that has failed is made again before any other. */
-  #lastDecided: TransactionId | undefined
+  #lastDecided: string | undefined
 
   constructor(
     engine: PostgresEngine,
@@ -211,23 +211,12 @@ class PostgresOffice implements HeldOffice {
   }
 
   #decide(commits: readonly CommitRecord[]): Promise<readonly unknown[]> {
-    const transactions = commits.map(({ transaction }) => transaction)
-    const databases = commits.map(({ participants }) => participants.join())
-    const isOneNew = commits.length === 1 && transactions[0] !== this.#lastDecided
-    this.#lastDecided = transactions[0]
-    return isOneNew
-      ? this.#engine.repeat('fenbu_decide_one', statements.DECIDE_ONE, [
-          this.name,
-          this.#epoch,
-          transactions[0],
-          databases[0],
-        ])
-      : this.#engine.repeat('fenbu_decide', statements.DECIDE, [
-          this.name,
-          this.#epoch,
-          transactions,
-          databases,
-        ])
+    const transactions = commits.map(({ transaction }) => transaction).join(' ')
+    const databases = commits.map(({ participants }) => participants.join()).join(' ')
+    const values = [this.name, this.#epoch, transactions, databases]
+    if (transactions === this.#lastDecided) return this.#engine.query(statements.DECIDE_AGAIN, values)
+    this.#lastDecided = transactions
+    return this.#engine.repeat('fenbu_decide', statements.DECIDE, values)
   }
 
   /** If somebody else holds the office, it is for him to do. */

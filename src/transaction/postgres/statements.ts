@@ -73,22 +73,19 @@ const OFFICE = `with office as (
   select name from fenbu_coordinator where name = $1 and epoch = $2::bigint for share
 )`
 
-/**
- * Name, epoch, transactions that commit, the databases of each with commas. Gives a row if the office is held, also if they
- * were written before.
- */
-export const DECIDE: string = `${OFFICE}, decided as (
-  insert into fenbu_decision (transaction, coordinator, databases)
-  select transaction, name, string_to_array(databases, ',')
-  from office, unnest($3::text[], $4::text[]) as new (transaction, databases)
-  on conflict do nothing
-)
-select name, ${POSTGRES_ON_DISK} from office`
+/** Lists travel as one text with spaces, which costs driver and server less than arrays. */
+const ADD_DECISIONS = `insert into fenbu_decision (transaction, coordinator, databases)
+select unnest(string_to_array($3, ' ')), name, string_to_array(unnest(string_to_array($4, ' ')), ',') from office`
 
-/** The same for one transaction that was surely not written before, which costs the server less. */
-export const DECIDE_ONE: string = `insert into fenbu_decision (transaction, coordinator, databases)
-select $3, name, string_to_array($4, ',') from fenbu_coordinator where name = $1 and epoch = $2::bigint for share
-returning ${POSTGRES_ON_DISK}`
+/**
+ * Name, epoch, transactions that commit and were surely not written before, the databases of each with commas. Gives rows
+ * if the office is held.
+ */
+export const DECIDE: string = `${OFFICE} ${ADD_DECISIONS} returning ${POSTGRES_ON_DISK}`
+
+/** The same for those that may have been written, which costs the server more. */
+export const DECIDE_AGAIN: string = `${OFFICE}, decided as (${ADD_DECISIONS} on conflict do nothing)
+select ${POSTGRES_ON_DISK} from office`
 
 /** Name, epoch, transactions that have ended. */
 export const FORGET: string = `${OFFICE}, ended as (
