@@ -5,6 +5,8 @@ const BYTES_PER_LOG_BYTE = 8
 /** A state of this size is written without a rest. */
 const CREDIT_BYTES_MAX = 8 * 2 ** 20
 const REST_MS = 100
+/** Between single requests: a whole slice would hold up one in thirty for longer than it takes itself. */
+const SLICE_BYTES_MIN = 16 * 1024
 
 /**
  * Writes a snapshot as fast as the log grows, and otherwise a slice now and then. Nobody waits for it, and at full speed it
@@ -31,16 +33,21 @@ export class SnapshotThrottle {
     this.#endRest?.()
   }
 
-  /** Resolves when the slice after one of so many bytes is due. */
-  async rest(writtenBytes: number): Promise<void> {
+  /** Resolves when the slice after one of so many bytes is due, with the bytes that it may have. */
+  async rest(writtenBytes: number): Promise<number> {
     this.#creditBytes -= writtenBytes
-    if (this.#creditBytes > 0 || this.#isLifted) return
+    if (this.#creditBytes <= 0 && !this.#isLifted) await this.#awaitCredit()
+    const isQuiet = this.#creditBytes <= 0
+    if (isQuiet) this.#creditBytes = 0
+    return isQuiet || this.#isLifted ? Number.POSITIVE_INFINITY : Math.max(SLICE_BYTES_MIN, this.#creditBytes)
+  }
+
+  async #awaitCredit(): Promise<void> {
     const timer = this.#timers.after(REST_MS, () => this.#endRest?.())
     await new Promise<void>((resolve) => {
       this.#endRest = resolve
     })
     timer.cancel()
     this.#endRest = undefined
-    this.#creditBytes = Math.max(0, this.#creditBytes)
   }
 }

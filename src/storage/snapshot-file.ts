@@ -21,8 +21,8 @@ const CHUNK_BYTES = 16 * 1024
 /** A file is synced as it grows, so that the last sync is short and does not hold up the log's. */
 export const SYNC_BYTES: number = 4 << 20
 
-/** Awaited between two slices, with the bytes of the first. */
-export type Rest = (writtenBytes: number) => Promise<void>
+/** Awaited between two slices, with the bytes of the first; resolves with those that the second may have at most. */
+export type Rest = (writtenBytes: number) => Promise<number>
 
 /** What a snapshot file says that it is of. */
 export async function readSnapshotInfo(files: Files, path: string): Promise<SnapshotInfo> {
@@ -45,11 +45,13 @@ export async function writeSnapshot(
   const header = encodeSnapshotHeader(info)
   const slices = new Slices(cursor, snapshotSeed(header))
   await file.write(0, header)
+  let bytesMax = Number.POSITIVE_INFINITY
   for (let [at, synced] = [header.length, 0]; !slices.isOver; ) {
-    const slice = pace.measure(() => slices.next(pace.bytes))
+    // A short one says nothing of how long a whole one takes.
+    const slice = bytesMax < pace.bytes ? slices.next(bytesMax) : pace.measure(() => slices.next(pace.bytes))
     await file.write(at, slice)
     at += slice.length
-    if (!slices.isOver) await rest?.(slice.length)
+    if (rest && !slices.isOver) bytesMax = await rest(slice.length)
     if (at - synced < SYNC_BYTES && !slices.isOver) continue
     await file.datasync()
     synced = at

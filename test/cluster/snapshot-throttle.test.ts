@@ -13,11 +13,13 @@ class LargeSnapshot {
   readonly time = new VirtualTime()
   readonly snapshotter: Snapshotter
   isLogFull = false
+  /** What the last slice was allowed. */
+  bytesMax = 0
   #slices = 0
 
   constructor(besideDurable?: () => Promise<void>) {
     const write: SnapshotStore['write'] = async (_info, _cursor, _mayPublish, rest) => {
-      while (++this.#slices < STATE_MIB) await rest!(MIB)
+      while (++this.#slices < STATE_MIB) this.bytesMax = await rest!(MIB)
     }
     this.snapshotter = new Snapshotter(
       { level: 1, digest: () => 0, snapshot: () => ({ next: () => undefined, close: () => undefined }) },
@@ -62,6 +64,19 @@ test('a busy one writes eight times what its log grows by, and makes up for no m
   expect(await snapshot.writtenMib()).toBe(8 + 4)
   snapshot.apply(10 * MIB)
   expect(await snapshot.writtenMib()).toBe(8 + 4 + 8)
+})
+
+test('between requests a slice is no longer than they have earned, and a whole one once they have stopped', async () => {
+  const snapshot = new LargeSnapshot()
+  const allowedAfter = async (happen: () => unknown): Promise<number> => {
+    await settle()
+    await happen()
+    await settle()
+    return snapshot.bytesMax
+  }
+  expect(await allowedAfter(() => snapshot.apply(100))).toBe(16 * 1024)
+  expect(await allowedAfter(() => snapshot.apply(MIB / 8 + 10_000))).toBe(80_800)
+  expect(await allowedAfter(() => snapshot.time.run(settle, 1))).toBe(Number.POSITIVE_INFINITY)
 })
 
 test.each<[string, (snapshot: LargeSnapshot) => unknown]>([
