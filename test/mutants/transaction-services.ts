@@ -40,6 +40,15 @@ export const TRANSACTION_SERVICE_MUTANTS: readonly Mutant[] = [
     title: 'taken for prepared',
   },
   {
+    id: 'across services: part commits beside the result of a fallback',
+    file: 'src/transaction/services/remote-service.ts',
+    find: ', fallback: false }',
+    replace: ' }',
+    why: 'Stock would be taken for a caller that was told there is none.',
+    tests,
+    title: 'stands in for its own',
+  },
+  {
     id: 'across services: fallback passes for a service that has heard the decision',
     file: 'src/transaction/services/remote-service.ts',
     find: 'if (state === wanted)',

@@ -530,6 +530,8 @@ describe('a fallback', () => {
     })
     expect(await service.look('tea')).toBe('tea: ask again (RPC_NO_INSTANCE)')
     expect(journeys[0]).toMatchObject({ degraded: 'fallback', result: 'RPC_NO_INSTANCE' })
+    const strict = service.with({ fallback: false }).with({ key: 'a' })
+    await expect(strict.look('tea')).rejects.toMatchObject({ code: 'RPC_NO_INSTANCE' })
   })
 
   it('may be the last good answer to the same arguments', async () => {

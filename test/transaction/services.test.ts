@@ -39,11 +39,17 @@ describe('a part in the SQLite file of another service', () => {
   })
 
   it('is not taken for prepared because something has answered', async () => {
-    const { buyer, service, clientWith } = await open()
-    const careless = buyer.service('careless', clientWith({ mode: 'failsafe' }))
+    const { buyer, service } = await open()
     const aborted = { code: 'TX_ABORTED', message: expect.stringContaining('has prepared nothing') }
-    await expect(buyer.run((tx) => careless.in(tx).take(1_000))).rejects.toMatchObject(aborted)
     await expect(buyer.run((tx) => service.in(tx).plain())).rejects.toMatchObject(aborted)
+  })
+
+  it('does not commit beside an answer that stands in for its own', async () => {
+    const { buyer, clientWith, hooks, books } = await open()
+    const careless = buyer.service('careless', clientWith({ mode: 'failsafe' }))
+    hooks.beforeAnswer = () => Promise.reject(REGRET)
+    await expect(buyer.run((tx) => careless.in(tx).take(10))).rejects.toThrow()
+    await expect.poll(books).toEqual(UNTOUCHED)
   })
 
   it('is made by a service with a definition, but not begun where nobody could end it', async () => {

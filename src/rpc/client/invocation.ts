@@ -367,7 +367,7 @@ export class Invocation
   }
 
   #follow(step: NextStep, error: unknown, nowMs: number): void {
-    const { policy, target, only } = this.request
+    const { policy, target, mayFallBack } = this.request
     if (step.type === 'retry') {
       this.#againAtMs = nowMs + step.afterMs
       if (step.afterMs > 0) this.#arm()
@@ -375,7 +375,7 @@ export class Invocation
         this.#againAtMs = Number.POSITIVE_INFINITY
         this.#next(nowMs)
       }
-    } else if (only !== undefined) this.#fail(error)
+    } else if (!mayFallBack) this.#fail(error)
     else if (step.type === 'later' && this.messages === undefined && !isTiedToOne(this.request)) {
       const request = { ...this.request, earlier: this.#attempts.count, signal: undefined, parent: undefined }
       target.failback.later(step.afterMs, () => this.#world.again(request))

@@ -314,6 +314,8 @@ export interface CallOptions {
    * as that is listed and answers. Default false.
    */
   readonly sticky?: boolean
+  /** False: a failure reaches the caller, whatever fallback the method has, and in `failsafe` and `failback` too. Default true. */
+  readonly fallback?: boolean
   /**
    * The lane it belongs to: instances whose metadata has this `tag` take it, if there are any, and so it is with the
    * calls that its handler makes. Default that of the call that is being handled; `false`: none.
@@ -339,6 +341,7 @@ const CALL_OPTIONS = [
   'key',
   'hashKey',
   'sticky',
+  'fallback',
   'tag',
 ]
 
@@ -354,6 +357,7 @@ export interface ResolvedCallOptions {
   readonly key: string
   readonly hashKey: string | undefined
   readonly sticky: Sticky | undefined
+  readonly mayFallBack: boolean
   /** Undefined: that of the call that is being handled. */
   readonly tag: string | false | undefined
 }
@@ -370,6 +374,7 @@ export function resolveCallOptions(
     readonly key?: string
     readonly hashKey?: string | undefined
     readonly sticky?: Sticky | undefined
+    readonly mayFallBack?: boolean
     readonly tag?: string | false | undefined
   },
 ): ResolvedCallOptions {
@@ -396,6 +401,7 @@ export function resolveCallOptions(
     key: stringOption(where, 'key', options.key, defaults.key ?? ''),
     hashKey: optionalText(where, 'hashKey', options.hashKey) ?? defaults.hashKey,
     sticky: options.sticky === undefined ? defaults.sticky : stickyOption(where, options.sticky),
+    mayFallBack: booleanOption(where, 'fallback', options.fallback, defaults.mayFallBack ?? true),
     tag,
   }
 }

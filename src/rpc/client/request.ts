@@ -54,9 +54,11 @@ export interface Request {
   /** What routing looks at; undefined if nothing does. */
   readonly routed: RoutedCall | undefined
   readonly sticky: Sticky | undefined
+  /** Another answer may be given instead of its failure. */
+  readonly mayFallBack: boolean
   /** Attempts that were made before, in the background. */
   readonly earlier: number
-  /** Goes to nobody else, nor is another answer given instead; one call of a broadcast. */
+  /** Goes to nobody else; one call of a broadcast. */
   readonly only: Instance | undefined
 }
 

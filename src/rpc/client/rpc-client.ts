@@ -286,6 +286,7 @@ class CallingClient implements RpcClient {
       key: options.key,
       routed: routedCall(method, options, inherited[TAG_KEY], choices.routing.length > 0),
       sticky: options.sticky,
+      mayFallBack: options.mayFallBack && called.only === undefined,
       earlier: 0,
       only: called.only,
     }

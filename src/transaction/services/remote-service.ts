@@ -92,12 +92,13 @@ export class RemoteService<Service> implements ParticipatingService<Service> {
     if (call === undefined) throw txError('TX_OVER', `${gid} ran out of time before ${this.#step.name}`)
     const { client, method, values } = call
     if (!this.#hasAnswered) await this.#checkThatItAnswers(client, { gid, secret })
-    const carrying = client.with({ metadata: { [PART_KEY]: partName(gid, secret) } })
+    // A call that has failed may have prepared all the same: its part would commit beside the result of a fallback.
+    const carrying = client.with({ metadata: { [PART_KEY]: partName(gid, secret) }, fallback: false })
     call.isSent = true
     const result: unknown = await Reflect.get(carrying, method)(...values)
-    // An answer is no vote: a fallback or a mock may have given it, or a method that takes part in nothing.
+    // An answer is no vote: a mock may have given it, or a method that takes part in nothing.
     if ((await client.fenbuPart('prepared', gid, secret)) === 'prepared') return result
-    const text = `${method} of ${this.#step.name} has prepared nothing for ${gid}: it is no method of participant(), or a fallback has answered`
+    const text = `${method} of ${this.#step.name} has prepared nothing for ${gid}: it is no method of participant(), or a mock has answered`
     throw txError('TX_ABORTED', text)
   }
 
