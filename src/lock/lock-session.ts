@@ -41,7 +41,10 @@ export interface LockSession {
   pass(queue: string, place: Place): Promise<void>
   /** Gives a place up, also one of which nobody knows whether it was taken. Fine if it is gone. */
   leave(queue: string, place: Place): Promise<void>
-  /** Resolves if the engine held the session when it was asked, and holds it for another `ttlMs` from then. */
+  /**
+   * Resolves if the engine held the session when it was asked, and holds it for another `ttlMs` from then: with all its
+   * places, also those whose `enter` is not answered yet.
+   */
   renew(): Promise<void>
   /** Calls the listener once, when the engine says that the session is over. */
   onEnd(listener: (reason: Error) => void): void

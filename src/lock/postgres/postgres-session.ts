@@ -27,8 +27,10 @@ export class PostgresLockSession implements LockSession {
   readonly tokenDomain: string
   readonly records: Records
   readonly #engine: PostgresEngine
-  /** The queues of the own places, once the server has them. */
+  /** The queues of the own places, from when they are asked for: their life runs while the reply is on its way. */
   readonly #own = new Map<string, string>()
+  /** Those that the server is not known to have. */
+  readonly #entering = new Set<string>()
   #ended: (reason: Error) => void = () => {}
 
   constructor(engine: PostgresEngine, ttlMs: number, tokenDomain: string) {
@@ -39,8 +41,10 @@ export class PostgresLockSession implements LockSession {
   }
 
   async enter(queue: string, { id, kind }: Place): Promise<Entry> {
-    const [row] = await this.#engine.query<Row>(ENTER, [queue, id, kind, this.ttlMs])
     this.#own.set(id, queue)
+    this.#entering.add(id)
+    const [row] = await this.#engine.query<Row>(ENTER, [queue, id, kind, this.ttlMs])
+    this.#entering.delete(id)
     const { places } = row!
     return { places, token: BigInt(places.find((place) => place.id === id)!.token) }
   }
@@ -79,6 +83,7 @@ export class PostgresLockSession implements LockSession {
 
   async leave(queue: string, { id }: Place): Promise<void> {
     this.#own.delete(id)
+    this.#entering.delete(id)
     await this.#engine.query(LEAVE, [queue, id])
   }
 
@@ -87,7 +92,7 @@ export class PostgresLockSession implements LockSession {
     if (ids.length === 0) return await this.#engine.ready()
     const rows = await this.#engine.query<Row>(RENEW, [[...new Set(this.#own.values())], ids, this.ttlMs])
     const kept = new Set(rows.flatMap(({ places }) => places.map(({ id }) => id)))
-    const lost = ids.find((id) => !kept.has(id) && this.#own.has(id))
+    const lost = ids.find((id) => !kept.has(id) && this.#own.has(id) && !this.#entering.has(id))
     if (lost === undefined) return
     const reason = lockError('LOCK_LOST', `${this.#engine.url} has no place ${lost} any more`)
     this.#ended(reason)

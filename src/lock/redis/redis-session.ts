@@ -13,8 +13,10 @@ export class RedisLockSession implements LockSession {
   readonly tokenDomain = undefined
   readonly records = undefined
   readonly #engine: RedisEngine
-  /** The own places of each queue, once the server has them. */
+  /** The own places of each queue, from when they are asked for: their life runs while the reply is on its way. */
   readonly #own = new Map<string, Set<string>>()
+  /** Those that the server is not known to have. */
+  readonly #entering = new Set<string>()
   #ended: (reason: Error) => void = () => {}
 
   constructor(engine: RedisEngine, ttlMs: number) {
@@ -24,8 +26,10 @@ export class RedisLockSession implements LockSession {
 
   async enter(queue: string, place: Place): Promise<Entry> {
     const member = memberOf(place)
-    const places = await this.#run(ENTER, queue, [member, String(this.ttlMs)])
     this.#own.set(queue, (this.#own.get(queue) ?? new Set()).add(member))
+    this.#entering.add(member)
+    const places = await this.#run(ENTER, queue, [member, String(this.ttlMs)])
+    this.#entering.delete(member)
     return { places: placesOf(places), token: undefined }
   }
 
@@ -65,6 +69,7 @@ export class RedisLockSession implements LockSession {
     const own = this.#own.get(queue)
     own?.delete(memberOf(place))
     if (own?.size === 0) this.#own.delete(queue)
+    this.#entering.delete(memberOf(place))
     await this.#run(LEAVE, queue, [memberOf(place)])
   }
 
@@ -86,7 +91,7 @@ export class RedisLockSession implements LockSession {
 
   async #renew(queue: string, members: ReadonlySet<string>): Promise<void> {
     const gone = (await this.#run(RENEW, queue, [String(this.ttlMs), ...members])) as readonly string[]
-    const lost = gone.find((member) => members.has(member))
+    const lost = gone.find((member) => members.has(member) && !this.#entering.has(member))
     if (lost === undefined) return
     const reason = lockError(
       'LOCK_LOST',
