@@ -7,7 +7,6 @@ import { txError } from './errors.ts'
 import { checkIdentities, missingNames, reachOf } from './identities.ts'
 import { viewDecisions } from './open-decisions.ts'
 import type { TransactionsOptions } from './options.ts'
-import { receiptOf } from './receipts.ts'
 import type { WaitingSaga } from './saga-log.ts'
 import { callerOf } from './services/protocol.ts'
 import { preparedIn, withSession } from './session.ts'
@@ -117,13 +116,9 @@ export async function markRepaired(targets: Targets, gid: string): Promise<boole
   const names = (await listInDoubt(targets)).find((each) => each.gid === gid)?.forgotten ?? []
   const databases = [...databasesOf(targets.databases).values()].filter(({ name }) => names.includes(name))
   for (const database of databases)
-    await withSession(database, async (session) => {
-      await database.receipts!.open(session)
-      await database.receipts!.add(
-        session,
-        receiptOf({ transaction: gid as TransactionId, database: database.name }),
-      )
-    })
+    await withSession(database, (session) =>
+      database.receipts!.repaired(session, { transaction: gid as TransactionId, database: database.name }),
+    )
   return databases.length > 0
 }
 

@@ -7,8 +7,11 @@ import { withSession } from './session.ts'
 
 /** Where the makes of database differ in `fenbu_receipt (owner, low, high)`. All is done outside of any transaction. */
 export interface ReceiptSql {
-  /** A name of the table that holds whatever schema the application turns to; undefined if there is no table. */
-  find(session: Session): Promise<string | undefined>
+  /**
+   * Names of the tables that hold whatever schema the application turns to: first the one to write to, then those in which
+   * others, with other roles or schemas, may have written.
+   */
+  find(session: Session): Promise<readonly string[]>
   make(session: Session): Promise<void>
   /** Whether a committed row meets the condition. */
   has(session: Session, table: string, condition: string): Promise<boolean>
@@ -31,8 +34,8 @@ export class Receipts {
 
   /** Makes the table unless it is there: an application that may not make tables finds it made. */
   async open(session: Session): Promise<void> {
-    if ((await this.#sql.find(session)) === undefined) await this.#sql.make(session)
-    this.#table = (await this.#sql.find(session))!
+    if ((await this.#sql.find(session)).length === 0) await this.#sql.make(session)
+    this.#table = (await this.#sql.find(session))[0]!
     this.#insert = insertInto(this.#table)
   }
 
@@ -44,16 +47,28 @@ export class Receipts {
   /** Of a part that was decided to commit, and whose promise was found gone before: whether it has committed. */
   async has(session: Session, part: Part): Promise<boolean> {
     const receipt = receiptOf(part)
-    // What has lost a promise may have lost the table with it.
-    const table = await this.#sql.find(session)
     const condition = `owner = '${receipt.owner}' and low <= '${receipt.low}' and high >= '${receipt.high}'`
-    return table !== undefined && this.#sql.has(session, table, condition)
+    return (await this.#tableWith(session, condition)) !== undefined
   }
 
   /** Takes the place of all that it includes. */
-  add(session: Session, { owner, low, high }: Receipt): Promise<void> {
+  add(session: Session, { owner, low, high }: Receipt, table: string = this.#table): Promise<void> {
     const included = `owner = '${owner}' and low >= '${low}' and high <= '${high}' and (low <> '${low}' or high <> '${high}')`
-    return this.#sql.replace(session, this.#table, `('${owner}', '${low}', '${high}')`, included)
+    return this.#sql.replace(session, table, `('${owner}', '${low}', '${high}')`, included)
+  }
+
+  /** For a part that a person has made by hand: beside the other receipts of its office, where that will look for it. */
+  async repaired(session: Session, part: Part): Promise<void> {
+    const receipt = receiptOf(part)
+    await this.open(session)
+    await this.add(session, receipt, await this.#tableWith(session, `owner = '${receipt.owner}'`))
+  }
+
+  /** They are looked for anew: what has lost a promise may have lost the table with it. */
+  async #tableWith(session: Session, condition: string): Promise<string | undefined> {
+    for (const table of await this.#sql.find(session))
+      if (await this.#sql.has(session, table, condition)) return table
+    return undefined
   }
 }
 
@@ -68,7 +83,7 @@ export interface ReceiptRow {
   readonly values: readonly string[]
 }
 
-export function receiptOf({ transaction, database }: Part): Receipt {
+function receiptOf({ transaction, database }: Part): Receipt {
   const name = parseTransactionId(transaction)!
   const { low, high } = spanOf(name)
   return { owner: ownerOf(name.coordinator, database), low, high }

@@ -2,7 +2,14 @@ import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { Session } from '../../src/transaction/database.ts'
 import { databaseOf } from '../../src/transaction/handle.ts'
-import { connect, forgetDatabase, type Transaction, type Transactions } from '../../src/transaction/index.ts'
+import {
+  connect,
+  forgetDatabase,
+  listInDoubt,
+  markRepaired,
+  type Transaction,
+  type Transactions,
+} from '../../src/transaction/index.ts'
 import { postgresReceipts } from '../../src/transaction/postgres/receipts.ts'
 import { postgresTables } from '../../src/transaction/postgres/tables.ts'
 import { withSession } from '../../src/transaction/session.ts'
@@ -416,6 +423,23 @@ describe('a transaction over two PostgreSQL databases', () => {
       await right.query(`commit prepared '${name}'`)
     },
   )
+
+  it('is not said to be lost by somebody who sees the receipts of another schema first', async () => {
+    const bank = await server.open()
+    await bank.right.query('create schema shop')
+    const right = poolOf(`${bank.urls.right}?options=-c%20search_path%3Dshop,public`)
+    const transactions = await transactionsOf({ ...bank, right }, { leaseMs: 600_000 })
+    await bank.right.query('create table public.fenbu_receipt (like shop.fenbu_receipt)')
+    await transactions.run((tx) => Promise.all([add(tx, bank.left, -10), add(tx, right, 10)]))
+    await expect.poll(bank.prepared).toBe(0)
+    const operator = { log: bank.urls.left, databases: { left: bank.left, right: bank.right } }
+    expect(await listInDoubt(operator)).toEqual([])
+
+    const { rows } = await bank.left.query(`insert into fenbu_decision
+      select name || '/1/9', name, '{right}' from fenbu_coordinator returning transaction`)
+    expect(await markRepaired(operator, rows[0].transaction)).toBe(true)
+    expect((await bank.right.query('table shop.fenbu_receipt')).rowCount).toBe(2)
+  })
 
   it('promises nothing without a receipt, and says what it needs for one', async () => {
     const bank = await server.open()

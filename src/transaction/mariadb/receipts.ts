@@ -10,8 +10,8 @@ const MAKE = `create table if not exists fenbu_receipt (
 
 export const mariadbReceipts: ReceiptSql = {
   async find(session) {
-    const [schema] = await alone<{ name: string }>(session, FIND)
-    return schema && `\`${schema.name.replaceAll('`', '``')}\`.fenbu_receipt`
+    const schemas = await alone<{ name: string }>(session, FIND)
+    return schemas.map(({ name }) => `\`${name.replaceAll('`', '``')}\`.fenbu_receipt`)
   },
 
   async make(session) {

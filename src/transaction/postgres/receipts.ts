@@ -2,9 +2,9 @@ import type { ReceiptSql } from '../receipts.ts'
 import { makeOnce } from './make-once.ts'
 
 /** Also outside of the `search_path`: whoever recovers may have another one, and must not begin a second table. */
-const FIND = `select relnamespace::regnamespace || '.fenbu_receipt' as name from pg_class
-where relname = 'fenbu_receipt' and has_schema_privilege(relnamespace, 'usage')
-order by pg_table_is_visible(oid) desc, oid limit 1`
+const FIND = `select relnamespace::regnamespace || '.fenbu_receipt' as name, has_table_privilege(oid, 'select') as readable
+from pg_class where relname = 'fenbu_receipt' and has_schema_privilege(relnamespace, 'usage')
+order by pg_table_is_visible(oid) desc, oid`
 
 /**
  * No index: every transaction would pay for it, and the table holds those of a few seconds. Without an identity nothing could
@@ -15,7 +15,11 @@ const MAKE = `create table fenbu_receipt (owner text not null, low text collate 
 alter table fenbu_receipt replica identity full`
 
 export const postgresReceipts: ReceiptSql = {
-  find: async (session) => (await session.query<{ name: string }>(FIND))[0]?.name,
+  async find(session) {
+    const tables = await session.query<{ name: string; readable: boolean }>(FIND)
+    // Rights that are missing on its own table must not pass for receipts that are.
+    return tables.filter(({ readable }, at) => readable || at === 0).map(({ name }) => name)
+  },
 
   make: (session) => makeOnce(session, 'fenbu_receipt', MAKE),
 

@@ -8,7 +8,7 @@ const MAKE = `create table if not exists fenbu_receipt (
 ) without rowid`
 
 export const sqliteReceipts: ReceiptSql = {
-  find: async (session) => (await session.query<{ name: string }>(FIND))[0]?.name,
+  find: async (session) => (await session.query<{ name: string }>(FIND)).map(({ name }) => name),
 
   async make(session) {
     await session.query(MAKE)
