@@ -75,7 +75,7 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
   }
 
   get status(): IdsStatus {
-    return { leftIds: this.#segment.left, problem: this.#problem }
+    return { leftIds: this.#counter.rewound ? 0 : this.#segment.left, problem: this.#problem }
   }
 
   get isClosed(): boolean {

@@ -124,7 +124,8 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
 
   get status(): IdsStatus {
     const { worker } = this.#core
-    return { worker, leftMs: this.#core.leftMs(this.#setup.world.clock.wallMs()), problem: this.#problem }
+    const leftMs = this.#rewound ? 0 : this.#core.leftMs(this.#setup.world.clock.wallMs())
+    return { worker, leftMs, problem: this.#problem }
   }
 
   get isClosed(): boolean {

@@ -61,7 +61,7 @@ describe.each(['emptied', 'restored'])('when the table of ids is %s', (loss) => 
       await take(15)
       lose()
       await expect(take(10)).rejects.toMatchObject(REWOUND)
-      expect(ids.status.problem).toMatchObject(REWOUND)
+      expect(ids.status).toMatchObject({ leftIds: 0, problem: REWOUND })
     },
   )
 
@@ -74,7 +74,7 @@ describe.each(['emptied', 'restored'])('when the table of ids is %s', (loss) => 
     lose()
     await extend()
     await expect(ids.take()).rejects.toMatchObject(REWOUND)
-    expect(ids.status.problem).toMatchObject(REWOUND)
+    expect(ids.status).toMatchObject({ leftMs: 0, problem: REWOUND })
   })
 })
 
