@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { currentCall, type ServiceOptions } from '../../src/rpc/index.ts'
+import { databasesOf } from '../../src/transaction/databases.ts'
 import { databaseOf } from '../../src/transaction/handle.ts'
 import {
   connect,
@@ -9,13 +10,20 @@ import {
   type Transaction,
   type TransactionsOptions,
 } from '../../src/transaction/index.ts'
+import { openDecisions } from '../../src/transaction/open-decisions.ts'
+import { resolveTransactionsOptions } from '../../src/transaction/options.ts'
 import { partName } from '../../src/transaction/services/protocol.ts'
 import { withSession } from '../../src/transaction/session.ts'
+import { SETTLE_MS, Transactions } from '../../src/transaction/transactions.ts'
+import { NODE_WORLD } from '../../src/transaction/world.ts'
 import { callFrom, MemoryRegistry, serve } from '../rpc/fixture.ts'
-import { add, openFileBank } from './file-bank.ts'
+import { add, type FileBank, openFileBank } from './file-bank.ts'
 
 export const GID = 'caller/1/1'
 export const REGRET = new Error('changed my mind')
+
+const LONG_MS = 600_000
+const PATIENT = { timeoutMs: LONG_MS, lockTimeoutMs: LONG_MS, commitTimeoutMs: LONG_MS, leaseMs: LONG_MS }
 
 export async function execute(tx: Transaction, database: DatabaseHandle, text: string): Promise<void> {
   await ((await tx.use(database)) as { query(text: string): Promise<unknown> }).query(text)
@@ -23,6 +31,20 @@ export async function execute(tx: Transaction, database: DatabaseHandle, text: s
 
 export function read<Row>(database: DatabaseHandle, text: string): Promise<readonly Row[]> {
   return withSession(databaseOf('database', database), (session) => session.query<Row>(text))
+}
+
+/** However slow the machine is, its `run` ends only when the services have answered to the decision. */
+async function startBuyer({ log, left }: FileBank): Promise<Transactions> {
+  const options = resolveTransactionsOptions({ log, databases: { left }, ...PATIENT })
+  const after = (ms: number, action: () => void) =>
+    NODE_WORLD.timers.after(ms === SETTLE_MS ? LONG_MS : ms, action)
+  const decisions = await openDecisions(log, ['left'], LONG_MS)
+  const buyer = new Transactions(decisions, databasesOf({ left }), options, {
+    ...NODE_WORLD,
+    timers: { after },
+  })
+  onTestFinished(() => buyer.close())
+  return buyer.open()
 }
 
 /** A buyer and a seller with an account of 100 each, who share neither database nor log. */
@@ -35,7 +57,7 @@ export async function openTrade(stock: DatabaseHandle, options: Partial<Transact
     beforeAnswer: async () => {},
   }
   const startSeller = async (service = 'stock') => {
-    const seller = await connect({ ...targets, lockTimeoutMs: 600_000, ...options })
+    const seller = await connect({ ...targets, ...PATIENT, ...options })
     onTestFinished(() => seller.close())
     const methods = seller.participant(stock, {
       async take(tx, amount: number) {
@@ -58,7 +80,7 @@ export async function openTrade(stock: DatabaseHandle, options: Partial<Transact
     const part = client.with({ metadata: { 'fenbu-part': partName(GID, 'secret') } })
     return { seller, provided, client, clientWith, part }
   }
-  const [buyer, first] = await Promise.all([bank.start({ databases: { left: bank.left } }), startSeller()])
+  const [buyer, first] = await Promise.all([startBuyer(bank), startSeller()])
   const service = buyer.service('stock', first.client)
   return {
     ...first,
