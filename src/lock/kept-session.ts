@@ -98,7 +98,8 @@ export class KeptSession {
     let delayMs = ttlMs / RENEWALS_PER_TTL
     try {
       await this.engine.renew()
-      this.#term.proven(sentAt)
+      // Past the deadline a waiter may have seen the places as ended, before the engine had written this renewal.
+      if (this.alive) this.#term.proven(sentAt)
     } catch (error) {
       this.#lastFailure = error
       delayMs = ttlMs / RETRIES_PER_TTL

@@ -72,6 +72,15 @@ describe('a session that is kept', () => {
     expect(session.alive).toBe(false)
   })
 
+  it('is over when an answer comes late, and before the timers', async () => {
+    const { time, session, renewals } = keep()
+    time.advance(9_000)
+    time.nowMs += 2_000
+    for (const answer of renewals) answer()
+    await settled()
+    expect(session.alive).toBe(false)
+  })
+
   it('gives up what it held when it ends, though the engine may know it still', async () => {
     const time = new ManualTime()
     const left: unknown[] = []
