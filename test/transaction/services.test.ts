@@ -113,6 +113,13 @@ describe('a part in the SQLite file of another service', () => {
     expect(await third.books()).toEqual(UNTOUCHED)
   })
 
+  it('lets no second participant of its process prepare for the same call, which nobody would end', async () => {
+    const [{ buy, hooks, books }, other] = await Promise.all([open(), open()])
+    hooks.within = () => other.provided.take(1)
+    await expect(buy()).rejects.toMatchObject({ code: 'TX_NESTED' })
+    expect([await books(), await other.books()]).toEqual([UNTOUCHED, UNTOUCHED])
+  })
+
   it('publishes only if the caller commits, under the gid of the caller', async () => {
     const topic = { name: 'taken', publish: vi.fn(async (_: string) => {}) }
     const { buy, hooks } = await open({ topics: [topic] })

@@ -21,6 +21,9 @@ export type ParticipantOf<Methods> = Participant & {
     : never
 }
 
+/** Its caller ends a call at one participant: what a second one had prepared would be left for ever. */
+const partsOfCalls = new WeakMap<object, CalledParts>()
+
 /** The door of the called side: names from the wire go into statements, and are checked here. */
 export function participantOf<Methods extends ParticipantMethods>(
   parts: CalledParts,
@@ -37,6 +40,11 @@ export function participantOf<Methods extends ParticipantMethods>(
           'TX_NO_CALLER',
           `${method} was called for no transaction: call it as service.in(tx).${method}()`,
         )
+      if ((partsOfCalls.get(call) ?? parts) !== parts) {
+        const text = `${method} is of a second participant in one call of ${callerOf(name)}: provide it as a service of its own, and let the caller call both`
+        throw txError('TX_NESTED', text)
+      }
+      partsOfCalls.set(call, parts)
       return parts.prepare(name, call.signal, (tx) => work.call(methods, tx, ...values))
     }
     return [method, handler]
