@@ -1,6 +1,7 @@
 import { expect, it, vi } from 'vitest'
 import { AclTable } from '../../src/coordination/core/acl-table.ts'
 import { seededHash } from '../../src/coordination/core/hash.ts'
+import { CoordinationMachine } from '../../src/coordination/core/machine.ts'
 import { NodeTable } from '../../src/coordination/core/node-table.ts'
 import { Watches } from '../../src/coordination/core/watches.ts'
 import { OPEN_ACL } from '../../src/coordination/core/wire/acl.ts'
@@ -72,4 +73,18 @@ it('short lists that stand for long names of their author take bounded memory', 
   }
   expect(table.bytes).toBeLessThanOrEqual(128 * 2 ** 20)
   expect(listOf(0, 8), 'one that is there costs nothing').toBeDefined()
+})
+
+it('a transaction that is taken back does not read the data of the nodes that it touched', () => {
+  const { tree } = new CoordinationMachine()
+  const stamp = { zxid: { epoch: 1, counter: 1 }, wallMs: 0, leaseMs: 0 }
+  const node = tree.create('/a', tree.get('/')!, new Uint8Array(100), tree.acls.intern(OPEN_ACL), {}, stamp)
+  const { digest } = tree
+  tree.begin()
+  tree.setData(node, null, stamp)
+  const imageAt = vi.spyOn(NodeTable.prototype, 'imageAt')
+  tree.rollback()
+  const looks = imageAt.mock.calls.length
+  imageAt.mockRestore()
+  expect([looks, tree.digest]).toEqual([0, digest])
 })

@@ -192,9 +192,9 @@ export class Node {
     putZxid(this.#table.bytesOf(this.id), this.#statAt() + STAT_OFFSET.PZXID, zxid)
   }
 
+  /** Old data come back with their hash: a few bytes of a request can touch a megabyte. */
   restoreStat(stat: Uint8Array): void {
     this.#table.bytesOf(this.id).set(stat, this.#statAt())
-    this.#hashData()
   }
 
   /** What this node adds to the digest: path, data, Stat, creates, ACL, how it goes by itself. */
