@@ -88,3 +88,18 @@ it('a transaction that is taken back does not read the data of the nodes that it
   imageAt.mockRestore()
   expect([looks, tree.digest]).toEqual([0, digest])
 })
+
+it('a caller who is many people is looked up in a long list, not compared with each entry', () => {
+  const entryOf = (i: number) => ({ permissions: 1, id: { scheme: 'digest', id: `${i}:x` } })
+  const list = new AclTable().intern(Array.from({ length: 1_000 }, (_, i) => entryOf(i)))
+  let looks = 0
+  const identity = {
+    scheme: 'digest',
+    get id() {
+      looks++
+      return '999:x'
+    },
+  }
+  expect([list.permits(1, [identity]), list.permits(2, [identity])]).toEqual([true, false])
+  expect(looks).toBeLessThan(10)
+})

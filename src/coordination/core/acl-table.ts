@@ -20,11 +20,10 @@ const ENTRIES_PER_TRANSACTION_MAX = 50_000
 const PROVED_CHARS_MAX = 64 * 1024
 const PROVED_TABLE_BYTES_MAX = 128 * 2 ** 20
 
-/** What an entry of a list allows to others than anyone. */
+/** What an entry of a list allows to addresses. */
 interface Grant {
   readonly permissions: number
-  readonly id: Id
-  readonly network: IpNetwork | undefined
+  readonly network: IpNetwork
 }
 
 /** One list of ACL entries, shared by every node that has it. */
@@ -38,7 +37,9 @@ export class AclList {
   readonly bytes: number
   /** Nodes that have it. */
   references = 0
-  readonly #grants: readonly Grant[]
+  readonly #grants: Grant[] = []
+  /** Permissions by digest: a small request can name thousands of lists, for a caller who is dozens of users. */
+  readonly #users = new Map<string, number>()
   /** Who was checked last, and what he may do: one request can ask it tens of thousands of times. */
   #caller: Identities | undefined
   #allowed = 0
@@ -50,7 +51,11 @@ export class AclList {
     this.entries = entries
     this.key = key
     this.anyone = entries.reduce((sum, entry) => (isAnyone(entry) ? sum | entry.permissions : sum), 0)
-    this.#grants = entries.filter((entry) => !isAnyone(entry)).map(grantOf)
+    for (const { permissions, id } of entries) {
+      const network = id.scheme === 'ip' ? parseIpNetwork(id.id) : undefined
+      if (network) this.#grants.push({ permissions, network })
+      else if (id.scheme === 'digest') this.#users.set(id.id, permissions | (this.#users.get(id.id) ?? 0))
+    }
     this.hash = hashText(key)
     this.bytes = key.length * 4 + entries.length * ENTRY_OVERHEAD_BYTES
   }
@@ -67,9 +72,11 @@ export class AclList {
 
   #allowedTo(identity: Id): number {
     if (identity.scheme === SUPER.scheme) return PERMISSION.ALL
+    if (identity.scheme === 'digest') return this.#users.get(identity.id) ?? 0
     const address = identity.scheme === 'ip' ? parseIp(identity.id) : undefined
+    if (address === undefined) return 0
     return this.#grants.reduce(
-      (sum, grant) => (isMeant(grant, identity, address) ? sum | grant.permissions : sum),
+      (sum, { network, permissions }) => (isInNetwork(address, network) ? sum | permissions : sum),
       0,
     )
   }
@@ -181,18 +188,6 @@ export class AclTable {
 
 function aclKey(entry: Acl): string {
   return JSON.stringify([entry.permissions, entry.id.scheme, entry.id.id])
-}
-
-function grantOf({ permissions, id }: Acl): Grant {
-  return { permissions, id, network: id.scheme === 'ip' ? parseIpNetwork(id.id) : undefined }
-}
-
-/** `address`: that of the identity, if it is one. */
-function isMeant({ id, network }: Grant, identity: Id, address: Uint8Array | undefined): boolean {
-  if (id.scheme !== identity.scheme) return false
-  return network === undefined
-    ? id.id === identity.id
-    : address !== undefined && isInNetwork(address, network)
 }
 
 function proved({ permissions }: Acl, caller: Identities): readonly Acl[] {
