@@ -16,9 +16,13 @@ const PASSED_MAX = 100
 const LEFT_MAX = 1_000
 /** Events that may wait for their watchers; above, those who lag behind most are closed. About 50 MB. */
 const WAITING_MAX = 250_000
+/** The same for the characters of their paths. */
+const WAITING_CHARS_MAX = 64 * 2 ** 20
 
 interface WaitingEvent {
   readonly firing: Firing<SessionOwner>
+  /** Of the paths of all that have waited before it. */
+  readonly charsBefore: number
   /** Once somebody was told. */
   frame: Uint8Array | undefined
 }
@@ -30,13 +34,14 @@ interface WaitingEvent {
 export class Events {
   readonly #world: Pick<CoordinatorWorld, 'clock' | 'soon'>
   readonly #scratch = new ByteWriter(256)
-  #waiting: WaitingEvent[] = []
+  readonly #waiting: WaitingEvent[] = []
   /** How many of those that wait a watcher has heard of ahead of its turn, and all the others have. */
   readonly #heard = new Map<SessionOwner, number>()
   #heardByAll = 0
   #toTell: Iterator<SessionOwner | undefined, undefined> | undefined
-  /** Who left so many of them. */
-  readonly #heldBack = new Set<SessionOwner>()
+  /** Who left so many of them, and how many waited then. */
+  readonly #heldBack = new Map<SessionOwner, number>()
+  #chars = 0
   #waitingBefore = 0
   #written = 0
   #isTurnDue = false
@@ -53,8 +58,9 @@ export class Events {
       for (const watcher of hearersOf(firing)) watcher.event(frame)
       if (this.#written < COUNTED_FROM) return
     } else {
-      this.#waiting.push({ firing, frame: undefined })
-      if (this.#waiting.length - this.#heardByAll > WAITING_MAX) this.#endLaggards()
+      this.#waiting.push({ firing, charsBefore: this.#chars, frame: undefined })
+      this.#chars += firing.path.length
+      while (this.#isTooMuch) this.#endLaggards()
     }
     this.#goOnSoon()
   }
@@ -81,7 +87,7 @@ export class Events {
     const added = this.#waiting.length - this.#waitingBefore
     this.#waitingBefore = this.#waiting.length
     if (author === undefined || added <= LEFT_MAX) return
-    this.#heldBack.add(author)
+    this.#heldBack.set(author, this.#waiting.length)
     author.holdBack(true)
   }
 
@@ -104,16 +110,15 @@ export class Events {
     this.#isTurnDue = false
     this.#written = 0
     if (this.#waiting.length === 0 || this.#isStopped) return
-    this.#toTell ??= this.#unheard()
     const endMs = this.#world.clock.monotonicMs() + TELLING_MS_MAX
-    while (this.#world.clock.monotonicMs() < endMs) {
+    this.#toTell ??= this.#unheard()
+    while (this.#toTell && this.#world.clock.monotonicMs() < endMs) {
       const { done, value } = this.#toTell.next()
       if (value) this.tell(value)
-      if (!done) continue
-      this.#allHeard()
-      return
+      if (done) this.#toTell = undefined
     }
-    this.#goOnSoon()
+    this.#dropHeard()
+    if (this.#waiting.length > 0) this.#goOnSoon()
   };
 
   /** Everybody who has not heard of an event, event by event; now and then nobody, so that somebody looks at the clock. */
@@ -130,21 +135,29 @@ export class Events {
     return !watcher.gone && (this.#heard.get(watcher) ?? 0) <= this.#heardByAll
   }
 
-  #allHeard(): void {
-    this.#waiting = []
-    this.#heard.clear()
+  /** Not only when all are told: while others go on writing, that may never be. */
+  #dropHeard(): void {
+    const count = this.#heardByAll
+    if (count === 0) return
+    this.#waiting.splice(0, count)
     this.#heardByAll = 0
-    this.#waitingBefore = 0
-    this.#toTell = undefined
-    const authors = [...this.#heldBack]
-    this.#heldBack.clear()
-    for (const author of authors) author.holdBack(false)
+    this.#waitingBefore = Math.max(0, this.#waitingBefore - count)
+    countDown(this.#heard, count)
+    for (const author of countDown(this.#heldBack, count)) author.holdBack(false)
   }
 
+  get #isTooMuch(): boolean {
+    const chars = this.#chars - this.#waiting[this.#heardByAll]!.charsBefore
+    return this.#waiting.length - this.#heardByAll > WAITING_MAX || chars > WAITING_CHARS_MAX
+  }
+
+  /** Nobody waits for the oldest event afterwards. */
   #endLaggards(): void {
     const laggards = [...hearersOf(this.#waiting[this.#heardByAll]!.firing)]
     for (const watcher of laggards)
-      if (this.#hasToHear(watcher)) watcher.overWatched(`${WAITING_MAX} events wait to be told`)
+      if (this.#hasToHear(watcher)) watcher.overWatched('too many events wait to be told')
+    this.#heardByAll++
+    this.#toTell = undefined
   }
 
   #frameOf({ type, path }: Firing<SessionOwner>): Uint8Array {
@@ -158,4 +171,14 @@ export class Events {
 function costOf({ acl, lists }: Firing<SessionOwner>): number {
   const watchers = lists.reduce((sum, list) => sum + list.size, 0)
   return watchers * acl.entries.length
+}
+
+/** Takes out those that have nothing left, and returns them. */
+function countDown(counts: Map<SessionOwner, number>, by: number): readonly SessionOwner[] {
+  const ended: SessionOwner[] = []
+  for (const [connection, count] of counts)
+    if (count > by) counts.set(connection, count - by)
+    else ended.push(connection)
+  for (const connection of ended) counts.delete(connection)
+  return ended
 }

@@ -1,0 +1,68 @@
+import { describe, expect, it } from 'vitest'
+import { AclTable } from '../../src/coordination/core/acl-table.ts'
+import { Events } from '../../src/coordination/core/serving/events.ts'
+import type { SessionOwner } from '../../src/coordination/core/serving/session-owner.ts'
+import { OPEN_ACL } from '../../src/coordination/core/wire/acl.ts'
+import { EVENT_TYPE } from '../../src/coordination/core/wire/watch-event.ts'
+
+function connection() {
+  const own = {
+    identities: [],
+    gone: false,
+    isHeldBack: false,
+    heard: 0,
+    event: () => void own.heard++,
+    holdBack(isHeld: boolean) {
+      own.isHeldBack = isHeld
+    },
+    overWatched() {
+      own.gone = true
+    },
+  }
+  return own as typeof own & SessionOwner
+}
+
+/** Watchers of whom only a few are told in a turn, and the author of so many events that those wait. */
+function crowd() {
+  let nowMs = 0
+  const due: (() => void)[] = []
+  const clock = { monotonicMs: () => nowMs++, wallMs: () => 0 }
+  const events = new Events({ clock, soon: (action) => void due.push(action) })
+  const watchers = Array.from({ length: 20 }, connection)
+  const [acl, lists] = [new AclTable().intern(OPEN_ACL), [new Set(watchers)]]
+  const write = (author: SessionOwner | undefined, count: number, path = '/a'): void => {
+    for (let i = 0; i < count; i++) events.fired({ type: EVENT_TYPE.DATA_CHANGED, path, acl, lists })
+    events.wrote(author)
+  }
+  const author = connection()
+  write(author, 2_000)
+  return { events, watchers, author, write, turn: () => due.shift()?.() }
+}
+
+describe('events that wait for their watchers', () => {
+  it('hold their author back until they are told, not until others stop writing', () => {
+    const { watchers, author, write, turn } = crowd()
+    expect(author.isHeldBack).toBe(true)
+    for (let i = 0; i < 500; i++) {
+      turn()
+      write(undefined, 1)
+    }
+    expect(author.isHeldBack).toBe(false)
+    for (let i = 0; i < 500; i++) turn()
+    expect(watchers.map(({ heard }) => heard)).toEqual(watchers.map(() => 2_500))
+  })
+
+  it('count by the length of their paths, too: who lags behind is closed', () => {
+    const { watchers, write } = crowd()
+    write(undefined, 70, '/'.padEnd(1_000_000, 'x'))
+    expect(watchers.every(({ gone }) => gone)).toBe(true)
+  })
+
+  it('are not kept beyond the bound if each watcher has heard ahead of its turn', () => {
+    const { events, watchers, author, write, turn } = crowd()
+    for (const watcher of watchers) events.tell(watcher)
+    write(undefined, 250_000)
+    turn()
+    expect([author.isHeldBack, watchers.some(({ gone }) => gone)]).toEqual([false, false])
+  })
+})
