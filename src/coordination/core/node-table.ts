@@ -234,12 +234,18 @@ export class NodeTable {
 
   /** The names of the children: int32 count, then of each an int32 length and the bytes. */
   listing(parent: number): Uint8Array {
-    const count = this.get(parent, FIELD.CHILDREN)
-    const writer = new ByteWriter(4 + count * NAME_BYTES)
-    writer.int32(count)
-    for (let id = this.get(parent, FIELD.FIRST_CHILD); id !== NOBODY; id = this.get(id, FIELD.NEXT))
-      this.#writeName(id, writer)
-    return writer.copyAndReset()
+    const first = this.get(parent, FIELD.FIRST_CHILD)
+    const parentBytes = this.get(parent, FIELD.PATH_BYTES)
+    // The root ends with its slash.
+    const nameAt = parentBytes === 1 ? 1 : parentBytes + 1
+    let bytes = 4
+    for (let id = first; id !== NOBODY; id = this.get(id, FIELD.NEXT))
+      bytes += 4 + this.get(id, FIELD.PATH_BYTES) - nameAt
+    if (bytes > LISTING_BYTES_MAX) return new Uint8Array(0)
+    const writer = new ByteWriter(bytes)
+    writer.int32(this.get(parent, FIELD.CHILDREN))
+    for (let id = first; id !== NOBODY; id = this.get(id, FIELD.NEXT)) this.#writeName(id, nameAt, writer)
+    return writer.view()
   }
 
   /** Children, their children, and so on: with a stack of its own, since a path has as many levels as fit into a packet. */
@@ -254,14 +260,12 @@ export class NodeTable {
     return count
   }
 
-  #writeName(id: number, writer: ByteWriter): void {
+  #writeName(id: number, nameAt: number, writer: ByteWriter): void {
     const start = byteOffset(this.#addresses[id]!) + HEAD_BYTES
-    const end = start + this.get(id, FIELD.PATH_BYTES)
-    const bytes = this.bytesOf(id)
-    const nameAt = bytes.lastIndexOf(SLASH, end - 1) + 1
-    assert(nameAt > start, 'a path has a slash')
-    writer.int32(end - nameAt)
-    writer.range(bytes, nameAt, end)
+    const pathBytes = this.get(id, FIELD.PATH_BYTES)
+    assert(pathBytes > nameAt, 'a path is longer than that of its parent')
+    writer.int32(pathBytes - nameAt)
+    writer.range(this.bytesOf(id), start + nameAt, start + pathBytes)
   }
 
   #nextId(): number {
@@ -308,9 +312,8 @@ export class NodeTable {
 }
 
 const NO_ADDRESS = -1
-/** As long as most names are, with their length. */
-const NAME_BYTES = 16
-const SLASH = 0x2f
+/** No client takes a longer reply, and nobody is served while it is made: a longer listing is left without a byte. */
+const LISTING_BYTES_MAX = 64 * 2 ** 20
 
 function copy(from: Uint8Array, start: number, end: number, to: Uint8Array, at: number): void {
   if (from === to) to.copyWithin(at, start, end)

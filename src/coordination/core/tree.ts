@@ -134,6 +134,11 @@ export class Tree {
     return listing
   }
 
+  /** False if the names of its children are too much for a reply. */
+  isListable(node: Node): boolean {
+    return this.listing(node).length > 0
+  }
+
   /** The nodes below, on all levels. Counted once: a few bytes ask for it, and a large tree takes long. */
   countBelow(node: Node): number {
     let count = this.#counts.get(node.id)

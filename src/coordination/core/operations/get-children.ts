@@ -32,7 +32,7 @@ export const getChildren: ReadOperation<PathWatchRequest, GetChildrenReply> & {
   partOf: 'multiRead',
   request: pathWatchRequest,
   reply: record('GetChildrenReply', { children: vector(ustring) }),
-  errors: [ERROR_CODE.NO_NODE, ERROR_CODE.NO_AUTH],
+  errors: [ERROR_CODE.BAD_ARGUMENTS, ERROR_CODE.NO_NODE, ERROR_CODE.NO_AUTH],
   read(request, tree, context, reply) {
     const node = listedNode(request, tree, context)
     if (typeof node === 'number') return node
@@ -51,6 +51,7 @@ export function listedNode(request: PathWatchRequest, tree: Tree, context: ReadC
   const node = tree.get(request.path)
   if (node === undefined) return ERROR_CODE.NO_NODE
   if (!node.acl.permits(PERMISSION.READ, context.identities)) return ERROR_CODE.NO_AUTH
+  if (!tree.isListable(node)) return ERROR_CODE.BAD_ARGUMENTS
   if (request.watch) context.watch('children', request.path)
   return node
 }

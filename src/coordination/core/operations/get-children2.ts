@@ -25,7 +25,7 @@ export const getChildren2: ReadOperation<PathWatchRequest, GetChildren2Reply> & 
   kind: 'read',
   request: pathWatchRequest,
   reply: record('GetChildren2Reply', { children: vector(ustring), stat }),
-  errors: [ERROR_CODE.NO_NODE, ERROR_CODE.NO_AUTH],
+  errors: [ERROR_CODE.BAD_ARGUMENTS, ERROR_CODE.NO_NODE, ERROR_CODE.NO_AUTH],
   read(request, tree, context, reply) {
     const node = listedNode(request, tree, context)
     if (typeof node === 'number') return node

@@ -4,6 +4,9 @@ import type { ClientMethod, ReadOptions } from './client-call.ts'
 import { READ_OPTIONS } from './client-call.ts'
 import type { ReadOperation } from './operation.ts'
 
+/** Of all paths of one reply: nobody is served while it is made. */
+const CHARS_MAX = 16 * 2 ** 20
+
 export interface GetEphemeralsRequest {
   /** Beginning of the paths wanted, as text; null, blank or `/` for all. */
   readonly prefix: string | null
@@ -27,18 +30,13 @@ export const getEphemerals: ReadOperation<GetEphemeralsRequest, GetEphemeralsRep
   kind: 'read',
   request: record('GetEphemeralsRequest', { prefix: nullableString }),
   reply: record('GetEphemeralsReply', { paths: vector(ustring) }),
-  errors: [],
+  errors: [ERROR_CODE.BAD_ARGUMENTS],
   read({ prefix }, _tree, { session }, reply) {
     const start = prefix === null || prefix.trim() === '' ? '/' : prefix
-    const at = reply.length
-    let count = 0
-    reply.int32(0)
-    for (const path of session.ephemerals) {
-      if (!path.startsWith(start)) continue
-      ustring.write(reply, path)
-      count += 1
-    }
-    reply.setInt32At(at, count)
+    const paths = [...session.ephemerals].filter((path) => path.startsWith(start))
+    if (paths.reduce((chars, path) => chars + path.length, 0) > CHARS_MAX) return ERROR_CODE.BAD_ARGUMENTS
+    reply.int32(paths.length)
+    for (const path of paths) ustring.write(reply, path)
     return ERROR_CODE.OK
   },
   client: {
