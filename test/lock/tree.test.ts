@@ -4,6 +4,7 @@ import { connect as connectCoordination } from '../../src/coordination/client/in
 import { fenceHeader, readFenceHeader } from '../../src/lock/core/index.ts'
 import { connect } from '../../src/lock/index.ts'
 import { NodeWatches } from '../../src/lock/zookeeper/node-watches.ts'
+import { ZooKeeperRecords } from '../../src/lock/zookeeper/zookeeper-records.ts'
 import { startEmbedded } from '../coordination/embedded-engine.ts'
 
 it('finds the place again whose creation was never confirmed, and holds it with its token', async () => {
@@ -30,6 +31,20 @@ it('finds the place again whose creation was never confirmed, and holds it with 
   await lease.close()
   expect((await direct.children('/fenbu/locks/lock%3Asku')).children).toEqual([])
 })
+
+it.each([-(2 ** 31), -1])(
+  'replaces no record for who read it at the version %i, to which versions wrap round',
+  async (version) => {
+    const engine = await startEmbedded()
+    onTestFinished(() => engine.stop())
+    const client = connectCoordination(engine.url)
+    onTestFinished(() => client.close())
+    const records = new ZooKeeperRecords(client)
+    await records.store('counter', 'newer', undefined)
+    expect(await records.store('counter', 'stale', String(version))).toBeUndefined()
+    expect(await records.load('counter')).toEqual({ text: 'newer', version: '0' })
+  },
+)
 
 it('begins anew, with tokens of another domain, when somebody has deleted all locks', async () => {
   const engine = await startEmbedded()

@@ -3,6 +3,8 @@ import type { KeptRecord, Records } from '../core/index.ts'
 import { unless } from './unless.ts'
 
 const ROOT = '/fenbu/records'
+/** As a condition it is none; but ZooKeeper 3.8 gives it to a node that was changed 2³² - 1 times. */
+const ANY_VERSION = -1
 
 /** One node for each record. */
 export class ZooKeeperRecords implements Records {
@@ -22,9 +24,19 @@ export class ZooKeeperRecords implements Records {
   async store(key: string, text: string, version: string | undefined): Promise<string | undefined> {
     const data = new TextEncoder().encode(text)
     if (version === undefined) return (await this.#client.ensure(pathOf(key), data)) ? '0' : undefined
-    const set = this.#client.set(pathOf(key), data, { version: Number(version) })
-    const stat = await unless('COORDINATION_NO_NODE', unless('COORDINATION_BAD_VERSION', set))
-    return stat && String(stat.version)
+    const replaced = this.#replace(pathOf(key), data, Number(version))
+    return await unless('COORDINATION_NO_NODE', unless('COORDINATION_BAD_VERSION', replaced))
+  }
+
+  /** Resolves with the new version. */
+  async #replace(path: string, data: Uint8Array, version: number): Promise<string> {
+    if (version !== ANY_VERSION) return String((await this.#client.set(path, data, { version })).version)
+    // It was -1 before exactly if it is 0 afterwards.
+    await this.#client.multi([
+      { type: 'set', path, data },
+      { type: 'check', path, version: 0 },
+    ])
+    return '0'
   }
 }
 

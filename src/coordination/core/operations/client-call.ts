@@ -139,10 +139,12 @@ export function watchOf(
 }
 
 const VERSION_MAX = 2 ** 31 - 1
+/** What comes after the highest. */
+const VERSION_MIN = -(2 ** 31)
 
 /** The version that the data of a node must have, as the protocol says it. */
 export function versionOf(path: string, version: number | undefined): number {
-  return wholeNumberOption(path, 'version', version, ANY_VERSION, ANY_VERSION, VERSION_MAX)
+  return wholeNumberOption(path, 'version', version, ANY_VERSION, VERSION_MIN, VERSION_MAX)
 }
 
 export const NO_DATA: Uint8Array = new Uint8Array(0)
