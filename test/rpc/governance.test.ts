@@ -168,9 +168,12 @@ describe('limits', () => {
     const limit = { type: 'pacing', perSecond: 20, maxWaitMs: 5_000 } as const
     const service = client.service<Shelf>('shelf', { limit })
     const startMs = performance.now()
-    await Promise.all([1, 2, 3].map(() => service.look('x')))
+    const calls = [1, 2, 3].map(() => service.look('x'))
+    // The later the last one was made, the less it has to wait.
+    const madeMs = performance.now() - startMs
+    await Promise.all(calls)
     expect(performance.now() - startMs).toBeGreaterThan(99)
-    expect(Math.max(...journeys.map(({ waitedMs }) => waitedMs))).toBeGreaterThan(90)
+    expect(Math.max(...journeys.map(({ waitedMs }) => waitedMs))).toBeGreaterThan(90 - madeMs)
   })
 
   it('of a provider refuse before arguments are decoded, typed at the caller; another instance takes the call', async () => {
