@@ -56,9 +56,9 @@ export class SqliteConnection {
     this.exec('pragma busy_timeout = 0')
   }
 
-  /** One statement; `$1` stands for the first value. */
+  /** One statement; `$1` stands for the first value, `?` for the next one. */
   query<Row>(text: string, values: readonly unknown[] = []): SqliteResult<Row> {
-    return this.run(text, values.map(bindable))
+    return this.run(text.includes('?') ? numbered(text) : text, values.map(bindable))
   }
 
   /** The same with values as drivers take them: numbers are fractions, also whole ones; others are of type `bigint`. */
@@ -112,7 +112,19 @@ function givesRows(statement: Statement): boolean {
 }
 
 /** Texts, names in quotes, and comments. */
-const QUOTED = /'(?:[^']|'')*'|"(?:[^"]|"")*"|--.*|\/\*[\s\S]*?\*\//g
+const QUOTED = /'(?:[^']|'')*'|"(?:[^"]|"")*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[\s\S]*?\*\//g
+const QUOTED_OR_PLACE = new RegExp(`${QUOTED.source}|[$?](\\d+)|(\\?)`, 'g')
+
+/** With `$1` for each place. As in SQLite, a plain `?` is the one behind the highest so far. */
+function numbered(text: string): string {
+  let highest = 0
+  return text.replace(QUOTED_OR_PLACE, (found, number?: string, plain?: string) => {
+    if (number === undefined && plain === undefined) return found
+    const place = Number(number ?? highest + 1)
+    highest = Math.max(highest, place)
+    return `$${place}`
+  })
+}
 
 /** Drivers leave out further statements without a word, and take null for a value that is missing. */
 function checkStatement(text: string, values: number): void {

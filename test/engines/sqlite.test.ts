@@ -27,6 +27,13 @@ describe('a connection to an SQLite file, whatever the driver', () => {
     expect(() => connection.query('select $1', [new Date(0)])).toThrow('SQLite takes texts, numbers')
   })
 
+  it('takes question marks for places, as SQLite counts them', async () => {
+    const connection = await opened()
+    const text = `select ? as a, '?' as [b?], ?3 as c, $2 as \`d?\`, /* ? */ ? as e`
+    expect(connection.query(text, [1, 2, 3, 4]).rows).toEqual([{ a: 1, 'b?': '?', c: 3, 'd?': 2, e: 4 }])
+    expect(() => connection.query('select ?')).toThrow('has places for 1 values, and was given 0')
+  })
+
   it('sees the columns that a table has now', async () => {
     const connection = await opened()
     connection.query('create table item (name)')

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { readFenceHeader } from '../../src/lock/core/index.ts'
 import { connect, fenced, fenceMetadata, type Lease, MemoryFence, SqlFence } from '../../src/lock/index.ts'
+import { openFileBank } from '../transaction/file-bank.ts'
 
 const token = (value: bigint, domain = 'a') => ({ domain, value })
 const refused = expect.objectContaining({ code: 'LOCK_FENCED_OFF' })
@@ -19,6 +20,19 @@ describe('a fence in memory', () => {
     expect(() => fence.check('x', token(9n, 'b'))).toThrow(refused)
     fence.forget('x')
     fence.check('x', token(1n, 'b'))
+  })
+})
+
+describe('a fence in a database', () => {
+  const fence = new SqlFence({ dialect: 'sqlite' })
+
+  it('works in a file of openSqlite', async () => {
+    const { left } = await openFileBank()
+    await left.query(fence.createTable)
+    const execute = async (text: string, values: readonly string[]) =>
+      (await left.query(text, values)).rowCount
+    for (const value of [9n, 10n, 10n]) await fence.check(execute, 'x', token(value))
+    await expect(fence.check(execute, 'x', token(9n))).rejects.toEqual(refused)
   })
 })
 

@@ -19,8 +19,8 @@ import { SqliteWriter } from './writer.ts'
 /** Statements on an SQLite file, in the manner of the package `pg`. */
 export interface SqliteClient {
   /**
-   * One statement; `$1` stands for the first value. `rowCount` is how many rows it gave, or how many it changed. Whole
-   * numbers come as `number` where that is exact, else as `bigint`.
+   * One statement; `$1` stands for the first value, `?` for the next one. `rowCount` is how many rows it gave, or how
+   * many it changed. Whole numbers come as `number` where that is exact, else as `bigint`.
    */
   // biome-ignore lint/suspicious/noExplicitAny: rows are what the statement asks for.
   query<Row = any>(text: string, values?: readonly unknown[]): Promise<SqliteResult<Row>>
