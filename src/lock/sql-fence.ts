@@ -1,5 +1,5 @@
 import { checkKnownOptions, invalidOption, oneOfOption, stringOption } from '../base/index.ts'
-import type { FencingToken } from './core/index.ts'
+import { checkToken, type FencingToken } from './core/index.ts'
 import { fencedOff } from './memory-fence.ts'
 
 /** `mysql` is MariaDB, too. */
@@ -56,11 +56,20 @@ export class SqlFence {
    * To be called in the transaction of the effect, before it; the row of the resource stays locked until that ends.
    * Throws `LOCK_FENCED_OFF` if the resource has seen a later token, or one of another domain: then roll back.
    */
-  async check(execute: ExecuteSql, resource: string, { domain, value }: FencingToken): Promise<void> {
+  async check(execute: ExecuteSql, resource: string, token: FencingToken): Promise<void> {
+    checkToken('SqlFence', token)
+    const { domain, value } = token
     let changed: number | bigint = 0
     for (const { text, values } of this.#accept)
       changed = await execute(text, values(resource, domain, String(value)))
-    if (Number(changed) !== 1) throw fencedOff(resource, { domain, value })
+    if (typeof changed !== 'number' && typeof changed !== 'bigint')
+      throw invalidOption(
+        'SqlFence',
+        'what execute gave',
+        changed,
+        'the number of rows that were changed, such as rowCount, affectedRows or changes',
+      )
+    if (Number(changed) !== 1) throw fencedOff(resource, token)
   }
 }
 

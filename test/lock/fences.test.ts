@@ -34,6 +34,22 @@ describe('a fence in a database', () => {
     for (const value of [9n, 10n, 10n]) await fence.check(execute, 'x', token(value))
     await expect(fence.check(execute, 'x', token(9n))).rejects.toEqual(refused)
   })
+
+  it('does not blame a later holder for a result that is no count', async () => {
+    const execute = async () => ({ rowCount: 1 })
+    await expect(fence.check(execute as never, 'x', token(1n))).rejects.toMatchObject({
+      code: 'OPTION_INVALID',
+      message: expect.stringContaining('rowCount'),
+    })
+  })
+
+  it('writes nothing for what is no token', async () => {
+    const execute = () => Promise.reject(new Error('nothing is to be run'))
+    for (const given of [undefined, 1n, { token: token(1n) }])
+      await expect(fence.check(execute, 'x', given as never)).rejects.toMatchObject({
+        code: 'OPTION_INVALID',
+      })
+  })
 })
 
 describe('a token', () => {

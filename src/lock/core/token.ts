@@ -18,7 +18,7 @@ export function isCovered(seen: FencingToken | undefined, token: FencingToken): 
 }
 
 /** Who has no token must not pass for one who came later: a plain `Lease` has none. */
-function checkToken(where: string, token: Partial<FencingToken> | null | undefined): void {
+export function checkToken(where: string, token: Partial<FencingToken> | null | undefined): void {
   if (typeof token?.value !== 'bigint' || typeof token.domain !== 'string')
     throw invalidOption(where, 'token', token, 'the token of a lease that has one')
 }
