@@ -4,6 +4,7 @@ import { Branch, type Work } from './branch.ts'
 import type { Database, PartLimits } from './database.ts'
 import { isConflict, TxAborted, txError } from './errors.ts'
 import type { DatabaseHandle, SessionOf } from './handle.ts'
+import { jsonOf } from './json.ts'
 import { checkNotHeld } from './nesting.ts'
 import type { Office } from './office.ts'
 import { type EventTopic, KEEP_EVENT } from './outbox.ts'
@@ -94,8 +95,7 @@ export class OpenTransaction implements Transaction, Work {
   async publish<Event>(topic: EventTopic<Event>, event: Event): Promise<void> {
     if (this.#topics.get(topic.name) !== topic)
       throw invalidOption('tx.publish', 'topic', topic.name, 'what connect() was given under topics')
-    const text = JSON.stringify(event)
-    if (text === undefined) throw invalidOption('tx.publish', 'event', event, 'what JSON can say')
+    const text = jsonOf('tx.publish', 'event', event)
     const messageId = `${this.#name}/${++this.#events}`
     const databases = [...this.#databases.values()]
     // If it can be helped, no further database has to take part for the sake of an event.

@@ -49,6 +49,17 @@ describe('the transactions of an application', () => {
     expect(() => other.transaction).toThrow(expect.objectContaining({ code: 'APP_NOT_CONNECTED' }))
   })
 
+  it('say what to do with an id that is a bigint, in an event or for a step', async () => {
+    const { app } = await openApp()
+    const order = { id: (await app.ids('order')).next() }
+    const step = app.transactions.step('note', { action: async (_: object) => {}, cancel: async () => {} })
+    const refused = { code: 'OPTION_INVALID', message: expect.stringContaining("form: 'decimal'") }
+    await expect(app.transaction((tx) => tx.publish(app.topic('moved'), order))).rejects.toMatchObject(
+      refused,
+    )
+    await expect(app.transaction((tx) => tx.call(step, order))).rejects.toMatchObject(refused)
+  })
+
   it('carry a step through a call, a message and another call, and so its undoing', async () => {
     const { app, right, balances } = await openApp()
     interface Account {

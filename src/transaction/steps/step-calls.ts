@@ -1,7 +1,8 @@
-import { invalidOption, shownError } from '../../base/index.ts'
+import { shownError } from '../../base/index.ts'
 import type { Decision, SagaStep } from '../core/index.ts'
 import type { Revocation } from '../database.ts'
 import { txError } from '../errors.ts'
+import { jsonOf } from '../json.ts'
 import type { SagaLog } from '../saga-log.ts'
 import type { Actions } from './actions.ts'
 import type { Step } from './step.ts'
@@ -47,8 +48,7 @@ export class StepCalls {
   ): Promise<Result> {
     this.#underWay++
     try {
-      const text = JSON.stringify(input)
-      if (text === undefined) throw invalidOption('tx.call', 'input', input, 'what JSON can say')
+      const text = jsonOf('tx.call', 'input', input)
       this.#checkThatItGoesOn()
       const number = this.#steps.length + 1
       this.#steps.push({ number, name, input: text, hasConfirm: functions.confirm !== undefined, ...traits })
