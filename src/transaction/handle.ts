@@ -81,6 +81,8 @@ export function databaseOf(name: string, handle: DatabaseHandle): Database {
       receipts: new Receipts(postgresReceipts),
       open: () => kyselySession(handle),
     }
+  // They look like what is wanted: a single client of either driver, and a pool of mysql2 that takes callbacks.
+  if ('connection' in handle || 'promise' in handle) throw noDatabase(name, handle)
   if ('getConnection' in handle && typeof handle.getConnection === 'function')
     return {
       name,
