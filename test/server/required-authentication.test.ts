@@ -79,3 +79,9 @@ it.each([[[]], [['alice:secret']], [true]])(
     })
   },
 )
+
+it('a password as superDigest is refused, and not shown', async () => {
+  const error = await started({ coordination: { superDigest: 'root:secret' } }).catch((thrown) => thrown)
+  expect(error).toMatchObject({ code: 'OPTION_INVALID', message: expect.stringContaining('openssl') })
+  expect(error.message).not.toContain('secret')
+})

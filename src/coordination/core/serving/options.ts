@@ -1,10 +1,4 @@
-import {
-  checkKnownOptions,
-  invalidOption,
-  optionError,
-  stringOption,
-  wholeNumberOption,
-} from '../../../base/index.ts'
+import { checkKnownOptions, invalidOption, optionError, wholeNumberOption } from '../../../base/index.ts'
 
 export interface CoordinationServerOptions {
   /**
@@ -97,19 +91,33 @@ export function resolveServerOptions(options: CoordinationServerOptions = {}): R
     maxSessions: number('maxSessions', 1),
     maxTreeBytes: number('maxTreeBytes', 1, Number.MAX_SAFE_INTEGER),
     reapIntervalMs: number('reapIntervalMs', 10),
-    superDigest: stringOption(where, 'superDigest', options.superDigest, d.superDigest),
+    superDigest: options.superDigest === undefined ? d.superDigest : superUser(options.superDigest),
     requireAuth: options.requireAuth === undefined ? d.requireAuth : users(options.requireAuth),
     fourLetterWords: words(options.fourLetterWords ?? d.fourLetterWords),
   }
 }
 
-/** An empty list would let everybody in. What was given is not shown: it may be a password. */
+/** An empty list would let everybody in. */
 function users(given: readonly string[]): readonly string[] {
-  const isUser = (user: string): boolean => /^[^:]+:[A-Za-z0-9+/]{27}=$/.test(user)
   if (Array.isArray(given) && given.length > 0 && given.every(isUser)) return [...given]
-  throw optionError(
+  throw noUser('requireAuth takes a list of one or more')
+}
+
+/** A password in the place of the hash would match nobody, which shows only on the day when that user is needed. */
+function superUser(given: string): string {
+  if (isUser(given)) return given
+  throw noUser('superDigest takes')
+}
+
+function isUser(user: string): boolean {
+  return /^[^:]+:[A-Za-z0-9+/]{27}=$/.test(user)
+}
+
+/** What was given is not shown: it may be a password. */
+function noUser(what: string): Error {
+  return optionError(
     'OPTION_INVALID',
-    'coordination server: requireAuth takes a list of one or more user:hash; ' +
+    `coordination server: ${what} user:hash; ` +
       'the hash is what this prints: printf user:password | openssl sha1 -binary | base64',
   )
 }
