@@ -1,4 +1,4 @@
-import { checkKnownOptions, invalidOption } from '../base/index.ts'
+import { checkKnownOptions, invalidOption, optionError } from '../base/index.ts'
 import { canServeAs, engineError, schemeOf } from '../engines/index.ts'
 import type { FencedLease, Lease, LeaseOf, LocksTarget } from '../lock/index.ts'
 
@@ -39,7 +39,13 @@ export interface ResolvedTargets {
 }
 
 /** What connect() takes in later versions; naming it now deserves a better answer than "unknown option". */
-const LATER: ReadonlySet<string> = new Set(['kv', 'session', 'id', 'transaction'])
+const LATER: ReadonlySet<string> = new Set(['kv', 'session'])
+
+/** What an application has, though not by a URL in this place. */
+const ELSEWHERE: readonly (readonly [name: RegExp, where: string])[] = [
+  [/^ids?$/, 'app.ids uses the engine of lock, and connect() of fenbu/id takes any other'],
+  [/^transactions?$/, 'write connect(URL, { transactions: { log, databases } })'],
+]
 
 export function resolveTargets(given: string | ConnectTargets): ResolvedTargets {
   if (typeof given === 'string') return standingBehindAll(given)
@@ -51,6 +57,7 @@ export function resolveTargets(given: string | ConnectTargets): ResolvedTargets 
       'a URL, or an object such as { coordination: URL }',
     )
   refuseLater(given)
+  refuseMisplaced(given)
   checkKnownOptions('connect', given, ['coordination', 'registry', 'lock', 'mq'])
   const { coordination, lock = coordination, mq } = given
   const registry = given.registry ?? coordination ?? (mq && NOWHERE)
@@ -100,4 +107,11 @@ function refuseLater(given: object): void {
       'ENGINE_NOT_AVAILABLE',
       `connect: this version of fenbu has no ${later}; it takes { coordination: URL, registry: URL, lock: URL, mq: URL }`,
     )
+}
+
+function refuseMisplaced(given: object): void {
+  for (const key of Object.keys(given))
+    for (const [name, where] of ELSEWHERE)
+      if (name.test(key))
+        throw optionError('OPTION_UNKNOWN', `connect: ${key} is not among the URLs; ${where}`)
 }

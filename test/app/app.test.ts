@@ -318,6 +318,14 @@ describe('an application', () => {
     await expect(connect(to)).rejects.toMatchObject({ code })
   })
 
+  it.each([
+    ['id', 'fenbu/id'],
+    ['transaction', '{ transactions: { log, databases } }'],
+    ['transactions', '{ transactions: { log, databases } }'],
+  ])('says where %s belongs, which is not among the URLs', async (name, where) => {
+    await expect(connect({ registry: 'static:', [name]: 'sqlite:a.db' })).rejects.toThrow(where)
+  })
+
   it('refuses options that it does not have', async () => {
     await expect(connect('static:', { nmae: 'shop' } as ConnectOptions)).rejects.toMatchObject({
       code: 'OPTION_UNKNOWN',
