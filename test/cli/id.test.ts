@@ -39,6 +39,14 @@ describe('fenbu id', () => {
     expect(Math.abs(timeMs - Date.now())).toBeLessThan(600_000)
   })
 
+  it('gives no UUID to who names an engine and forgets the scheme', async () => {
+    expect(await fenbu('id', 'next', '--name', 'order', '--engine', server.url)).toMatchObject({
+      exitCode: EXIT.USAGE,
+      stdout: '',
+      stderr: expect.stringContaining('--engine needs --scheme'),
+    })
+  })
+
   it('says what is missing or wrong', async () => {
     expect(await fenbu('id', 'next', '--scheme', 'strict')).toMatchObject({
       exitCode: EXIT.USAGE,

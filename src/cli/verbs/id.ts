@@ -19,6 +19,8 @@ interface NextFlags extends TlsFlags, LayoutFlags {
 
 const WITHOUT_ENGINE = ['uuidv7', 'uuidv4', 'objectid']
 const WITH_ENGINE = ['snowflake', 'segment', 'strict']
+/** Who gives one of these options does not expect the UUID that comes by default. */
+const OF_NUMBERS = ['engine', 'name', 'form', 'layout']
 
 const EXAMPLES = `
 Examples:
@@ -55,8 +57,12 @@ function nextCommand(): Command {
   return withTlsFlags(verb, 'authority that signed the certificate of the engine').action(printNext)
 }
 
-async function printNext(flags: NextFlags): Promise<void> {
+async function printNext(flags: NextFlags, command: Command): Promise<void> {
   const { scheme, count, engine } = flags
+  const isGiven = (name: string): boolean => command.getOptionValueSource(name) === 'cli'
+  const unused = isGiven('scheme') ? undefined : OF_NUMBERS.find(isGiven)
+  if (unused !== undefined)
+    throw cliError('CLI_ARGUMENT_INVALID', `--${unused} needs --scheme with one of ${WITH_ENGINE.join(', ')}`)
   const { objectId, uuidV4, uuidV7 } = await import('../../id/index.ts')
   const local = { uuidv7: uuidV7, uuidv4: uuidV4, objectid: objectId }[scheme]
   if (local) {
