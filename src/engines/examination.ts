@@ -43,6 +43,7 @@ const EXAMINERS: Readonly<Record<string, Examiner>> = {
   postgres: examinePostgres,
   postgresql: examinePostgres,
   mysql: examineMysql,
+  mariadb: examineMysql,
 }
 const SCHEME = /^([a-z]+):\/\//i
 

@@ -45,6 +45,11 @@ describe('fenbu doctor', () => {
     expect(stdout + stderr).not.toContain('secret')
   })
 
+  it('asks MariaDB also by the URL that ids take for it', async () => {
+    const { stdout } = await fenbu('doctor', 'mariadb://127.0.0.1:1/shop')
+    expect(stdout).toContain('ECONNREFUSED')
+  })
+
   it('looks into SQLite files, and makes none', async () => {
     const { left, right, log } = await openFileBank()
     await right.query('create virtual table words using fts5 (word)')
