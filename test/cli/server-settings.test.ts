@@ -81,6 +81,7 @@ describe('a server takes its options', () => {
     [['port'], 'no object'],
     [{ port: 'many' }, 'port in'],
     [{ insecure: 'perhaps' }, 'write true or false'],
+    [{ address: '10.0.0.4:7430', host: '0.0.0.0' }, 'add --cluster'],
   ])('and refuses the file %j with what is wrong', async (settings, text) => {
     const { file } = await settingsFile(settings)
     const { exitCode, stderr } = await fenbu('server', '--config', file)

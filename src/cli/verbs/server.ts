@@ -187,7 +187,11 @@ async function mqOptions(flags: ServerFlags): Promise<MqServerOptions | undefine
 
 function clusterOptions(flags: ServerFlags): ClusterOptions | undefined {
   const { cluster, address, clusterSecretFile: file, clusterCertificateName: certificateName } = flags
-  if (cluster === undefined) return undefined
+  if (cluster === undefined) {
+    // Its folder would be that of a server that stands alone, which no cluster takes in.
+    if ((address ?? file ?? certificateName) === undefined) return undefined
+    throw cliError('CLI_ARGUMENT_INVALID', '--address and --cluster-… are for a member: add --cluster')
+  }
   return {
     members: cluster.split(','),
     onProblem: (problem) => process.stderr.write(`fenbu server: ${problem}\n`),
