@@ -17,6 +17,7 @@ export function revocable<Client extends object>(
 ): Client {
   return new Proxy(client, {
     get(target, name) {
+      if (name === 'release') return keep
       const member: unknown = Reflect.get(target, name)
       if (typeof member !== 'function' || !SENDING.has(name)) return member
       return (...values: unknown[]) => {
@@ -30,6 +31,9 @@ export function revocable<Client extends object>(
     },
   })
 }
+
+/** Given back by habit, it would be lent to others within the transaction, and what they write would be rolled back with it. */
+function keep(): void {}
 
 /** In the way in which the answer was expected. For a cursor or a stream, that is no promise. */
 function refuse(error: Error, values: readonly unknown[]): Promise<never> | undefined {

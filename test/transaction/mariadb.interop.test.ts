@@ -221,6 +221,21 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
     expect(await balances()).toEqual([100, 100])
   })
 
+  it('keeps its connections although the function releases them, and rolls back nothing of others', async () => {
+    const { transactions, left, right, balances } = await openAccounts()
+    const run = transactions.run(async (tx) => {
+      await addLeft(tx, left, -10)
+      await addRight(tx, right, 10)
+      for (const lent of [await tx.use(left), await tx.use(right)]) (lent as pg.PoolClient).release()
+      await left.query('create table note (text text)')
+      await right.query('create table note (text text)')
+      throw new Error('sold out')
+    })
+    await expect(run).rejects.toThrow('sold out')
+    expect(await balances()).toEqual([100, 100])
+    await Promise.all([left.query('select * from note'), right.query('select * from note')])
+  })
+
   it('leaves neither the pool nor its function waiting for a statement when its time is over', async () => {
     const right = mysql.createPool({ uri: mariadb.url, connectionLimit: 1 })
     onTestFinished(() => right.end())
