@@ -1,4 +1,5 @@
-import { resolve } from 'node:path'
+import { existsSync } from 'node:fs'
+import { dirname, resolve } from 'node:path'
 import { shown } from '../base/index.ts'
 import { loadDriver } from './driver.ts'
 import { engineError } from './errors.ts'
@@ -169,6 +170,12 @@ export async function sqliteOf(
   driver?: SqliteDriver,
 ): Promise<{ readonly path: string; connect(): SqliteConnection }> {
   const path = sqlitePathOf(url)
+  // Drivers say no more than that they cannot open it.
+  if (!existsSync(dirname(path)))
+    throw engineError(
+      'ENGINE_URL_INVALID',
+      `${shown(url)}: there is no folder ${dirname(path)}; make it first`,
+    )
   const Driver = driver ?? driverOfNode() ?? (await loadDriver(DRIVER, () => import('libsql'))).default
   return { path, connect: () => new SqliteConnection(Driver, path) }
 }

@@ -34,6 +34,13 @@ describe('a connection to an SQLite file, whatever the driver', () => {
     expect(() => connection.query('select ?')).toThrow('has places for 1 values, and was given 0')
   })
 
+  it('names the folder that is missing', async () => {
+    await expect(sqliteOf('sqlite:/nowhere/orders.db')).rejects.toMatchObject({
+      code: 'ENGINE_URL_INVALID',
+      message: expect.stringContaining('no folder /nowhere'),
+    })
+  })
+
   it('sees the columns that a table has now', async () => {
     const connection = await opened()
     connection.query('create table item (name)')

@@ -27,6 +27,8 @@ describe('an SQLite file', () => {
 
   test('that cannot be opened gives a typed error', async () => {
     const opening = sourcesOn(`sqlite:${folder}/nowhere/ids.db`).snowflakes('order')
-    await expect(opening).rejects.toMatchObject({ code: 'ID_SOURCE_FAILED' })
+    await expect(opening).rejects.toMatchObject({ code: 'ENGINE_URL_INVALID' })
+    const ofFolder = sourcesOn(`sqlite:${folder}`).snowflakes('order')
+    await expect(ofFolder).rejects.toMatchObject({ code: 'ID_SOURCE_FAILED' })
   })
 })
