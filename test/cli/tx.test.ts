@@ -24,6 +24,12 @@ describe('fenbu tx', () => {
     expect(stderr).not.toContain('secret')
   })
 
+  it('says what a log can be, instead of asking a PostgreSQL that nobody named', async () => {
+    const { left } = await openFileBank()
+    const ended = await fenbu('tx', 'list', '--log', 'decisions.db', '--database', `left=sqlite:${left.path}`)
+    expect(ended).toMatchObject({ exitCode: EXIT.USAGE, stderr: expect.stringContaining('sqlite:FILE') })
+  })
+
   it('does not take two repairs and leave one of them out', async () => {
     const { left, right } = await openFileBank()
     const where = ['--log', `sqlite:${left.path}`, '--database', `stock=sqlite:${right.path}`]

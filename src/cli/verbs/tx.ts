@@ -293,6 +293,12 @@ async function withLog(flags: Flags, use: (log: Targets['log']) => Promise<void>
       'CLI_ARGUMENT_INVALID',
       '--tls-… and --credentials-file are for a log at fenbu:// or zookeeper://; a database takes both in its URL',
     )
+  // The driver of PostgreSQL would take any text, and speak to a host of its own choice.
+  if (!/^(postgres|postgresql|sqlite):/.test(log))
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      '--log: write postgres://HOST/DATABASE, sqlite:FILE, fenbu://HOSTS/PATH or zookeeper://HOSTS/PATH',
+    )
   await checkFile(log)
   await use(log)
 }
