@@ -6,7 +6,7 @@ import type { TransactionsOptions } from './options.ts'
 import { withSession } from './session.ts'
 
 /** No database has such a name. */
-const LOG = ':log'
+export const LOG = ':log'
 
 /**
  * What a process can reach, as the log keeps it with an office: each database as `NAME` and as `NAME@IDENTITY`. Only who

@@ -4,7 +4,7 @@ import type { Database, Held } from './database.ts'
 import { databasesOf } from './databases.ts'
 import type { DecisionView, Holder } from './decisions.ts'
 import { txError } from './errors.ts'
-import { checkIdentities, missingNames, reachOf } from './identities.ts'
+import { checkIdentities, LOG, missingNames, reachOf } from './identities.ts'
 import { viewDecisions } from './open-decisions.ts'
 import type { TransactionsOptions } from './options.ts'
 import type { WaitingSaga } from './saga-log.ts'
@@ -79,6 +79,18 @@ export async function listInDoubt({ log, databases }: Targets): Promise<readonly
         return { gid, ...each, forgotten: forgotten.get(gid) ?? [], ...stepsOf(saga), ...state }
       })
       .sort((a, b) => (a.sinceMs ?? 0) - (b.sinceMs ?? 0))
+  } finally {
+    await view.close()
+  }
+}
+
+/** The names of the other databases of all who may have left something: `listInDoubt` does not see what those have promised. */
+export async function databasesLeftOut({ log, databases }: Targets): Promise<readonly string[]> {
+  const view = await viewDecisions(log)
+  try {
+    const holders = await view.holders([])
+    const names = new Set(holders.filter(({ isFinished }) => !isFinished).flatMap(missingNames))
+    return [...names].filter((name) => name !== LOG && !Object.hasOwn(databases, name))
   } finally {
     await view.close()
   }

@@ -4,6 +4,7 @@ export { type TransactionErrorCode, TX_ERRORS, TxAborted, TxOutcomeUnknown } fro
 export type { DatabaseHandle, KyselyInstance, MysqlPool, PostgresPool, SessionOf } from './handle.ts'
 export {
   commitUnknown,
+  databasesLeftOut,
   endCalledPart,
   forgetDatabase,
   forgetSteps,

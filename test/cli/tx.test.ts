@@ -30,6 +30,16 @@ describe('fenbu tx', () => {
     expect(ended).toMatchObject({ exitCode: EXIT.USAGE, stderr: expect.stringContaining('sqlite:FILE') })
   })
 
+  it('names the databases that it has not looked at, as when a name is misspelled', async () => {
+    const { left, right, log, start } = await openFileBank()
+    await start()
+    const given = ['--log', log, '--database', `left=sqlite:${left.path}`, '--database']
+    const told = async (name: string) =>
+      (await fenbu('tx', 'list', ...given, `${name}=sqlite:${right.path}`)).stderr
+    expect(await told('rihgt')).toContain('the log also knows right:')
+    expect(await told('right')).toBe('')
+  })
+
   it('does not take two repairs and leave one of them out', async () => {
     const { left, right } = await openFileBank()
     const where = ['--log', `sqlite:${left.path}`, '--database', `stock=sqlite:${right.path}`]

@@ -122,10 +122,15 @@ function collect(value: string, before: readonly string[] = []): readonly string
 }
 
 async function list(targets: Targets, { json }: Flags): Promise<void> {
-  const { listInDoubt } = await import('../../transaction/index.ts')
+  const { databasesLeftOut, listInDoubt } = await import('../../transaction/index.ts')
   const found = await listInDoubt(targets)
   if (json) process.stdout.write(`${JSON.stringify(found, undefined, 2)}\n`)
   else process.stdout.write(formatTable(COLUMNS, found.map(row), process.stdout.isTTY === true))
+  const others = await databasesLeftOut(targets)
+  if (others.length > 0)
+    process.stderr.write(
+      `the log also knows ${others.join()}: give each with --database to see what waits there\n`,
+    )
 }
 
 function row(found: InDoubt): readonly string[] {
