@@ -20,7 +20,11 @@ interface ConnectionProvider {
 }
 
 interface KyselySession extends KyselyInstance {
-  getExecutor(): ConnectionProvider & { withConnectionProvider(provider: ConnectionProvider): unknown }
+  getExecutor(): ConnectionProvider & {
+    withConnectionProvider(provider: ConnectionProvider): unknown
+    withoutPlugins(): unknown
+  }
+  withoutPlugins(): unknown
   executeQuery(query: object): Promise<{ readonly rows: readonly unknown[] }>
 }
 
@@ -71,17 +75,22 @@ export function kyselySession(kysely: KyselyInstance): Promise<Session> {
  * A Kysely that asks the session for its connection each time, as does all that is derived from it. A plugin would not
  * see what was compiled before. The executor that is changed here was made for this session alone.
  */
-function revocableKysely(session: KyselySession, revocation: Revocation): Promise<unknown> {
+function revocableKysely(session: KyselySession, revocation: Revocation): unknown {
   const executor = session.getExecutor()
+  const unlessRevoked = (action: () => Promise<unknown>): Promise<unknown> => {
+    const error = revocation()
+    return error ? Promise.reject(error) : action()
+  }
+  // Before Kysely says that the connection is released, and again when the statement has waited for its turn.
   const asking = executor.withConnectionProvider({
     provideConnection: (consumer) =>
-      executor.provideConnection((connection) => {
-        const error = revocation()
-        return error ? Promise.reject(error) : consumer(connection)
-      }),
+      unlessRevoked(() =>
+        executor.provideConnection((connection) => unlessRevoked(() => consumer(connection))),
+      ),
   })
-  executor.withConnectionProvider = () => asking
-  return session.connection().execute(async (kysely) => kysely)
+  // A way to a Kysely with that executor; its plugins stay. By `connection()` it would wait for itself from 0.28.21 on.
+  executor.withoutPlugins = () => asking
+  return session.withoutPlugins()
 }
 
 /** What `CompiledQuery.raw` of Kysely makes. */
