@@ -35,6 +35,7 @@ test.each<[IdForm, unknown]>([
   ['decimal', '12x'],
   ['decimal', '99999999999999999999'],
   ['decimal', ''],
+  ['decimal', 2 ** 60],
   ['base32', '0000000000000'.slice(1)],
   ['base32', 'zzzzzzzzzzzzz'],
   ['base32', '000000000000u'],

@@ -45,10 +45,11 @@ function readBigInt(id: bigint): Halves {
 }
 
 function readDecimal(id: string): Halves {
-  if (!/^\d{1,20}$/.test(id))
+  // A number would pass for its digits, the last of which it has lost.
+  if (typeof id !== 'string' || !/^\d{1,20}$/.test(id))
     throw idError(
       'ID_INVALID',
-      `${JSON.stringify(String(id).slice(0, 40))} is no id: it has up to 20 decimal digits`,
+      `${JSON.stringify(String(id).slice(0, 40))} is no id: it is a text of up to 20 decimal digits`,
     )
   return readBigInt(BigInt(id))
 }
