@@ -169,7 +169,7 @@ function coordinationOptions(flags: ServerFlags): CoordinationServerOptions {
   const { tickMs, words, maxTreeBytes, superDigest, requireAuth } = flags
   return {
     tickMs,
-    ...(words !== undefined && { fourLetterWords: words.split(',') }),
+    ...(words !== undefined && { fourLetterWords: words.split(/\s*,\s*/) }),
     ...(maxTreeBytes !== undefined && { maxTreeBytes }),
     ...(superDigest !== undefined && { superDigest }),
     ...(requireAuth !== undefined && { requireAuth: requireAuth.split(',') }),

@@ -270,7 +270,8 @@ async function withPools(flags: Flags, action: (targets: Targets) => Promise<voi
   const closing: (() => Promise<void>)[] = []
   try {
     for (const each of flags.database) {
-      const [, name, url] = /^([\w-]+)=((?:(?:postgres(?:ql)?|mysql):\/\/|sqlite:).+)$/.exec(each) ?? []
+      const [, name, url] =
+        /^([\w-]+)=((?:(?:postgres(?:ql)?|mysql|mariadb):\/\/|sqlite:).+)$/.exec(each) ?? []
       if (name === undefined || url === undefined || Object.hasOwn(databases, name))
         throw cliError(
           'CLI_ARGUMENT_INVALID',
@@ -318,7 +319,7 @@ async function openDatabase(
     const file = await openSqlite(url)
     return { handle: file, close: () => file.close() }
   }
-  const pool = await (url.startsWith('mysql:') ? openMysqlPool(url) : openPostgresPool(url))
+  const pool = await (url.startsWith('postgres') ? openPostgresPool(url) : openMysqlPool(url))
   return { handle: pool, close: () => pool.end() }
 }
 
