@@ -4,7 +4,12 @@ import { mariadbDialect } from './mariadb/mariadb-dialect.ts'
 import { mariadbSession } from './mariadb/mariadb-session.ts'
 import { mariadbReceipts } from './mariadb/receipts.ts'
 import { postgresDialect } from './postgres/postgres-dialect.ts'
-import { kyselySession, type PoolClient, postgresSession } from './postgres/postgres-sessions.ts'
+import {
+  isOverPostgres,
+  kyselySession,
+  type PoolClient,
+  postgresSession,
+} from './postgres/postgres-sessions.ts'
 import { postgresReceipts } from './postgres/receipts.ts'
 import { Receipts } from './receipts.ts'
 import { sqliteReceipts } from './sqlite/receipts.ts'
@@ -74,14 +79,14 @@ export function databaseOf(name: string, handle: DatabaseHandle): Database {
       receipts: new Receipts(sqliteReceipts),
       open: async () => sqliteSession(handle),
     }
-  if ('connection' in handle && typeof handle.connection === 'function')
+  if ('connection' in handle && typeof handle.connection === 'function' && isOverPostgres(handle))
     return {
       name,
       dialect: postgresDialect,
       receipts: new Receipts(postgresReceipts),
       open: () => kyselySession(handle),
     }
-  // They look like what is wanted: a single client of either driver, and a pool of mysql2 that takes callbacks.
+  // They look like what is wanted: a single client of either driver, a pool of mysql2 that takes callbacks, another Kysely.
   if ('connection' in handle || 'promise' in handle) throw noDatabase(name, handle)
   if ('getConnection' in handle && typeof handle.getConnection === 'function')
     return {

@@ -204,6 +204,15 @@ describe('a transaction over two PostgreSQL databases', () => {
     expect([await limit(), await limit()]).toEqual(['50s', '50s'])
   })
 
+  it('refuses a Kysely over MySQL, and says what it takes', async () => {
+    const { urls, left } = await server.open()
+    const { Kysely, MysqlDialect } = (await clientOfOthers('kysely')) as KyselyPackage
+    const right = new Kysely({ dialect: new MysqlDialect({}) })
+    await expect(connect({ log: urls.left, databases: { left, right } })).rejects.toThrow(
+      'Kysely over PostgreSQL',
+    )
+  })
+
   it.each([undefined, 'right'] as const)('takes Kysely beside a pool; last agent: %s', async (lastAgent) => {
     const bank = await server.open()
     const { Kysely, PostgresDialect } = (await clientOfOthers('kysely')) as KyselyPackage
@@ -523,6 +532,7 @@ describe('a transaction over two PostgreSQL databases', () => {
 interface KyselyPackage {
   readonly Kysely: new (options: { readonly dialect: unknown }) => Kysely
   readonly PostgresDialect: new (options: { readonly pool: pg.Pool }) => unknown
+  readonly MysqlDialect: new (options: object) => unknown
 }
 
 interface Kysely {

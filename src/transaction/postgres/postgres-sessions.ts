@@ -21,6 +21,7 @@ interface ConnectionProvider {
 
 interface KyselySession extends KyselyInstance {
   getExecutor(): ConnectionProvider & {
+    readonly adapter: { readonly supportsReturning: boolean; readonly supportsTransactionalDdl: boolean }
     withConnectionProvider(provider: ConnectionProvider): unknown
     withoutPlugins(): unknown
   }
@@ -43,6 +44,12 @@ export function postgresSession(client: PoolClient): PostgresSession {
       client.off('error', heard)
     },
   }
+}
+
+/** Of the dialects of Kysely only that one can do both. */
+export function isOverPostgres(kysely: KyselyInstance): boolean {
+  const { adapter } = (kysely as KyselySession).getExecutor()
+  return adapter.supportsReturning && adapter.supportsTransactionalDdl
 }
 
 /** Kysely lends a connection for as long as a callback runs. */
