@@ -12,7 +12,7 @@ import { startPostgres } from './transaction/postgres.js'
 export const title = 'Transactions over two databases'
 
 /** By count: what is called once for each transfer is compiled after thousands of them, however long they take. */
-const FULL = { warmUp: { 1: 3_000, 16: 12_000 }, rounds: 24, roundMs: 250 }
+const FULL = { warmUp: { 1: 3_000, 16: 12_000 }, rounds: 40, roundMs: 200 }
 const QUICK = { warmUp: { 1: 1, 16: 1 }, rounds: 1, roundMs: 100 }
 const AT_A_TIME = [1, 16]
 /** Nobody has accounts of another: two who take the same ones in both databases at a time may wait for each other for ever. */
