@@ -73,7 +73,9 @@ async function launch(configFile: string, folder: string, port: number): Promise
   const main = 'org.apache.zookeeper.server.quorum.QuorumPeerMain'
   // Processes are killed here, and never machines: a sync for each write would only take time.
   const unsynced = '-Dzookeeper.forceSync=no'
-  const java = ['/usr/bin/java', '-Xmx512m', unsynced, '-cp', CLASSPATH, main, configFile]
+  // It does not live long enough for the second compiler to pay.
+  const frugal = ['-Xmx512m', '-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC']
+  const java = ['/usr/bin/java', ...frugal, unsynced, '-cp', CLASSPATH, main, configFile]
   // It must not outlive a test run that is killed.
   const child = spawn('/usr/bin/setpriv', ['--pdeathsig', 'KILL', ...java], {
     cwd: folder,
