@@ -328,7 +328,9 @@ export class Office {
     open.hasEnded = true
     const branches = [...open.branches.values()]
     if (end.type !== 'committed') for (const branch of branches) void branch.letGo()
-    void Promise.all(branches.map(({ over }) => over)).then(() => this.#open.delete(id))
+    let left = branches.length
+    if (left === 0) this.#open.delete(id)
+    for (const { over } of branches) void over.then(() => --left === 0 && this.#open.delete(id))
     const isUncertain =
       end.type === 'aborted' && (this.#writer.isUncertain(id) || this.#agentWriter?.isUncertain(id))
     open.end(isUncertain ? { type: 'unknown', reason: end.reason } : end)

@@ -89,7 +89,7 @@ export class OpenTransaction implements Transaction, Work {
       return Promise.reject(
         invalidOption('tx.use', 'database', handle, 'what connect() was given under databases'),
       )
-    return this.branch(database).then((branch) => branch.handle as SessionOf<Handle>)
+    return this.#ofBranch(database, (branch) => branch.handle as SessionOf<Handle>)
   }
 
   async publish<Event>(topic: EventTopic<Event>, event: Event): Promise<void> {
@@ -112,13 +112,17 @@ export class OpenTransaction implements Transaction, Work {
 
   /** The part in a database, which begins when it is first asked for. */
   branch(database: Database): Promise<Branch> {
+    return this.#ofBranch(database, (branch) => branch)
+  }
+
+  #ofBranch<Wanted>(database: Database, take: (branch: Branch) => Wanted): Promise<Wanted> {
     return new Promise((resolve, reject) => {
       const refuse = (): void =>
         reject(txError('TX_OVER', `${this.gid} ended before it got ${database.name}`))
       if (!this.isWorking) return refuse()
       const branch = this.branches.get(database.name) ?? this.#begin(database)
       if (this.#begun.length < this.branches.size) this.#waiting.push(refuse)
-      branch.then(resolve, reject)
+      branch.then((begun) => resolve(take(begun)), reject)
     })
   }
 

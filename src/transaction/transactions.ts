@@ -108,8 +108,15 @@ export class Transactions implements AsyncClosable {
    */
   run<Result>(work: Work<Result>): Promise<Result>
   run<Result>(options: RunOptions, work: Work<Result>): Promise<Result>
-  async run<Result>(...given: [Work<Result>] | [RunOptions, Work<Result>]): Promise<Result> {
-    const [options, work] = given.length === 1 ? [{}, given[0]] : given
+  run<Result>(...given: [Work<Result>] | [RunOptions, Work<Result>]): Promise<Result> {
+    try {
+      return given.length === 1 ? this.#joinOrStart({}, given[0]) : this.#joinOrStart(...given)
+    } catch (error) {
+      return Promise.reject(error)
+    }
+  }
+
+  #joinOrStart<Result>(options: RunOptions, work: Work<Result>): Promise<Result> {
     checkFunction('run', 'its last argument', work)
     const { key, request, independent } = checkRunOptions(options)
     const outer = independent ? undefined : transactionToJoin(this, this.#databases, key)
@@ -305,7 +312,12 @@ export class Transactions implements AsyncClosable {
       this.#steps,
       this.#options,
     )
-    const result = await this.#work(work, transaction, office, begun)
+    let result: Result
+    try {
+      result = await this.#work(work, transaction, office, begun)
+    } catch (error) {
+      throw await this.#abandon(transaction, office, error)
+    }
     office.commit(begun.id)
     const end = await this.#endOf(begun, office)
     if (end.type !== 'committed')
@@ -331,29 +343,30 @@ export class Transactions implements AsyncClosable {
   }
 
   /** Ends when the function does, or when it has taken too long. */
-  async #work<Result>(
+  #work<Result>(
     work: (tx: OpenTransaction) => Promise<Result>,
     transaction: OpenTransaction,
     office: Office,
     begun: Begun,
   ): Promise<Result> {
-    try {
-      return await new Promise<Result>((resolve, reject) => {
-        let isWorking = true
-        // To make an error takes longer than all else that is done here.
-        void begun.ended.then((end) => isWorking && reject(errorOf(begun, end, [], office)))
-        enclose(this, transaction, () => transaction.perform(work)).then((result) => {
-          isWorking = false
-          resolve(result)
-        }, reject)
-      })
-    } catch (error) {
-      office.abort(begun.id)
-      // If it is the time that is over, the function may still be at work.
-      if (transaction.isOver) await this.#settled(transaction)
-      else transaction.cutOff()
-      throw (await lossOfSteps(transaction, office)) ?? this.#explained(error, transaction)
-    }
+    return new Promise((resolve, reject) => {
+      let isWorking = true
+      // To make an error takes longer than all else that is done here.
+      void begun.ended.then((end) => isWorking && reject(errorOf(begun, end, [], office)))
+      enclose(this, transaction, () => transaction.perform(work)).then((result) => {
+        isWorking = false
+        resolve(result)
+      }, reject)
+    })
+  }
+
+  /** Rolls back what has failed at its work, and resolves with what its caller is told. */
+  async #abandon(transaction: OpenTransaction, office: Office, error: unknown): Promise<unknown> {
+    office.abort(transaction.gid)
+    // If it is the time that is over, the function may still be at work.
+    if (transaction.isOver) await this.#settled(transaction)
+    else transaction.cutOff()
+    return (await lossOfSteps(transaction, office)) ?? this.#explained(error, transaction)
   }
 
   /** What the function has thrown, unless it was others or the disk that kept it from its work. */

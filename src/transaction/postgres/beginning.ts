@@ -18,9 +18,9 @@ export function limiting(limits: PartLimits): string {
   const { lockTimeoutMs, timeoutMs } = limits
   // This process ends it in time; the server does, a while later, if the process is frozen.
   const idleMs = Math.min(2 * timeoutMs, INT_MAX)
-  const text = `select where concat(set_config('fenbu.begun', 'yes', true), set_config('lock_timeout', '${lockTimeoutMs}', true),
-  set_config('idle_in_transaction_session_timeout', '${idleMs}', true),
-  case when current_setting('statement_timeout') = '0' then set_config('statement_timeout', '${timeoutMs}', true) end) = ''`
+  const text = `select where set_config('fenbu.begun', 'yes', true) is null or set_config('lock_timeout', '${lockTimeoutMs}', true) is null
+  or set_config('idle_in_transaction_session_timeout', '${idleMs}', true) is null
+  or case when current_setting('statement_timeout') = '0' then set_config('statement_timeout', '${timeoutMs}', true) is null end`
   statements.set(limits, text)
   return text
 }

@@ -70,7 +70,7 @@ export const DECIDED = 'select transaction, databases from fenbu_decision where 
 
 /** The lock on the row of the office makes what is written and a change of the epoch wait for each other. */
 const OFFICE = `with office as (
-  select name from fenbu_coordinator where name = $1 and epoch = $2::bigint for share
+  select name, ${POSTGRES_ON_DISK} from fenbu_coordinator where name = $1 and epoch = $2::bigint for share
 )`
 
 /** Lists travel as one text with spaces, which costs driver and server less than arrays. */
@@ -81,11 +81,11 @@ select unnest(string_to_array($3, ' ')), name, string_to_array(unnest(string_to_
  * Name, epoch, transactions that commit and were surely not written before, the databases of each with commas. Gives rows
  * if the office is held.
  */
-export const DECIDE: string = `${OFFICE} ${ADD_DECISIONS} returning ${POSTGRES_ON_DISK}`
+export const DECIDE: string = `${OFFICE} ${ADD_DECISIONS} returning true`
 
 /** The same for those that may have been written, which costs the server more. */
 export const DECIDE_AGAIN: string = `${OFFICE}, decided as (${ADD_DECISIONS} on conflict do nothing)
-select ${POSTGRES_ON_DISK} from office`
+select name from office`
 
 /** Name, epoch, transactions that have ended. */
 export const FORGET: string = `${OFFICE}, ended as (
