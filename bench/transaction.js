@@ -34,6 +34,14 @@ async function measure(teller, postgres, atATime, forMs) {
   return { perSecond: (transfers * 1000) / ms, nodeUs: cpuUs / transfers, postgresUs: postgresUs / transfers }
 }
 
+/** In turns, as they are measured: one after the other, the first would lie idle for most of a minute and the last not at all. */
+async function warmUpInTurns(tellers, atATime, transfers, forMs) {
+  const done = tellers.map(() => 0)
+  while (Math.min(...done) < transfers)
+    for (const [at, [, teller]] of tellers.entries())
+      done[at] += (await teller.ask({ atATime, forMs })).transfers
+}
+
 /** By way, and by how many are at work at a time. */
 function forEachCase(valueFor) {
   const ofWay = (way) => Object.fromEntries(AT_A_TIME.map((atATime) => [atATime, valueFor(way, atATime)]))
@@ -88,11 +96,9 @@ export async function run({ log, quick }) {
       const teller = new Child(TELLER, [JSON.stringify({ way, ...bank })])
       closing.unshift(() => teller.stop())
       await teller.answer()
-      for (const atATime of AT_A_TIME)
-        for (let done = 0; done < warmUp[atATime]; )
-          done += (await teller.ask({ atATime, forMs: roundMs })).transfers
       tellers.push([way, teller])
     }
+    for (const atATime of AT_A_TIME) await warmUpInTurns(tellers, atATime, warmUp[atATime], roundMs)
     const measured = forEachCase(() => [])
     for (let round = 1; round <= rounds; round++) {
       log(`round ${round} of ${rounds}`)
@@ -152,7 +158,7 @@ export function report({ ratios, perSecond, nodeUs, postgresUs, versions }) {
 An update in each of two databases of one PostgreSQL, which syncs what it confirms. The goal is 0.95 of what two-phase commit by
 hand does, whose decisions are synced into a file that no other process reads: after a crash nobody finishes them. Both
 prepare both databases; fenbu also writes a receipt in each. Each way has a process of its own, and they take turns in short rounds,
-after ${FULL.warmUp[1] + FULL.warmUp[16]} transfers each. Until then the ratio is lower, at first about 0.65: fenbu has more code to be compiled.
+after at least ${FULL.warmUp[1] + FULL.warmUp[16]} transfers each. Until then the ratio is lower, at first about 0.65: fenbu has more code to be compiled.
 
 pg ${versions.pg}`
 }
