@@ -19,8 +19,14 @@ describe('fenbu tx', () => {
   })
 
   it('does not repeat the password in a URL that it refuses', async () => {
-    const { stderr } = await fenbu(...list, '--database', 'stock=mariadb://me:secret@localhost/stock')
-    expect(stderr).toContain('stock=mariadb:')
+    const { stderr } = await fenbu(...list, '--database', 'stock=oracle://me:secret@localhost/stock')
+    expect(stderr).toContain('stock=oracle:')
+    expect(stderr).not.toContain('secret')
+  })
+
+  it('takes mariadb: for mysql:', async () => {
+    const { stderr } = await fenbu(...list, '--database', 'stock=mariadb://me:secret@127.0.0.1:1/stock')
+    expect(stderr).toContain('stock cannot be reached')
     expect(stderr).not.toContain('secret')
   })
 
