@@ -82,6 +82,12 @@ describe('a participant', () => {
     expect(hear(C, commit)).toEqual(['dropped: a commit that cannot be'])
   })
 
+  test('acknowledges a commit from before its crash, though a coordinator that had forgotten it has presumed an abort', () => {
+    hear(C, { type: 'abort', transaction: id(1) })
+    const commit = { type: 'commit', transaction: id(1), claim: 'durable' } as const
+    expect(hear(C, commit)).toEqual([expect.stringMatching(/^acknowledge to c/)])
+  })
+
   test('holds its locks until the decision is in force', () => {
     prepare(id(1))
     expect(vote(id(1), 'yes')).toEqual(['write prepared', 'yes to c after 1'])

@@ -96,6 +96,15 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     ...CRASHES,
   },
   {
+    id: '2pc: a presumed abort contradicts a commit that is over',
+    file: `${PARTICIPANT}/open-questions.ts`,
+    find: "add(name, 'called-off')",
+    replace: "add(name, 'aborted')",
+    why: 'A coordinator that has lost the record of its end would tell it for ever.',
+    tests: ['test/atomic-commit/participant.test.ts'],
+    title: 'acknowledges a commit from before its crash',
+  },
+  {
     id: '2pc: request from before a restart is taken',
     file: `${PARTICIPANT}/open-questions.ts`,
     find: 'else if (self.incarnation !== this.#incarnation)',

@@ -1,8 +1,11 @@
 import type { NodeId } from '../../consensus/index.ts'
 import type { TransactionName } from '../transaction-id.ts'
 
-/** What became of a transaction at this participant. */
-export type Fate = 'committed' | 'aborted' | 'read-only'
+/**
+ * What became of a transaction at this participant. `called-off`: an abort is all that was heard of it since the start. That
+ * may have been presumed of a commit that was over everywhere, by a coordinator which then loses the record of that end.
+ */
+export type Fate = 'committed' | 'aborted' | 'called-off' | 'read-only'
 
 /** What is known of the transactions of one coordinator. */
 interface Office {

@@ -77,7 +77,7 @@ export class OpenQuestions {
     const name = parseTransactionId(transaction)
     if (name?.coordinator !== from) out.dropped('an abort that changes nothing')
     else if (!this.#withdraw(transaction) && this.#finished.fateOf(name) === undefined)
-      this.#finished.add(name, 'aborted')
+      this.#finished.add(name, 'called-off')
   }
 
   /** A commit was told again: it ended here, perhaps long ago, and the coordinator has not heard of it. */
@@ -102,7 +102,7 @@ export class OpenQuestions {
       if (this.#withdraw(transaction)) out.sendNow(name.coordinator, { type: 'no', transaction })
       else this.#finished.add(name, 'aborted')
     }
-    if (isNew || fate === 'aborted') out.sendNow(to, { type: 'abort', transaction })
+    if (isNew || fate === 'aborted' || fate === 'called-off') out.sendNow(to, { type: 'abort', transaction })
     else if (fate === 'committed')
       out.sendAfter(RECOVERED, to, { type: 'commit', transaction, claim: 'durable' })
     else out.dropped('asked about what is not known')
@@ -136,5 +136,5 @@ export class OpenQuestions {
 function answerAgain(to: NodeId, transaction: TransactionId, fate: Fate, out: Output): void {
   if (fate === 'committed')
     out.sendAfter(RECOVERED, to, { type: 'acknowledge', transaction, claim: 'durable' })
-  else out.sendNow(to, { type: fate === 'aborted' ? 'no' : fate, transaction })
+  else out.sendNow(to, { type: fate === 'read-only' ? fate : 'no', transaction })
 }
