@@ -41,7 +41,9 @@ describe('a document of rules', () => {
     fc.assert(
       fc.property(changes, (some) => {
         const document = structuredClone(DOCUMENT)
-        for (const [at, what, value, key] of some) {
+        for (const [at, what, drawn, key] of some) {
+          // A later change may be made inside of it, and a constant is drawn more than once.
+          const value = structuredClone(drawn)
           const places = placesOf(document)
           const [holder, name] = places[at % places.length]!
           if (what === 'value') holder[name] = value

@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest'
 import { createRpcClient, currentCall } from '../../src/rpc/index.ts'
 import { atEnd, callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
+import { RawClient } from './raw-client.ts'
 
 interface Clock {
   left(): Promise<number>
@@ -113,23 +114,25 @@ it('a call in a handler whose time is over fails before it is sent', async () =>
   expect(ran).toBe(false)
 })
 
-it('what a handler says when it has run out of time is no answer: its caller says what happened', async () => {
-  const registry = new MemoryRegistry()
-  const server = await serve(registry)
-  const client = callFrom(registry)
+it('what a handler says when it has run out of time is no answer: it is not sent', async () => {
+  const server = await serve(undefined)
+  const thrown = gate()
   await server.provide('slow', {
-    early() {},
     late() {
       while (currentCall().remainingMs() > 0);
+      thrown.open()
       throw new Error('its database did not answer in time')
     },
+    next() {},
   })
-  // Over a connection that is there the call is sent at once, and read before its time is over.
-  await client.invoke('slow', 'early')
-  await expect(client.invoke('slow', 'late', [], { timeoutMs: 50 })).rejects.toMatchObject({
-    code: 'RPC_DEADLINE_EXCEEDED',
-    outcome: 'unknown',
-  })
+  // A client of ours has a timer for the same moment, which may come before an answer that should not be there.
+  const client = await RawClient.greeted(server.address, 'slow', 'late')
+  client.call(1, { timeoutMs: 200 })
+  await thrown.opened
+  client.define(1, 'slow', 'next')
+  client.call(2, { methodId: 1 })
+  await client.frame('RESULT', 2)
+  expect(client.frames.filter(({ callId }) => callId === 1)).toEqual([])
 })
 
 it.each([0, -1, 1.5, Number.POSITIVE_INFINITY, 86_400_001, '5'])('no call waits %s ms', async (timeoutMs) => {

@@ -1,5 +1,5 @@
 import { getEventListeners } from 'node:events'
-import type { Timer, Timers } from '../../../src/base/index.ts'
+import { isFenbuError, type Timer, type Timers } from '../../../src/base/index.ts'
 import { processReceiveBudget, processSendBudget } from '../../../src/host/memory-budget.ts'
 import { createRpcClientIn } from '../../../src/rpc/client/index.ts'
 import type { Client, Journey, RpcClient } from '../../../src/rpc/index.ts'
@@ -309,7 +309,7 @@ export class Simulation {
       ),
     )
     for (let i = 0; i < 2; i++) {
-      const answer = await this.#within('a new call', 3_000, this.#service.with({ timeoutMs: 2_000 }).ping(i))
+      const answer = await this.#within('a new call', 3_000, this.#ping(i))
       if (answer !== i) this.problems.push(`a new call was answered ${answer}`)
     }
     await this.#idle(100)
@@ -328,6 +328,17 @@ export class Simulation {
         if (inFlight !== 0)
           this.problems.push(`${inFlight} attempts of ${method} are under way at ${instanceId}`)
     await this.#within('the client closes', CLOSE_MS_MAX, this.#client.close({ timeoutMs: 60_000 }))
+  }
+
+  /** Connections may be retired younger than a call needs to arrive, and now and then four in a row are: then it is refused. */
+  async #ping(value: number): Promise<number> {
+    const service = this.#service.with({ timeoutMs: 2_000 })
+    try {
+      return await service.ping(value)
+    } catch (error) {
+      if (this.plan.maxConnectionAgeMs === 0 || !isFenbuError(error, 'RPC_DRAINING')) throw error
+      return service.ping(value)
+    }
   }
 
   async #checkNothingLeft(): Promise<void> {
