@@ -44,6 +44,8 @@ export class Outbox {
   #queuedBytes = 0
   /** Bytes that the socket holds. */
   #heldBytes = 0
+  /** Of the slab that those are a piece of, what has left before them: its memory goes only with its last piece. */
+  #goneBytes = 0
   #scheduled = false
   /** Frames that this turn may still write before they leave. */
   #framesLeft = FRAMES_AHEAD
@@ -188,6 +190,7 @@ export class Outbox {
   #write(bytes: Uint8Array): void {
     this.#statistics.bytesSent += bytes.length
     this.#statistics.writes++
+    this.#goneBytes = bytes.byteOffset
     this.#socket.write(bytes, this.#left)
     this.#heldBytes = this.#socket.writableLength
   }
@@ -202,7 +205,7 @@ export class Outbox {
 
   #count(): void {
     const { unsentBytes } = this
-    this.#share.hold(this.#heldBytes === 0 ? 0 : unsentBytes)
+    this.#share.hold(this.#heldBytes === 0 ? 0 : unsentBytes + this.#goneBytes)
     if (unsentBytes > this.#limits.maxUnsentBytes) this.#events.overflowed(unsentBytes)
     const bound = this.#limits.pauseReadingBytes
     const choked = this.#choked ? unsentBytes * 2 > bound : unsentBytes > bound

@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { ByteWriter } from '../../src/bytes/index.ts'
 import {
   CoordinationMachine,
@@ -7,12 +7,13 @@ import {
   operations as op,
   type ReadContext,
 } from '../../src/coordination/core/index.ts'
+import type { Tree } from '../../src/coordination/core/tree.ts'
+
+const MIB = 2 ** 20
 
 it('children whose names no client would take are not listed, nor watched', () => {
   const { tree } = new CoordinationMachine()
-  const stamp = { zxid: { epoch: 1, counter: 1 }, wallMs: 0, leaseMs: 0 }
-  for (let i = 0; i < 68; i++)
-    tree.create(`/${i}`.padEnd(333_333, '键'), tree.get('/')!, null, tree.acls.intern(OPEN_ACL), {}, stamp)
+  for (let i = 0; i < 68; i++) create(tree, `/${i}`.padEnd(333_333, '键'))
   const context = { identities: [], watch: () => expect.unreachable() } as unknown as ReadContext
   for (const { read } of [op.getChildren, op.getChildren2])
     for (const watch of [false, true])
@@ -26,3 +27,45 @@ it('ephemeral nodes with very long paths are listed only in parts', () => {
   const errorOf = (prefix: string) => op.getEphemerals.read({ prefix }, tree, context, new ByteWriter())
   expect([errorOf('/'), errorOf('/10')]).toEqual([ERROR_CODE.BAD_ARGUMENTS, ERROR_CODE.OK])
 })
+
+it.each([
+  ['long', 140, 1_000_000],
+  ['empty', 300_000, 0],
+])('%s lists are kept for the next who asks, but not all of them', (_kind, count, nameBytes) => {
+  const { tree } = new CoordinationMachine()
+  const listingOf = (i: number): Uint8Array => tree.listing(tree.get(`/${i}`)!)
+  for (let i = 0; i < count; i++) {
+    create(tree, `/${i}`)
+    if (nameBytes > 0) create(tree, `/${i}/`.padEnd(nameBytes, 'x'))
+  }
+  const first = listingOf(0)
+  let last = first
+  for (let i = 1; i < count; i++) last = listingOf(i)
+  expect(listingOf(count - 1) === last, 'the last is kept').toBe(true)
+  expect(listingOf(0) === first, 'the first is kept').toBe(false)
+  expect(Buffer.compare(listingOf(0), first)).toBe(0)
+})
+
+it('reads that are too much together leave no memory with their connection, and no long list is copied for them', () => {
+  const { tree } = new CoordinationMachine()
+  create(tree, '/data', new Uint8Array(1_000_000))
+  for (let i = 0; i < 10; i++) create(tree, `/${i}`.padEnd(1_000_000, 'x'))
+  const list = { operation: op.getChildren, request: { path: '/', watch: false } }
+  const get = { operation: op.getData, request: { path: '/data', watch: false } }
+  const context = { identities: [] } as unknown as ReadContext
+  tree.listing(tree.get('/')!)
+  const copy = vi.spyOn(ByteWriter.prototype, 'bytes')
+  onTestFinished(() => copy.mockRestore())
+  for (const parts of [[list], new Array(5).fill(get)]) {
+    const slab = new ByteWriter()
+    expect(op.multiRead.read(parts, tree, context, slab)).toBe(ERROR_CODE.BAD_ARGUMENTS)
+    expect.soft(slab.view().buffer.byteLength).toBeLessThan(1_024)
+  }
+  expect(copy.mock.calls.filter(([bytes]) => bytes.length > 4 * MIB).length).toBe(0)
+})
+
+function create(tree: Tree, path: string, data: Uint8Array | null = null): void {
+  const stamp = { zxid: { epoch: 1, counter: 1 }, wallMs: 0, leaseMs: 0 }
+  const parent = tree.get(path.slice(0, path.lastIndexOf('/')))!
+  tree.create(path, parent, data, tree.acls.intern(OPEN_ACL), {}, stamp)
+}

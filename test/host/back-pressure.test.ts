@@ -1,5 +1,7 @@
 import { describe, expect, it, vi } from 'vitest'
+import type { ByteStream } from '../../src/base/index.ts'
 import { MemoryBudget } from '../../src/host/index.ts'
+import { Outbox } from '../../src/host/outbox.ts'
 import { frameOf } from './echo.ts'
 import { openListener, openPair, Recorder, rawPeer, untilEnded, WAITING } from './support.ts'
 
@@ -150,9 +152,37 @@ describe('a slow reader', () => {
     }
     expect((await first.handler.end()).code).toBe('HOST_OVER_BUDGET')
     expect(second.server.closed).toBe(false)
-    expect(sendBudget.heldBytes).toBe(second.server.unsentBytes)
+    expect(sendBudget.heldBytes).toBe(20 * MIB)
     second.server.destroy()
     await vi.waitFor(() => expect(sendBudget.heldBytes).toBe(0), WAITING)
+  })
+
+  it('counts with all of a large reply of which it leaves only the end unread', () => {
+    const sendBudget = new MemoryBudget(24 * MIB)
+    let take = (): void => {}
+    const socket = {
+      writableLength: 0,
+      write(bytes: Uint8Array, left: () => void) {
+        socket.writableLength = bytes.length
+        take = () => {
+          socket.writableLength = 0
+          left()
+        }
+      },
+    }
+    const outbox = new Outbox(
+      socket as unknown as ByteStream,
+      { pauseReadingBytes: MIB, maxUnsentBytes: 64 * MIB },
+      { bytesSent: 0, writes: 0 },
+      sendBudget.share(() => {}),
+      { changed: () => {}, overflowed: () => {} },
+    )
+    outbox.writer(false).bytes(new Uint8Array(20 * MIB))
+    outbox.flush()
+    while (outbox.unsentBytes > socket.writableLength) take()
+    expect(sendBudget.heldBytes).toBe(20 * MIB)
+    take()
+    expect(sendBudget.heldBytes).toBe(0)
   })
 })
 

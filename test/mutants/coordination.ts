@@ -440,4 +440,13 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     tests: ['test/coordination/requests.test.ts'],
     title: 'on a machine however slow',
   },
+  {
+    id: 'lists of children are kept without a bound',
+    file: 'src/coordination/core/listings.ts',
+    find: '      this.#kept.clear()\n',
+    replace: '',
+    why: 'Whoever may read could make a server hold more than twice what maxTreeBytes allows.',
+    tests: ['test/coordination/long-lists.hostile.test.ts'],
+    title: 'long lists are kept',
+  },
 ]

@@ -2,6 +2,7 @@ import { assert } from '../../base/index.ts'
 import { ByteWriter } from '../../bytes/index.ts'
 import { type AclList, AclTable } from './acl-table.ts'
 import type { Freeze } from './freeze.ts'
+import { Listings } from './listings.ts'
 import { imageBytesOf, type Mortality, Node, type NodeContext } from './node.ts'
 import { FIELD, NodeTable } from './node-table.ts'
 import { parentPath, RESERVED_PATHS } from './path.ts'
@@ -49,8 +50,7 @@ export class Tree {
   #undo: UndoLog | undefined
   /** Whoever deleted it still looks at it; 0 if there is none. */
   #deleted = 0
-  /** Names of children as a reply's vector, until they change. */
-  readonly #listings = new Map<number, Uint8Array>()
+  readonly #listings = new Listings()
   /** How many nodes are below some, until any comes or goes. */
   readonly #counts = new Map<number, number>()
   /** Loaded before their parents, by the paths of those. */
@@ -126,17 +126,18 @@ export class Tree {
 
   /** The names of the children as a vector, kept until they change: lists are read far more often than they change. */
   listing(node: Node): Uint8Array {
-    let listing = this.#listings.get(node.id)
+    let listing = this.#listings.of(node.id)
     if (listing === undefined) {
       listing = this.#table.listing(node.id)
-      this.#listings.set(node.id, listing)
+      this.#listings.keep(node.id, listing)
     }
     return listing
   }
 
-  /** False if the names of its children are too much for a reply. */
-  isListable(node: Node): boolean {
-    return this.listing(node).length > 0
+  /** False if the names of its children are too much for a reply, or for so many bytes of one. */
+  isListable(node: Node, bytesMax: number = Number.POSITIVE_INFINITY): boolean {
+    const { length } = this.listing(node)
+    return length > 0 && length <= bytesMax
   }
 
   /** The nodes below, on all levels. Counted once: a few bytes ask for it, and a large tree takes long. */
@@ -284,7 +285,7 @@ export class Tree {
     this.acls.release(acl)
     owner?.ephemerals.delete(path)
     this.#mortal.delete(id)
-    this.#listings.delete(id)
+    this.#listings.forget(id)
     this.#forgetCounts()
   }
 
@@ -305,7 +306,7 @@ export class Tree {
 
   #childrenChanged(parent: Node, { zxid }: Stamp): void {
     parent.childrenChanged(zxid)
-    this.#listings.delete(parent.id)
+    this.#listings.forget(parent.id)
     this.#rehash(parent)
   }
 
@@ -331,7 +332,7 @@ export class Tree {
     node.restoreStat(this.#oldStats.view(statAt).subarray(0, STAT_BYTES))
     const mortality = this.#mortal.get(node.id)
     if (mortality && writtenLeaseMs !== undefined) mortality.writtenLeaseMs = writtenLeaseMs
-    this.#listings.delete(node.id)
+    this.#listings.forget(node.id)
     this.#rehash(node)
   }
 

@@ -51,7 +51,7 @@ export function listedNode(request: PathWatchRequest, tree: Tree, context: ReadC
   const node = tree.get(request.path)
   if (node === undefined) return ERROR_CODE.NO_NODE
   if (!node.acl.permits(PERMISSION.READ, context.identities)) return ERROR_CODE.NO_AUTH
-  if (!tree.isListable(node)) return ERROR_CODE.BAD_ARGUMENTS
+  if (!tree.isListable(node, context.listingBytesMax)) return ERROR_CODE.BAD_ARGUMENTS
   if (request.watch) context.watch('children', request.path)
   return node
 }

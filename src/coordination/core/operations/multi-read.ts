@@ -1,4 +1,5 @@
 import { type FenbuError, invalidOption } from '../../../base/index.ts'
+import { ByteWriter } from '../../../bytes/index.ts'
 import { type CoordinationErrorCode, replyError } from '../errors.ts'
 import { ERROR_CODE } from '../wire/error-code.ts'
 import { MULTI_END, multiHeader } from '../wire/headers.ts'
@@ -50,6 +51,8 @@ for (const operation of all)
 
 /** A packet can ask for the same large node tens of thousands of times: beyond this the request is refused. */
 const MULTI_READ_REPLY_BYTES_MAX = 4 * 1024 * 1024
+/** Results gather here: the writer of a connection would keep the memory of those that are refused, and no bound count it. */
+const gathered = new ByteWriter(0)
 
 /** Several reads of one state; each succeeds or fails by itself. Their watch flags are ignored, as in ZooKeeper. */
 export const multiRead: ReadOperation<readonly MultiPart<ReadPart>[], readonly MultiPartResult[]> & {
@@ -62,18 +65,21 @@ export const multiRead: ReadOperation<readonly MultiPart<ReadPart>[], readonly M
   reply: resultsOf('MultiReadReply', readParts),
   errors: [ERROR_CODE.BAD_ARGUMENTS],
   read(parts, tree, context, reply) {
-    const unwatched = withoutWatches(context)
-    const start = reply.length
+    const inner = contextOfParts(context)
+    gathered.reset()
     for (const { operation, request } of parts) {
-      const at = reply.length
-      writeHeader(reply, operation.code, ERROR_CODE.OK)
-      const error = operation.read(request, tree, unwatched, reply)
+      const at = gathered.length
+      writeHeader(gathered, operation.code, ERROR_CODE.OK)
+      const error = operation.read(request, tree, inner, gathered)
       if (error !== ERROR_CODE.OK) {
-        reply.truncate(at)
-        writeError(reply, error)
+        gathered.truncate(at)
+        writeError(gathered, error)
       }
-      if (reply.length - start > MULTI_READ_REPLY_BYTES_MAX) return ERROR_CODE.BAD_ARGUMENTS
+      // A list that is too long ends it, too: each of thousands would be made before it is refused.
+      if (error === ERROR_CODE.BAD_ARGUMENTS || gathered.length > MULTI_READ_REPLY_BYTES_MAX)
+        return ERROR_CODE.BAD_ARGUMENTS
     }
+    reply.bytes(gathered.view())
     multiHeader.write(reply, MULTI_END)
     return ERROR_CODE.OK
   },
@@ -127,6 +133,14 @@ function resultOf(
   return { type: readStep.type, ...readStep.result(reply, paths) } as MultiReadResult
 }
 
-function withoutWatches({ session, identities }: ReadContext): ReadContext {
-  return { session, identities, watch: () => {}, isWatched: () => false, unwatch: () => {}, notify: () => {} }
+function contextOfParts({ session, identities }: ReadContext): ReadContext {
+  return {
+    session,
+    identities,
+    listingBytesMax: MULTI_READ_REPLY_BYTES_MAX,
+    watch: () => {},
+    isWatched: () => false,
+    unwatch: () => {},
+    notify: () => {},
+  }
 }

@@ -36,6 +36,8 @@ export interface ReadContext {
   readonly session: Session
   /** First by its address, then by what it proved. */
   readonly identities: Identities
+  /** Where a reply has less room than usual: a longer list of children is refused before it is copied. */
+  readonly listingBytesMax?: number
   /** `data`: creation, deletion, change of the data; `children`: deletion, change of the list. */
   watch(kind: WatchKind, path: string): void
   isWatched(kind: WatchKind, path: string): boolean
