@@ -103,3 +103,23 @@ it('a caller who is many people is looked up in a long list, not compared with e
   expect([list.permits(1, [identity]), list.permits(2, [identity])]).toEqual([true, false])
   expect(looks).toBeLessThan(10)
 })
+
+it('an address is looked up in a long list, not compared with each entry', () => {
+  const entryOf = (i: number) => ({ permissions: 1, id: { scheme: 'ip', id: `10.0.${i >> 8}.${i & 255}` } })
+  const list = new AclTable().intern(Array.from({ length: 1_000 }, (_, i) => entryOf(i)))
+  let looks = 0
+  const address = new Proxy(Uint8Array.of(10, 0, 3, 231), {
+    get(bytes, key) {
+      looks++
+      const value = Reflect.get(bytes, key)
+      return typeof value === 'function' ? value.bind(bytes) : value
+    },
+  })
+  const parsed = vi.spyOn(Uint8Array, 'from').mockReturnValueOnce(address)
+  const caller = [{ scheme: 'ip', id: '10.0.3.231' }]
+  const answers = [list.permits(1, caller), list.permits(2, caller)]
+  parsed.mockRestore()
+  expect(answers).toEqual([true, false])
+  expect(looks).toBeGreaterThan(0)
+  expect(looks).toBeLessThan(20)
+})

@@ -449,4 +449,12 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     tests: ['test/coordination/long-lists.hostile.test.ts'],
     title: 'long lists are kept',
   },
+  {
+    id: 'network of an ACL hides the one around it',
+    file: 'src/coordination/core/ip-grants.ts',
+    find: 'permissions | (around.at(-1)?.permissions ?? 0)',
+    replace: 'permissions',
+    why: 'An address that is given one permission would lose those of its network.',
+    tests: ['test/coordination/ip-grants.test.ts'],
+  },
 ]

@@ -1,5 +1,6 @@
 import { HASHED_CHARS_MAX, hashText, seededHash } from './hash.ts'
-import { type IpNetwork, isInNetwork, parseIp, parseIpNetwork } from './ip-network.ts'
+import { type IpGrant, IpGrants } from './ip-grants.ts'
+import { parseIp, parseIpNetwork } from './ip-network.ts'
 import { type Acl, ANYONE, type Id, PERMISSION } from './wire/acl.ts'
 
 /** Who a caller is beside anyone: `ip` by its address, `digest` by what it proved, `super` for all rights. */
@@ -9,7 +10,7 @@ export const SUPER: Id = { scheme: 'super', id: '' }
 
 /** What an entry takes beside its text, which is kept twice: in the entry and in the key. */
 const ENTRY_OVERHEAD_BYTES = 100
-/** A longer list is no valid one: each check of another caller looks through all of it. */
+/** A longer list is no valid one: nobody is served while it is parsed and sorted. */
 const ENTRIES_MAX = 1_000
 /** As many as a request can name one by one: `auth` makes up to 32 entries, 256 bytes each, of 16 bytes. */
 const ENTRIES_PER_TRANSACTION_MAX = 50_000
@@ -19,12 +20,6 @@ const ENTRIES_PER_TRANSACTION_MAX = 50_000
  */
 const PROVED_CHARS_MAX = 64 * 1024
 const PROVED_TABLE_BYTES_MAX = 128 * 2 ** 20
-
-/** What an entry of a list allows to addresses. */
-interface Grant {
-  readonly permissions: number
-  readonly network: IpNetwork
-}
 
 /** One list of ACL entries, shared by every node that has it. */
 export class AclList {
@@ -37,7 +32,7 @@ export class AclList {
   readonly bytes: number
   /** Nodes that have it. */
   references = 0
-  readonly #grants: Grant[] = []
+  readonly #addresses: IpGrants | undefined
   /** Permissions by digest: a small request can name thousands of lists, for a caller who is dozens of users. */
   readonly #users = new Map<string, number>()
   /** Who was checked last, and what he may do: one request can ask it tens of thousands of times. */
@@ -51,11 +46,13 @@ export class AclList {
     this.entries = entries
     this.key = key
     this.anyone = entries.reduce((sum, entry) => (isAnyone(entry) ? sum | entry.permissions : sum), 0)
+    const grants: IpGrant[] = []
     for (const { permissions, id } of entries) {
       const network = id.scheme === 'ip' ? parseIpNetwork(id.id) : undefined
-      if (network) this.#grants.push({ permissions, network })
+      if (network) grants.push({ permissions, network })
       else if (id.scheme === 'digest') this.#users.set(id.id, permissions | (this.#users.get(id.id) ?? 0))
     }
+    this.#addresses = grants.length > 0 ? new IpGrants(grants) : undefined
     this.hash = hashText(key)
     this.bytes = key.length * 4 + entries.length * ENTRY_OVERHEAD_BYTES
   }
@@ -74,11 +71,7 @@ export class AclList {
     if (identity.scheme === SUPER.scheme) return PERMISSION.ALL
     if (identity.scheme === 'digest') return this.#users.get(identity.id) ?? 0
     const address = identity.scheme === 'ip' ? parseIp(identity.id) : undefined
-    if (address === undefined) return 0
-    return this.#grants.reduce(
-      (sum, { network, permissions }) => (isInNetwork(address, network) ? sum | permissions : sum),
-      0,
-    )
+    return (address && this.#addresses?.of(address)) ?? 0
   }
 }
 

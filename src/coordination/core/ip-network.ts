@@ -17,15 +17,6 @@ export function parseIpNetwork(text: string): IpNetwork | undefined {
   return bits <= address.length * 8 ? { address, bits } : undefined
 }
 
-/** Whether the address, of 4 or 16 bytes, lies in the network. */
-export function isInNetwork(address: Uint8Array, network: IpNetwork): boolean {
-  if (address.length !== network.address.length) return false
-  const whole = network.bits >>> 3
-  for (let i = 0; i < whole; i++) if (address[i] !== network.address[i]) return false
-  const shift = 8 - (network.bits & 7)
-  return shift === 8 || address[whole]! >>> shift === network.address[whole]! >>> shift
-}
-
 /** The bytes of an IPv4 or IPv6 address. */
 export function parseIp(text: string): Uint8Array | undefined {
   return text.includes(':') ? parseIpv6(text) : parseIpv4(text)

@@ -1,0 +1,69 @@
+import type { IpNetwork } from './ip-network.ts'
+
+/** What an entry of a list allows to addresses. */
+export interface IpGrant {
+  readonly permissions: number
+  readonly network: IpNetwork
+}
+
+/** Addresses from `start` until before `end`. */
+interface Span {
+  readonly permissions: number
+  readonly start: bigint
+  readonly end: bigint
+}
+
+/**
+ * What a list allows to addresses, as stretches in their order in which all may do the same: a small request can name
+ * thousands of lists, of a thousand networks each.
+ */
+export class IpGrants {
+  /** Of several that begin at the same address the last counts. */
+  readonly #starts: bigint[] = []
+  readonly #permissions: number[] = []
+
+  /** Two networks lie apart, or one within the other. */
+  constructor(grants: readonly IpGrant[]) {
+    const around: Span[] = []
+    const leave = (): void => this.#begin(around.pop()!.end, around.at(-1)?.permissions ?? 0)
+    for (const { start, end, permissions } of grants.map(spanOf).sort(outerFirst)) {
+      while (around.length > 0 && around.at(-1)!.end <= start) leave()
+      const all = permissions | (around.at(-1)?.permissions ?? 0)
+      around.push({ start, end, permissions: all })
+      this.#begin(start, all)
+    }
+    while (around.length > 0) leave()
+  }
+
+  /** The permissions of all networks that the address, of 4 or 16 bytes, lies in. */
+  of(address: Uint8Array): number {
+    const number = numberOf(address)
+    let [low, high] = [0, this.#starts.length]
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.#starts[middle]! <= number) low = middle + 1
+      else high = middle
+    }
+    return low === 0 ? 0 : this.#permissions[low - 1]!
+  }
+
+  #begin(start: bigint, permissions: number): void {
+    this.#starts.push(start)
+    this.#permissions.push(permissions)
+  }
+}
+
+function spanOf({ permissions, network: { address, bits } }: IpGrant): Span {
+  const free = BigInt(address.length * 8 - bits)
+  const prefix = numberOf(address) >> free
+  return { permissions, start: prefix << free, end: (prefix + 1n) << free }
+}
+
+function outerFirst(a: Span, b: Span): number {
+  return Number(a.start - b.start || b.end - a.end)
+}
+
+/** The 1 in front keeps IPv4 and IPv6 apart. */
+function numberOf(address: Uint8Array): bigint {
+  return address.reduce((number, byte) => (number << 8n) | BigInt(byte), 1n)
+}
