@@ -12,8 +12,6 @@ export interface Wish {
   readonly what: string
   readonly queue: string
   readonly place: Place
-  /** How many hold a semaphore at a time; 1 for everything else. */
-  readonly permits: number
   /** Told if others are ahead. */
   readonly onQueued: (() => void) | undefined
 }
@@ -32,7 +30,7 @@ export async function acquire(
   const entering = enter(session, wish, world)
   try {
     const { places, token } = await patience.await(entering)
-    if (standing(places, place.id, wish.permits).state === 'held') return token
+    if (standing(places, place.id).state === 'held') return token
     patience.queued = true
     wish.onQueued?.()
     await wait(session, wish, places, patience, world)
@@ -64,7 +62,7 @@ async function enter(session: KeptSession, { what, queue, place }: Wish, world: 
 
 async function wait(
   session: KeptSession,
-  { what, queue, place, permits }: Wish,
+  { what, queue, place }: Wish,
   entered: readonly Place[],
   patience: Patience,
   world: LockWorld,
@@ -76,10 +74,15 @@ async function wait(
   try {
     for (;;) {
       signal.throwIfAborted()
-      const now = standing(places, place.id, permits)
+      const now = standing(places, place.id)
       if (now.state === 'held') return
       if (now.state === 'gone')
         throw lockError('LOCK_LOST', `${what}: the engine dropped the place in the queue`)
+      if (now.state === 'refused')
+        throw lockError(
+          'LOCK_PERMITS_DIFFER',
+          `${what}: permits is ${place.permits}, and those who use it have ${now.permits}; name that number, or another semaphore`,
+        )
       if (patience.timeoutMs === 0) throw lockError('LOCK_TIMEOUT', `${what} is held by somebody else`)
       places = await untilAnswered(signal, world, async () => {
         await session.engine.departed(queue, now.behind, now.until, signal)

@@ -33,7 +33,10 @@ export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
   lock(name: string, options?: LockOptions): Promise<Exclusive>
   /** The readers' side: held together with other readers, while nobody has `lock(name)` or came for it earlier. */
   lockShared(name: string, options?: LockOptions): Promise<Lease>
-  /** One of `permits` that can be held at a time. Everybody must name the same number for the same name. */
+  /**
+   * One of `permits` that can be held at a time. Fails with `LOCK_PERMITS_DIFFER` while others who named another number
+   * hold the semaphore or wait for it.
+   */
   permit(name: string, permits: number, options?: LockOptions): Promise<Lease>
   /**
    * Several locks, all or none. They are taken in one order, whatever order they are named in, so that two who want the

@@ -9,6 +9,7 @@ export interface OwnedLock {
   readonly name: string
   readonly queue: string
   readonly kind: PlaceKind
+  readonly permits: number | undefined
 }
 
 interface Taking {
@@ -79,6 +80,6 @@ async function join(
   return await patience.await(hold.catch(() => undefined))
 }
 
-function keyOf({ kind, queue }: OwnedLock): string {
-  return `${kind} ${queue}`
+function keyOf({ kind, permits, queue }: OwnedLock): string {
+  return `${kind} ${permits} ${queue}`
 }

@@ -42,7 +42,7 @@ interface Asked {
   readonly name: string
   readonly queue: string
   readonly kind: PlaceKind
-  readonly permits: number
+  readonly permits: number | undefined
 }
 
 /** Locks over any engine that keeps queues. */
@@ -244,14 +244,9 @@ export class QueueLocks implements Locks<FencedLease> {
     for (;;) {
       patience.limit.throwIfCome()
       const session = await patience.await(this.#sessions.get(ttlMs))
-      const place = { id: newPlaceId(), kind }
+      const place = { id: newPlaceId(), kind, permits }
       try {
-        const entered = await acquire(
-          session,
-          { what, queue, place, permits, onQueued },
-          patience,
-          this.#world,
-        )
+        const entered = await acquire(session, { what, queue, place, onQueued }, patience, this.#world)
         if (!session.alive || patience.limit.hasCome) {
           void session.leave(queue, place)
           continue
@@ -268,7 +263,7 @@ export class QueueLocks implements Locks<FencedLease> {
   }
 }
 
-function askedFor(method: string, name: string, kind: PlaceKind, permits = 1): Asked {
+function askedFor(method: string, name: string, kind: PlaceKind, permits?: number): Asked {
   const checked = checkName(method, name)
   return {
     what: `${method} ${checked}`,

@@ -133,6 +133,23 @@ export function describeLocks(engineName: string, start: () => Promise<LockServe
       expect(most).toBeLessThanOrEqual(2)
     })
 
+    it('refuses who names another number of permits, until nobody names the former', async () => {
+      const printer = name()
+      const [a, b] = [open(), open({ ttlMs: 9_000 })]
+      const owner = {}
+      const first = await a.permit(printer, 1, { owner })
+      const refused = { code: 'LOCK_PERMITS_DIFFER', outcome: 'not-executed' }
+      await expect(b.permit(printer, 2)).rejects.toMatchObject({
+        ...refused,
+        message: expect.stringMatching(/permits is 2.* have 1/),
+      })
+      await expect(a.permit(printer, 2, { owner })).rejects.toMatchObject(refused)
+      expect(first.isHeld()).toBe(true)
+      await first.close()
+      const both = [await b.permit(printer, 2), await a.permit(printer, 2)]
+      await Promise.all(both.map((permit) => permit.close()))
+    })
+
     it('gives a freed permit to the next in the queue, though the one before it keeps its own', async () => {
       const printer = name()
       const locks = open()

@@ -1,16 +1,20 @@
 import { describe, expect, it } from 'vitest'
 import { type Place, type PlaceKind, standing } from '../../src/lock/core/index.ts'
 
+/** A digit is a place that asks for one of so many permits. */
 const queue = (text: string): readonly Place[] => {
-  const kinds: Readonly<Record<string, PlaceKind>> = { x: 'exclusive', s: 'shared', p: 'permit' }
-  return [...text].map((letter, at) => ({ id: `${letter}${at}`, kind: kinds[letter]! }))
+  const kinds: Readonly<Record<string, PlaceKind>> = { x: 'exclusive', s: 'shared' }
+  return [...text].map((letter, at) => {
+    const kind = kinds[letter]
+    return kind ? { id: `${letter}${at}`, kind } : { id: `p${at}`, kind: 'permit', permits: Number(letter) }
+  })
 }
 
 /** What each place of a queue has, or whom it waits for. */
-function told(text: string, permits = 1): readonly string[] {
+function told(text: string): readonly string[] {
   const places = queue(text)
   return places.map(({ id }) => {
-    const now = standing(places, id, permits)
+    const now = standing(places, id)
     return now.state === 'waiting' ? `${now.until} ${now.behind.map((place) => place.id)}` : now.state
   })
 }
@@ -25,10 +29,15 @@ describe('a queue', () => {
   })
 
   it('gives out permits; the first who waits looks at all holders, the others at the one before them', () => {
-    expect(told('ppppp', 2)).toEqual(['held', 'held', 'left p0,p1', 'passed p2', 'passed p3'])
+    expect(told('22222')).toEqual(['held', 'held', 'left p0,p1', 'passed p2', 'passed p3'])
+  })
+
+  it('refuses who names another number of permits than the first, and lets nobody pass it meanwhile', () => {
+    expect(told('13')).toEqual(['held', 'refused'])
+    expect(told('51551')).toEqual(['held', 'refused', 'left p1', 'left p1', 'refused'])
   })
 
   it('does not take whoever is not in it for a holder', () => {
-    expect(standing(queue('x'), 'other', 1)).toEqual({ state: 'gone' })
+    expect(standing(queue('x'), 'other')).toEqual({ state: 'gone' })
   })
 })

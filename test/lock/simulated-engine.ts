@@ -79,7 +79,7 @@ export class SimulatedEngine {
   }
 
   look(queue: string): readonly Place[] {
-    return (this.#queues.get(queue) ?? []).map(({ id, kind }) => ({ id, kind }))
+    return (this.#queues.get(queue) ?? []).map(({ id, kind, permits }) => ({ id, kind, permits }))
   }
 
   watch(watch: Watch): void {

@@ -110,4 +110,12 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     tests: ['test/lock/outages.sim.test.ts'],
     title: 'is told, and has no successor',
   },
+  {
+    id: 'lock gives a permit behind who names another number',
+    file: 'src/lock/core/places.ts',
+    find: "  if (other !== undefined) return waitingFor([other], 'left')\n",
+    replace: '',
+    why: 'Who looks only after the first has left would hold its one permit beside many others.',
+    tests: ['test/lock/places.test.ts'],
+  },
 ]

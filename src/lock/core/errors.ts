@@ -7,6 +7,7 @@ export type LockErrorCode =
   | 'LOCK_RECORD_LOST'
   | 'LOCK_RELEASED'
   | 'LOCK_CLOSED'
+  | 'LOCK_PERMITS_DIFFER'
   | 'LOCK_NOT_FENCED'
   | 'LOCK_FENCED_OFF'
 
@@ -42,6 +43,12 @@ export const LOCK_ERRORS: ErrorTable<LockErrorCode> = {
     outcome: 'not-executed',
     meaning: 'A lock was asked for after close().',
     remedy: 'Close later, or connect anew.',
+  },
+  LOCK_PERMITS_DIFFER: {
+    outcome: 'not-executed',
+    meaning: 'Those who hold a semaphore or wait for it name another number of permits than the caller.',
+    remedy:
+      'Name the same number everywhere. To change it, wait until nobody uses the semaphore, or take another name.',
   },
   LOCK_NOT_FENCED: {
     outcome: 'not-executed',

@@ -1,4 +1,4 @@
-import type { Place, PlaceKind } from '../core/index.ts'
+import { labelOf, type Place, placeOf } from '../core/index.ts'
 
 /** Everything lies below this key, whose own value names the space of the tokens. */
 export const ROOT = 'fenbu/locks'
@@ -35,8 +35,8 @@ export interface KeptPlace extends Place {
 }
 
 /** `fenbu/locks/lock%3Asku%2F42/9f86d081884c7d65-exclusive`. */
-function keyOf(queue: string, { id, kind }: Place): string {
-  return `${prefixOf(queue)}${id}-${kind}`
+function keyOf(queue: string, place: Place): string {
+  return `${prefixOf(queue)}${place.id}-${labelOf(place)}`
 }
 
 /** All places of the queue, in order of arrival. */
@@ -51,10 +51,9 @@ export function placesOf({ kvs = [] }: Range, revision: string): readonly KeptPl
     .filter(({ value = '' }) => text(value) !== GIVEN_UP)
     .map(({ key, create_revision, version }) => {
       const path = text(key)
-      const [id, kind] = path.slice(path.lastIndexOf('/') + 1).split('-') as [string, PlaceKind]
+      const [id, label] = path.slice(path.lastIndexOf('/') + 1).split('-') as [string, string]
       return {
-        id,
-        kind,
+        ...placeOf(id, label),
         key: path,
         token: BigInt(create_revision),
         passed: version !== '1',

@@ -40,10 +40,10 @@ export class PostgresLockSession implements LockSession {
     this.tokenDomain = tokenDomain
   }
 
-  async enter(queue: string, { id, kind }: Place): Promise<Entry> {
+  async enter(queue: string, { id, kind, permits }: Place): Promise<Entry> {
     this.#own.set(id, queue)
     this.#entering.add(id)
-    const [row] = await this.#engine.query<Row>(ENTER, [queue, id, kind, this.ttlMs])
+    const [row] = await this.#engine.query<Row>(ENTER, [queue, id, kind, this.ttlMs, permits ?? null])
     this.#entering.delete(id)
     const { places } = row!
     return { places, token: BigInt(places.find((place) => place.id === id)!.token) }

@@ -2,8 +2,8 @@ import { POSTGRES_ON_DISK } from '../../engines/index.ts'
 
 /**
  * One row for each queue, changed in one step by whoever comes, goes or lives on; a place is `{ id, kind, token, ends,
- * passed }`, its times by the clock of the server. Tokens are microseconds since 1970, or one more than the last: so
- * they rise even where the row of a lock that nobody used for long was removed meanwhile.
+ * passed }`, its times by the clock of the server; that of a semaphore has `permits`, too. Tokens are microseconds since
+ * 1970, or one more than the last: so they rise even where the row of a lock that nobody used for long was removed meanwhile.
  */
 export const SCHEMA = `begin;
 select pg_advisory_xact_lock(hashtext('fenbu_lock'));
@@ -40,14 +40,15 @@ function placesWith(expression: string, condition: string): string {
 }
 
 function newPlace(token: string): string {
-  return `jsonb_build_array(jsonb_build_object(
-    'id', $2::text, 'kind', $3::text, 'token', (${token})::text, 'ends', ${CLOCK_MS} + $4::bigint, 'passed', false))`
+  return `jsonb_build_array(jsonb_strip_nulls(jsonb_build_object(
+    'id', $2::text, 'kind', $3::text, 'permits', $5::int,
+    'token', (${token})::text, 'ends', ${CLOCK_MS} + $4::bigint, 'passed', false)))`
 }
 
 const NEXT_TOKEN = `greatest(queues.token + 1, ${NOW_US})`
 const IS_KNOWN = `${placesWith('place', "place->>'id' = $2")} <> '[]'`
 
-/** Queue, id, kind, life in ms: the places with the own one, which is the last unless it was there. */
+/** Queue, id, kind, life in ms, permits or null: the places with the own one, which is the last unless it was there. */
 export const ENTER: string = `insert into fenbu_lock as queues (queue, token, places, used_at)
 values ($1, ${NOW_US}, ${newPlace(NOW_US)}, now())
 on conflict (queue) do update set

@@ -1,5 +1,5 @@
 import type { RedisEngine, RedisScript } from '../../engines/index.ts'
-import { type Departure, lockError, type Place, type PlaceKind } from '../core/index.ts'
+import { type Departure, labelOf, lockError, type Place, placeOf } from '../core/index.ts'
 import { firstOf } from '../first-of.ts'
 import type { Entry, LockSession } from '../lock-session.ts'
 import { ENTER, LEAVE, LOOK, PASS, RENEW, STATE } from './scripts.ts'
@@ -111,13 +111,13 @@ function keysOf(queue: string): readonly string[] {
   return ['places', 'ends', 'passed'].map((part) => `fenbu:{${queue}}:${part}`)
 }
 
-function memberOf({ id, kind }: Place): string {
-  return `${id}:${kind}`
+function memberOf(place: Place): string {
+  return `${place.id}:${labelOf(place)}`
 }
 
 function placesOf(members: unknown): readonly Place[] {
   return (members as readonly string[]).map((member) => {
-    const [id, kind] = member.split(':') as [string, PlaceKind]
-    return { id, kind }
+    const [id, label] = member.split(':') as [string, string]
+    return placeOf(id, label)
   })
 }

@@ -1,4 +1,4 @@
-import type { Place, PlaceKind } from '../core/index.ts'
+import { labelOf, type Place, placeOf } from '../core/index.ts'
 
 /** A place as it lies in the tree: `<root>/lock%3Asku%2F42/9f86d081884c7d65-exclusive-0000000007`. */
 export interface NodePlace extends Place {
@@ -7,7 +7,7 @@ export interface NodePlace extends Place {
   readonly number: number
 }
 
-const NODE = /^([0-9a-f]{16})-(exclusive|shared|permit)-(-?\d{9,10})$/
+const NODE = /^([0-9a-f]{16})-(exclusive|shared|permit\d+)-(-?\d{9,10})$/
 
 /** The folder of a queue; names may hold anything, paths may not. */
 export function folderOf(root: string, queue: string): string {
@@ -15,17 +15,17 @@ export function folderOf(root: string, queue: string): string {
 }
 
 /** What the server puts the number behind. */
-export function nodePrefix(folder: string, { id, kind }: Place): string {
-  return `${folder}/${id}-${kind}-`
+export function nodePrefix(folder: string, place: Place): string {
+  return `${folder}/${place.id}-${labelOf(place)}-`
 }
 
 /** The places in the order in which they were taken; whatever else lies in the folder is none. */
 export function placesOf(folder: string, names: readonly string[]): readonly NodePlace[] {
   const places: NodePlace[] = []
   for (const name of names) {
-    const [, id, kind, number] = NODE.exec(name) ?? []
+    const [, id, label, number] = NODE.exec(name) ?? []
     if (id !== undefined)
-      places.push({ id, kind: kind as PlaceKind, path: `${folder}/${name}`, number: Number(number) })
+      places.push({ ...placeOf(id, label!), path: `${folder}/${name}`, number: Number(number) })
   }
   // The difference of two counters that wrap says which came first, as long as they are less than half a turn apart.
   return places.sort((a, b) => (a.number - b.number) | 0)
