@@ -22,13 +22,23 @@ export class KeptSession {
   #renewal: Timer
   #deadline: Timer
   #lastFailure: unknown
+  /** What the term and the timers go by. */
+  #ttlMs: number
+  /** No server was asked for the session before this that has yet to say for how long it holds it. */
+  #movedAt: Moment
 
   /** `sentAt`: when the session was asked for. */
   constructor(engine: LockSession, sentAt: Moment, world: LockWorld) {
     this.engine = engine
     this.#world = world
+    this.#ttlMs = engine.ttlMs
+    this.#movedAt = sentAt
     this.#term = new Term(engine.ttlMs, sentAt)
     engine.onEnd((reason) => this.#over('the engine says that the session is over', reason))
+    engine.onMove?.(() => {
+      this.#followGrant()
+      this.#movedAt = momentOf(world)
+    })
     this.#deadline = this.#judgeLater()
     this.#renewal = this.#renewAfter(engine.ttlMs / RENEWALS_PER_TTL)
   }
@@ -93,29 +103,49 @@ export class KeptSession {
   }
 
   async #renew(): Promise<void> {
-    const { ttlMs } = this.engine
     const sentAt = momentOf(this.#world)
-    let delayMs = ttlMs / RENEWALS_PER_TTL
+    let perTtl = RENEWALS_PER_TTL
     try {
       await this.engine.renew()
       // Past the deadline a waiter may have seen the places as ended, before the engine had written this renewal.
       if (this.alive) this.#term.proven(sentAt)
     } catch (error) {
       this.#lastFailure = error
-      delayMs = ttlMs / RETRIES_PER_TTL
+      perTtl = RETRIES_PER_TTL
     }
-    if (this.alive) this.#renewal = this.#renewAfter(delayMs)
+    if (this.alive) this.#renewNext(this.#ttlMs / perTtl)
+  }
+
+  #renewNext(delayMs: number): void {
+    this.#renewal.cancel()
+    this.#renewal = this.#renewAfter(delayMs)
+  }
+
+  /** Servers of one engine may grant different times, and the last one counts. */
+  #followGrant(): void {
+    const { ttlMs } = this.engine
+    if (ttlMs === this.#ttlMs || this.#end !== undefined) return
+    this.#ttlMs = ttlMs
+    this.#term.granted(ttlMs, this.#movedAt)
+    this.#judgeNext()
+    this.#renewNext(0)
   }
 
   #judgeLater(): Timer {
     const leftMs = this.#term.leftMs(momentOf(this.#world))
     return this.#world.timers.after(Math.max(0, leftMs), () => {
       this.#judge()
-      if (this.#end === undefined) this.#deadline = this.#judgeLater()
+      if (this.#end === undefined) this.#judgeNext()
     })
   }
 
+  #judgeNext(): void {
+    this.#deadline.cancel()
+    this.#deadline = this.#judgeLater()
+  }
+
   #judge(): void {
+    this.#followGrant()
     if (this.#term.leftMs(momentOf(this.#world)) > 0) return
     this.#over(`the engine confirmed nothing for ${this.engine.ttlMs} ms`, this.#lastFailure)
   }

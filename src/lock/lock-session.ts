@@ -22,7 +22,7 @@ export interface Entry {
  * ends within a time limit of the engine's own, and may fail with any error whose `outcome` is honest.
  */
 export interface LockSession {
-  /** As the engine granted it. */
+  /** As the engine grants it now: it can change while the session moves to another server, see `onMove`. */
   readonly ttlMs: number
   /** Names the space in which tokens rise; undefined where there are none. */
   readonly tokenDomain: string | undefined
@@ -48,6 +48,11 @@ export interface LockSession {
   renew(): Promise<void>
   /** Calls the listener once, when the engine says that the session is over. */
   onEnd(listener: (reason: Error) => void): void
+  /**
+   * Calls the listener when the session has lost its server, before another is asked for it, and again when one has taken
+   * it. Absent where `ttlMs` never changes.
+   */
+  onMove?(listener: () => void): void
   /** Leaves all its places. Never rejects: what the engine does not hear of goes by itself. */
   close(): Promise<void>
 }

@@ -7,20 +7,34 @@ import { QueueLocks } from '../../src/lock/queue-locks.ts'
 import { momentOf } from '../../src/lock/world.ts'
 import { ManualTime } from '../coordination/manual-time.ts'
 
+interface Kept {
+  readonly time: ManualTime
+  readonly session: KeptSession
+  readonly renewals: (() => void)[]
+  readonly ends: Error[]
+  /** Says that the session has lost its server, or has found one. */
+  readonly move: () => void
+  readonly grant: (ttlMs: number) => void
+}
+
 /** A session whose renewals are answered when the test says so. */
-function keep(): { time: ManualTime; session: KeptSession; renewals: (() => void)[]; ends: Error[] } {
+function keep(): Kept {
   const time = new ManualTime()
   const renewals: (() => void)[] = []
+  let move = (): void => {}
   const engine = {
     ttlMs: 10_000,
     onEnd: () => {},
+    onMove: (listener) => {
+      move = listener
+    },
     renew: () => new Promise<void>((resolve) => renewals.push(resolve)),
   } as Partial<LockSession> as LockSession
   const world = { clock: time, timers: time, draw: () => 0, keepAlive: () => () => {} }
   const session = new KeptSession(engine, momentOf(world), world)
   const ends: Error[] = []
   session.onEnd((reason) => ends.push(reason))
-  return { time, session, renewals, ends }
+  return { time, session, renewals, ends, move, grant: (ttlMs) => Object.assign(engine, { ttlMs }) }
 }
 
 const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
@@ -79,6 +93,43 @@ describe('a session that is kept', () => {
     for (const answer of renewals) answer()
     await settled()
     expect(session.alive).toBe(false)
+  })
+
+  it('ends sooner after a move to a server that grants less, counted from when the move began', () => {
+    const { time, ends, move, grant } = keep()
+    time.advance(3_000)
+    move()
+    time.advance(500)
+    grant(2_000)
+    move()
+    time.advance(1_479)
+    expect(ends).toEqual([])
+    time.advance(2)
+    expect(ends).toEqual([expect.objectContaining({ code: 'LOCK_LOST' })])
+  })
+
+  it('goes by what that server grants before the move is over', () => {
+    const { session, move, grant } = keep()
+    move()
+    grant(2_000)
+    expect(session.remainingMs()).toBeCloseTo(1_980)
+  })
+
+  it.each([1_000, 4_000])('is renewed as often as that server needs, after a move at %i ms', async (atMs) => {
+    const { time, session, renewals, move, grant } = keep()
+    time.advance(atMs)
+    move()
+    grant(1_500)
+    move()
+    let count = 0
+    for (let passed = 0; passed < 30_000; passed += 100) {
+      time.advance(100)
+      count += renewals.length
+      for (const answer of renewals.splice(0)) answer()
+      await settled()
+    }
+    expect(session.alive).toBe(true)
+    expect(count).toBeLessThan(65)
   })
 
   it('gives up what it held when it ends, though the engine may know it still', async () => {

@@ -118,4 +118,12 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     why: 'Who looks only after the first has left would hold its one permit beside many others.',
     tests: ['test/lock/places.test.ts'],
   },
+  {
+    id: 'lock goes by the time that its first server granted',
+    file: 'src/lock/kept-session.ts',
+    find: '    this.#term.granted(ttlMs, this.#movedAt)\n',
+    replace: '',
+    why: 'After a move to a server that grants less, a lease would be held when another has the lock.',
+    tests: ['test/lock/kept-session.test.ts'],
+  },
 ]

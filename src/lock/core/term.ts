@@ -15,7 +15,7 @@ const DRIFT = 0.01
  * time has passed is believed.
  */
 export class Term {
-  readonly #ttlMs: number
+  #ttlMs: number
   #provenAt: Moment
 
   /** `sentAt`: when the request was sent that the engine has answered with the session. */
@@ -27,6 +27,12 @@ export class Term {
   /** The engine answered, for this session, a request that was sent at that moment. */
   proven(sentAt: Moment): void {
     if (sentAt.monotonicMs > this.#provenAt.monotonicMs) this.#provenAt = sentAt
+  }
+
+  /** The engine holds the session for another time from now on; it said so to a request that was not sent before then. */
+  granted(ttlMs: number, sentAt: Moment): void {
+    this.#ttlMs = ttlMs * (1 - DRIFT)
+    this.proven(sentAt)
   }
 
   /** Time left, ms; 0 or less once it is over. */

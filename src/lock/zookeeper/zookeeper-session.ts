@@ -19,7 +19,6 @@ const RENEWALS_PER_TTL = 3
  * transaction that creates a node has a number that never comes again, so that is its token.
  */
 export class ZooKeeperLockSession implements LockSession {
-  readonly ttlMs: number
   readonly tokenDomain: string
   readonly records: Records
   readonly #engine: ZooKeeperEngine
@@ -28,6 +27,7 @@ export class ZooKeeperLockSession implements LockSession {
   readonly #watches: NodeWatches
   /** Paths of the own places; undefined while nobody knows whether the node was created. */
   readonly #own = new Map<string, string | undefined>()
+  #ttlMs: number
   #ended: (reason: Error) => void = () => {}
 
   constructor(
@@ -41,8 +41,15 @@ export class ZooKeeperLockSession implements LockSession {
     this.#root = root
     this.tokenDomain = tokenDomain
     this.#id = session.id
-    this.ttlMs = session.timeoutMs
+    this.#ttlMs = session.timeoutMs
     this.#watches = new NodeWatches(engine.client)
+  }
+
+  /** Each server brings the time-out that is asked for into limits of its own. */
+  get ttlMs(): number {
+    const { session } = this.#engine.client
+    if (session?.id === this.#id) this.#ttlMs = session.timeoutMs
+    return this.#ttlMs
   }
 
   async enter(queue: string, place: Place): Promise<Entry> {
@@ -103,6 +110,10 @@ export class ZooKeeperLockSession implements LockSession {
       unsubscribe()
       listener(this.#over())
     })
+  }
+
+  onMove(listener: () => void): void {
+    const unsubscribe = this.#engine.client.onState(() => (this.#lives ? listener() : unsubscribe()))
   }
 
   async close(): Promise<void> {
