@@ -5,11 +5,14 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { freePort } from '../harness/ports.js'
 
 const JARS = '/usr/share/java'
 const MAIN = 'org.apache.zookeeper.server.quorum.QuorumPeerMain'
+/** What ours say of the bench's own doing. */
+const NO_NEWS = /^fenbu server( is draining|: member )/
 
 /** Servers that agree, each a process of its own. */
 export class Servers {
@@ -85,9 +88,11 @@ export class Servers {
 
   /** It must not outlive a bench that is killed. */
   #launch(place) {
-    this.#processes[place] = spawn('/usr/bin/setpriv', ['--pdeathsig', 'KILL', ...this.#commands[place]], {
-      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    const server = spawn('/usr/bin/setpriv', ['--pdeathsig', 'KILL', ...this.#commands[place]], {
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
     })
+    createInterface(server.stderr).on('line', (line) => NO_NEWS.test(line) || console.error(line))
+    this.#processes[place] = server
   }
 }
 
@@ -125,10 +130,12 @@ export async function startFenbu(count) {
   const program = fileURLToPath(new URL('./server.js', import.meta.url))
   const flags = (process.env.FENBU_BENCH_NODE_FLAGS ?? '').split(' ').filter(Boolean)
   const ports = await freePorts(count)
-  const members = count > 1 ? [ports.map((port) => `127.0.0.1:${port}`).join()] : []
+  const members = count > 1 ? ['--cluster', ports.map((port) => `127.0.0.1:${port}`).join()] : []
+  // All clients are on this machine.
+  const limits = ['--max-connections', '12000', '--max-connections-per-address', '12000']
   const commands = ports.map((port) => [
-    ...[process.execPath, ...flags, program],
-    ...[join(folder, `${port}`), `${port}`, ...members],
+    ...[process.execPath, ...flags, program, 'server', ...limits],
+    ...['--data', join(folder, `${port}`), '--port', `${port}`, ...members],
   ])
   return await new Servers(folder, ports, commands).start()
 }

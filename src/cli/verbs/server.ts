@@ -5,6 +5,7 @@ import type { TlsOptions } from '../../host/index.ts'
 import { mainModule } from '../../installation/index.ts'
 import type { MqServerOptions, UserDefinition } from '../../mq/server/index.ts'
 import type { ClusterOptions } from '../../server/index.ts'
+import { giveCollectorRoom } from '../collector-room.ts'
 import { cliError } from '../errors.ts'
 import { EXIT } from '../exit.ts'
 import { wholeNumber } from '../numbers.ts'
@@ -160,6 +161,8 @@ async function serve(flags: ServerFlags): Promise<void> {
     ...(amqp === undefined ? [] : [` and amqp://${server.host}:${server.amqpPort}`]),
   ].join('')
   process.stdout.write(`fenbu server ready at ${server.url}${also} (data in ${server.data}, ${tookMs} ms)\n`)
+  // Not before: with another flag, Node compiles anew what it has compiled of itself.
+  giveCollectorRoom()
   await Promise.race([stop, died])
   process.stderr.write('fenbu server is draining\n')
   await server.close()
