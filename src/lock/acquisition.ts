@@ -30,10 +30,12 @@ export async function acquire(
   const entering = enter(session, wish, world)
   try {
     const { places, token } = await patience.await(entering)
-    if (standing(places, place.id).state === 'held') return token
-    patience.queued = true
-    wish.onQueued?.()
-    await wait(session, wish, places, patience, world)
+    if (standing(places, place.id).state !== 'held') {
+      patience.queued = true
+      wish.onQueued?.()
+      await wait(session, wish, places, patience, world)
+    } else if (places.at(-1)!.id === place.id) return token
+    // Also if it never waited itself: whoever is behind it may have looked before it did.
     if (place.kind === 'permit') void session.pass(queue, place)
     return token
   } catch (error) {
@@ -78,11 +80,14 @@ async function wait(
       if (now.state === 'held') return
       if (now.state === 'gone')
         throw lockError('LOCK_LOST', `${what}: the engine dropped the place in the queue`)
-      if (now.state === 'refused')
+      if (now.state === 'refused') {
+        // A process may end of this error, and its place would keep out those with the right number until its session does.
+        await patience.await(session.leave(queue, place))
         throw lockError(
           'LOCK_PERMITS_DIFFER',
           `${what}: permits is ${place.permits}, and those who use it have ${now.permits}; name that number, or another semaphore`,
         )
+      }
       if (patience.timeoutMs === 0) throw lockError('LOCK_TIMEOUT', `${what} is held by somebody else`)
       places = await untilAnswered(signal, world, async () => {
         await session.engine.departed(queue, now.behind, now.until, signal)
