@@ -121,7 +121,7 @@ export class KeptSession {
     this.#renewal = this.#renewAfter(delayMs)
   }
 
-  /** Servers of one engine may grant different times, and the last one counts. */
+  /** Servers of one engine may grant different times. */
   #followGrant(): void {
     const { ttlMs } = this.engine
     if (ttlMs === this.#ttlMs || this.#end !== undefined) return

@@ -32,21 +32,27 @@ it('finds the place again whose creation was never confirmed, and holds it with 
   expect((await direct.children('/fenbu/locks/lock%3Asku')).children).toEqual([])
 })
 
-it('holds a lock no longer than the server grants to which its session has moved', async () => {
-  const server = { tickMs: 10_000 }
-  const engine = await startEmbedded({ server })
-  onTestFinished(() => engine.stop())
-  const locks = connect(engine.url, { ttlMs: 200_000 })
-  onTestFinished(() => locks.close())
-  const lease = await locks.lock('sku')
-  await engine.kill()
-  // Twenty ticks at most.
-  server.tickMs = 2_000
-  await engine.start()
-  await (await locks.lock('other')).close()
-  expect(lease.isHeld()).toBe(true)
-  expect(lease.remainingMs()).toBeLessThan(40_000)
-})
+it.each([
+  ['less', 10_000, 2_000],
+  ['more', 2_000, 10_000],
+])(
+  'holds a lock for the shorter time when its session moves to a server that grants %s',
+  async (_, firstTickMs, tickMs) => {
+    const server = { tickMs: firstTickMs }
+    const engine = await startEmbedded({ server })
+    onTestFinished(() => engine.stop())
+    const locks = connect(engine.url, { ttlMs: 200_000 })
+    onTestFinished(() => locks.close())
+    const lease = await locks.lock('sku')
+    await engine.kill()
+    // Twenty ticks at most.
+    server.tickMs = tickMs
+    await engine.start()
+    await (await locks.lock('other')).close()
+    expect(lease.isHeld()).toBe(true)
+    expect(lease.remainingMs()).toBeLessThan(40_000)
+  },
+)
 
 it.each([-(2 ** 31), -1])(
   'replaces no record for who read it at the version %i, to which versions wrap round',

@@ -45,10 +45,13 @@ export class ZooKeeperLockSession implements LockSession {
     this.#watches = new NodeWatches(engine.client)
   }
 
-  /** Each server brings the time-out that is asked for into limits of its own. */
+  /**
+   * Each server brings the time-out that is asked for into limits of its own. The shortest counts: a new leader of ZooKeeper
+   * knows only the one that the session began with.
+   */
   get ttlMs(): number {
     const { session } = this.#engine.client
-    if (session?.id === this.#id) this.#ttlMs = session.timeoutMs
+    if (session?.id === this.#id) this.#ttlMs = Math.min(this.#ttlMs, session.timeoutMs)
     return this.#ttlMs
   }
 
