@@ -7,6 +7,7 @@ import {
   operations as op,
   type ReadContext,
 } from '../../src/coordination/core/index.ts'
+import { NodeTable } from '../../src/coordination/core/node-table.ts'
 import type { Tree } from '../../src/coordination/core/tree.ts'
 
 const MIB = 2 ** 20
@@ -62,6 +63,19 @@ it('reads that are too much together leave no memory with their connection, and 
     expect.soft(slab.view().buffer.byteLength).toBeLessThan(1_024)
   }
   expect(copy.mock.calls.filter(([bytes]) => bytes.length > 4 * MIB).length).toBe(0)
+})
+
+it('a list that is too long for a multiRead is not made for it, and is measured once', () => {
+  const { tree } = new CoordinationMachine()
+  for (let i = 0; i < 5; i++) create(tree, `/${i}`.padEnd(1_000_000, 'x'))
+  const parts = [{ operation: op.getChildren, request: { path: '/', watch: false } }]
+  const context = { identities: [] } as unknown as ReadContext
+  const read = (): number => op.multiRead.read(parts, tree, context, new ByteWriter())
+  const made = vi.spyOn(NodeTable.prototype, 'listing')
+  const measured = vi.spyOn(NodeTable.prototype, 'listingBytes')
+  onTestFinished(() => void vi.restoreAllMocks())
+  expect([read(), read()]).toEqual([ERROR_CODE.BAD_ARGUMENTS, ERROR_CODE.BAD_ARGUMENTS])
+  expect([made.mock.calls.length, measured.mock.calls.length]).toEqual([0, 1])
 })
 
 function create(tree: Tree, path: string, data: Uint8Array | null = null): void {

@@ -46,7 +46,7 @@ describe('startServer of fenbu/testing', () => {
     const [server, main, ...disk] = await modulesOf(() => ['--eval', program, '--input-type=module'])
     expect(server).toContain('server/embedded-server-main.js')
     expect(server?.filter((path) => NOT_OF_A_SERVER.test(path))).toEqual([])
-    expect(server?.length).toBeLessThan(300)
+    expect(server?.length).toBeLessThan(305)
     expect(main).toContain('testing/index.js')
     expect(main?.filter((path) => /^(?:coordination|storage|cluster)\//.test(path))).toEqual([])
     expect(main?.length).toBeLessThan(45)

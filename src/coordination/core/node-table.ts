@@ -232,17 +232,20 @@ export class NodeTable {
     this.set(parent, FIELD.CHILDREN, this.get(parent, FIELD.CHILDREN) - 1)
   }
 
+  /** The length of `listing`. */
+  listingBytes(parent: number): number {
+    const nameAt = this.#nameAt(parent)
+    let bytes = 4
+    for (let id = this.get(parent, FIELD.FIRST_CHILD); id !== NOBODY; id = this.get(id, FIELD.NEXT))
+      bytes += 4 + this.get(id, FIELD.PATH_BYTES) - nameAt
+    return bytes
+  }
+
   /** The names of the children: int32 count, then of each an int32 length and the bytes. */
   listing(parent: number): Uint8Array {
     const first = this.get(parent, FIELD.FIRST_CHILD)
-    const parentBytes = this.get(parent, FIELD.PATH_BYTES)
-    // The root ends with its slash.
-    const nameAt = parentBytes === 1 ? 1 : parentBytes + 1
-    let bytes = 4
-    for (let id = first; id !== NOBODY; id = this.get(id, FIELD.NEXT))
-      bytes += 4 + this.get(id, FIELD.PATH_BYTES) - nameAt
-    if (bytes > LISTING_BYTES_MAX) return new Uint8Array(0)
-    const writer = new ByteWriter(bytes)
+    const nameAt = this.#nameAt(parent)
+    const writer = new ByteWriter(this.listingBytes(parent))
     writer.int32(this.get(parent, FIELD.CHILDREN))
     for (let id = first; id !== NOBODY; id = this.get(id, FIELD.NEXT)) this.#writeName(id, nameAt, writer)
     return writer.view()
@@ -258,6 +261,13 @@ export class NodeTable {
         if (this.get(id, FIELD.CHILDREN) > 0) parents.push(id)
     }
     return count
+  }
+
+  /** Where in the path of a child its name begins. */
+  #nameAt(parent: number): number {
+    const parentBytes = this.get(parent, FIELD.PATH_BYTES)
+    // The root ends with its slash.
+    return parentBytes === 1 ? 1 : parentBytes + 1
   }
 
   #writeName(id: number, nameAt: number, writer: ByteWriter): void {
@@ -312,8 +322,6 @@ export class NodeTable {
 }
 
 const NO_ADDRESS = -1
-/** No client takes a longer reply, and nobody is served while it is made: a longer listing is left without a byte. */
-const LISTING_BYTES_MAX = 64 * 2 ** 20
 
 function copy(from: Uint8Array, start: number, end: number, to: Uint8Array, at: number): void {
   if (from === to) to.copyWithin(at, start, end)

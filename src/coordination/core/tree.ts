@@ -2,7 +2,7 @@ import { assert } from '../../base/index.ts'
 import { ByteWriter } from '../../bytes/index.ts'
 import { type AclList, AclTable } from './acl-table.ts'
 import type { Freeze } from './freeze.ts'
-import { Listings } from './listings.ts'
+import { LISTING_BYTES_MAX, Listings } from './listings.ts'
 import { imageBytesOf, type Mortality, Node, type NodeContext } from './node.ts'
 import { FIELD, NodeTable } from './node-table.ts'
 import { parentPath, RESERVED_PATHS } from './path.ts'
@@ -135,9 +135,10 @@ export class Tree {
   }
 
   /** False if the names of its children are too much for a reply, or for so many bytes of one. */
-  isListable(node: Node, bytesMax: number = Number.POSITIVE_INFINITY): boolean {
-    const { length } = this.listing(node)
-    return length > 0 && length <= bytesMax
+  isListable(node: Node, bytesMax: number = LISTING_BYTES_MAX): boolean {
+    const bytes = this.#listings.lengthOf(node.id) ?? this.#table.listingBytes(node.id)
+    if (bytes > bytesMax) this.#listings.keepLength(node.id, bytes)
+    return bytes <= bytesMax
   }
 
   /** The nodes below, on all levels. Counted once: a few bytes ask for it, and a large tree takes long. */
