@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 const PROGRAM = `
 import { cachedDataVersionTag } from 'node:v8'
 import { giveCollectorRoom } from '${new URL('../../dist/cli/collector-room.js', import.meta.url)}'
-let look
+let look = () => {}
 globalThis.setInterval = (action) => ({ unref: () => (look = action) })
 const own = cachedDataVersionTag()
 const hasRoom = () => cachedDataVersionTag() !== own
@@ -20,10 +20,13 @@ gc()
 look()
 console.log(JSON.stringify({ small, large, smallAgain: hasRoom() }))`
 
-test('the collector gets room while the heap is small; a large one is left to V8', async () => {
-  const args = ['--expose-gc', '--input-type=module', '--eval', PROGRAM]
+test.each([
+  ['while the heap is small; a large one is left to V8', [], true],
+  ['only where nobody has said how much', ['--heap-growing-percent=50'], false],
+])('the collector gets room %s', async (_, flags, isGiven) => {
+  const args = [...flags, '--expose-gc', '--input-type=module', '--eval', PROGRAM]
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args)
   // Where V8 complains of a flag that it does not know.
   expect(stderr).toBe('')
-  expect(JSON.parse(stdout)).toEqual({ small: true, large: false, smallAgain: true })
+  expect(JSON.parse(stdout)).toEqual({ small: isGiven, large: false, smallAgain: isGiven })
 })
