@@ -325,27 +325,29 @@ describe('a transaction over two PostgreSQL databases', () => {
     const met = new Promise<void>((resolve) => {
       both = resolve
     })
-    const move = async (first: pg.Pool, second: pg.Pool): Promise<void> => {
-      const run = transactions.run(async (tx) => {
-        await add(tx, first, -10)
-        if (++arrived === 2) both()
-        await met
-        await add(tx, second, 10)
+    const moves = [
+      [bank.left, bank.right],
+      [bank.right, bank.left],
+    ].map(([from, to]) => async (tx: Transaction) => {
+      await add(tx, from!, -10)
+      if (++arrived === 2) both()
+      await met
+      await add(tx, to!, 10)
+    })
+    const ends = await Promise.allSettled(moves.map((move) => transactions.run(move)))
+    expect(ends.map(({ status }) => status)).toContain('rejected')
+    for (const [index, end] of ends.entries()) {
+      if (end.status === 'fulfilled') continue
+      expect(end.reason).toMatchObject({
+        code: 'TX_CONFLICT',
+        outcome: 'not-executed',
+        cause: { code: '55P03' },
       })
-      await run.catch((error) => {
-        expect(error).toMatchObject({
-          code: 'TX_CONFLICT',
-          outcome: 'not-executed',
-          cause: { code: '55P03' },
-        })
-        return transactions.run(async (tx) => {
-          // In the same order, nobody waits for somebody who waits.
-          await add(tx, bank.left, first === bank.left ? -10 : 10)
-          await add(tx, bank.right, first === bank.left ? 10 : -10)
-        })
-      })
+      // On a slow disk the other one may hold its rows for longer than this one would wait.
+      for (const side of ['left', 'right'] as const)
+        await vi.waitFor(async () => expect(await bank.isLocked(side)).toBe(false), 30_000)
+      await transactions.run(moves[index]!)
     }
-    await Promise.all([move(bank.left, bank.right), move(bank.right, bank.left)])
     expect(await bank.balances()).toEqual([100, 100])
   })
 
