@@ -76,6 +76,8 @@ export interface GroupPeers {
    * nothing was sent.
    */
   forward(leader: NodeId, request: LeaderRequest, ended: (end: ProposalEnd) => void): boolean
+  /** Called before entries are applied: the member that last asked for one, whose client may wait, hears of the commit now. */
+  applying(): void
   /** Called after each applied entry. */
   applied(index: number, digest: () => number): void
   /** The level that all members support; undefined while one has not said. */

@@ -19,7 +19,10 @@ import type { GroupPeers, LeaderRequest, LeaderWish } from './group-peers.ts'
  */
 export type ReplicaProposalEnd = ProposalEnd & { readonly isOver?: true }
 
-/** Called once, after the entry was applied if it was committed. */
+/**
+ * Called once, after the entry was applied if it was committed. At a member that does not lead that may be a tick later:
+ * clients are answered by what applies it.
+ */
 export type ProposalListener = (end: ReplicaProposalEnd) => void
 
 interface Transfer {
@@ -41,6 +44,9 @@ const DOUBT_MS_MAX = 3_000
 const TRANSFER_MS_MAX = 3_000
 const TRANSFER_AGAIN_MS = 700
 
+/** So many answers wait for the next tick at most: who asked has a bound on what is unanswered. */
+const UNSAID_MAX = 256
+
 /** The replica, as far as proposals need it. */
 export interface ProposalsOwner {
   readonly applied: AppliedIndex
@@ -61,6 +67,8 @@ export class Proposals {
   readonly #forwarded = new Map<RequestId, number>()
   /** Of those, whose answer got lost, and until when they wait for another leader. */
   readonly #doubtful = new Map<RequestId, number>()
+  /** Entries of other members that are committed, which those have not been told yet. */
+  readonly #unsaid: { readonly ended: ProposalListener; readonly end: ProposalEnd }[] = []
   #transfer: Transfer | undefined
 
   constructor(clock: Clock, owner: ProposalsOwner, peers: GroupPeers | undefined) {
@@ -109,6 +117,17 @@ export class Proposals {
     }
   }
 
+  /**
+   * As `askHere`, for another member. That one sees its entry applied and answers its client then: to be told as well can wait
+   * for the next tick, when one write tells of many (docs/adr/0140-fewer-wake-ups-for-a-write.md).
+   */
+  askForPeer(request: LeaderRequest, ended: ProposalListener): void {
+    this.askHere(request, (end) => {
+      const mayWait = request.type === 'propose' && end.type === 'committed'
+      if (this.#unsaid.push({ ended, end }) >= UNSAID_MAX || !mayWait) this.#say()
+    })
+  }
+
   end(id: RequestId, end: ReplicaProposalEnd): void {
     const ended = this.#waiting.get(id)
     this.#forget(id)
@@ -139,6 +158,11 @@ export class Proposals {
       this.end(id, { type: 'unknown', reason: 'the connection to the leader broke' })
     }
     this.#watchTransfer()
+    this.#say()
+  }
+
+  #say(): void {
+    for (const { ended, end } of this.#unsaid.splice(0)) ended(end)
   }
 
   #watchTransfer(): void {
@@ -157,6 +181,7 @@ export class Proposals {
   }
 
   endAll(reason: string): void {
+    this.#say()
     const end = { type: 'unknown', reason } as const
     this.#transfer?.ended(end)
     this.#transfer = undefined

@@ -186,9 +186,9 @@ export class Replica<Output> implements AsyncClosable {
   }
 
   /**
-   * Resolves with the entry's index once it is committed and applied here. Rejects with `CLUSTER_REJECTED`,
-   * `CLUSTER_NO_LEADER`, `CLUSTER_OVERLOADED`, `CLUSTER_CLOSED` or `STORAGE_DISK_FULL` (all `not-executed`),
-   * `CLUSTER_UNKNOWN` or `CLUSTER_FAILED`. `data` must not change until then.
+   * Resolves with the entry's index once it is committed and applied here; where another node leads, up to a tick later.
+   * Rejects with `CLUSTER_REJECTED`, `CLUSTER_NO_LEADER`, `CLUSTER_OVERLOADED`, `CLUSTER_CLOSED` or `STORAGE_DISK_FULL` (all
+   * `not-executed`), `CLUSTER_UNKNOWN` or `CLUSTER_FAILED`. `data` must not change until then.
    */
   propose(data: Uint8Array): Promise<LogIndex> {
     return this.#promised((ended) => this.submit(data, ended))
@@ -334,7 +334,7 @@ export class Replica<Output> implements AsyncClosable {
   #askedByPeer(request: LeaderRequest, ended: ProposalListener): void {
     const refusal = this.#refusal(request.type === 'propose' ? entryBytes(request.data.length) : 0)
     if (refusal) ended({ type: 'rejected', reason: refusal.message })
-    else this.#proposals.askHere(request, ended)
+    else this.#proposals.askForPeer(request, ended)
   }
 
   #told(data: Uint8Array, ended: ProposalListener): void {
@@ -458,6 +458,7 @@ export class Replica<Output> implements AsyncClosable {
 
   #apply(entries: readonly Entry[]): void {
     const { machine, output } = this.#setup
+    this.#peers?.applying()
     for (const entry of entries) {
       assert(entry.index === this.appliedIndex + 1, `entry ${entry.index} follows ${this.appliedIndex}`)
       if (entry.epoch !== this.#epoch) this.#beginEpoch(entry.epoch)

@@ -28,6 +28,7 @@ test('new rules come into force by one entry, once every member can follow them,
   const machine = new LevelledMachine()
   let common: number | undefined
   const peers: Partial<GroupPeers> = {
+    applying: () => undefined,
     self: 'one' as NodeId,
     members: () => undefined,
     written: () => undefined,

@@ -27,7 +27,7 @@ function node(leader: string | undefined, epoch = 3) {
       nextRequest: () => requests++ as RequestId,
       status: () => status as unknown as LogStatus,
       input: (input) => void proposed.push(input),
-      told: (_data, end) => end({ type: 'rejected', reason: 'nobody listens' }),
+      told: (_data, end) => end({ type: 'committed', index: applied.value }),
     },
     {
       self: 'a' as NodeId,
@@ -55,6 +55,51 @@ test('a change that the leader committed ends once it is applied here', () => {
   applied.advance(12)
   applied.tell()
   expect(ends).toEqual([{ type: 'committed', index: 12 }])
+})
+
+/** A leader, and what a member has heard of the entries that it asked for. */
+function askedByMember(count: number) {
+  const leader = node('a')
+  for (let i = 0; i < count; i++) leader.proposals.askForPeer({ ...wish, epoch: 3 }, leader.ended)
+  const commit = (id: number): void =>
+    leader.proposals.end(id as RequestId, { type: 'committed', index: (10 + id) as never })
+  return { ...leader, commit, heard: () => leader.ends.map(({ type }) => type) }
+}
+
+test('a member hears at the next tick, and once, of all its entries that were committed', () => {
+  const { commit, heard, pass } = askedByMember(2)
+  commit(1)
+  commit(2)
+  expect(heard()).toEqual([])
+  pass(25)
+  pass(25)
+  expect(heard()).toEqual(['committed', 'committed'])
+})
+
+test('a member hears at once of an entry that was refused, behind those that went well', () => {
+  const { proposals, commit, heard } = askedByMember(2)
+  commit(1)
+  proposals.end(2 as RequestId, { type: 'rejected', reason: 'no room' })
+  expect(heard()).toEqual(['committed', 'rejected'])
+})
+
+test('a member hears at once that what it told was heard: no entry says so', () => {
+  const { proposals, ended, ends } = node('a')
+  proposals.askForPeer({ ...wish, type: 'tell', epoch: 3 }, ended)
+  expect(ends).toEqual([{ type: 'committed', index: 10 }])
+})
+
+test('a member that asks for much need not wait for a tick', () => {
+  const { commit, heard } = askedByMember(256)
+  for (let id = 1; id <= 256; id++) commit(id)
+  expect(heard()).toHaveLength(256)
+})
+
+test('a leader that stops says what it has kept back', () => {
+  const { proposals, commit, heard } = askedByMember(1)
+  commit(1)
+  proposals.endAll('closed')
+  expect(heard()).toEqual(['committed'])
 })
 
 test('without a leader nothing is asked', () => {

@@ -25,7 +25,7 @@ const ENTRY_BYTES_MAX = 2 ** 20 + 64 * 1024
 const HALF = 600_000
 const SYSTEM_ERROR = -1
 
-type Answer = 'commit' | 'full' | 'reject' | 'unknown' | 'later'
+type Answer = 'commit' | 'full' | 'reject' | 'unknown' | 'later' | 'unheard'
 
 /** A log that does what it is told with each proposal. */
 class ScriptedLog implements LogAccess {
@@ -43,6 +43,7 @@ class ScriptedLog implements LogAccess {
     const answer = this.answers.shift() ?? 'commit'
     if (answer === 'full') return false
     if (answer === 'commit') this.#commit(data, ended)
+    else if (answer === 'unheard') this.#commit(data, () => ended({ type: 'unknown', reason: 'told to' }))
     else if (answer === 'later') this.#later.push(() => this.#commit(data, ended))
     else ended({ type: answer === 'reject' ? 'rejected' : 'unknown', reason: 'told to' })
     return true
@@ -278,6 +279,14 @@ describe('the proposals of a coordination server', () => {
     peers[0]!.set(10)
     await turn()
     expect(peers.map(({ isGone }) => isGone)).toEqual([true, false])
+  })
+
+  it('that were applied here close nobody, though the word of the leader got lost', async () => {
+    const { log, peers } = await start(1)
+    log.answers = ['unheard']
+    peers[0]!.set(10)
+    await turn()
+    expect([log.answers, peers[0]!.isGone]).toEqual([[], false])
   })
 
   it('leave nothing counted for a connection that ends while it makes room for its own request', async () => {

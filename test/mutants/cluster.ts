@@ -109,6 +109,15 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     title: 'of an earlier epoch',
   },
   {
+    id: 'cluster: a refusal waits for the tick',
+    file: 'src/cluster/proposals.ts',
+    find: "request.type === 'propose' && end.type === 'committed'",
+    replace: "request.type === 'propose'",
+    why: 'Whoever could try another leader at once would wait.',
+    tests: ['test/cluster/proposals.test.ts'],
+    title: 'an entry that was refused',
+  },
+  {
     id: 'cluster: a new leader settles nothing',
     file: 'src/cluster/replica.ts',
     find: 'this.#proposals.reached(epoch)',

@@ -31,6 +31,15 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     title: 'of an unknown end',
   },
   {
+    id: 'tree: a lost word of the leader closes those who were answered',
+    file: 'src/coordination/core/serving/proposer.ts',
+    find: 'if (author.awaits(from)) author.proposalFailed(reason)',
+    replace: 'author.proposalFailed(reason)',
+    why: 'Clients would lose their connection whenever that between two servers breaks.',
+    tests: ['test/coordination/proposals.test.ts'],
+    title: 'the word of the leader got lost',
+  },
+  {
     id: 'tree: what was applied is proposed again',
     file: 'src/coordination/core/serving/proposer.ts',
     find: "(end.type === 'over' && isAwaited(proposal))",

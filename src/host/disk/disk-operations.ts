@@ -64,7 +64,7 @@ export const diskOperations: DiskOperations = {
   close: (descriptor) => closeSync(descriptor),
   size: (descriptor) => fstatSync(descriptor).size,
   read: readFully,
-  write: (...given) => whileClaimed(() => writeFully(...given)),
+  write: (...given) => whileClaimed(() => writeInPieces(...given)),
   datasync: (descriptor) => fdatasyncSync(descriptor),
   writeDurably: (descriptor, ...given) =>
     whileClaimed(() => {
@@ -129,6 +129,18 @@ function writeFully(descriptor: number, offset: number, bytes: Uint8Array): void
   let written = 0
   while (written < bytes.length)
     written += writeSync(descriptor, bytes, written, bytes.length - written, offset + written)
+}
+
+/**
+ * Linux caches a file in units as large as the writes that made it, and goes through a whole unit for each sector that is changed
+ * and synced later: in a segment that was filled with zeros a MiB at a time, that was a third of what a sync computes
+ * (docs/adr/0140-fewer-wake-ups-for-a-write.md).
+ */
+const PIECE_BYTES = 64 * 1024
+
+function writeInPieces(descriptor: number, offset: number, bytes: Uint8Array): void {
+  for (let at = 0; at < bytes.length; at += PIECE_BYTES)
+    writeFully(descriptor, offset + at, bytes.subarray(at, at + PIECE_BYTES))
 }
 
 function listNames(folder: string): readonly string[] {

@@ -99,6 +99,10 @@ export class PeerLine implements ConnectionHandler {
     this.#write({ type: 'request', id, group, payload })
   }
 
+  flush(): void {
+    this.#connection.flush()
+  }
+
   ping(): void {
     this.#write({ type: 'ping', written: this.#dialler.written() })
   }

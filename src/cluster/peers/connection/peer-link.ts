@@ -84,6 +84,10 @@ export class PeerLink {
     return true
   }
 
+  flush(): void {
+    this.#line?.flush()
+  }
+
   /** Ends it; `patiently`: not before what was asked is answered. */
   close(patiently: boolean): void {
     this.#abort.abort(clusterError('CLUSTER_CLOSED', 'this node closes its connections'))

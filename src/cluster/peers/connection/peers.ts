@@ -45,6 +45,8 @@ export interface PeerGroup {
   members(members: readonly Member[]): void
   /** Drops the message if there is no connection, or no room: logs send again. */
   send(to: NodeId, payload: Uint8Array): void
+  /** What was sent to the peer leaves now instead of at the end of the turn. */
+  flush(to: NodeId): void
   /** False if it was not sent; `answered` is not called then. Snapshots go over `bulk`, where they hold up nothing. */
   request(to: NodeId, payload: Uint8Array, answered: AnswerListener, lane?: 'log' | 'bulk'): boolean
   close(): void
@@ -145,6 +147,7 @@ export class Peers implements AsyncClosable {
         this.#meet()
       },
       send: (to, payload) => void this.#links.get(to)?.log.send(name, payload),
+      flush: (to) => this.#links.get(to)?.log.flush(),
       request: (to, payload, answered, lane = 'log') =>
         this.#linkTo(to, lane)?.request(name, payload, answered) ?? false,
       close: () => {

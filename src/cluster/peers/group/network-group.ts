@@ -40,6 +40,8 @@ class NetworkGroup implements GroupPeers {
   readonly #level: number
   readonly #levels = new Map<NodeId, number>()
   readonly #reachable = new Set<NodeId>()
+  /** Who last asked this node for an entry. */
+  #proposer: NodeId | undefined
 
   constructor(network: Peers, codec: MessageCodec, { name, level, snapshots, world, owner }: GroupSetup) {
     this.#world = world
@@ -118,6 +120,10 @@ class NetworkGroup implements GroupPeers {
     return this.#ask(leader, request, (answer) => ended(endOf(answer, leader)), 'log')
   }
 
+  applying(): void {
+    if (this.#proposer !== undefined) this.#log.flush(this.#proposer)
+  }
+
   applied(index: number, digest: () => number): void {
     if (index % DIGEST_EVERY !== 0) return
     const frame = { type: 'digest', index, digest: digest() } as const
@@ -168,6 +174,7 @@ class NetworkGroup implements GroupPeers {
       answer(refusal(`${from} is no member, as far as ${this.self} knows`))
       return
     }
+    if (frame.type === 'propose') this.#proposer = from
     // An offer that cannot be read ends the connection, before anything is sent for it.
     if (frame.type === 'snapshot') this.#codec.decode(frame.offer)
     if (frame.type === 'snapshot' || frame.type === 'part') this.#receiver.take(from, frame, answer)

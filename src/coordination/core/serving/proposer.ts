@@ -128,8 +128,7 @@ export class Proposer {
       if (end.type === 'returned' || (end.type === 'over' && isAwaited(proposal)))
         this.#returned.push(proposal)
       else if (end.type === 'rejected') this.#refuse([proposal])
-      else if (end.type === 'unknown')
-        for (const author of proposal.authors.keys()) author.proposalFailed(end.reason)
+      else if (end.type === 'unknown') tellFailed(proposal, end.reason)
       if (this.#underWay === 0 && this.#returned.length > 0) this.#takeBack()
     })
     if (!isTaken) this.#underWay--
@@ -174,6 +173,11 @@ export class Proposer {
 /** If it had been applied, everybody would have heard. */
 function isAwaited({ authors }: Proposal): boolean {
   return [...authors].some(([author, from]) => author.awaits(from))
+}
+
+/** Not those who saw it applied: it is only the leader's word that got lost. */
+function tellFailed({ authors }: Proposal, reason: string): void {
+  for (const [author, from] of authors) if (author.awaits(from)) author.proposalFailed(reason)
 }
 
 /** Each author once, with the first of its commands: being told, it may propose again. */
