@@ -6,7 +6,7 @@ import {
   wholeNumberOption,
 } from '../base/index.ts'
 import { connect as connectLocks, type Locks, type LocksOptions, type LocksTarget } from '../lock/index.ts'
-import type { IdForm, IdForms } from './core/index.ts'
+import { type IdForm, type IdForms, idError, type SnowflakeLayout } from './core/index.ts'
 import { type FixedWorkerOptions, fixedWorkers } from './fixed-worker.ts'
 import type { Ids, NamedIdsStatus, ReadyIds } from './ids.ts'
 import {
@@ -50,15 +50,16 @@ export class IdSources implements AsyncClosable {
 
   /**
    * Snowflakes: time, worker, number. They grow with time, roughly, and are made without asking anybody for as long as
-   * the reservation lasts. Resolves once this process has a worker number.
+   * the reservation lasts. Resolves once this process has a worker number. Fails with `LOCK_LAYOUT_DIFFERS` if the
+   * name has had another layout.
    */
   async snowflakes<Form extends IdForm = 'bigint'>(
     name: string,
     options: SnowflakeOptions<Form> = {},
   ): Promise<SnowflakeIds<IdForms[Form]>> {
     const { reserveMs, layout } = resolveSnowflakeOptions(whereOf(name), options)
-    const count = 2 ** layout.workerBits
-    const take = (signal: AbortSignal) => this.#numbers.workerNumber(name, { count, signal })
+    const wanted = { count: 2 ** layout.workerBits, layout: textOf(layout) }
+    const take = (signal: AbortSignal) => this.#numbers.workerNumber(name, { ...wanted, signal })
     const ids = await openSnowflakes(name, options, { reserveMs, take }, this.#world)
     this.#open.set(ids, name)
     return ids
@@ -102,6 +103,11 @@ export class IdSources implements AsyncClosable {
     const format = formatOf(whereOf(name), form)
     return { name, format, sealing: new Sealing(name, format, secrets), world: this.#world }
   }
+}
+
+/** Without `timeBits`, which say only when the ids end. */
+function textOf({ workerBits, sequenceBits, unitMs, epochMs }: SnowflakeLayout): string {
+  return `workerBits ${workerBits}, sequenceBits ${sequenceBits}, unitMs ${unitMs}, epochMs ${epochMs}`
 }
 
 /** What messages begin with. The name of nothing would be one that all who forget theirs share. */
@@ -163,7 +169,22 @@ async function openSnowflakes<Form extends IdForm>(
     1,
     workers.reserveMs >> 1,
   )
+  checkThatTimeFits(where, layout, world.clock.wallMs())
   const format = formatOf(where, options.form)
   const sealing = new Sealing(name, format, options.secrets)
   return await SnowflakeIds.open({ name, layout, format, sealing, aheadMsMax, changesWorker, world }, workers)
+}
+
+/** Before the engine keeps the layout for good: a mistyped epoch must not spoil the name. */
+function checkThatTimeFits(
+  where: string,
+  { epochMs, timeBits, unitMs }: SnowflakeLayout,
+  nowMs: number,
+): void {
+  const endMs = epochMs + 2 ** timeBits * unitMs
+  if (nowMs < epochMs || nowMs >= endMs)
+    throw idError(
+      'ID_TIME_FULL',
+      `${where}: the layout has the times from ${epochMs} to ${endMs} ms since 1970, and the clock says ${Math.floor(nowMs)}`,
+    )
 }

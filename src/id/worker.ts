@@ -17,6 +17,8 @@ export interface Workers {
 export interface WantedWorker {
   /** Numbers go from 0 to one less. */
   readonly count: number
+  /** The same for all who ever take one of the space. */
+  readonly layout: string
   readonly signal: AbortSignal
 }
 

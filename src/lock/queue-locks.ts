@@ -5,6 +5,7 @@ import { acquire } from './acquisition.ts'
 import { Candidate } from './candidate.ts'
 import {
   type Additions,
+  agreeOnLayout,
   checkName,
   lockError,
   type PlaceKind,
@@ -139,7 +140,8 @@ export class QueueLocks implements Locks<FencedLease> {
   async workerNumber(space: string, options: WorkerOptions = {}): Promise<WorkerNumber> {
     const what = `workerNumber ${checkName('workerNumber', space)}`
     checkOptions(what, options)
-    const { count, ...waiting } = options
+    const { count, layout, ...waiting } = options
+    if (layout !== undefined) checkName(`${what}: layout`, layout)
     const numbers = wholeNumberOption(what, 'count', count, WORKERS_DEFAULT, 1, WORKERS_MAX)
     const resolved = resolveLockOptions(what, waiting, this.#options)
     const { ttlMs } = resolved
@@ -147,6 +149,7 @@ export class QueueLocks implements Locks<FencedLease> {
     try {
       const records = this.#records(what, ttlMs)
       await patience.await(records.there())
+      if (layout !== undefined) await patience.await(agreeOnLayout(records, space, layout))
       const tryLock = (name: string): Promise<FencedLease> => this.lock(name, { ttlMs, timeoutMs: 0 })
       return await takeWorkerNumber({ records, tryLock }, space, numbers, patience, this.#world)
     } finally {

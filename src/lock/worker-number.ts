@@ -35,6 +35,11 @@ export interface WorkerNumber extends FencedLease {
 export interface WorkerOptions {
   /** Numbers go from 0 to one less. Everybody must name the same. Default 1 024. */
   readonly count?: number
+  /**
+   * Any text that says how number and time become an id. The first that is named for a space is kept for ever; who names
+   * another gets `LOCK_LAYOUT_DIFFERS`. Default: nothing is compared.
+   */
+  readonly layout?: string
   /** As for a lock: how long a number stays taken when its holder falls silent, ms. */
   readonly ttlMs?: number
   /** How long to wait for a number while all are taken or reserved, ms; 0 tries each once. */

@@ -33,7 +33,17 @@ describe('fenbu id', () => {
 
   it('makes and reads snowflakes of another layout', async () => {
     const layout = ['--layout', '41/6/6/0']
-    const { stdout } = await fenbu('id', 'next', '--scheme', 'snowflake', '--engine', server.url, ...layout)
+    const { stdout } = await fenbu(
+      'id',
+      'next',
+      '--scheme',
+      'snowflake',
+      '--name',
+      'small',
+      '--engine',
+      server.url,
+      ...layout,
+    )
     const { timeMs } = JSON.parse((await fenbu('id', 'inspect', stdout.trim(), ...layout)).stdout)
     expect(timeMs).toBe(Math.floor(Number(stdout) / 2 ** 12))
     expect(Math.abs(timeMs - Date.now())).toBeLessThan(600_000)

@@ -24,6 +24,19 @@ export function itGivesIds(engine: () => { readonly url: string; restart(): Prom
     expect(next.next()).toBeGreaterThan(last)
   })
 
+  test('keeps the first layout that works for a name, also of two that come at once and when nobody uses it', async () => {
+    const layouts = [{ epochMs: 1_700_000_000_000 }, { sequenceBits: 11 }]
+    const open = (layout: object) => start().snowflakes('shaped', { layout })
+    for (const mistyped of [{ epochMs: 17_000_000_000_000 }, { timeBits: 20 }])
+      await expect(open(mistyped)).rejects.toMatchObject({ code: 'ID_TIME_FULL' })
+    const ends = await Promise.allSettled(layouts.map(open))
+    const first = ends.findIndex(({ status }) => status === 'fulfilled')
+    expect(ends[1 - first]).toMatchObject({ reason: { code: 'LOCK_LAYOUT_DIFFERS' } })
+    for (const end of ends) if (end.status === 'fulfilled') await end.value.close()
+    await expect(open(layouts[1 - first]!)).rejects.toMatchObject({ code: 'LOCK_LAYOUT_DIFFERS' })
+    await expect(open({ ...layouts[first], timeBits: 40 })).resolves.toBeDefined()
+  })
+
   test('gives ranges that never meet, steps, and strict ids without gaps', async () => {
     const both = [start(), start()]
     const segments = both.map((sources) => sources.segment('键', { stepMin: 2 }))

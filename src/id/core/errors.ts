@@ -31,7 +31,8 @@ export const ID_ERRORS: ErrorTable<IdErrorCode> = {
   ID_TIME_FULL: {
     outcome: 'not-executed',
     meaning: 'The time no longer fits into the bits that the layout has for it, or lies before its epoch.',
-    remedy: 'Check the clock; or move to a layout with more timeBits or a later epoch, beside the old ids.',
+    remedy:
+      'Check the clock and epochMs. If the time is over: more timeBits where the layout has bits to spare; else another name with a later epoch, whose ids must be kept apart from the old ones.',
   },
   ID_BUFFER_EMPTY: {
     outcome: 'not-executed',

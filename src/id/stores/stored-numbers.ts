@@ -2,6 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { isFenbuError, shownError } from '../../base/index.ts'
 import {
   type Additions,
+  agreeOnLayout,
   checkName,
   RecordCounter,
   type Records,
@@ -46,8 +47,9 @@ export class StoredNumbers implements Numbers {
   }
 
   /** Tries the numbers from a random one on, so that those who come together seldom meet. */
-  async workerNumber(space: string, { count, signal }: WantedWorker): Promise<Worker> {
+  async workerNumber(space: string, { count, layout, signal }: WantedWorker): Promise<Worker> {
     checkName('ids', space)
+    await agreeOnLayout(this.#records, space, layout)
     const first = this.#world.draw(count)
     for (let step = 1; ; step++) {
       signal.throwIfAborted()

@@ -8,6 +8,7 @@ export type LockErrorCode =
   | 'LOCK_RELEASED'
   | 'LOCK_CLOSED'
   | 'LOCK_PERMITS_DIFFER'
+  | 'LOCK_LAYOUT_DIFFERS'
   | 'LOCK_NOT_FENCED'
   | 'LOCK_FENCED_OFF'
 
@@ -49,6 +50,12 @@ export const LOCK_ERRORS: ErrorTable<LockErrorCode> = {
     meaning: 'Those who hold a semaphore or wait for it name another number of permits than the caller.',
     remedy:
       'Name the same number everywhere. To change it, wait until nobody uses the semaphore, or take another name.',
+  },
+  LOCK_LAYOUT_DIFFERS: {
+    outcome: 'not-executed',
+    meaning: 'The worker numbers of this name were first taken for ids of another layout.',
+    remedy:
+      "Give the layout of the ids that exist (form: 'number' has one of its own), or take another name for ids that never meet those. If the recorded layout was a mistake, the guide on ids says how to remove it.",
   },
   LOCK_NOT_FENCED: {
     outcome: 'not-executed',

@@ -1,4 +1,5 @@
 export { LOCK_ERRORS, type LockErrorCode, lockError } from './errors.ts'
+export { agreeOnLayout } from './layout.ts'
 export { checkName } from './name.ts'
 export {
   type Departure,
