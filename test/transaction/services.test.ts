@@ -120,6 +120,19 @@ describe('a part in the SQLite file of another service', () => {
     expect([await books(), await other.books()]).toEqual([UNTOUCHED, UNTOUCHED])
   })
 
+  it('is not prepared by a service that was put together from two participants, of which one ends parts', async () => {
+    const [{ buyer, registry, seller, right, books }, other] = await Promise.all([open(), open()])
+    const own = seller.participant(right, { spend: (tx) => add(tx, right, -1) })
+    const both = { ...own, ...other.provided }
+    await (await serve(registry, { onHandlerFailure() {} })).provide('both', both)
+    const service = buyer.service('both', callFrom(registry).service<typeof both>('both'))
+    await expect(buyer.run((tx) => service.in(tx).spend())).rejects.toMatchObject({
+      code: 'TX_NESTED',
+      message: expect.stringContaining('a service of its own'),
+    })
+    expect([await books(), await other.books()]).toEqual([UNTOUCHED, UNTOUCHED])
+  })
+
   it('publishes only if the caller commits, under the gid of the caller', async () => {
     const topic = { name: 'taken', publish: vi.fn(async (_: string) => {}) }
     const { buy, hooks } = await open({ topics: [topic] })

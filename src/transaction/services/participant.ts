@@ -23,6 +23,8 @@ export type ParticipantOf<Methods> = Participant & {
 
 /** Its caller ends a call at one participant: what a second one had prepared would be left for ever. */
 const partsOfCalls = new WeakMap<object, CalledParts>()
+/** Whose parts a `fenbuPart` ends: a service has one, of however many participants it was put together. */
+const partsEndedBy = new WeakMap<object, CalledParts>()
 
 /** The door of the called side: names from the wire go into statements, and are checked here. */
 export function participantOf<Methods extends ParticipantMethods>(
@@ -32,7 +34,7 @@ export function participantOf<Methods extends ParticipantMethods>(
   checkRecord('participant', 'methods', methods, 'an object of functions')
   const offered = Object.entries(methods).map(([method, work]) => {
     checkFunction('participant', method, work)
-    const handler = async (...values: never[]): Promise<unknown> => {
+    async function handler(this: Partial<Participant> | undefined, ...values: never[]): Promise<unknown> {
       const call = runningCall()
       const name = call?.metadata[PART_KEY]
       if (!call || !isPartName(name))
@@ -42,6 +44,10 @@ export function participantOf<Methods extends ParticipantMethods>(
         )
       if ((partsOfCalls.get(call) ?? parts) !== parts) {
         const text = `${method} is of a second participant in one call of ${callerOf(name)}: provide it as a service of its own, and let the caller call both`
+        throw txError('TX_NESTED', text)
+      }
+      if (this?.fenbuPart && (partsEndedBy.get(this.fenbuPart) ?? parts) !== parts) {
+        const text = `${method} shares a service with another participant, which cannot end its part of ${callerOf(name)}: provide each as a service of its own`
         throw txError('TX_NESTED', text)
       }
       partsOfCalls.set(call, parts)
@@ -56,6 +62,7 @@ export function participantOf<Methods extends ParticipantMethods>(
     if (wanted === 'committed' || wanted === 'rolled back') return parts.end(name, wanted)
     throw invalidOption('fenbuPart', 'wanted', wanted, 'prepared, committed or rolled back')
   }
+  partsEndedBy.set(fenbuPart, parts)
   return { ...Object.fromEntries(offered), fenbuPart }
 }
 
