@@ -36,6 +36,15 @@ describe('fenbu tx', () => {
     expect(ended).toMatchObject({ exitCode: EXIT.USAGE, stderr: expect.stringContaining('sqlite:FILE') })
   })
 
+  it('does not take a database for a log that knows of nothing', async () => {
+    const { left, right } = await openFileBank()
+    const where = ['--log', `sqlite:${left.path}`, '--database', `right=sqlite:${right.path}`]
+    expect(await fenbu('tx', 'resolve', ...where, '--roll-back-unknown')).toMatchObject({
+      exitCode: EXIT.USAGE,
+      stderr: expect.stringContaining('has the table account and no decisions'),
+    })
+  })
+
   it('names the databases that it has not looked at, as when a name is misspelled', async () => {
     const { left, right, log, start } = await openFileBank()
     await start()
@@ -47,8 +56,9 @@ describe('fenbu tx', () => {
   })
 
   it('does not take two repairs and leave one of them out', async () => {
-    const { left, right } = await openFileBank()
-    const where = ['--log', `sqlite:${left.path}`, '--database', `stock=sqlite:${right.path}`]
+    const { right, log, start } = await openFileBank()
+    await start()
+    const where = ['--log', log, '--database', `stock=sqlite:${right.path}`]
     const { stderr } = await fenbu('tx', 'resolve', ...where, '--steps-done', GID, '--repaired', GID)
     expect(stderr).toContain('one at a time')
   })

@@ -305,7 +305,7 @@ async function withLog(flags: Flags, use: (log: Targets['log']) => Promise<void>
       'CLI_ARGUMENT_INVALID',
       '--log: write postgres://HOST/DATABASE, sqlite:FILE, fenbu://HOSTS/PATH or zookeeper://HOSTS/PATH',
     )
-  await checkFile(log)
+  if (log.startsWith('sqlite:')) await checkLogFile(log)
   await use(log)
 }
 
@@ -325,8 +325,23 @@ async function openDatabase(
 
 /** An application makes its files; a misspelled one must not look like one in which all is well. */
 async function checkFile(url: string): Promise<void> {
-  if (!url.startsWith('sqlite:')) return
   const { sqlitePathOf } = await import('../../engines/index.ts')
   const path = sqlitePathOf(url)
   if (!existsSync(path)) throw cliError('CLI_ARGUMENT_INVALID', `there is no file ${path}`)
+}
+
+/** Nor must a database that was named for the log, which would know of no decision. An empty file stands for a log that is lost. */
+async function checkLogFile(url: string): Promise<void> {
+  await checkFile(url)
+  const { openSqlite } = await import('../../transaction/index.ts')
+  const file = await openSqlite(url)
+  const { rows } = await file
+    .query<{ name: string }>(`select name from sqlite_master where type = 'table'`)
+    .finally(() => file.close())
+  const other = rows.find(({ name }) => !/^(fenbu|sqlite)_/.test(name))
+  if (other && !rows.some(({ name }) => name === 'fenbu_coordinator'))
+    throw cliError(
+      'CLI_ARGUMENT_INVALID',
+      `--log: ${file.path} has the table ${other.name} and no decisions; name the file that connect() has as its log`,
+    )
 }
