@@ -11,6 +11,9 @@ export const conditions: string[] = ['fenbu-src', 'node', 'default']
  */
 const ALONE = 'bench|by-hand|docs|lab|mutants|packaging|pages|shop'
 
+/** It changes how the fixture of RPC calls, for good, and loads other test files once more. */
+const IN_PROCESS = 'test/app/in-process-semantics.test.ts'
+
 /**
  * After all others. They time elections, which a busy machine delays; and they make network interfaces, at which Chromium
  * drops what it is loading.
@@ -44,13 +47,16 @@ export default defineConfig({
           name: 'sharing',
 
           // Not `exclude`, which would replace that of the command line.
-          include: [`test/!(${ALONE})/**/*.test.ts`, ...CLUSTERS.map((files) => `!${files}`)],
+          include: [
+            `test/!(${ALONE})/**/*.test.ts`,
+            ...[...CLUSTERS, IN_PROCESS].map((files) => `!${files}`),
+          ],
           isolate: false,
         },
       },
       {
         extends: true,
-        test: { name: 'alone', include: ['test/*.test.ts', `test/@(${ALONE})/**/*.test.ts`] },
+        test: { name: 'alone', include: ['test/*.test.ts', `test/@(${ALONE})/**/*.test.ts`, IN_PROCESS] },
       },
       { extends: true, test: { name: 'clusters', include: CLUSTERS, sequence: { groupOrder: 1 } } },
     ],
