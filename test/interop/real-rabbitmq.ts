@@ -1,11 +1,13 @@
-import { type ChildProcess, spawn } from 'node:child_process'
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { freePort } from '../free-port.ts'
 
 const PROGRAM = '/usr/lib/rabbitmq/bin/rabbitmq-server'
+const CONTROL = '/usr/lib/rabbitmq/bin/rabbitmqctl'
 const START_TIMEOUT_MS = 180_000
 
 /** Whether Debian's package `rabbitmq-server` is installed. */
@@ -15,6 +17,8 @@ export interface RealRabbitMq {
   readonly port: number
   /** Of the management plugin, if it was asked for. */
   readonly managementPort: number
+  /** Puts queues, exchanges and bindings on its disk: it has been seen to lose a confirmed binding to a kill. */
+  syncDefinitions(): Promise<void>
   kill(): Promise<void>
   start(): Promise<void>
   stop(): Promise<void>
@@ -48,6 +52,9 @@ export async function startRealRabbitMq(hasManagement = false): Promise<RealRabb
   return {
     port,
     managementPort,
+    async syncDefinitions() {
+      await promisify(execFile)(CONTROL, ['eval', 'ok = mnesia:sync_log().'], { env })
+    },
     kill: () => end(running),
     async start() {
       running = await start(env)

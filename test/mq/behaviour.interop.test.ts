@@ -5,7 +5,10 @@ import { describeBehaviour } from './behaviour.ts'
 import { Client } from './client.ts'
 
 if (realRabbitMqInstalled) {
-  describeBehaviour('RabbitMQ', () => startRealRabbitMq())
+  describeBehaviour('RabbitMQ', async () => {
+    const broker = await startRealRabbitMq()
+    return { ...broker, kill: () => broker.syncDefinitions().then(broker.kill) }
+  })
 
   describe('RabbitMQ: a client that breaks the rules', () => {
     let broker: RealRabbitMq
