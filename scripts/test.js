@@ -8,7 +8,7 @@ import { globSync } from './glob.js'
 /** Tests that do more the more effort there is import it, themselves or through others. */
 const EFFORT = 'test/effort.ts'
 /** Kinds of tests that need an engine, or that take their time. */
-const LEFT_OUT = ['interop', 'crash', 'long']
+const LEFT_OUT = ['interop', 'crash', 'long', 'deep']
 
 const [mode = 'fast', ...rest] = process.argv.slice(2)
 const isRest = rest.includes('--rest')

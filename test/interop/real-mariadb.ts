@@ -4,11 +4,11 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from '../free-port.ts'
+import { condaPrefix, defaultBuild, type EngineBuild } from './conda.ts'
 import { type EngineProcess, startEngine } from './engine-process.ts'
 
-/** With the path of a `mysqld` in `FENBU_MYSQLD` the same tests run on MySQL, of which Debian has no package. */
-export const MYSQLD: string | undefined = process.env['FENBU_MYSQLD']
-const PROGRAM = MYSQLD ?? '/usr/sbin/mariadbd'
+/** True if the tests of MariaDB run on MySQL instead. */
+export const isMySql: boolean = defaultBuild === 'conda'
 
 export interface RealMariaDb {
   readonly url: string
@@ -18,22 +18,24 @@ export interface RealMariaDb {
 }
 
 /** A real MariaDB on a free port of the loopback and a temporary folder; `root` has no password. */
-export async function startRealMariaDb(): Promise<RealMariaDb> {
-  if (!existsSync(PROGRAM)) throw new Error('this needs the Debian package mariadb-server')
+export async function startRealMariaDb(build: EngineBuild = defaultBuild): Promise<RealMariaDb> {
+  const mysqld = build === 'conda' ? join(condaPrefix('mysql-server'), 'bin/mysqld') : undefined
+  const program = mysqld ?? '/usr/sbin/mariadbd'
+  if (!existsSync(program)) throw new Error('this needs the Debian package mariadb-server')
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-mariadb-'))
   const port = await freePort()
   const where = ['--no-defaults', `--datadir=${join(folder, 'data')}`, `--user=${userInfo().username}`]
   // A server that starts removes the temporary tables that it finds, also those of another one.
   where.push(`--tmpdir=${folder}`)
-  const [installer, withoutPassword] = MYSQLD
-    ? [MYSQLD, '--initialize-insecure']
+  const [installer, withoutPassword] = mysqld
+    ? [mysqld, '--initialize-insecure']
     : ['/usr/bin/mariadb-install-db', '--auth-root-authentication-method=normal']
   // Its words are in the error if it fails.
   execFileSync(installer, [...where, withoutPassword], { stdio: 'pipe' })
   const network = [`--port=${port}`, '--bind-address=127.0.0.1', `--socket=${join(folder, 'socket')}`]
-  if (MYSQLD) network.push('--mysqlx=off')
+  if (mysqld) network.push('--mysqlx=off')
   const isReady = (output: string): boolean => output.includes('ready for connections')
-  const start = (): Promise<EngineProcess> => startEngine(PROGRAM, [...where, ...network], isReady)
+  const start = (): Promise<EngineProcess> => startEngine(program, [...where, ...network], isReady)
   let running = await start()
   return {
     url: `mysql://root@127.0.0.1:${port}/mysql`,

@@ -2,12 +2,12 @@ import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { freePort } from '../free-port.ts'
+import { condaPrefix, defaultBuild, type EngineBuild } from './conda.ts'
 
 const PROGRAM = '/usr/lib/rabbitmq/bin/rabbitmq-server'
-const CONTROL = '/usr/lib/rabbitmq/bin/rabbitmqctl'
 const START_TIMEOUT_MS = 180_000
 
 /** Whether Debian's package `rabbitmq-server` is installed. */
@@ -25,7 +25,14 @@ export interface RealRabbitMq {
 }
 
 /** A real RabbitMQ with ports, name, port mapper and folder of its own. */
-export async function startRealRabbitMq(hasManagement = false): Promise<RealRabbitMq> {
+export async function startRealRabbitMq(
+  hasManagement = false,
+  build: EngineBuild = defaultBuild,
+): Promise<RealRabbitMq> {
+  const prefix = build === 'conda' ? condaPrefix('rabbitmq-server') : undefined
+  const scripts = prefix ? join(prefix, 'lib/rabbitmq/sbin') : dirname(PROGRAM)
+  const erlang = join(prefix ?? '/usr', 'bin')
+  const server = join(scripts, 'rabbitmq-server')
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-rabbitmq-'))
   const [port, mapperPort, distributionPort] = [await freePort(), await freePort(), await freePort()]
   const managementPort = await freePort()
@@ -33,7 +40,9 @@ export async function startRealRabbitMq(hasManagement = false): Promise<RealRabb
   const listening = hasManagement ? `management.tcp.port = ${managementPort}\n` : ''
   await writeFile(join(folder, 'rabbit.conf'), `disk_free_limit.absolute = 50MB\n${listening}`)
   const env = {
-    PATH: process.env['PATH'],
+    PATH: `${erlang}:${process.env['PATH']}`,
+    // Erlang's schedulers otherwise spin while they are idle, and take a core from the tests.
+    RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: '+sbwt none +sbwtdcpu none +sbwtdio none',
     HOME: folder,
     ERL_EPMD_PORT: String(mapperPort),
     RABBITMQ_NODENAME: `fenbu-${port}@localhost`,
@@ -47,17 +56,17 @@ export async function startRealRabbitMq(hasManagement = false): Promise<RealRabb
     RABBITMQ_CONF_ENV_FILE: join(folder, 'none'),
   }
   // Otherwise the server starts one that outlives it.
-  const mapper = launch('/usr/bin/epmd', ['-port', String(mapperPort), '-address', '127.0.0.1'], env)
-  let running = await start(env)
+  const mapper = launch(join(erlang, 'epmd'), ['-port', String(mapperPort), '-address', '127.0.0.1'], env)
+  let running = await start(server, env)
   return {
     port,
     managementPort,
     async syncDefinitions() {
-      await promisify(execFile)(CONTROL, ['eval', 'ok = mnesia:sync_log().'], { env })
+      await promisify(execFile)(join(scripts, 'rabbitmqctl'), ['eval', 'ok = mnesia:sync_log().'], { env })
     },
     kill: () => end(running),
     async start() {
-      running = await start(env)
+      running = await start(server, env)
     },
     async stop() {
       await end(running)
@@ -67,8 +76,8 @@ export async function startRealRabbitMq(hasManagement = false): Promise<RealRabb
   }
 }
 
-async function start(env: NodeJS.ProcessEnv): Promise<ChildProcess> {
-  const child = launch(PROGRAM, [], env)
+async function start(server: string, env: NodeJS.ProcessEnv): Promise<ChildProcess> {
+  const child = launch(server, [], env)
   let output = ''
   await new Promise<void>((resolve, reject) => {
     const timer = setTimeout(() => reject(new Error(`RabbitMQ did not start: ${output}`)), START_TIMEOUT_MS)

@@ -3,6 +3,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { freePort } from '../free-port.ts'
+import { condaPrefix, defaultBuild, type EngineBuild } from './conda.ts'
 import { type EngineProcess, startEngine } from './engine-process.ts'
 
 const PROGRAM = '/usr/bin/redis-server'
@@ -20,12 +21,16 @@ export interface RealRedis {
 }
 
 /** A real Redis on a free port of the loopback, with a folder of its own and, by default, nothing written to it. */
-export async function startRealRedis(settings: readonly string[] = []): Promise<RealRedis> {
+export async function startRealRedis(
+  settings: readonly string[] = [],
+  build: EngineBuild = defaultBuild,
+): Promise<RealRedis> {
+  const program = build === 'conda' ? join(condaPrefix('valkey-server'), 'bin/valkey-server') : PROGRAM
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-redis-'))
   const port = await freePort()
   const args = ['--port', String(port), '--bind', '127.0.0.1', '--dir', folder, '--save', '', ...settings]
   const start = (): Promise<EngineProcess> =>
-    startEngine(PROGRAM, args, (output) => output.includes('Ready to accept connections'))
+    startEngine(program, args, (output) => output.includes('Ready to accept connections'))
   let running = await start()
   return {
     port,

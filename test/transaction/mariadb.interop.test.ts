@@ -8,7 +8,7 @@ import {
   type Transactions,
   type TransactionsOptions,
 } from '../../src/transaction/index.ts'
-import { MYSQLD, type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
+import { isMySql, type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type Bank, type BankServer, interrupt, startBankServer } from './bank.ts'
 import { openFileBank } from './file-bank.ts'
 import { itTellsLostPromisesFromKeptOnes } from './forgetting.ts'
@@ -26,7 +26,7 @@ beforeAll(async () => {
 afterAll(() => Promise.all([server.stop(), mariadb.stop()]))
 
 const WAIT = { timeout: 30_000 }
-const CONSTRAINT_FAILED = MYSQLD ? 3819 : 4025
+const CONSTRAINT_FAILED = isMySql ? 3819 : 4025
 
 interface Accounts extends Bank<mysql.Pool> {
   readonly transactions: Transactions
@@ -121,7 +121,7 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
     const right = mysql.createPool(urls.right.replace('root@', 'clerk@'))
     onTestFinished(() => right.end())
     const open = (): Promise<Transactions> => connect({ log: urls.left, databases: { left, right } })
-    if (MYSQLD) await expect(open()).rejects.toThrow('grant xa_recover_admin')
+    if (isMySql) await expect(open()).rejects.toThrow('grant xa_recover_admin')
     else await (await open()).close()
   })
 
