@@ -60,6 +60,7 @@ export default defineConfig({
       },
       { extends: true, test: { name: 'clusters', include: CLUSTERS, sequence: { groupOrder: 1 } } },
     ],
+    globalSetup: ['test/interop/engine-pool.ts'],
     setupFiles: ['test/seed-properties.ts'],
     // Not threads: tests of hostile peers measure the memory of their process, which must be theirs alone.
     pool: 'forks',

@@ -1,8 +1,9 @@
-import { execFileSync } from 'node:child_process'
+import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir, userInfo } from 'node:os'
 import { join } from 'node:path'
+import { promisify } from 'node:util'
 import { freePort } from '../free-port.ts'
 import { condaPrefix, defaultBuild, type EngineBuild } from './conda.ts'
 import { type EngineProcess, startEngine } from './engine-process.ts'
@@ -30,8 +31,7 @@ export async function startRealMariaDb(build: EngineBuild = defaultBuild): Promi
   const [installer, withoutPassword] = mysqld
     ? [mysqld, '--initialize-insecure']
     : ['/usr/bin/mariadb-install-db', '--auth-root-authentication-method=normal']
-  // Its words are in the error if it fails.
-  execFileSync(installer, [...where, withoutPassword], { stdio: 'pipe' })
+  await promisify(execFile)(installer, [...where, withoutPassword])
   const network = [`--port=${port}`, '--bind-address=127.0.0.1', `--socket=${join(folder, 'socket')}`]
   if (mysqld) network.push('--mysqlx=off')
   const isReady = (output: string): boolean => output.includes('ready for connections')
