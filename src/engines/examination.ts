@@ -40,6 +40,8 @@ const EXAMINERS: Readonly<Record<string, Examiner>> = {
   etcd: examineEtcd,
   redis: examineRedis,
   rediss: examineRedis,
+  valkey: examineRedis,
+  valkeys: examineRedis,
   postgres: examinePostgres,
   postgresql: examinePostgres,
   mysql: examineMysql,

@@ -56,7 +56,7 @@ export async function openRedis(to: string | RedisClient): Promise<RedisEngine> 
   const driver = { scheme: 'redis', name: 'redis', driver: 'ioredis' }
   const { Redis: Client } = await loadDriver(driver, () => import('ioredis'))
   // A command whose connection ends is not sent again by the driver: whoever asked decides.
-  const client: RedisClient = new Client(to, {
+  const client: RedisClient = new Client(to.replace(/^valkey/i, 'redis'), {
     lazyConnect: true,
     maxRetriesPerRequest: 0,
     autoResendUnfulfilledCommands: false,

@@ -6,7 +6,17 @@ import { engineError } from './errors.ts'
 interface SchemesByRole {
   readonly coordination: 'zookeeper' | 'fenbu' | 'embedded'
   readonly registry: 'zookeeper' | 'fenbu' | 'embedded' | 'static'
-  readonly lock: 'zookeeper' | 'fenbu' | 'embedded' | 'etcd' | 'postgres' | 'postgresql' | 'redis' | 'rediss'
+  readonly lock:
+    | 'zookeeper'
+    | 'fenbu'
+    | 'embedded'
+    | 'etcd'
+    | 'postgres'
+    | 'postgresql'
+    | 'redis'
+    | 'rediss'
+    | 'valkey'
+    | 'valkeys'
   readonly mq: 'amqp' | 'amqps' | 'fenbu' | 'embedded'
 }
 
@@ -30,18 +40,12 @@ const SCHEMES: Readonly<Record<Scheme, SchemeRow>> = {
   postgresql: { roles: ['lock'], example: 'postgresql://user@host/database' },
   redis: { roles: ['lock'], example: 'redis://cache:6379' },
   rediss: { roles: ['lock'], example: 'rediss://cache:6380' },
+  valkey: { roles: ['lock'], example: 'valkey://cache:6379' },
+  valkeys: { roles: ['lock'], example: 'valkeys://cache:6380' },
 }
 
 /** Engines that people will name and that this version takes in none of these roles: an honest answer beats a guess. */
-const NOT_YET: ReadonlySet<string> = new Set([
-  'consul',
-  'mariadb',
-  'mysql',
-  'nacos',
-  'rabbitmq',
-  'sqlite',
-  'valkey',
-])
+const NOT_YET: ReadonlySet<string> = new Set(['consul', 'mariadb', 'mysql', 'nacos', 'rabbitmq', 'sqlite'])
 
 /** Which of the known schemes a URL has, checked against what it is to be used for. */
 export function schemeOf<Role extends EngineRole>(url: unknown, role: Role): SchemesByRole[Role] {

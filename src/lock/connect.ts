@@ -71,6 +71,8 @@ function openEngine(to: LocksTarget, tls: TlsOptions | undefined): LockEngine {
       return new PostgresLocks(to)
     case 'redis':
     case 'rediss':
+    case 'valkey':
+    case 'valkeys':
       return new RedisLocks(to)
     default:
       throw engineError(

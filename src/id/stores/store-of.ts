@@ -8,7 +8,7 @@ import type { Store } from './store.ts'
 export function storeOf(to: LocksTarget): (() => Promise<Store>) | undefined {
   if (typeof to !== 'string')
     return to instanceof Object && 'redis' in to ? () => openRedisStore(to.redis) : undefined
-  if (/^rediss?:/i.test(to)) return () => openRedisStore(to)
+  if (/^(redis|valkey)s?:/i.test(to)) return () => openRedisStore(to)
   if (/^(mysql|mariadb):/i.test(to)) return () => openMysqlStore(to)
   return /^sqlite:/i.test(to) ? () => openSqliteStore(to) : undefined
 }
