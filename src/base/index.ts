@@ -12,6 +12,7 @@ export {
   shownError,
 } from './error.ts'
 export { FILE_ERRORS, type FileErrorCode, fileError } from './file-errors.ts'
+export { builtInTypeOf, opaqueTypeOf, stringifyJson } from './opaque.ts'
 export {
   booleanOption,
   checkFunction,

@@ -28,7 +28,7 @@ export {
   type ServiceOptions,
 } from './client/index.ts'
 /** @internal */
-export { codecNamed } from './codecs.ts'
+export { codecNamed, UNTAGGED_MESSAGEPACK } from './codecs.ts'
 export { COMPRESSION_DEFAULTS, type CompressionOptions } from './compression-options.ts'
 export {
   type AnyErrorDefinition,

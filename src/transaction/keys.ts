@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { type Clock, invalidOption, shownError } from '../base/index.ts'
 import { ByteWriter } from '../bytes/index.ts'
-import { codecNamed } from '../rpc/index.ts'
+import { codecNamed, UNTAGGED_MESSAGEPACK } from '../rpc/index.ts'
 import type { Branch } from './branch.ts'
 import type { Database } from './database.ts'
 import { isConflict, TxAborted, TxOutcomeUnknown, txError } from './errors.ts'
@@ -48,7 +48,9 @@ export class Keys {
     work: Work<Result>,
     run: (work: Work<Result>) => Promise<Result>,
   ): Promise<Result> {
-    const digest = createHash('sha256').update(encoded('request', request)).digest('base64url')
+    const digest = createHash('sha256')
+      .update(encoded('request', request, UNTAGGED_MESSAGEPACK))
+      .digest('base64url')
     const untilMs = this.#clock.monotonicMs() + this.#timeoutMs
     let isClaimed = false
     const attempt: Work<Result> = async (tx) => {
@@ -99,10 +101,10 @@ function kept(result: unknown): string {
   return Buffer.from(bytes).toString('base64')
 }
 
-function encoded(name: string, value: unknown): Uint8Array {
+function encoded(name: string, value: unknown, codec: typeof CODEC = CODEC): Uint8Array {
   const writer = new ByteWriter()
   try {
-    CODEC.encode(writer, value)
+    codec.encode(writer, value)
   } catch (error) {
     throw invalidOption('run', name, value, `plain data, since there is a key (${shownError(error)})`)
   }

@@ -14,6 +14,7 @@ describe('a message of a stranger', () => {
     ['lists', [0x90]],
     ['records', [0x80]],
     ['bytes', [0xc4, 0]],
+    ['Buffers', [0xc7, 0, 5]],
     ['sets', [0xd4, 4, 0x90]],
     ['maps', [0xd4, 3, 0x90]],
     ['dates', [0xd6, 0xff, 0, 0, 0, 1]],
@@ -23,12 +24,12 @@ describe('a message of a stranger', () => {
     const bytes = listOf(unit, Math.floor(BYTES / unit.length))
     const before = process.memoryUsage().heapUsed
     expect(() => decode('messagepack', bytes)).toThrow(refusal('objects in'))
-    // A tenth of what all of them would take.
+    // A fraction of what all of them would take.
     expect(process.memoryUsage().heapUsed - before).toBeLessThan(80 * MIB)
   })
 
   it.each(['[],', '{},', '[{}],'])('of JSON, too: %s', (unit) => {
-    const bytes = new TextEncoder().encode(`[${unit.repeat(MIB / unit.length)}1]`)
+    const bytes = new TextEncoder().encode(`[${unit.repeat(BYTES / unit.length)}1]`)
     expect(() => decode('json', bytes)).toThrow(refusal('objects in'))
   })
 
@@ -71,7 +72,7 @@ describe('an honest message', () => {
     (name) => {
       const most = (count: number): unknown => Array.from({ length: count }, () => [])
       const fits = searchMost((count) => canSend(name, most(count)))
-      expect(fits).toBeGreaterThan(65_000)
+      expect(fits).toBeGreaterThan(400_000)
       expect(decode(name, encode(name, most(fits)))).toHaveLength(fits)
       expect(() => encode(name, most(fits + 1))).toThrow(
         expect.objectContaining({
@@ -93,8 +94,8 @@ describe('an honest message', () => {
         return '1.00'
       }
     }
-    const prices = Array.from({ length: 120_000 }, () => new Price())
-    expect(decode('messagepack', encode('messagepack', prices))).toHaveLength(120_000)
+    const prices = Array.from({ length: 600_000 }, () => new Price())
+    expect(decode('messagepack', encode('messagepack', prices))).toHaveLength(600_000)
   })
 })
 
@@ -152,7 +153,7 @@ function asDouble(bits: bigint): number {
 }
 
 function searchMost(fits: (count: number) => boolean): number {
-  let [yes, no] = [60_000, 100_000]
+  let [yes, no] = [400_000, 500_000]
   while (no - yes > 1) {
     const middle = Math.floor((yes + no) / 2)
     if (fits(middle)) yes = middle

@@ -117,8 +117,7 @@ describe('MessagePack', () => {
     const shared = new Uint8Array(new SharedArrayBuffer(2))
     const views = [bytes.subarray(1, 3), Buffer.from(bytes).subarray(2), shared]
     const received = there('messagepack', views) as Uint8Array[]
-    expect(received).toEqual([Uint8Array.of(2, 3), Uint8Array.of(3, 4), Uint8Array.of(0, 0)])
-    for (const each of received) expect(Object.getPrototypeOf(each)).toBe(Uint8Array.prototype)
+    expect(received).toStrictEqual([Uint8Array.of(2, 3), Buffer.of(3, 4), Uint8Array.of(0, 0)])
   })
 
   it('keeps the kind of what inherits from a map, a set or a date, not its class', () => {
@@ -199,10 +198,11 @@ describe('MessagePack', () => {
   })
 
   it('shares no memory with the buffer that it was read from', () => {
-    const encoded = encode('messagepack', [Uint8Array.of(1, 2, 3), 'text'])
+    const encoded = encode('messagepack', [Uint8Array.of(1, 2, 3), Buffer.of(4)])
     for (const bytes of [Uint8Array.from(encoded), Buffer.from(encoded)]) {
-      const [own] = decode('messagepack', bytes) as [Uint8Array]
+      const [own, buffer] = decode('messagepack', bytes) as [Uint8Array, Buffer]
       bytes.fill(0)
+      expect(buffer).toEqual(Buffer.of(4))
       expect(own).toEqual(Uint8Array.of(1, 2, 3))
       expect(Object.getPrototypeOf(own)).toBe(Uint8Array.prototype)
     }

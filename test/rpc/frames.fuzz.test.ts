@@ -23,7 +23,13 @@ import {
 } from '../../src/rpc/core/index.ts'
 import { anyCallId, anyFields, anyFlags, FRAME_NAMES } from './frame-values.ts'
 
-const codec = messagePackCodec({ toMs: () => undefined, fromMs: (ms) => ({ ms }) })
+const codec = messagePackCodec({
+  toMs: () => undefined,
+  fromMs: (ms) => ({ ms }),
+  isBuffer: (value) => Buffer.isBuffer(value),
+  toBuffer: (bytes) => Buffer.from(bytes),
+  tagsBuffers: true,
+})
 
 describe('the frame codec', () => {
   it.each(FRAME_NAMES)('reads every %s frame back as it was written', (name) => {

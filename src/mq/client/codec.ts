@@ -1,3 +1,5 @@
+import { stringifyJson } from '../../base/index.ts'
+
 /** How the body of a message becomes bytes, and a value again. */
 export interface MessageCodec {
   /** Stamped on every message, such as `application/json`. */
@@ -15,7 +17,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true })
 export const jsonCodec: MessageCodec = {
   contentType: 'application/json',
   encode(value) {
-    const text: string | undefined = JSON.stringify(value)
+    const text = stringifyJson(value)
     if (text === undefined) throw new TypeError(`JSON has no ${typeof value}`)
     return encoder.encode(text)
   },

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { FenbuError } from '../../base/index.ts'
 import type { Connection, ConnectionHandler, MemoryBudget } from '../../host/index.ts'
+import { agreedCodec, transcoded } from '../codecs.ts'
 import type { ResolvedCompressionOptions } from '../compression-options.ts'
 import {
   type Agreement,
@@ -69,7 +70,7 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
   #agreement: Agreement | undefined
   #line: Line | undefined
   #results: IncomingResults | undefined
-  readonly #callbacks: ConnectionCallbacks
+  #callbacks: ConnectionCallbacks
   #prefaceSeen = false
   #goingAway = false
   #pingedMs: number | undefined
@@ -128,7 +129,8 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
    */
   send(call: ChannelCall, method: DefinedMethod, timeoutMs: number): number {
     const max = this.#agreement!.peerMaxFrameBytes
-    const bytes = call.args.length + call.metadata.length + CALL_OVERHEAD_BYTES
+    const args = transcoded(call.args, this.#line!.codec)
+    const bytes = args.length + call.metadata.length + CALL_OVERHEAD_BYTES
     if (bytes > max)
       throw rpcError(
         'RPC_PAYLOAD_TOO_LARGE',
@@ -151,8 +153,8 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
       (call.idempotent ? CALL.idempotent : 0) |
       (call.uploads ? CALL.upload : 0) |
       (call.callbacks === undefined ? 0 : CALL.callbacks)
-    const whole = call.args.length <= FRAGMENT_BYTES || !this.#line!.streams
-    const packed = whole ? this.#line!.packNow(call.args) : undefined
+    const whole = args.length <= FRAGMENT_BYTES || !this.#line!.streams
+    const packed = whole ? this.#line!.packNow(args) : undefined
     const form = !whole ? CALL.fragment : packed === undefined ? 0 : CALL.compressed
     encodeCall(
       writer,
@@ -162,9 +164,9 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
       timeoutMs,
       call.attempt,
       call.metadata,
-      whole ? (packed ?? call.args) : NOTHING,
+      whole ? (packed ?? args) : NOTHING,
     )
-    if (!whole) this.#sendInPieces(call, callId)
+    if (!whole) this.#sendInPieces(call, callId, args)
     return callId
   }
 
@@ -236,7 +238,9 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
     const { maxFrameBytes } = this.#hello
     const { compression, messages } = this.#means
     const means = { maxFrameBytes, compression, incoming: messages, outgoing: undefined }
-    this.#line = new Line(this.#connection, this.#codec, agreement, means, () => {})
+    const codec = agreedCodec(agreement)
+    this.#callbacks = new ConnectionCallbacks(this.#connection, codec)
+    this.#line = new Line(this.#connection, codec, agreement, means, () => {})
     this.#results = new IncomingResults(this, this.#line, this.#codec)
     this.#connection.established()
     this.#owner.onReady(this)
@@ -309,13 +313,13 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
     return stream
   }
 
-  #sendInPieces(call: ChannelCall, callId: number): void {
+  #sendInPieces(call: ChannelCall, callId: number, args: Uint8Array): void {
     // Before its last piece is written it surely does not run.
     call.writtenAt = Number.MAX_SAFE_INTEGER
     const sent = (): void => {
       call.writtenAt = this.#connection.writtenBytes - 1
     }
-    this.#line!.sendBody(callId, call.args, sent)
+    this.#line!.sendBody(callId, args, sent)
   }
 
   /** What is under way of a call that is settled. */

@@ -9,6 +9,7 @@ import {
   OUTCOMES,
   type RemoteError,
   type RemoteFailure,
+  withoutDetails,
 } from './remote-failure.ts'
 
 /** Arguments of a callback, and its answer: they go in one frame, and hold up nobody. */
@@ -66,8 +67,8 @@ export function failedReply(callback: number, failure: RemoteFailure, codec: Cod
   let value: Uint8Array = NOTHING
   try {
     if (failure.details !== undefined) value = encodeCallbackBody(codec, failure.details)
-  } catch {
-    // The error itself still crosses.
+  } catch (error) {
+    return failedReply(callback, withoutDetails(failure, error), codec)
   }
   return {
     callback,

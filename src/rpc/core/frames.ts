@@ -17,7 +17,7 @@ export type FieldType =
   | 'rest'
 
 /** What both sides must have announced in HELLO before a frame of it may be sent. */
-export type FeatureName = 'streams' | 'authentication' | 'compression' | 'callbacks'
+export type FeatureName = 'streams' | 'authentication' | 'compression' | 'callbacks' | 'buffers'
 
 export interface FrameSpec {
   readonly type: number

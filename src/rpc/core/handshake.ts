@@ -11,6 +11,7 @@ export const FEATURE_BITS: Readonly<Record<FeatureName, number>> = {
   authentication: 0x02,
   compression: 0x04,
   callbacks: 0x08,
+  buffers: 0x10,
 }
 
 /** No side may take only shorter frames. */

@@ -23,7 +23,7 @@ export {
 export { CANCELS_MAX, CANCELS_PER_SECOND, CancelBudget } from './cancel-budget.ts'
 export { ClientCalls, type LostCalls, type WrittenCall } from './client-calls.ts'
 export { type Codec, DEPTH_MAX } from './codec/codec.ts'
-export type { Dates } from './codec/dates.ts'
+export type { HostTypes } from './codec/host-types.ts'
 export { jsonCodec } from './codec/json.ts'
 export { messagePackCodec } from './codec/messagepack.ts'
 export { unencodableIn } from './codec/plain-value.ts'
@@ -154,7 +154,14 @@ export {
 export { OutgoingStream } from './outgoing-stream.ts'
 export { checkPreface, FRAMING_VERSION, frameLength, isPreface, PREFACE } from './preface.ts'
 export { ReceiveWindow } from './receive-window.ts'
-export { decodeError, ERROR_CODE, encodeError, RemoteError, type RemoteFailure } from './remote-failure.ts'
+export {
+  decodeError,
+  ERROR_CODE,
+  encodeError,
+  RemoteError,
+  type RemoteFailure,
+  withoutDetails,
+} from './remote-failure.ts'
 export {
   DEDUPLICATED_METADATA,
   IDEMPOTENT_METADATA,

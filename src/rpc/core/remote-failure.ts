@@ -1,4 +1,4 @@
-import { FenbuError, type Outcome } from '../../base/index.ts'
+import { FenbuError, isFenbuError, type Outcome } from '../../base/index.ts'
 import type { ByteWriter } from '../../bytes/index.ts'
 import type { Codec } from './codec/codec.ts'
 import { rpcError } from './errors.ts'
@@ -64,4 +64,15 @@ export function decodeError(fields: FrameFields<'ERROR'>, codec: Codec): RemoteE
   const bytes = fields.details
   const details = bytes.length === 0 ? undefined : codec.decode(bytes, 0, bytes.length)
   return new RemoteError({ code: fields.code, outcome, message: fields.message, details })
+}
+
+/** The failure to send when encoding its details threw `error`: without them, and with the reason in its message. */
+export function withoutDetails(failure: RemoteFailure, error: unknown): RemoteFailure {
+  // Any other error comes from a getter or `toJSON` of the application, and its text stays in this process.
+  const reason = isFenbuError(error) ? `: ${error.message}` : ''
+  return {
+    ...failure,
+    message: `${failure.message} (the error's data was not sent${reason})`,
+    details: undefined,
+  }
 }

@@ -1,6 +1,6 @@
 import { ByteWriter } from '../../bytes/index.ts'
 import { codecNamed } from '../codecs.ts'
-import type { RemoteFailure } from '../core/index.ts'
+import { type RemoteFailure, withoutDetails } from '../core/index.ts'
 
 const json = codecNamed('json')
 
@@ -17,7 +17,7 @@ export function jsonFailure({ code, message, outcome, details }: RemoteFailure):
   if (details === undefined) return JSON.stringify(told)
   try {
     return jsonBytes({ ...told, details }).toString()
-  } catch {
-    return JSON.stringify(told)
+  } catch (error) {
+    return jsonFailure(withoutDetails({ ...told, details }, error))
   }
 }

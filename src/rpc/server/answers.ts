@@ -10,6 +10,7 @@ import {
   resultValueStart,
   rpcError,
   unencodableIn,
+  withoutDetails,
 } from '../core/index.ts'
 import type { Line } from '../line.ts'
 import type { ConnectionCall } from './connection-call.ts'
@@ -111,10 +112,10 @@ export class Answers {
     try {
       encodeError(writer, callId, failure, elsewhere, micros, this.#codec)
       this.#checkLength(writer.length - start)
-    } catch {
+    } catch (error) {
       // The details cannot cross: the error itself still does.
       writer.truncate(start)
-      encodeError(writer, callId, { ...failure, details: undefined }, elsewhere, micros, this.#codec)
+      encodeError(writer, callId, withoutDetails(failure, error), elsewhere, micros, this.#codec)
     }
   }
 

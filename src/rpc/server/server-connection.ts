@@ -1,6 +1,6 @@
 import type { FenbuError } from '../../base/index.ts'
 import type { Connection, ConnectionHandler } from '../../host/index.ts'
-import { codecNamed } from '../codecs.ts'
+import { agreedCodec } from '../codecs.ts'
 import {
   type Agreement,
   type AnyFrame,
@@ -213,7 +213,7 @@ export class ServerConnection implements ConnectionHandler {
     const done = (): void => this.#endIfDone()
     const { compression, limits, messages } = this.#state
     const means = { maxFrameBytes: limits.maxFrameBytes, compression, ...messages }
-    const line = new Line(this.#connection, codecNamed(agreement.codec), agreement, means, done)
+    const line = new Line(this.#connection, agreedCodec(agreement), agreement, means, done)
     this.#calls = new ConnectionCalls(this.#connection, principal, line, this.#state, done)
     this.#session = { version: agreement.version, line, calls: this.#calls }
     this.#connection.established()

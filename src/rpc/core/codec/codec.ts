@@ -8,7 +8,8 @@ export const DEPTH_MAX = 64
 export const OBJECT_COST = 1
 /** What bytes, a Map or a Set count as: they take several times the time and memory. */
 export const HEAVY_OBJECT_COST = 4
-const OBJECTS_MIN = 65_536
+/** Enough for 50,000 rows of eight objects each, however short they are. */
+const OBJECTS_MIN = 400_000
 const BYTES_PER_OBJECT = 16
 
 /**

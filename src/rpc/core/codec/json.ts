@@ -1,8 +1,8 @@
-import type { FenbuError } from '../../../base/index.ts'
+import { builtInTypeOf, type FenbuError, opaqueTypeOf } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../bytes/index.ts'
 import { rpcError } from '../errors.ts'
 import { type Codec, DEPTH_MAX, objectsMax, tooManyObjects } from './codec.ts'
-import { functionInside, opaqueName } from './plain-value.ts'
+import { functionInside } from './plain-value.ts'
 import { readText } from './text.ts'
 
 /**
@@ -40,9 +40,10 @@ function refuseLossy(this: unknown, key: string, value: unknown): unknown {
 /** Bytes and invalid dates say something of themselves that is not what they are. */
 function refuseLossyObject(original: object, said: unknown): void {
   if (ArrayBuffer.isView(original)) throw notInJson('it has no bytes')
-  if (said !== original && said !== null) return
-  const name = Array.isArray(original) ? undefined : opaqueName(original)
-  if (name !== undefined) throw notInJson(`it has no ${name === 'Date' ? 'invalid dates' : name}`)
+  if (said === null && builtInTypeOf(original) === 'Date') throw notInJson('it has no invalid dates')
+  if (typeof said !== 'object' || said === null || Array.isArray(said)) return
+  const type = opaqueTypeOf(said)
+  if (type !== undefined) throw notInJson(`it has no ${type}`)
 }
 
 function notInJson(why: string): FenbuError {

@@ -2,7 +2,7 @@ import type { FenbuError } from '../../../base/index.ts'
 import { rpcError } from '../errors.ts'
 import { DEPTH_MAX, HEAVY_OBJECT_COST, OBJECT_COST, objectsMax, tooManyObjects } from './codec.ts'
 import { keysCollide } from './colliding-keys.ts'
-import type { Dates } from './dates.ts'
+import type { HostTypes } from './host-types.ts'
 import { BIGINT_BYTES_MAX, EXTENSION, UINT32 } from './messagepack-format.ts'
 import { readText, TextCache } from './text.ts'
 
@@ -18,7 +18,7 @@ const LOADED = new DataView(LOADED_BYTES.buffer)
  * nesting and the number of objects are bounded; a key `__proto__` is refused, every other key becomes an own property.
  */
 export class MessagePackDecoder {
-  readonly #dates: Dates
+  readonly #host: HostTypes
   readonly #keys = new TextCache()
   #bytes: Uint8Array = new Uint8Array(0)
   #at = 0
@@ -26,8 +26,8 @@ export class MessagePackDecoder {
   #length = 0
   #objectsLeft = 0
 
-  constructor(dates: Dates) {
-    this.#dates = dates
+  constructor(host: HostTypes) {
+    this.#host = host
   }
 
   /** The one value that fills [start, end). */
@@ -175,7 +175,7 @@ export class MessagePackDecoder {
     switch (type) {
       case EXTENSION.timestamp:
         this.#count(OBJECT_COST)
-        return this.#dates.fromMs(this.#timestampMs(at, length))
+        return this.#host.fromMs(this.#timestampMs(at, length))
       case EXTENSION.undefined:
         if (length !== 0) throw invalid(`an undefined of ${length} bytes`)
         return undefined
@@ -185,6 +185,9 @@ export class MessagePackDecoder {
         return this.#map(this.#nested(at, length, depth))
       case EXTENSION.set:
         return this.#set(this.#nested(at, length, depth))
+      case EXTENSION.buffer:
+        this.#count(HEAVY_OBJECT_COST)
+        return this.#host.toBuffer(this.#bytes.subarray(at, at + length))
       default:
         throw invalid(`extension type ${type} is unknown`)
     }

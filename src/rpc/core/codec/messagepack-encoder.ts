@@ -1,20 +1,20 @@
 import type { ByteWriter } from '../../../bytes/index.ts'
 import { DEPTH_MAX, HEAVY_OBJECT_COST, OBJECT_COST, objectsMax, tooManyObjects } from './codec.ts'
-import type { Dates } from './dates.ts'
+import type { HostTypes } from './host-types.ts'
 import { BIGINT_BYTES_MAX, EXTENSION, UINT32 } from './messagepack-format.ts'
-import { functionInside, plainRecord, unencodable } from './plain-value.ts'
+import { functionInside, plainRecord, refuseOpaque, unencodable } from './plain-value.ts'
 
 /** What the objects of the message that is being written count as. */
 let objects = 0
 
 /** Appends `value` in MessagePack. Properties that are undefined are left out, as in JSON. */
-export function encodeMessage(writer: ByteWriter, value: unknown, dates: Dates): void {
+export function encodeMessage(writer: ByteWriter, value: unknown, host: HostTypes): void {
   const start = writer.length
   // A `toJSON` may encode a message of its own meanwhile.
   const outer = objects
   objects = 0
   try {
-    encodeMessagePack(writer, value, dates, 0)
+    encodeMessagePack(writer, value, host, 0)
     const bytes = writer.length - start
     if (objects > objectsMax(bytes)) throw unencodable(tooManyObjects(bytes))
   } finally {
@@ -22,7 +22,7 @@ export function encodeMessage(writer: ByteWriter, value: unknown, dates: Dates):
   }
 }
 
-function encodeMessagePack(writer: ByteWriter, value: unknown, dates: Dates, depth: number): void {
+function encodeMessagePack(writer: ByteWriter, value: unknown, host: HostTypes, depth: number): void {
   switch (typeof value) {
     case 'string':
       encodeText(writer, value)
@@ -42,25 +42,26 @@ function encodeMessagePack(writer: ByteWriter, value: unknown, dates: Dates, dep
       return
     case 'object':
       if (value === null) writer.uint8(0xc0)
-      else encodeObject(writer, value, dates, depth + 1)
+      else encodeObject(writer, value, host, depth + 1)
       return
     default:
       throw typeof value === 'function' ? functionInside() : unencodable(`a ${typeof value} cannot be sent`)
   }
 }
 
-function encodeObject(writer: ByteWriter, value: object, dates: Dates, depth: number): void {
+function encodeObject(writer: ByteWriter, value: object, host: HostTypes, depth: number): void {
   if (depth > DEPTH_MAX) throw unencodable(`nested deeper than ${DEPTH_MAX} levels, or a cycle`)
   objects += OBJECT_COST
-  if (Array.isArray(value)) encodeArray(writer, value, dates, depth)
+  if (Array.isArray(value)) encodeArray(writer, value, host, depth)
   // Most objects are: they need not be asked what else they could be.
-  else if (isOrdinary(value)) encodeRecord(writer, value, dates, depth)
+  else if (isOrdinary(value)) encodeRecord(writer, value, host, depth)
+  else if (host.isBuffer(value)) (host.tagsBuffers ? encodeBuffer : encodeBytes)(writer, value)
   else if (value instanceof Uint8Array) encodeBytes(writer, value)
-  else if (value instanceof Map) encodeMap(writer, value, dates, depth)
-  else if (value instanceof Set) encodeSet(writer, value, dates, depth)
+  else if (value instanceof Map) encodeMap(writer, value, host, depth)
+  else if (value instanceof Set) encodeSet(writer, value, host, depth)
   else {
-    const ms = dates.toMs(value)
-    if (ms === undefined) encodePlain(writer, value, dates, depth)
+    const ms = host.toMs(value)
+    if (ms === undefined) encodePlain(writer, value, host, depth)
     else encodeDate(writer, ms)
   }
 }
@@ -72,15 +73,15 @@ function isOrdinary(value: object): value is Readonly<Record<string, unknown>> {
   )
 }
 
-function encodePlain(writer: ByteWriter, value: object, dates: Dates, depth: number): void {
+function encodePlain(writer: ByteWriter, value: object, host: HostTypes, depth: number): void {
   const record = plainRecord(value)
   if (record === value) {
-    encodeRecord(writer, value as Record<string, unknown>, dates, depth)
+    encodeRecord(writer, value as Record<string, unknown>, host, depth)
     return
   }
   // What stands for it counts, not itself.
   objects -= OBJECT_COST
-  encodeMessagePack(writer, record, dates, depth)
+  encodeMessagePack(writer, record, host, depth)
 }
 
 function encodeText(writer: ByteWriter, text: string): void {
@@ -176,18 +177,19 @@ function encodeSafeInteger(writer: ByteWriter, value: number): void {
   writer.uint32(value >>> 0)
 }
 
-function encodeArray(writer: ByteWriter, values: readonly unknown[], dates: Dates, depth: number): void {
+function encodeArray(writer: ByteWriter, values: readonly unknown[], host: HostTypes, depth: number): void {
   encodeCount(writer, values.length, 0x90, 0xdc)
-  for (let i = 0; i < values.length; i++) encodeMessagePack(writer, values[i], dates, depth)
+  for (let i = 0; i < values.length; i++) encodeMessagePack(writer, values[i], host, depth)
 }
 
 function encodeRecord(
   writer: ByteWriter,
   record: Readonly<Record<string, unknown>>,
-  dates: Dates,
+  host: HostTypes,
   depth: number,
 ): void {
   const keys = Object.keys(record)
+  if (keys.length === 0) refuseOpaque(record)
   const start = writer.length
   let count = keys.length
   encodeCount(writer, count, 0x80, 0xde)
@@ -199,7 +201,7 @@ function encodeRecord(
       continue
     }
     encodeText(writer, key)
-    encodeMessagePack(writer, value, dates, depth)
+    encodeMessagePack(writer, value, host, depth)
   }
   if (count !== keys.length) patchCount(writer, start, keys.length, count)
 }
@@ -235,6 +237,14 @@ function encodeBytes(writer: ByteWriter, bytes: Uint8Array): void {
     writer.uint8(0xc6)
     writer.uint32(bytes.length)
   }
+  writer.bytes(bytes)
+}
+
+function encodeBuffer(writer: ByteWriter, bytes: Uint8Array): void {
+  objects += HEAVY_OBJECT_COST - OBJECT_COST
+  writer.uint8(0xc9)
+  writer.uint32(bytes.length)
+  writer.uint8(EXTENSION.buffer)
   writer.bytes(bytes)
 }
 
@@ -276,22 +286,22 @@ function encodeBigint(writer: ByteWriter, value: bigint): void {
 function encodeMap(
   writer: ByteWriter,
   map: ReadonlyMap<unknown, unknown>,
-  dates: Dates,
+  host: HostTypes,
   depth: number,
 ): void {
   const start = beginNested(writer, EXTENSION.map)
   encodeCount(writer, map.size * 2, 0x90, 0xdc)
   for (const [key, value] of map) {
-    encodeMessagePack(writer, key, dates, depth)
-    encodeMessagePack(writer, value, dates, depth)
+    encodeMessagePack(writer, key, host, depth)
+    encodeMessagePack(writer, value, host, depth)
   }
   writer.setUint32At(start + 1, writer.length - start - NESTED_HEADER_BYTES)
 }
 
-function encodeSet(writer: ByteWriter, set: ReadonlySet<unknown>, dates: Dates, depth: number): void {
+function encodeSet(writer: ByteWriter, set: ReadonlySet<unknown>, host: HostTypes, depth: number): void {
   const start = beginNested(writer, EXTENSION.set)
   encodeCount(writer, set.size, 0x90, 0xdc)
-  for (const value of set) encodeMessagePack(writer, value, dates, depth)
+  for (const value of set) encodeMessagePack(writer, value, host, depth)
   writer.setUint32At(start + 1, writer.length - start - NESTED_HEADER_BYTES)
 }
 

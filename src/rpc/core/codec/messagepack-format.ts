@@ -10,6 +10,8 @@ export const EXTENSION = {
   map: 3,
   /** A Set: one array of its members. */
   set: 4,
+  /** A Node `Buffer`: its bytes, always as `ext 32`. Sent only to peers with the `buffers` feature. */
+  buffer: 5,
 } as const
 
 export const UINT32 = 0x1_0000_0000

@@ -1,72 +1,32 @@
-import { type FenbuError, isFenbuError } from '../../../base/index.ts'
+import { builtInTypeOf, type FenbuError, isFenbuError, opaqueTypeOf } from '../../../base/index.ts'
 import { rpcError } from '../errors.ts'
 
-/** Objects that would turn into an empty `{}`: almost always a mistake, such as a forgotten `await`. */
-const OPAQUE: readonly string[] = [
-  '[object Promise]',
-  '[object Error]',
-  '[object RegExp]',
-  '[object WeakMap]',
-  '[object WeakSet]',
-  '[object WeakRef]',
-  '[object ArrayBuffer]',
-  '[object SharedArrayBuffer]',
-  '[object DataView]',
-  '[object Generator]',
-  '[object AsyncGenerator]',
-  // Wrapped values.
-  '[object Number]',
-  '[object String]',
-  '[object Boolean]',
-  '[object BigInt]',
-  '[object Symbol]',
-]
-
-/** Kinds that the codecs carry, made in another realm, such as a `vm` context: they would turn into something else. */
-const FOREIGN: readonly string[] = ['[object Date]', '[object Map]', '[object Set]']
+/** Types that the codec carries. One that reaches `plainRecord` was made in another realm, such as a `vm` context. */
+const CARRIED_TYPES: readonly string[] = ['Date', 'Map', 'Set']
 
 /** An object as the record that goes on the wire: its own `toJSON()` if it has one, else its own properties. */
 export function plainRecord(value: object): unknown {
-  const prototype: unknown = Object.getPrototypeOf(value)
-  if (prototype === Object.prototype || prototype === null) {
-    const toJson = (value as { toJSON?: unknown }).toJSON
-    return typeof toJson === 'function' ? toJson.call(value) : value
-  }
-  const tag = tagOf(value)
-  if (FOREIGN.includes(tag)) throw unencodable(`a ${nameOf(tag)} of another realm has no form on the wire`)
+  const type = builtInTypeOf(value)
+  if (CARRIED_TYPES.includes(type)) throw unencodable(`a ${type} of another realm has no form on the wire`)
   const toJson = (value as { toJSON?: unknown }).toJSON
   if (typeof toJson === 'function') return toJson.call(value)
-  if (isOpaque(value, tag)) throw unencodable(`${nameOf(tag)} objects have no form on the wire`)
+  refuseOpaque(value)
   return value
 }
 
-/** What would be sent as an empty record without a word; undefined if there is no such danger. */
-export function opaqueName(value: object): string | undefined {
-  const tag = tagOf(value)
-  return isOpaque(value, tag) || FOREIGN.includes(tag) ? nameOf(tag) : undefined
-}
-
-function isOpaque(value: object, tag: string): boolean {
-  return (
-    OPAQUE.includes(tag) ||
-    ArrayBuffer.isView(value) ||
-    typeof (value as { then?: unknown }).then === 'function'
-  )
-}
-
-function tagOf(value: object): string {
-  return Object.prototype.toString.call(value)
-}
-
-/** `Map` of `[object Map]`. */
-function nameOf(tag: string): string {
-  return tag.slice(8, -1)
+/** Throws for an object whose enumerable properties are not its content. */
+export function refuseOpaque(value: object): void {
+  const type = opaqueTypeOf(value)
+  if (type !== undefined)
+    throw unencodable(
+      `${type} objects have no form on the wire: their content is not in enumerable fields or toJSON()`,
+    )
 }
 
 export function unencodable(why: string): FenbuError {
   return rpcError(
     'RPC_VALUE_UNENCODABLE',
-    `${why}; pass plain data: objects, arrays, strings, numbers, bigint, Date, Map, Set, Uint8Array`,
+    `${why}; pass plain data: objects, arrays, strings, numbers, bigint, Date, Map, Set, Uint8Array, Buffer`,
   )
 }
 

@@ -1,5 +1,5 @@
 import { ByteWriter } from '../../../bytes/index.ts'
-import { codecNamed } from '../../codecs.ts'
+import { codecNamed, UNTAGGED_MESSAGEPACK } from '../../codecs.ts'
 import { type Codec, declareOutcome, RemoteError, type RemoteFailure, rpcError } from '../../core/index.ts'
 
 /** How a method ended, as it is kept and given to whoever asks again. */
@@ -46,7 +46,7 @@ export function standIn(name: string, why: string): Uint8Array {
 /** Bytes of the arguments; functions are known by their place only. */
 export function encodeArguments(args: readonly unknown[]): Uint8Array {
   scratch.reset()
-  codec.encode(
+  UNTAGGED_MESSAGEPACK.encode(
     scratch,
     args.map((arg) => (typeof arg === 'function' ? null : arg)),
   )

@@ -1,0 +1,82 @@
+/** Built-in types whose content is not in their enumerable properties, even if they have some. */
+const OPAQUE_TYPES: ReadonlySet<string> = new Set([
+  'Promise',
+  'Error',
+  'RegExp',
+  'Date',
+  'Map',
+  'Set',
+  'WeakMap',
+  'WeakSet',
+  'WeakRef',
+  'ArrayBuffer',
+  'SharedArrayBuffer',
+  'Blob',
+  'File',
+  'Generator',
+  'AsyncGenerator',
+  // Boxed primitives.
+  'Number',
+  'String',
+  'Boolean',
+  'BigInt',
+  'Symbol',
+])
+
+/**
+ * The type name of an object whose content is lost when only its enumerable properties are copied, such as an iterator,
+ * a `Blob` or an instance with private state. Undefined for plain data and for instances with enumerable fields.
+ */
+export function opaqueTypeOf(value: object): string | undefined {
+  const tag = builtInTypeOf(value)
+  const isOpaque =
+    OPAQUE_TYPES.has(tag) ||
+    ArrayBuffer.isView(value) ||
+    typeof (value as { readonly then?: unknown }).then === 'function' ||
+    (!hasEnumerableField(value) && hasHiddenMembers(value))
+  if (!isOpaque) return undefined
+  return tag === 'Object' ? value.constructor?.name || tag : tag
+}
+
+/** `Map` for `[object Map]`; works across realms. */
+export function builtInTypeOf(value: object): string {
+  return Object.prototype.toString.call(value).slice(8, -1)
+}
+
+/** `JSON.stringify`, but throws a `TypeError` for an object that would be written as `{}` and lose its content. */
+export function stringifyJson(value: unknown): string | undefined {
+  const text: string | undefined = JSON.stringify(value)
+  // A replacer is several times slower, so it runs only if the text has an empty object.
+  return text?.includes('{}') ? JSON.stringify(value, refuseEmptied) : text
+}
+
+function refuseEmptied(key: string, value: unknown): unknown {
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
+  const type = opaqueTypeOf(value)
+  if (type === undefined || JSON.stringify(value) !== '{}') return value
+  const where = key === '' ? '' : ` at ${JSON.stringify(key)}`
+  throw new TypeError(
+    `the ${type}${where} would be written as {}; convert it to plain data or give it toJSON()`,
+  )
+}
+
+function hasEnumerableField(value: object): boolean {
+  for (const key in value) if (Object.hasOwn(value, key)) return true
+  return false
+}
+
+/**
+ * Private fields cannot be detected, but the getters and methods that read them can. An instance of a class with
+ * neither, such as a DTO whose optional fields are all unset, is really empty.
+ */
+function hasHiddenMembers(value: object): boolean {
+  if (Symbol.iterator in value || Symbol.asyncIterator in value) return true
+  // Stops before the root prototype, which is `Object.prototype` of this or another realm.
+  for (
+    let type = Object.getPrototypeOf(value);
+    type && Object.getPrototypeOf(type);
+    type = Object.getPrototypeOf(type)
+  )
+    if (Reflect.ownKeys(type).some((key) => key !== 'constructor')) return true
+  return false
+}
