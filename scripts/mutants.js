@@ -1,118 +1,136 @@
-// `npm run mutants`: breaks the source in every way that test/mutants lists, one at a time.
-import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
-import { relative } from 'node:path'
+// `npm run mutants`: applies each deliberate bug of test/mutants to the source, one at a time, and checks that a test fails.
+import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { createVitest } from 'vitest/node'
-import { failuresIn } from './failed-tests.js'
+import { isTimeout } from '../test/mutants/timeouts.js'
+import { failuresIn } from './test-reporter.js'
 
-/** A mutant may make its test go round for ever; that is no proof that anybody notices. */
-const RUN_MS_MAX = 1_500_000
-/** What `.ci/run` shows at its end. */
-const FAILURES_FILE = '.fenbu/failed-mutants.txt'
+/** Ends a run in which no test file has finished for this long: a mutant has made a test loop without yielding. */
+const STALL_MS = 900_000
+/** A timeout proves a hang only if the same test passed in the control run within this share of the time. */
+const CONTROL_SHARE_MAX = 0.5
 
 const HELP = `npm run mutants -- [options] [WORDS]
 
-Breaks the source in every way that test/mutants lists, one at a time, and demands that a test notices.
+Applies each deliberate bug of test/mutants to the source, one at a time, and checks that a test fails.
+A control run with the same time limits and effort checks that those tests pass without a mutant.
+A timeout counts as a catch only for a mutant with \`hangs: true\`.
 
-WORDS     only the mutants whose id holds them, such as raft
---json    the last line is JSON: killed, total, and the ids of those that survived
---help    this text`
+WORDS        only the mutants whose id contains them, such as raft
+--area NAME  only the mutants of src/NAME; may be given several times
+--self-test  runs mutants with known verdicts instead, of which five must survive
+--json       prints killed, total and the ids of the survivors as a last line of JSON
+--help       prints this text`
 
 const startedMs = Date.now()
-const { words, json } = readArguments()
-if (words) process.env.FENBU_MUTANTS = words
-mkdirSync('.fenbu', { recursive: true })
-rmSync(FAILURES_FILE, { force: true })
+const { json, ...selection } = readArguments()
+process.env.FENBU_MUTANTS = JSON.stringify(selection)
 
-/** What became of each mutant, by its id. */
-const results = new Map()
-/** Why those matter that a test file did not notice. */
-const survivors = new Map()
-/** The test that each test file has come to; a file that ended is no longer there. */
-const running = new Map()
-/** What is wrong with the tests as they are without a mutant. */
+/** The failed tests of each mutant, by its id. */
+const failures = new Map()
+/** Errors of files that could not be loaded with a mutant, by its id. They are no catch. */
+const loadErrors = new Map()
+/** Duration of each test that passed in the control run, by file and title. */
+const controlMs = new Map()
+const unfinished = new Set()
 const problems = []
+
 const vitest = await createVitest('test', {
   config: 'test/mutants/vitest.config.ts',
   watch: false,
-  // Many mutants are caught because something never comes, which is waited for.
-  maxWorkers: 4,
+  // Mutants that hang keep a worker waiting, not computing.
+  maxWorkers: 2 * availableParallelism(),
   reporters: [
     {
-      onTestRunStart: (files) => files.forEach((file) => void running.set(keyOf(file), 'its start')),
-      onTestCaseReady({ module, name }) {
-        if (running.has(keyOf(module))) running.set(keyOf(module), `"${name}"`)
-      },
-      onTestModuleEnd: judge,
+      onTestModuleStart: (testModule) => unfinished.add(describeRun(testModule)),
+      onTestModuleEnd: record,
     },
   ],
 })
-// Failures are what is wanted here: they must not end the run.
-const timer = setTimeout(() => finish(), RUN_MS_MAX)
+const stallTimer = setTimeout(finish, STALL_MS)
 await vitest.start()
-clearTimeout(timer)
 await vitest.close()
 finish()
 
-/** Ends the process where they ask for help, or for something that there is not. */
+function record(testModule) {
+  stallTimer.refresh()
+  unfinished.delete(describeRun(testModule))
+  const { project, children, relativeModuleId: file } = testModule
+  if (!project.config.provide.mutant) return recordControl(testModule)
+  const failed = [...children.allTests('failed')].map((test) => ({
+    key: `${file} > ${test.fullName}`,
+    timedOut: isTimeout(test.result().errors[0]),
+    ms: test.diagnostic().duration,
+  }))
+  failures.set(project.name, [...(failures.get(project.name) ?? []), ...failed])
+  if (testModule.errors().length > 0) loadErrors.set(project.name, testModule.errors()[0].message)
+  for (const { key, timedOut, ms } of failed)
+    console.log(
+      `${project.name}: ${timedOut ? 'timed out' : 'failed'} in ${(ms / 1000).toFixed(1)} s: ${key}`,
+    )
+}
+
+function recordControl(testModule) {
+  const passed = [...testModule.children.allTests('passed')]
+  for (const test of passed)
+    controlMs.set(`${testModule.relativeModuleId} > ${test.fullName}`, test.diagnostic().duration)
+  const failed = failuresIn(testModule).filter((failure) => !failure.startsWith('SKIPPED'))
+  if (failed.length === 0 && passed.length === 0) failed.push(`no test ran in ${testModule.relativeModuleId}`)
+  problems.push(...failed.map((failure) => `CONTROL RUN: ${failure}`))
+}
+
+/** Returns why a mutant does not count as caught, or undefined if it does. */
+function survival({ name, config }) {
+  const { why, hangs } = config.provide.mutant
+  const failed = (failures.get(name) ?? []).filter(({ key }) => controlMs.has(key))
+  if (failed.some(({ timedOut }) => !timedOut)) return undefined
+  if (failed.length === 0) return loadErrors.get(name) ?? `no test that passes without it failed. ${why}`
+  if (!hangs) return 'a test timed out, but the mutant does not declare `hangs: true`'
+  if (failed.some(({ key, ms }) => controlMs.get(key) <= CONTROL_SHARE_MAX * ms)) return undefined
+  return 'a test timed out, but it was nearly as slow in the control run'
+}
+
+function finish() {
+  const mutants = vitest.projects.filter(({ config }) => config.provide.mutant)
+  const survivors = mutants.filter((mutant) => survival(mutant) !== undefined)
+  for (const run of unfinished) problems.push(`UNFINISHED ${run}`)
+  for (const mutant of survivors) problems.push(`SURVIVED ${mutant.name}: ${survival(mutant)}`)
+  for (const problem of problems) console.error(problem)
+  const killed = mutants.length - survivors.length
+  console.log(`${mutants.length} mutants, ${killed} caught, ${Math.round((Date.now() - startedMs) / 1000)} s`)
+  if (json)
+    console.log(
+      JSON.stringify({ killed, total: mutants.length, survived: survivors.map(({ name }) => name) }),
+    )
+  process.exit(problems.length === 0 ? 0 : 1)
+}
+
+function describeRun({ project, relativeModuleId }) {
+  return `${project.name} in ${relativeModuleId}`
+}
+
 function readArguments() {
   try {
-    const options = { json: { type: 'boolean' }, help: { type: 'boolean', short: 'h' } }
-    const { values, positionals } = parseArgs({ options, allowPositionals: true })
-    if (!values.help) return { words: positionals.join(' '), json: values.json === true }
+    const { values, positionals } = parseArgs({
+      options: {
+        area: { type: 'string', multiple: true, default: [] },
+        'self-test': { type: 'boolean' },
+        json: { type: 'boolean' },
+        help: { type: 'boolean', short: 'h' },
+      },
+      allowPositionals: true,
+    })
+    if (!values.help)
+      return {
+        words: positionals.join(' '),
+        areas: values.area,
+        selfTest: values['self-test'],
+        json: values.json,
+      }
     console.log(HELP)
   } catch (error) {
     console.error(`${error.message}\n\n${HELP}`)
     process.exit(2)
   }
   process.exit(0)
-}
-
-/** A test must fail; a file that cannot even be loaded has noticed nothing. */
-function judge(testModule) {
-  const { name } = testModule.project
-  running.delete(keyOf(testModule))
-  if (name === 'unchanged') return judgeUnchanged(testModule)
-  // A mutant may have several test files; one that notices is enough.
-  const failed = [...testModule.children.allTests('failed')]
-  if (failed.length === 0) {
-    if (!results.get(name)) results.set(name, false)
-    survivors.set(name, testModule.errors()[0]?.message ?? testModule.project.config.provide.why)
-    return
-  }
-  if (results.get(name)) return
-  results.set(name, true)
-  // With the tests before it that noticed nothing: a `title` saves their time.
-  const tookMs = testModule.diagnostic().duration
-  console.log(`caught    ${name}: by "${failed[0].name}" in ${(tookMs / 1000).toFixed(1)} s`)
-}
-
-/** A test that fails anyway notices nothing; tests that no mutant names are skipped. */
-function judgeUnchanged(testModule) {
-  const failures = failuresIn(testModule).filter((failure) => !failure.startsWith('SKIPPED'))
-  const isTested = [...testModule.children.allTests('passed')].length > 0
-  if (failures.length === 0 && !isTested)
-    failures.push(`FAILED ${testModule.relativeModuleId}\n    no test ran`)
-  problems.push(...failures.map((failure) => `WITHOUT A MUTANT ${failure}`))
-}
-
-function finish() {
-  for (const [key, at] of running) problems.push(`UNFINISHED ${key}: it has come to ${at}`)
-  for (const [name, why] of survivors) if (!results.get(name)) problems.push(`SURVIVED ${name}: ${why}`)
-  for (const problem of problems) console.error(problem)
-  if (problems.length > 0) writeFileSync(FAILURES_FILE, `${problems.join('\n')}\n`)
-  const mutants = vitest.projects.map(({ name }) => name).filter((name) => name !== 'unchanged')
-  const caught = mutants.filter((name) => results.get(name)).length
-  const tookS = Math.round((Date.now() - startedMs) / 1000)
-  console.log(`${mutants.length} mutants, ${caught} caught, ${tookS} s`)
-  if (json) {
-    const survived = mutants.filter((name) => !results.get(name))
-    console.log(JSON.stringify({ killed: caught, total: mutants.length, survived }))
-  }
-  process.exit(problems.length === 0 && caught === mutants.length ? 0 : 1)
-}
-
-/** A file runs for several mutants. */
-function keyOf({ project, moduleId }) {
-  return `${project.name} in ${relative('.', moduleId)}`
 }

@@ -1,16 +1,18 @@
-/** A small wrong change to the source that some test must notice. */
+/** A small deliberate bug in the source, which some test must detect. */
 export interface Mutant {
-  /** What is wrong, in a few words; FENBU_MUTANT takes it. */
+  /** Short description of the bug. `FENBU_MUTANT` and `npm run mutants -- WORDS` select by it. */
   readonly id: string
-  /** The source file, from the root of the repository. */
+  /** The source file, relative to the repository. */
   readonly file: string
-  /** Stands exactly once in the file. */
+  /** Text that occurs exactly once in the file. */
   readonly find: string
   readonly replace: string
-  /** What would happen to a user if nobody noticed. */
+  /** The consequence for a user. */
   readonly why: string
-  /** The test files that are run; each passes without the mutant. */
+  /** The test files to run. Each passes without the mutant. */
   readonly tests: readonly string[]
-  /** Only tests whose titles match are run. */
+  /** Runs only the tests whose title contains this text. */
   readonly title?: string
+  /** The bug makes a test wait for ever, so a timeout counts as a catch. For all other mutants it does not. */
+  readonly hangs?: true
 }

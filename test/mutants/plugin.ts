@@ -6,8 +6,7 @@ import type { Mutant } from './mutant.ts'
 import { ROOT } from './root.ts'
 
 /** Loads the source with the one change of that mutant in it. */
-export function mutantPlugin(id: string): Plugin {
-  const mutant = mutantOf(id)
+export function mutantPlugin(mutant: Mutant): Plugin {
   return {
     name: 'mutant',
     transform: {
@@ -45,7 +44,7 @@ export function problemsOf(mutants: readonly Mutant[]): string[] {
   return problems
 }
 
-function mutantOf(id: string): Mutant {
+export function mutantOf(id: string): Mutant {
   const mutant = MUTANTS.find((candidate) => candidate.id === id)
   if (!mutant)
     throw new Error(`there is no mutant "${id}"; there are: ${MUTANTS.map(({ id }) => id).join(', ')}`)

@@ -1,3 +1,5 @@
+// One Vitest project for each mutant and one for the control run, all in one process: starting Vitest takes longer than most
+// of the tests. `scripts/mutants.js` passes the selection in FENBU_MUTANTS.
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { conditions } from '../../vitest.config.ts'
 import { joinedTests } from '../joined.ts'
@@ -6,25 +8,34 @@ import type { Mutant } from './mutant.ts'
 import { mutantPlugin, problemsOf } from './plugin.ts'
 import { ROOT } from './root.ts'
 import type { Selection } from './selection.ts'
+import { SELF_TEST_MUTANTS } from './self-test/mutants.ts'
 
-// One project per mutant, each with that one change in its sources, and one without any: all in one process, since
-// starting Vitest takes longer than most of the tests. FENBU_MUTANTS takes only the mutants whose id holds it.
+const { words = '', areas = [], selfTest } = JSON.parse(process.env['FENBU_MUTANTS'] ?? '{}')
 
-/** Many tests notice a mutant because something never comes. */
-const WAIT_MS = 12_000
-/** Simulations wait for nothing: on a busy machine they take long, and that is no proof that they have noticed anything. */
-const COMPUTING_MS = 300_000
+/** Time limit of a test, with and without a mutant. Every mutant that hangs costs this much. */
+const TIMEOUT_MS = selfTest ? 1_000 : 20_000
+/** Simulations wait for nothing, but take long on a busy machine. */
+const SIMULATION_TIMEOUT_MS = 300_000
 
-const problems = problemsOf(MUTANTS)
+const all = selfTest ? SELF_TEST_MUTANTS : MUTANTS
+const wanted = all.filter(
+  ({ id, file }) => id.includes(words) && (areas.length === 0 || areas.includes(file.split('/')[1])),
+)
+const problems = problemsOf(wanted)
 if (problems.length > 0) throw new Error(problems.join('\n'))
-const wanted = MUTANTS.filter(({ id }) => id.includes(process.env['FENBU_MUTANTS'] ?? ''))
-if (wanted.length === 0) throw new Error(`there is no mutant "${process.env['FENBU_MUTANTS']}"`)
+if (wanted.length === 0 && words) throw new Error(`There is no mutant "${words}"`)
 
 export default defineConfig({
+  root: ROOT,
   test: {
+    passWithNoTests: true,
+    globalSetup: ['test/interop/engine-pool.ts'],
     projects: [
-      project('unchanged', undefined, selectionOf(wanted)),
-      ...wanted.map((mutant) => project(mutant.id, mutant, selectionOf([mutant]))),
+      project('control', undefined, selectionOf(wanted, false)),
+      project('control of simulations', undefined, selectionOf(wanted, true), true),
+      ...wanted.map((mutant) =>
+        project(mutant.id, mutant, selectionOf([mutant], isSimulated(mutant)), isSimulated(mutant)),
+      ),
     ],
   },
 })
@@ -33,14 +44,16 @@ function project(
   name: string,
   mutant: Mutant | undefined,
   selection: Selection,
+  isSimulation = false,
 ): TestProjectInlineConfiguration {
+  const timeoutMs = isSimulation ? SIMULATION_TIMEOUT_MS : TIMEOUT_MS
   return {
     root: ROOT,
     plugins: [
       joinedTests({
-        files: /\.test\.ts$/,
+        files: /\.(test|fixture)\.ts$/,
         sourcemap: !mutant,
-        plugins: mutant ? [mutantPlugin(mutant.id)] : [],
+        plugins: mutant ? [mutantPlugin(mutant)] : [],
       }),
     ],
     resolve: { conditions },
@@ -51,23 +64,22 @@ function project(
       include: Object.keys(selection),
       setupFiles: ['test/mutants/selection.ts'],
       pool: 'threads',
-      testTimeout: mutant && !mutant.tests.every(isSimulation) ? WAIT_MS : COMPUTING_MS,
-      hookTimeout: mutant ? WAIT_MS : COMPUTING_MS,
-      expect: { poll: { timeout: mutant ? 4_000 : 30_000, interval: 10 } },
-      // A mutant is caught within the first seeds, or by what all of them together must have seen.
-      env: { FENBU_SEEDS: mutant ? '1' : '0.4', FENBU_FIRST_SEED: '1' },
-      provide: { selection, why: mutant?.why ?? '' },
+      testTimeout: timeoutMs,
+      hookTimeout: timeoutMs,
+      expect: { poll: { timeout: TIMEOUT_MS / 2, interval: 10 } },
+      env: { FENBU_SEEDS: '1', FENBU_FIRST_SEED: '1' },
+      provide: { selection, mutant: mutant ? { why: mutant.why, hangs: mutant.hangs === true } : null },
     },
   }
 }
 
-function isSimulation(test: string): boolean {
-  return test.endsWith('.sim.test.ts')
+function isSimulated({ tests }: Mutant): boolean {
+  return tests.some((test) => test.endsWith('.sim.test.ts'))
 }
 
-function selectionOf(mutants: readonly Mutant[]): Selection {
+function selectionOf(mutants: readonly Mutant[], simulated: boolean): Selection {
   const selection: Record<string, string[]> = {}
-  for (const { tests, title } of mutants)
+  for (const { tests, title } of mutants.filter((mutant) => isSimulated(mutant) === simulated))
     for (const test of tests) {
       selection[test] ??= []
       selection[test].push(title ?? '')
