@@ -1,40 +1,46 @@
+import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
 import { joinedTests } from './test/joined.ts'
-import { mutantPlugin } from './test/mutants/plugin.ts'
+import { mutantOf, mutantPlugin } from './test/mutants/plugin.ts'
 
-/** Tests load this package's own sources. */
+/** Export conditions under which `import 'fenbu'` loads the source. */
 export const conditions: string[] = ['fenbu-src', 'node', 'default']
 
 /**
- * All other areas share the modules that they load with the files before them: loading them took longer than most of their
- * tests. Nothing in them may leave anything behind, nor add hooks while it is loaded.
+ * Areas whose test files each get a process of their own. The files of all other areas share processes and loaded modules,
+ * because loading takes longer than most of their tests; `test/setup.ts` and `test/isolation.test.ts` guard that.
  */
-const ALONE = 'bench|by-hand|docs|lab|mutants|packaging|pages|shop'
+const ISOLATED = 'bench|by-hand|docs|lab|mutants|packaging|pages|shop'
 
-/** It changes how the fixture of RPC calls, for good, and loads other test files once more. */
-const IN_PROCESS = 'test/app/in-process-semantics.test.ts'
+/** Tests of RPC that run a second time with in-process calls, which must behave like calls over a socket. */
+const IN_PROCESS = [
+  'ambient',
+  'authorization',
+  'cancellation',
+  'deadline',
+  'defined-error',
+  'drain',
+  'streams',
+]
 
-/**
- * After all others. They time elections, which a busy machine delays; and they make network interfaces, at which Chromium
- * drops what it is loading.
- */
-const CLUSTERS = ['test/cluster/*.interop.test.ts', 'test/coordination/cluster.interop.test.ts']
+/** Run after all others: they create network interfaces, which makes Chromium abort its page loads. */
+const NETWORK_NAMESPACES = 'test/cluster/cluster.deep.test.ts'
 
-/** For what must come, however late; a test says itself when something must come soon. */
-const PATIENCE_MS = 240_000
+/** Only a test that hangs takes this long, also on a busy machine. */
+const TIMEOUT_MS = 240_000
 
-/** They spend their time in our own code, which is faster when it is joined. */
-const COMPUTING = /\.sim\.test\.ts$/
+/** Simulations are CPU-bound, and run faster as one bundle. */
+const BUNDLED = /\.sim\.test\.ts$/
 
-/** The id of one with which the tests are run. */
+/** Id of a mutant to apply to the source. */
 const MUTANT = process.env['FENBU_MUTANT']
 
 export default defineConfig({
   plugins: [
     joinedTests({
-      files: MUTANT ? /\.test\.ts$/ : COMPUTING,
+      files: MUTANT ? /\.test\.ts$/ : BUNDLED,
       sourcemap: true,
-      plugins: MUTANT ? [mutantPlugin(MUTANT)] : [],
+      plugins: MUTANT ? [mutantPlugin(mutantOf(MUTANT))] : [],
     }),
   ],
   resolve: { conditions },
@@ -44,33 +50,38 @@ export default defineConfig({
       {
         extends: true,
         test: {
-          name: 'sharing',
-
-          // Not `exclude`, which would replace that of the command line.
-          include: [
-            `test/!(${ALONE})/**/*.test.ts`,
-            ...[...CLUSTERS, IN_PROCESS].map((files) => `!${files}`),
-          ],
+          name: 'shared',
+          include: [`test/!(${ISOLATED})/**/*.test.ts`, `!${NETWORK_NAMESPACES}`],
           isolate: false,
         },
       },
       {
         extends: true,
-        test: { name: 'alone', include: ['test/*.test.ts', `test/@(${ALONE})/**/*.test.ts`, IN_PROCESS] },
+        test: { name: 'isolated', include: ['test/*.test.ts', `test/@(${ISOLATED})/**/*.test.ts`] },
       },
-      { extends: true, test: { name: 'clusters', include: CLUSTERS, sequence: { groupOrder: 1 } } },
+      {
+        extends: true,
+        test: {
+          name: 'in-process',
+          include: IN_PROCESS.map((name) => `test/rpc/${name}.test.ts`),
+          isolate: false,
+          provide: { inProcess: true },
+        },
+      },
+      {
+        extends: true,
+        test: { name: 'namespaces', include: [NETWORK_NAMESPACES], sequence: { groupOrder: 1 } },
+      },
     ],
+    exclude: ['**/node_modules/**'],
     globalSetup: ['test/interop/engine-pool.ts'],
-    setupFiles: ['test/seed-properties.ts'],
-    // Not threads: tests of hostile peers measure the memory of their process, which must be theirs alone.
+    setupFiles: ['test/setup.ts'],
+    // Not threads: the tests of hostile peers measure the memory of their process.
     pool: 'forks',
-    // What was transformed once is not transformed again in the next run.
     experimental: { fsModuleCache: true },
-    // Many tests wait for processes of their own more than they compute.
-    maxWorkers: 4,
-    // Only what hangs takes as long as this, on a machine however busy.
-    testTimeout: PATIENCE_MS,
-    hookTimeout: PATIENCE_MS,
-    expect: { poll: { timeout: PATIENCE_MS / 4, interval: 10 } },
+    maxWorkers: availableParallelism(),
+    testTimeout: TIMEOUT_MS,
+    hookTimeout: TIMEOUT_MS,
+    expect: { poll: { timeout: TIMEOUT_MS / 4, interval: 10 } },
   },
 })

@@ -1,37 +1,31 @@
 // `npm run soak -- --help`: what real servers are put through by hand, for longer than a test may take.
 import { spawnSync } from 'node:child_process'
+import { randomInt } from 'node:crypto'
 import { parseArgs } from 'node:util'
 
 /** `share`: of the minutes, for each of the tests. */
 const SOAKS = {
   cluster: {
     about: 'three and five servers are killed, frozen, cut off and run out of disk: nothing is lost',
-    file: 'test/cluster/cluster.interop.test.ts',
+    files: ['test/cluster/cluster.crash.test.ts', 'test/cluster/cluster.deep.test.ts'],
     minutes: 30,
     share: 1 / 2,
   },
   steady: {
     about: 'under full load servers stall for 200 ms all the time: the leader stays',
-    file: 'test/cluster/failover.interop.test.ts',
-    title: 'stays the leader',
+    files: ['test/cluster/stalls.deep.test.ts'],
     minutes: 10,
     share: 1,
   },
-  'fail-over': {
-    about: 'how long clients wait when the leader is killed or frozen, 20 times each',
-    file: 'test/cluster/failover.interop.test.ts',
-    title: 'changes go on',
-    effort: 4,
-  },
   broker: {
     about: 'a message broker is killed 300 times while it is written to and read: nothing confirmed is lost',
-    file: 'test/mq/server.crash.test.ts',
+    files: ['test/mq/server.crash.test.ts'],
     effort: 50,
   },
   ids: {
     about:
       'a hundred million ids of processes whose clocks jump, that are frozen and killed: none comes twice',
-    file: 'test/id/ids.sim.test.ts',
+    files: ['test/id/ids.sim.test.ts'],
     effort: 25,
   },
 }
@@ -47,19 +41,16 @@ ${Object.entries(SOAKS)
 As root, so that servers can have hosts and disks of their own. FENBU_SEED repeats the troubles of a run that failed.`
 
 const { name, minutes } = readArguments()
-const { file, title, share, effort } = SOAKS[name]
-const { status } = spawnSync(
-  process.execPath,
-  ['node_modules/vitest/vitest.mjs', 'run', file, ...(title ? ['-t', title] : [])],
-  {
-    stdio: 'inherit',
-    env: {
-      ...process.env,
-      ...(share && { FENBU_MINUTES: String(minutes * share) }),
-      ...(effort && { FENBU_SEEDS: String(effort) }),
-    },
+const { files, share, effort } = SOAKS[name]
+const { status } = spawnSync(process.execPath, ['node_modules/vitest/vitest.mjs', 'run', ...files], {
+  stdio: 'inherit',
+  env: {
+    ...process.env,
+    FENBU_FIRST_SEED: String(randomInt(2 ** 30)),
+    FENBU_SEEDS: String(effort ?? 1),
+    ...(share && { FENBU_MINUTES: String(minutes * share) }),
   },
-)
+})
 process.exit(status ?? 1)
 
 /** Ends the process where they ask for help, or for something that there is not. */

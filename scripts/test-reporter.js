@@ -1,34 +1,44 @@
-import { appendFileSync, rmSync } from 'node:fs'
-import { relative } from 'node:path'
+import { mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, relative } from 'node:path'
 import { stripVTControlCharacters } from 'node:util'
 
-/** Of a failure's message; the whole of it stands further up in the log. */
+/** Lines of a failure's message in the summary. The full message is further up in the log. */
 const LINES_MAX = 8
 
 /**
- * A reporter for Vitest that writes every failure to the file of `--outputFile.failures` as soon as its test file
- * ends: what no report in JSON holds is there too, errors of hooks and those that no test caught.
+ * A Vitest reporter that writes the counts, the failures and the duration of each file to `--outputFile.summary`, for
+ * `scripts/test-summary.js`. Unlike Vitest's JSON report, it includes errors of hooks and unhandled errors. A skipped test
+ * counts as a failure.
  */
-export default class FailedTests {
+export default class SummaryReporter {
+  summary = { passed: 0, failures: [], durationsMs: {} }
+
   onInit(vitest) {
-    this.path = vitest.config.outputFile.failures
-    rmSync(this.path, { force: true })
+    this.path = vitest.config.outputFile.summary
+    mkdirSync(dirname(this.path), { recursive: true })
   }
 
   onTestModuleEnd(testModule) {
-    this.append(failuresIn(testModule))
+    const { collectDuration, duration } = testModule.diagnostic()
+    const { durationsMs, failures } = this.summary
+    const file = testModule.relativeModuleId
+    durationsMs[file] = (durationsMs[file] ?? 0) + Math.round(collectDuration + duration)
+    this.summary.passed += [...testModule.children.allTests('passed')].length
+    failures.push(...failuresIn(testModule))
+    this.write()
   }
 
   onTestRunEnd(_testModules, unhandledErrors) {
-    this.append(unhandledErrors.map((error) => `FAILED beside the tests\n${firstLines(error)}`))
+    this.summary.failures.push(...unhandledErrors.map((error) => `UNHANDLED ERROR\n${firstLines(error)}`))
+    this.write()
   }
 
-  append(failures) {
-    if (failures.length > 0) appendFileSync(this.path, `${failures.join('\n')}\n`)
+  write() {
+    writeFileSync(this.path, JSON.stringify(this.summary))
   }
 }
 
-/** Each names the file, the test, and what is wrong in a few lines. */
+/** Describes each test of a file that did not pass: the file, the title and the first lines of the error. */
 export function failuresIn(testModule) {
   const file = testModule.relativeModuleId
   const failures = testModule.errors().map((error) => `FAILED ${file}\n${firstLines(error)}`)
@@ -44,14 +54,14 @@ export function failuresIn(testModule) {
   return failures
 }
 
-/** The message, what was expected, and where. */
+/** The start of the message and the diff, and the location. */
 function firstLines({ message, diff, stacks }) {
   const [frame] = stacks ?? []
-  const told = stripVTControlCharacters(`${message}\n${diff ?? ''}`)
+  const lines = stripVTControlCharacters(`${message}\n${diff ?? ''}`)
     .split('\n')
     .filter(Boolean)
-  if (frame) told.splice(LINES_MAX - 1, told.length, `at ${relative('.', frame.file)}:${frame.line}`)
-  return told
+  if (frame) lines.splice(LINES_MAX - 1, lines.length, `at ${relative('.', frame.file)}:${frame.line}`)
+  return lines
     .slice(0, LINES_MAX)
     .map((line) => `    ${line}`)
     .join('\n')

@@ -190,9 +190,8 @@ describe('an application', () => {
     await earlier.close()
 
     server.faults.refuseConnections()
-    const startedMs = performance.now()
-    const app = await open(server.url, { ...options, timeoutMs: 60_000 })
-    expect(performance.now() - startedMs).toBeLessThan(30_000)
+    // The timeout is longer than the test may take: `connect` must not wait for it.
+    const app = await open(server.url, { ...options, timeoutMs: 600_000 })
     expect((await app.service<OrderService>('order').buy('x')).pid).toBe(process.pid)
     expect(app.status.notes.join('\n')).toContain(
       `registry: ${server.url} is down; starting on the cached list`,

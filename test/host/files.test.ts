@@ -11,8 +11,9 @@ import {
 } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, extname, join } from 'node:path'
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Files } from '../../src/base/index.ts'
+import { DiskThread } from '../../src/host/disk/disk-thread.ts'
 import { CLAIM_GRACE_MS } from '../../src/host/disk/folder-lock.ts'
 import { type NodeFiles, nodeFiles } from '../../src/host/disk/index.ts'
 import { seededRandom, VirtualDisk, VirtualTime } from '../../src/sim/index.ts'
@@ -246,9 +247,11 @@ describe('a real folder', () => {
       child.kill('SIGKILL')
       await once(child, 'exit')
       moveClaim()
-      const startedMs = performance.now()
+      const run = vi.spyOn(DiskThread.prototype, 'run')
+      onTestFinished(() => run.mockRestore())
       const lock = await files.lock('.')
-      expect(performance.now() - startedMs, 'without waiting for the holder').toBeLessThan(CLAIM_GRACE_MS)
+      const attempts = run.mock.calls.filter(([operation]) => operation === 'lock')
+      expect(attempts, 'one finds the claim and one replaces it, with no polling in between').toHaveLength(2)
       await lock.release()
       expect(readdirSync(root), 'what the dead left is cleared away').toHaveLength(1)
     })

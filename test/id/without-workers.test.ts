@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { ObjectIds, splitObjectId, splitUuid, UuidV7, uuidV4 } from '../../src/id/core/index.ts'
+import { below, seededRandom } from '../../src/sim/index.ts'
 
 const T = 1_800_000_000_123
 
@@ -8,8 +9,10 @@ function words(...given: number[]): () => number {
   return () => given.shift() ?? 0xffff_ffff
 }
 
+const seeded = seededRandom(1)
+
 function random(): number {
-  return Math.floor(Math.random() * 2 ** 32)
+  return below(seeded, 2 ** 16) * 2 ** 16 + below(seeded, 2 ** 16)
 }
 
 describe('a UUID of version 7', () => {

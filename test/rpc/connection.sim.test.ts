@@ -3,7 +3,7 @@ import { effort, firstSeed } from '../effort.ts'
 import { Simulation } from './simulation/simulation.ts'
 
 const GIVEN = process.env['FENBU_SEED']
-/** All of them in `npm run test:all`, a twentieth in `npm test`. */
+/** All of them in `npm run test:deep`, a fortieth in `npm test`. */
 const SEEDS = GIVEN === undefined ? Math.ceil((effort < 1 ? 1_000 : 10_000) * effort) : 1
 
 /** On a busy machine; alone it takes a minute. */

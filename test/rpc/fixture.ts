@@ -1,4 +1,4 @@
-import { onTestFinished } from 'vitest'
+import { inject, onTestFinished } from 'vitest'
 import type { Instance } from '../../src/registry/index.ts'
 import {
   createRpcClient,
@@ -10,14 +10,15 @@ import {
 } from '../../src/rpc/index.ts'
 import { MemoryRegistry } from './memory-registry.ts'
 
-/** Servers of the running test that its clients reach without a socket. */
-const local = new Set<RpcServer>()
-let inProcess = false
-
-/** From now on clients reach the servers of their test in process: the same tests, without sockets. */
-export function callInProcess(): void {
-  inProcess = true
+declare module 'vitest' {
+  interface ProvidedContext {
+    /** Set by the project `in-process` of vitest.config.ts: clients call the servers of their test without a socket. */
+    inProcess?: true
+  }
 }
+
+/** The open servers that have registered in each registry. */
+const servers = new WeakMap<MemoryRegistry, Set<RpcServer>>()
 
 /** Run when the test is over, last first. */
 export function atEnd(close: () => Promise<unknown> | unknown): void {
@@ -29,16 +30,25 @@ export async function serve(
   options: RpcServerOptions = {},
 ): Promise<RpcServer> {
   const server = await createRpcServer({ ...(registry !== undefined && { registry }), ...options })
-  local.add(server)
   atEnd(() => server.drain({ timeoutMs: 0 }))
-  atEnd(() => local.delete(server))
+  if (registry) {
+    servers.set(registry, (servers.get(registry) ?? new Set()).add(server))
+    atEnd(() => servers.get(registry)?.delete(server))
+  }
   return server
 }
 
 /** A consumer whose calls have time on a machine however busy, unless the test says how much. */
 export function callFrom(registry: MemoryRegistry, options: Partial<RpcClientOptions> = {}): RpcClient {
-  const server = { inProcess: (at: Instance) => firstOf([...local], (one) => one.inProcess(at)) }
-  const client = createRpcClient({ registry, timeoutMs: 50_000, ...(inProcess && { server }), ...options })
+  const server = {
+    inProcess: (at: Instance) => firstOf([...(servers.get(registry) ?? [])], (one) => one.inProcess(at)),
+  }
+  const client = createRpcClient({
+    registry,
+    timeoutMs: 50_000,
+    ...(inject('inProcess') && { server }),
+    ...options,
+  })
   atEnd(() => client.close())
   return client
 }

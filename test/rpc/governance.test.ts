@@ -7,6 +7,7 @@ import { FRAMES } from '../../src/rpc/core/index.ts'
 import { currentCall, declareOutcome, type Journey, type RpcServer } from '../../src/rpc/index.ts'
 import { fakeServer } from './fake-server.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
+import { VirtualPair } from './virtual-pair.ts'
 
 interface Shelf {
   look(item: string): Promise<string>
@@ -228,15 +229,18 @@ describe('a provider that refuses a call', () => {
   })
 
   it('is not waited for longer than the call may take', async () => {
-    const registry = new MemoryRegistry()
+    const pair = new VirtualPair({ unused: async () => {} }, { client: { timeoutMs: 10_000 } })
     const limit = { type: 'sliding-window', permits: 1, windowMs: 60_000 } as const
-    const only = await shelf(registry, 'only', { limit })
-    const service = callFrom(registry).service<Shelf>('shelf', { timeoutMs: 10_000 })
-    expect(await service.look('x')).toBe('only')
-    const beforeMs = performance.now()
-    await expect(service.look('x')).rejects.toMatchObject({ code: 'GOVERNANCE_LIMITED' })
-    expect(performance.now() - beforeMs).toBeLessThan(5_000)
-    expect(only.calls).toBe(1)
+    let calls = 0
+    pair.providers[0]!.provide('shelf', { look: async () => ++calls }, { limit })
+    pair.registry.list('shelf', { host: 'far-0', port: 7000 })
+    expect(await pair.soon(pair.client.invoke('shelf', 'look'))).toBe(1)
+    const beforeMs = pair.time.nowMs
+    await expect(pair.soon(pair.client.invoke('shelf', 'look'))).rejects.toMatchObject({
+      code: 'GOVERNANCE_LIMITED',
+    })
+    expect(pair.time.nowMs - beforeMs).toBeLessThan(10)
+    expect(calls).toBe(1)
   })
 
   it('is not asked before its time because another one would have it sooner', async () => {

@@ -1,69 +1,63 @@
-import { createServer } from 'node:net'
 import { describe, expect, it } from 'vitest'
+import { freePort } from '../free-port.ts'
 import { callFrom, MemoryRegistry, serve } from './fixture.ts'
+import { VirtualPair } from './virtual-pair.ts'
 
-interface Orders {
-  buy(item: string): Promise<string>
-}
-
-/** Below every time that a client takes to make up its mind: to connect, or to try again. */
-const AT_ONCE_MS = 4_500
+/** Virtual time within which a call counts as answered at once: far below the connect timeout and the longest backoff. */
+const AT_ONCE_MS = 500
 
 describe('an address that cannot be reached', () => {
   it('refuses each call at once, however often it was tried before, so that the time is left for others', async () => {
-    const registry = new MemoryRegistry()
-    registry.list('order', { host: '127.0.0.1', port: await deadPort() })
-    const orders = callFrom(registry).service<Orders>('order', { timeoutMs: 60_000 })
+    const pair = new VirtualPair({ buy: async () => 'bought' })
+    pair.network.unlisten('far-0', 7000)
     for (let n = 1; n <= 20; n++) {
-      const startMs = performance.now()
-      await expect(orders.buy('HHKB键盘')).rejects.toMatchObject({
+      const startMs = pair.time.nowMs
+      await expect(pair.soon(pair.client.invoke('s', 'buy'))).rejects.toMatchObject({
         code: 'RPC_UNREACHABLE',
         outcome: 'not-executed',
       })
-      expect(performance.now() - startMs).toBeLessThan(AT_ONCE_MS)
+      expect(pair.time.nowMs - startMs).toBeLessThan(AT_ONCE_MS)
     }
   })
 
-  it('is found again by the next call once it can be reached', async () => {
+  it('is found again once it can be reached', async () => {
     const registry = new MemoryRegistry()
-    const port = await deadPort()
+    const port = await freePort()
     registry.list('order', { host: '127.0.0.1', port })
-    const orders = callFrom(registry).service<Orders>('order', { timeoutMs: 60_000 })
+    const orders = callFrom(registry).service<{ buy(item: string): Promise<string> }>('order')
     for (let n = 1; n <= 10; n++) await expect(orders.buy('HHKB键盘')).rejects.toThrow('no connection')
 
     const server = await serve(undefined, { port })
     await server.provide('order', { buy: async (item: string) => item })
-    const startMs = performance.now()
     await expect.poll(() => orders.buy('HHKB键盘'), { interval: 5 }).toBe('HHKB键盘')
-    expect(performance.now() - startMs).toBeLessThan(AT_ONCE_MS)
+  })
+
+  it('is tried again within seconds, however often it has failed', async () => {
+    const pair = new VirtualPair({ buy: async () => 'bought' })
+    pair.registry.list('late', { host: 'far-1', port: 7000 })
+    const buy = () => pair.soon(pair.client.invoke('late', 'buy'))
+    for (let n = 1; n <= 10; n++) await expect(buy()).rejects.toMatchObject({ code: 'RPC_UNREACHABLE' })
+
+    let connections = 0
+    pair.network.listen('far-1', 7000, (stream) => {
+      connections++
+      stream.destroy()
+    })
+    const startMs = pair.time.nowMs
+    while (connections === 0) {
+      expect(pair.time.nowMs - startMs).toBeLessThan(4_500)
+      await expect(buy()).rejects.toMatchObject({ outcome: 'not-executed' })
+      await pair.pass(50)
+    }
   })
 
   it('keeps no call beyond its deadline while it does not shake hands', async () => {
-    const mute = createServer()
-    await new Promise<void>((resolve) => mute.listen(0, '127.0.0.1', resolve))
-    const registry = new MemoryRegistry()
-    registry.list('order', { host: '127.0.0.1', port: portOf(mute) })
-    const orders = callFrom(registry).service<Orders>('order', { timeoutMs: 200 })
-    const startMs = performance.now()
-    await expect(orders.buy('HHKB键盘')).rejects.toMatchObject({
+    const pair = new VirtualPair({ buy: async () => 'bought' })
+    pair.network.listen('far-0', 7000, () => {})
+    await expect(pair.soon(pair.client.invoke('s', 'buy', [], { timeoutMs: 200 }))).rejects.toMatchObject({
       code: 'RPC_DEADLINE_EXCEEDED',
       outcome: 'not-executed',
     })
-    expect(performance.now() - startMs).toBeLessThan(AT_ONCE_MS)
-    mute.close()
+    expect(pair.time.nowMs).toBeLessThan(AT_ONCE_MS)
   })
 })
-
-function portOf(server: ReturnType<typeof createServer>): number {
-  const address = server.address()
-  return typeof address === 'object' && address ? address.port : 0
-}
-
-/** A port that nobody listens on. */
-async function deadPort(): Promise<number> {
-  const server = createServer()
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const port = portOf(server)
-  await new Promise((resolve) => server.close(resolve))
-  return port
-}

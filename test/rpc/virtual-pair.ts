@@ -31,6 +31,7 @@ export interface PairOptions {
 /** A client and the instances of service `s`, with a network between them, and time that passes when the test says so. */
 export class VirtualPair {
   readonly time: VirtualTime = new VirtualTime()
+  readonly registry: MemoryRegistry = new MemoryRegistry()
   readonly network: VirtualNetwork
   readonly client: RpcClient
   readonly providers: readonly Provider[]
@@ -45,7 +46,7 @@ export class VirtualPair {
       nature: () => ({ delayMsMax: 0, capacityBytes: 2 ** 20, splitting: 0, ...way }),
     })
     const world = virtualWorld(this.time, this.network, 'world')
-    const registry = new MemoryRegistry()
+    const { registry } = this
     this.providers = [methods].flat().map((implementation, at) => {
       const provider = new Provider(
         { limits: SERVER_LIMITS, life: { ...LIFE_LIMITS, maxConnectionAgeMs } },

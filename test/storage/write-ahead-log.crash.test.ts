@@ -4,7 +4,8 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
-import { effort } from '../effort.ts'
+import { below, seededRandom } from '../../src/sim/index.ts'
+import { effort, firstSeed } from '../effort.ts'
 
 /** At least so many, and with all tests more as long as there is time. */
 const KILLS_MIN = 100 * effort
@@ -53,13 +54,16 @@ class Promised {
   }
 }
 
+const draw = seededRandom(firstSeed)
+const random = (): number => below(draw, 2 ** 30) / 2 ** 30
+
 /** Lets a process append for a while and kills it; everything it managed to say counts. */
 async function oneLife(folder: string, promised: Promised): Promise<void> {
   const child = spawn(process.execPath, [PROGRAM, folder, '8'], { stdio: ['ignore', 'pipe', 'inherit'] })
   children.add(child)
-  const acks = Math.random() * ACKS_MAX
-  const moment = Math.random()
-  const isEarly = Math.random() < 0.1
+  const acks = random() * ACKS_MAX
+  const moment = random()
+  const isEarly = random() < 0.1
   let isDoomed = false
   let text = ''
   const exited = once(child, 'close')

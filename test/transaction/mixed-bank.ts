@@ -1,12 +1,11 @@
+import { randomUUID } from 'node:crypto'
 import mysql from 'mysql2/promise'
 import { onTestFinished } from 'vitest'
 import { type Bank, type BankServer, START } from './bank.ts'
 
-let databases = 0
-
 /** Returns the URL of a new database on that server. */
 export async function makeMysqlDatabase(url: string): Promise<string> {
-  const name = `right_${databases++}`
+  const name = `right_${randomUUID().slice(0, 8)}`
   const admin = await mysql.createConnection(url)
   await admin.query(`create database ${name}`)
   await admin.end()

@@ -1,54 +1,45 @@
+import { expect } from 'vitest'
 import type { ClusterProcesses } from './cluster-processes.ts'
 
-/** How a client of a group makes changes. */
-export interface Writing {
+/** A client of one replicated group, reduced to a single register. */
+export interface RegisterClient {
   readonly group: string
-  /** `addresses`: those of the servers that it knows, with commas between them. */
+  /** `addresses` is a comma-separated list of servers. */
   open(addresses: string): {
-    /** One of ten places. */
-    write(number: number): Promise<unknown>
+    write(value: number): Promise<unknown>
+    read(): Promise<number | undefined>
     close(): Promise<void>
   }
 }
 
-/** Whose client it is: that of a server which survives and is the only one it knows, or of the victim, which knows all. */
+/** `survivor`: the client knows one follower only. `victim`: it knows all servers and starts at the leader. */
 type Side = 'survivor' | 'victim'
 
 /**
- * The longest time between two changes that a client got through, ms. It makes one change after the other while the leader is
- * struck by `strike`.
+ * Kills or freezes the leader, and checks that the client can write again and that no acknowledged write was lost. The
+ * duration of a fail-over is measured by `npm run bench -- coordination`, and bounded on virtual time in
+ * `test/consensus/raft/fail-over.sim.test.ts`.
  */
-export async function failoverGapMs(
+export async function expectFailover(
   cluster: ClusterProcesses,
-  { group, open }: Writing,
-  strike: (leader: number) => void,
+  { group, open }: RegisterClient,
+  signal: 'SIGKILL' | 'SIGSTOP',
   side: Side = 'survivor',
-): Promise<number> {
+): Promise<void> {
   const leader = await cluster.leader(group)
   const { addresses } = cluster.places
-  const others = addresses.map((_, i) => addresses[(leader + 1 + i) % cluster.count]!).slice(0, -1)
+  const others = addresses.filter((_, server) => server !== leader)
   const client = open(side === 'survivor' ? others[0]! : [addresses[leader], ...others].join())
-  let longestMs = 0
-  let strokeMs = Number.POSITIVE_INFINITY
-  let lastMs = performance.now()
   try {
-    for (let number = 0; lastMs < strokeMs + 300 || longestMs < 100; number++) {
-      if (number === 50) {
-        strike(leader)
-        strokeMs = performance.now()
-      }
-      const isDone = await client.write(number % 10).then(
-        () => true,
-        () => false,
-      )
-      const nowMs = performance.now()
-      if (nowMs > strokeMs + 15_000) break
-      if (!isDone) continue
-      if (nowMs > strokeMs) longestMs = Math.max(longestMs, nowMs - lastMs)
-      lastMs = nowMs
-    }
+    await expect.poll(() => client.write(1).then(() => 'written')).toBe('written')
+    cluster.signal(leader, signal)
+    await expect.poll(() => client.read()).toBe(1)
+    await expect.poll(() => client.write(2).then(() => 'written')).toBe('written')
+    await expect.poll(() => client.read()).toBe(2)
   } finally {
     await client.close()
   }
-  return longestMs
+  if (signal === 'SIGSTOP') return cluster.signal(leader, 'SIGCONT')
+  await cluster.kill(leader)
+  await cluster.start(leader)
 }

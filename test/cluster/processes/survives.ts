@@ -1,0 +1,44 @@
+import { mkdtempSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished } from 'vitest'
+import { historyToEdn, historyToNdjson, pick, seededRandom } from '../../../src/sim/index.ts'
+import { firstSeed, lastingMs } from '../../effort.ts'
+import { ClusterProcesses } from './cluster-processes.ts'
+import { keep, missing } from './keepsakes.ts'
+import type { Places } from './places.ts'
+import { type Trouble, troubled } from './trouble.ts'
+
+const FOR_MS = lastingMs(60_000)
+/** Troubles between two times at which all heals, and the history until then is judged. */
+const ROUNDS = 8
+export const TIMEOUT_MS = 300_000 + 2 * FOR_MS
+
+/** `last`: what comes once in each stretch, after the others. */
+export async function survives(
+  places: Places,
+  troubles: readonly Trouble[],
+  last: readonly Trouble[],
+): Promise<void> {
+  const cluster = await ClusterProcesses.start(places)
+  onTestFinished(() => cluster.close())
+  const untilMs = performance.now() + FOR_MS
+  let operations = 0
+  let stretch = 0
+  do {
+    const random = seededRandom(`trouble ${firstSeed} ${stretch}`)
+    const drawn = Array.from({ length: ROUNDS }, () => pick(random, troubles))
+    const outcome = await troubled(cluster, random, `${stretch}`, [...drawn, ...last])
+    if (outcome.verdict.verdict !== 'legal') {
+      const folder = mkdtempSync(join(tmpdir(), 'fenbu-history-'))
+      writeFileSync(join(folder, 'history.ndjson'), historyToNdjson(outcome.history))
+      writeFileSync(join(folder, 'history.edn'), historyToEdn(outcome.history))
+      throw new Error(`FENBU_SEED=${firstSeed}, history in ${folder}: ${JSON.stringify(outcome.verdict)}`)
+    }
+    operations += outcome.operations
+    await keep(cluster, stretch++)
+  } while (performance.now() < untilMs)
+  expect(await missing(cluster, stretch), 'what was acknowledged long ago').toEqual([])
+  expect(operations).toBeGreaterThan(ROUNDS * stretch)
+  process.stdout.write(`${cluster.count} servers: ${stretch * ROUNDS} troubles, ${operations} operations\n`)
+}
