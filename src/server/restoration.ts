@@ -6,6 +6,7 @@ import { encodeHardState } from '../consensus/raft/index.ts'
 import { openCoordinationGroup } from '../coordination/server/index.ts'
 import { formatAddress, nodeClock, nodeRandom, nodeTimers, parseAddress } from '../host/index.ts'
 import { openMapGroup } from '../kv/server/index.ts'
+import { encodeEpoch } from '../storage/index.ts'
 import { COORDINATION_FOLDER, type DataFolder, openDataFolder } from './data-folder.ts'
 import { serverError } from './errors.ts'
 import { newIdentity, replaceIdentity, type ServerIdentity } from './identity.ts'
@@ -22,11 +23,11 @@ const CLOCK_ORIGIN_MS = Date.UTC(2025, 0, 1)
 /** What `restoreData` does. */
 export async function restored(
   path: string,
-  address: string,
+  address: string | undefined,
   ledger: string,
   isNewLedger: boolean,
 ): Promise<ServerIdentity> {
-  const reachedAt = formatAddress(parseAddress(address))
+  const reachedAt = address === undefined ? undefined : formatAddress(parseAddress(address))
   // In the copy it would be forgotten with it.
   if (typeof ledger !== 'string' || ledger === '' || (resolve(ledger) + sep).startsWith(resolve(path) + sep))
     throw invalidOption(
@@ -37,16 +38,16 @@ export async function restored(
     )
   const folder = await openDataFolder(path)
   try {
-    if (folder.isNew || folder.identity.founders === undefined)
+    if (folder.isNew)
       throw serverError(
         'SERVER_ROLE_DIFFERS',
-        `${folder.path} has no data of a member of a cluster; name the copy of a member's folder`,
+        `${folder.path} holds no data of a server; name the copy of a server's data folder`,
       )
     const world: World = { clock: nodeClock, timers: nodeTimers, random: nodeRandom, files: folder.files }
     const identity = newIdentity()
-    const founder: Member = { id: identity.nodeId as NodeId, address: reachedAt }
+    const founder = folder.identity.founders === undefined ? undefined : founderOf(identity, reachedAt)
     await withLedger(ledger, isNewLedger, (notedEpoch) => refoundGroups(world, folder, founder, notedEpoch))
-    const restored = { ...identity, founders: [founder] }
+    const restored = founder ? { ...identity, founders: [founder] } : identity
     await replaceIdentity(folder.files, restored)
     return restored
   } finally {
@@ -54,11 +55,25 @@ export async function restored(
   }
 }
 
-/** Gives the highest epoch that a group begins with. */
+function founderOf({ nodeId }: ServerIdentity, address: string | undefined): Member {
+  if (address === undefined)
+    throw invalidOption(
+      'restoreData',
+      'address',
+      address,
+      'host:port (--address) for the copy of a cluster member',
+    )
+  return { id: nodeId as NodeId, address }
+}
+
+/**
+ * Returns the highest epoch that a group begins with. `founder` is undefined for a standalone server, which has no map;
+ * its broker issues no tokens and is left as it is.
+ */
 async function refoundGroups(
   world: World,
   folder: DataFolder,
-  founder: Member,
+  founder: Member | undefined,
   notedEpoch: number,
 ): Promise<number> {
   const log = restoredLog(founder, world.clock.wallMs())
@@ -72,7 +87,7 @@ async function refoundGroups(
   const beginning = { ...log, epochAfter, wal }
   try {
     await refoundGroup({ ...(await openCoordinationGroup(world, COORDINATION_FOLDER)), ...beginning })
-    await refoundGroup({ ...(await openMapGroup(world)), ...beginning })
+    if (founder) await refoundGroup({ ...(await openMapGroup(world)), ...beginning })
   } finally {
     await wal.close()
   }
@@ -81,17 +96,19 @@ async function refoundGroups(
 
 /** How the log of a group begins that is restored at `wallMs`. */
 export function restoredLog(
-  founder: Member,
+  founder: Member | undefined,
   wallMs: number,
 ): Pick<RefoundingSetup<never>, 'epochAfter' | 'stateAfter'> {
   return {
     epochAfter: (lastEpoch) => restoredEpoch(lastEpoch, wallMs),
     stateAfter: ({ epoch, index }) =>
-      encodeHardState({
-        term: epoch,
-        votedFor: undefined,
-        committed: { index, members: { voters: [founder], outgoing: [], learners: [] } },
-      }),
+      founder === undefined
+        ? encodeEpoch(epoch)
+        : encodeHardState({
+            term: epoch,
+            votedFor: undefined,
+            committed: { index, members: { voters: [founder], outgoing: [], learners: [] } },
+          }),
   }
 }
 

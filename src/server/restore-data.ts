@@ -1,14 +1,15 @@
 import type { ServerIdentity } from './identity.ts'
 
 /**
- * Makes the copy of one member's data folder the beginning of a new cluster of one, reached at `address`. The server is
- * started on it afterwards, and others are added with empty folders. `ledger` is a folder in which restores are noted: each
- * begins behind all that named the same one. The first, and no other, makes it with `newLedger`.
+ * Prepares the copy of a data folder so that a server started on it repeats no fencing token. The copy of a cluster member
+ * becomes a new cluster of one, reached at `address`; further members are added with empty folders. The copy of a standalone
+ * server stays standalone and needs no `address`. `ledger` is a folder in which restores are recorded: each one begins after
+ * all that named the same ledger. Only the first restore creates it, with `newLedger`.
  * Fails with `SERVER_…`, `FILE_…`, `STORAGE_…` or `CLUSTER_…`.
  */
 export async function restoreData(
   path: string,
-  address: string,
+  address: string | undefined,
   ledger: string,
   options: { readonly newLedger?: boolean } = {},
 ): Promise<ServerIdentity> {

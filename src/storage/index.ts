@@ -1,7 +1,7 @@
 export type { StreamPriority, StreamWrite, WriteEnd } from './commit-queue.ts'
 export { type DiskLog, openDiskLog } from './disk-log.ts'
 export { STORAGE_ERRORS, type StorageErrorCode, storageError } from './errors.ts'
-export { LocalLog } from './local-log.ts'
+export { encodeEpoch, LocalLog } from './local-log.ts'
 export type { LogStream } from './log-stream.ts'
 export { WRITE_AHEAD_LOG_DEFAULTS, type WriteAheadLogOptions } from './options.ts'
 export type { SnapshotArrival } from './snapshot-arrival.ts'

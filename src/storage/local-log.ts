@@ -167,7 +167,8 @@ export class LocalLog implements ReplicatedLog<Message> {
   }
 }
 
-function encodeEpoch(epoch: Epoch): Uint8Array {
+/** Hard state of a `LocalLog` that has reached this epoch. */
+export function encodeEpoch(epoch: Epoch): Uint8Array {
   const writer = new ByteWriter(8)
   writer.counter(epoch)
   return writer.view()

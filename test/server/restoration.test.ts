@@ -5,6 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest'
 import type { NodeId } from '../../src/consensus/index.ts'
 import { connect } from '../../src/coordination/index.ts'
 import { nodeClock } from '../../src/host/index.ts'
+import { connect as connectApp } from '../../src/index.ts'
 import { restoreData, startServer } from '../../src/server/index.ts'
 import { restoredLog } from '../../src/server/restoration.ts'
 import { withLedger } from '../../src/server/restore-ledger.ts'
@@ -92,4 +93,43 @@ test('a ledger is begun only when that is asked for, and only once', async () =>
     await expect(withLedger(mistyped, false, restore)).rejects.toMatchObject(differs)
   await expect(withLedger(join(folder, 'ledger'), true, restore)).rejects.toMatchObject(differs)
   expect(restore).toHaveBeenCalledOnce()
+})
+
+test('a restored standalone server repeats no token, and keeps its nodes and queues', async () => {
+  const folder = await newFolder()
+  const withApp = async (name, work) => {
+    const server = await startServer({ data: join(folder, name), port: 0 })
+    const [app, tree] = [await connectApp(server.url), connect(server.url)]
+    try {
+      return await work(app, tree)
+    } finally {
+      await Promise.all([app.close(), tree.close()])
+      await server.close()
+    }
+  }
+  const token = async (app) => (await app.lock('sku')).token.value
+  await withApp('backup', async (app, tree) => {
+    await token(app)
+    await tree.create('/kept', new Uint8Array())
+    await app.queue('orders').send('tea')
+  })
+  const copy = (name) => cp(join(folder, 'backup'), join(folder, name), { recursive: true })
+  await copy('live')
+  let last = await withApp('live', token)
+  for (const name of ['first', 'second']) {
+    await copy(name)
+    const options = { newLedger: name === 'first' }
+    const identity = await restoreData(join(folder, name), undefined, join(folder, 'ledger'), options)
+    expect(identity.founders).toBeUndefined()
+    last = await withApp(name, async (app, tree) => {
+      const next = await token(app)
+      expect(next).toBeGreaterThan(last)
+      expect(await tree.exists('/kept')).toBeDefined()
+      expect(await new Promise((resolve) => app.queue('orders').consume(async (body) => resolve(body)))).toBe(
+        'tea',
+      )
+      return next
+    })
+  }
+  expect(await withApp('second', token)).toBeGreaterThan(last)
 })

@@ -59,16 +59,16 @@ export function clusterCommand(): Command {
 }
 
 interface RestoreFlags {
-  readonly address: string
+  readonly address?: string
   readonly ledger: string
   readonly newLedger: boolean
 }
 
 function restoreCommand(): Command {
   return new Command('restore')
-    .description("Make the copy of one member's data folder the beginning of a new cluster.")
+    .description('Restore the copy of a data folder, as a new cluster or as a standalone server.')
     .argument('<folder>', 'the copy; no server may be using it')
-    .requiredOption('--address <host:port>', 'where its server will be reached')
+    .option('--address <host:port>', 'address of the restored server; required for a cluster member')
     .requiredOption(
       '--ledger <folder>',
       'where restores are noted, so that no fencing token comes twice: always the same, kept with the backups',
@@ -76,7 +76,11 @@ function restoreCommand(): Command {
     .option('--new-ledger', 'begin the ledger: only if this cluster has never been restored', false)
     .action(async (folder: string, { address, ledger, newLedger }: RestoreFlags) => {
       const { restoreData } = await import('../../server/index.ts')
-      const { clusterId } = await restoreData(folder, address, ledger, { newLedger })
+      const { clusterId, founders } = await restoreData(folder, address, ledger, { newLedger })
+      if (founders === undefined || address === undefined) {
+        process.stderr.write(`${folder} is restored; start it with: fenbu server --data ${folder}\n`)
+        return
+      }
       const { isLoopback, parseAddress } = await import('../../host/index.ts')
       const { host, port } = parseAddress(address)
       const start = `fenbu server --data ${folder} --host ${host} --port ${port} --cluster ${address}`
