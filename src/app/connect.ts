@@ -34,7 +34,7 @@ import { whyUnreachable } from './why-unreachable.ts'
  * await app.close()
  * ```
  */
-export async function connect<const To extends string | ConnectTargets>(
+export async function connect<const To extends string | URL | ConnectTargets>(
   to: To,
   options: ConnectOptions = {},
 ): Promise<App<LockLeaseOf<To>>> {

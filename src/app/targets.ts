@@ -1,20 +1,20 @@
-import { checkKnownOptions, invalidOption, optionError } from '../base/index.ts'
+import { checkKnownOptions, invalidOption, normalizeUrl, optionError } from '../base/index.ts'
 import { canServeAs, engineError, schemeOf } from '../engines/index.ts'
 import type { FencedLease, Lease, LeaseOf, LocksTarget } from '../lock/index.ts'
 
 /** Which engine stands behind what. One URL stands behind everything it can. */
 export interface ConnectTargets {
   /** `zookeeper://zk1,zk2/path`, `fenbu://host`, `embedded:` or `embedded:./data`. */
-  readonly coordination?: string
+  readonly coordination?: string | URL
   /** The same, or `static:service=host:port,host:port`. Default: the engine of `coordination`, or no addresses. */
-  readonly registry?: string
+  readonly registry?: string | URL
   /**
    * What keeps the locks: the same, `etcd://host`, `postgres://host/database`, `redis://host`, or a client that you have,
    * such as `{ redis: client }`. Default: the engine of `coordination`.
    */
   readonly lock?: LocksTarget
   /** A message broker: `amqp://user:password@rabbit/shop`, `amqps://…`, `fenbu://host`, `embedded:`. */
-  readonly mq?: string
+  readonly mq?: string | URL
 }
 
 /**
@@ -47,8 +47,8 @@ const ELSEWHERE: readonly (readonly [name: RegExp, where: string])[] = [
   [/^transactions?$/, 'write connect(URL, { transactions: { log, databases } })'],
 ]
 
-export function resolveTargets(given: string | ConnectTargets): ResolvedTargets {
-  if (typeof given === 'string') return standingBehindAll(given)
+export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTargets {
+  if (typeof given === 'string' || given instanceof URL) return standingBehindAll(normalizeUrl(given))
   if (typeof given !== 'object' || given === null)
     throw invalidOption(
       'connect',
@@ -59,8 +59,10 @@ export function resolveTargets(given: string | ConnectTargets): ResolvedTargets 
   refuseLater(given)
   refuseMisplaced(given)
   checkKnownOptions('connect', given, ['coordination', 'registry', 'lock', 'mq'])
-  const { coordination, lock = coordination, mq } = given
-  const registry = given.registry ?? coordination ?? (mq && NOWHERE)
+  const coordination = normalizeUrl<undefined>(given.coordination)
+  const lock = given.lock === undefined ? coordination : normalizeUrl<LocksTarget>(given.lock)
+  const mq = normalizeUrl<undefined>(given.mq)
+  const registry = normalizeUrl<undefined>(given.registry) ?? coordination ?? (mq && NOWHERE)
   if (registry === undefined)
     throw invalidOption(
       'connect',

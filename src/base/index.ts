@@ -1,6 +1,5 @@
 export { AssertionError, assert, assertCounter, unreachable } from './assert.ts'
 export type { Brand } from './brand.ts'
-export { withoutCredentials } from './credentials.ts'
 export {
   type ErrorDetails,
   type ErrorSpec,
@@ -40,6 +39,14 @@ export {
   type SchemaResult,
   type StandardSchema,
 } from './standard-schema.ts'
+export {
+  isUrlObject,
+  normalizeUrl,
+  type UrlObject,
+  unescapedPasswordProblem,
+  urlOption,
+  withoutCredentials,
+} from './url.ts'
 export type { Clock } from './world/clock.ts'
 export type { Files, FolderLock, OpenFile } from './world/files.ts'
 export type { ByteStream, StreamMoment } from './world/network.ts'

@@ -1,9 +1,11 @@
 import type { IncomingMessage } from 'node:http'
 import { withoutCredentials } from '../base/index.ts'
-import type { TlsOptions } from '../host/index.ts'
+import { formatAddress, type TlsOptions } from '../host/index.ts'
 import type { Engine, EngineCallOptions, EngineHealth } from './engine.ts'
+import { engineUrl } from './engine-url.ts'
 import { engineError } from './errors.ts'
 import { EtcdGateway, readJson } from './etcd-gateway.ts'
+import { parseHosts } from './hosts.ts'
 
 const CALL_TIMEOUT_MS = 5_000
 const PORT_DEFAULT = 2379
@@ -29,7 +31,7 @@ interface User {
 
 /** `etcd://user:password@host:port,host:port`. Calls go to one server, and to the next one when it does not answer. */
 export function openEtcd(url: string, tls?: TlsOptions): EtcdEngine {
-  const [, name, password, hosts] = PARTS.exec(url) ?? []
+  const [, name, password, hosts] = PARTS.exec(engineUrl(url)) ?? []
   if (hosts === undefined)
     throw engineError(
       'ENGINE_URL_INVALID',
@@ -37,7 +39,7 @@ export function openEtcd(url: string, tls?: TlsOptions): EtcdEngine {
     )
   return new Etcd(
     withoutCredentials(url),
-    hosts.split(',').map((host) => (/:\d+$/.test(host) ? host : `${host}:${PORT_DEFAULT}`)),
+    parseHosts(hosts, PORT_DEFAULT).map(formatAddress),
     name === undefined
       ? undefined
       : { name: decodeURIComponent(name), password: decodeURIComponent(password ?? '') },

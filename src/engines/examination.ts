@@ -1,7 +1,8 @@
 import { existsSync } from 'node:fs'
-import { isFenbuError, shownError, withoutCredentials } from '../base/index.ts'
+import { isFenbuError, normalizeUrl, shownError, withoutCredentials } from '../base/index.ts'
 import type { TlsOptions } from '../host/index.ts'
 import type { EngineCallOptions } from './engine.ts'
+import { engineUrl } from './engine-url.ts'
 import { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
 import { openEtcd } from './etcd.ts'
 import type { Finding } from './finding.ts'
@@ -51,7 +52,7 @@ const SCHEME = /^([a-z]+):\/\//i
 
 /** Whether a text is the URL of an engine that `examine` knows. */
 export function isExaminable(text: string): boolean {
-  return examinerOf(text) !== undefined
+  return examinerOf(normalizeUrl(text)) !== undefined
 }
 
 function examinerOf(text: string): Examiner | undefined {
@@ -64,7 +65,8 @@ function examinerOf(text: string): Examiner | undefined {
  * Asks the engine of a URL what it is and how it is set up. One that does not answer is a finding, too; fails only with
  * `ENGINE_SCHEME_UNKNOWN`.
  */
-export async function examine(url: string, options: ExaminationOptions = {}): Promise<Examination> {
+export async function examine(given: string, options: ExaminationOptions = {}): Promise<Examination> {
+  const url = normalizeUrl(given)
   const shown = withoutCredentials(url)
   const examiner = examinerOf(url)
   if (examiner === undefined)
@@ -73,7 +75,7 @@ export async function examine(url: string, options: ExaminationOptions = {}): Pr
       `${shown} is no URL of an engine that can be asked: those begin with ${Object.keys(EXAMINERS).join('://, ')}://, sqlite:`,
     )
   try {
-    return { url: shown, ...(await examiner(url, options)) }
+    return { url: shown, ...(await examiner(engineUrl(url), options)) }
   } catch (error) {
     const code = isFenbuError(error) ? (error.code as EngineErrorCode) : 'ENGINE_UNREACHABLE'
     const { remedy } = ENGINE_ERRORS[code] ?? ENGINE_ERRORS.ENGINE_UNREACHABLE

@@ -14,6 +14,7 @@ export {
 } from '../host/index.ts'
 export type { BrokerEngine } from './broker.ts'
 export type { Engine, EngineCallOptions, EngineHealth, EngineRole } from './engine.ts'
+export { engineUrl } from './engine-url.ts'
 export { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
 export { type EtcdEngine, openEtcd } from './etcd.ts'
 export { type Examination, examine, isExaminable } from './examination.ts'

@@ -1,4 +1,5 @@
 import { loadDriver } from './driver.ts'
+import { parseMysqlUrl } from './mysql-url.ts'
 
 const DRIVER = { scheme: 'mysql', name: 'mysql', driver: 'mysql2' }
 const CONNECT_TIMEOUT_MS = 5_000
@@ -15,6 +16,22 @@ interface MysqlPool {
 
 /** A pool of connections to a database of MariaDB, for tools and ids; an application has its own. */
 export async function openMysqlPool(url: string): Promise<MysqlPool> {
+  const { uri, ssl, isTlsOptional } = parseMysqlUrl(url)
   const { createPool } = await loadDriver(DRIVER, () => import('mysql2/promise'))
-  return createPool({ uri: url, connectTimeout: CONNECT_TIMEOUT_MS })
+  const options = { uri, connectTimeout: CONNECT_TIMEOUT_MS }
+  const pool = createPool({ ...options, ...(ssl && { ssl }) })
+  if (!isTlsOptional || !(await lacksTls(pool))) return pool
+  await pool.end()
+  return createPool(options)
+}
+
+/** The first statement reports any other failure to connect. */
+async function lacksTls(pool: MysqlPool): Promise<boolean> {
+  try {
+    const connection = await pool.getConnection()
+    connection.release()
+    return false
+  } catch (error) {
+    return (error as { readonly code?: unknown }).code === 'HANDSHAKE_NO_SSL_SUPPORT'
+  }
 }

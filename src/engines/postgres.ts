@@ -2,6 +2,7 @@ import { shownError, withoutCredentials } from '../base/index.ts'
 import { loadDriver } from './driver.ts'
 import type { Engine, EngineCallOptions, EngineHealth } from './engine.ts'
 import { engineError } from './errors.ts'
+import { parsePostgresUrl, postgresConfig } from './postgres-url.ts'
 import { Subscriptions } from './subscriptions.ts'
 import { withinTime } from './time-limit.ts'
 
@@ -50,11 +51,12 @@ export async function openPostgres(to: string | PostgresClient): Promise<Postgre
     const client: PostgresClient = { query: to.query.bind(to), on: to.on.bind(to) }
     return new Postgres('postgres: a client that was handed in', async () => client, false)
   }
+  const url = parsePostgresUrl(to)
   const { default: pg } = await loadDriver(DRIVER, () => import('pg'))
   return new Postgres(
     withoutCredentials(to),
     async () => {
-      const client = new pg.Client({ connectionString: to, connectionTimeoutMillis: CALL_TIMEOUT_MS })
+      const client = new pg.Client(await postgresConfig(url, pg.Client))
       await client.connect()
       return client
     },
@@ -65,7 +67,7 @@ export async function openPostgres(to: string | PostgresClient): Promise<Postgre
 /** A pool of connections to a PostgreSQL database, for tools; an application has its own. */
 export async function openPostgresPool(url: string): Promise<PostgresPool> {
   const { default: pg } = await loadDriver(DRIVER, () => import('pg'))
-  const pool = new pg.Pool({ connectionString: url, connectionTimeoutMillis: CALL_TIMEOUT_MS })
+  const pool = new pg.Pool(await postgresConfig(parsePostgresUrl(url), pg.Client))
   // The next one to ask gets a new connection, or the error.
   pool.on('error', () => {})
   return pool

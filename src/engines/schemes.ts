@@ -1,4 +1,4 @@
-import { withoutCredentials } from '../base/index.ts'
+import { shown, withoutCredentials } from '../base/index.ts'
 import type { EngineRole } from './engine.ts'
 import { engineError } from './errors.ts'
 
@@ -49,7 +49,8 @@ const NOT_YET: ReadonlySet<string> = new Set(['consul', 'mariadb', 'mysql', 'nac
 
 /** Which of the known schemes a URL has, checked against what it is to be used for. */
 export function schemeOf<Role extends EngineRole>(url: unknown, role: Role): SchemesByRole[Role] {
-  const scheme = typeof url === 'string' ? /^([a-z][a-z0-9+.-]*):/i.exec(url)?.[1]?.toLowerCase() : undefined
+  const scheme =
+    typeof url === 'string' ? /^([a-z][a-z0-9+.-]*):/i.exec(url.trim())?.[1]?.toLowerCase() : undefined
   if (scheme === undefined)
     throw engineError(
       'ENGINE_URL_INVALID',
@@ -94,5 +95,5 @@ function examples(role: EngineRole): string {
 }
 
 function shownUrl(url: unknown): string {
-  return typeof url === 'string' ? JSON.stringify(withoutCredentials(url)) : String(url)
+  return typeof url === 'string' ? JSON.stringify(withoutCredentials(url)) : shown(url)
 }

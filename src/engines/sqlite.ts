@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
-import { shown } from '../base/index.ts'
+import { normalizeUrl, shown, withoutCredentials } from '../base/index.ts'
 import { loadDriver } from './driver.ts'
 import { engineError } from './errors.ts'
 
@@ -152,12 +152,12 @@ function bindable(value: unknown): unknown {
 }
 
 /** Fails with `ENGINE_URL_INVALID`. */
-export function sqlitePathOf(url: string): string {
-  const [, path] = /^sqlite:(?:\/\/)?([^:?#]+)$/.exec(url) ?? []
+export function sqlitePathOf(url: string | URL): string {
+  const [, path] = /^sqlite:(?:\/\/)?([^:?#]+)$/.exec(normalizeUrl(url)) ?? []
   if (path !== undefined) return resolve(path)
   throw engineError(
     'ENGINE_URL_INVALID',
-    `${shown(url)} names no file; write for example sqlite:data/orders.db`,
+    `${shown(withoutCredentials(String(url)))} names no file; write for example sqlite:data/orders.db`,
   )
 }
 
@@ -166,7 +166,7 @@ export function sqlitePathOf(url: string): string {
  * Fails with `ENGINE_URL_INVALID` or `ENGINE_DRIVER_MISSING`.
  */
 export async function sqliteOf(
-  url: string,
+  url: string | URL,
   driver?: SqliteDriver,
 ): Promise<{ readonly path: string; connect(): SqliteConnection }> {
   const path = sqlitePathOf(url)
@@ -174,7 +174,7 @@ export async function sqliteOf(
   if (!existsSync(dirname(path)))
     throw engineError(
       'ENGINE_URL_INVALID',
-      `${shown(url)}: there is no folder ${dirname(path)}; make it first`,
+      `${shown(String(url))}: there is no folder ${dirname(path)}; make it first`,
     )
   const Driver = driver ?? driverOfNode() ?? (await loadDriver(DRIVER, () => import('libsql'))).default
   return { path, connect: () => new SqliteConnection(Driver, path) }

@@ -1,6 +1,7 @@
-import { invalidOption } from '../base/index.ts'
+import { invalidOption, normalizeUrl } from '../base/index.ts'
 import {
   engineError,
+  engineUrl,
   type PostgresClient,
   type RedisClient,
   type Scheme,
@@ -18,7 +19,11 @@ import { RedisLocks } from './redis/redis-locks.ts'
 import { ZooKeeperLocks } from './zookeeper/zookeeper-locks.ts'
 
 /** What keeps the locks: a URL, or a client that you have, which is not closed. */
-export type LocksTarget = string | { readonly redis: RedisClient } | { readonly postgres: PostgresClient }
+export type LocksTarget =
+  | string
+  | URL
+  | { readonly redis: RedisClient }
+  | { readonly postgres: PostgresClient }
 
 /** Targets whose locks have fencing tokens, as far as the type tells. */
 type Fencing =
@@ -46,10 +51,13 @@ export function connect<const To extends LocksTarget>(
 ): Locks<LeaseOf<To>> {
   const resolved = resolveLocksOptions(options)
   // What an engine does not give is not in the type either.
-  return new QueueLocks(openEngine(to, resolved.tls), resolved) as Locks<Lease> as Locks<LeaseOf<To>>
+  return new QueueLocks(
+    openEngine(normalizeUrl<LocksTarget>(to), resolved.tls),
+    resolved,
+  ) as Locks<Lease> as Locks<LeaseOf<To>>
 }
 
-function openEngine(to: LocksTarget, tls: TlsOptions | undefined): LockEngine {
+function openEngine(to: Exclude<LocksTarget, URL>, tls: TlsOptions | undefined): LockEngine {
   if (tls !== undefined && !/^(?:zookeeper|fenbu|etcd):/i.test(String(to)))
     throw invalidOption(
       'lock',
@@ -65,15 +73,15 @@ function openEngine(to: LocksTarget, tls: TlsOptions | undefined): LockEngine {
     case 'fenbu':
       return new ZooKeeperLocks(to, tls)
     case 'etcd':
-      return new EtcdLocks(to, tls)
+      return new EtcdLocks(engineUrl(to), tls)
     case 'postgres':
     case 'postgresql':
-      return new PostgresLocks(to)
+      return new PostgresLocks(engineUrl(to))
     case 'redis':
     case 'rediss':
     case 'valkey':
     case 'valkeys':
-      return new RedisLocks(to)
+      return new RedisLocks(engineUrl(to))
     default:
       throw engineError(
         'ENGINE_WRONG_ROLE',

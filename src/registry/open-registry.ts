@@ -1,4 +1,4 @@
-import { withoutCredentials } from '../base/index.ts'
+import { normalizeUrl, withoutCredentials } from '../base/index.ts'
 import { completeCoordinationUrl, openCoordinationEngine, schemeOf } from '../engines/index.ts'
 import { CacheFile, defaultCacheFolder } from './cache-file.ts'
 import { registryError } from './errors.ts'
@@ -15,7 +15,8 @@ import type { Registry } from './registry.ts'
  * for await (const list of registry.watch('order')) console.log(list.instances)
  * ```
  */
-export async function openRegistry(url: string, options: RegistryOptions = {}): Promise<Registry> {
+export async function openRegistry(given: string | URL, options: RegistryOptions = {}): Promise<Registry> {
+  const url = normalizeUrl(given)
   const resolved = resolveRegistryOptions(options)
   switch (schemeOf(url, 'registry')) {
     case 'static': {

@@ -1,3 +1,4 @@
+import { normalizeUrl } from '../base/index.ts'
 import { type CoordinationClient, openPostgres, type PostgresClient } from '../engines/index.ts'
 import type { Database } from './database.ts'
 import type { Decisions, DecisionView } from './decisions.ts'
@@ -11,15 +12,17 @@ import { openSqlite, SqliteFile } from './sqlite/sqlite-file.ts'
 import { LogTree } from './tree/log-tree.ts'
 import { TreeDecisions } from './tree/tree-decisions.ts'
 
-type Log = TransactionsOptions['log']
+type GivenLog = TransactionsOptions['log']
+type Log = Exclude<GivenLog, URL>
 
 /** The log that `connect` was told of, for a process that can reach the databases of these names. */
 export function openDecisions(
-  log: Log,
+  given: GivenLog,
   databases: readonly string[],
   leaseMs: number,
   lastAgent?: Database,
 ): Promise<Decisions & Pick<DecisionView, 'holders'>> {
+  const log = normalizeUrl<GivenLog>(given)
   const [tree, file] = [treeOf(log), fileOf(log)]
   if (lastAgent && (tree ?? file)) throw noLastAgent(lastAgent.name)
   if (tree !== undefined) return TreeDecisions.open(tree, databases, leaseMs)
@@ -29,7 +32,8 @@ export function openDecisions(
 }
 
 /** The same, for those who only look. */
-export async function viewDecisions(log: Log): Promise<DecisionView> {
+export async function viewDecisions(given: GivenLog): Promise<DecisionView> {
+  const log = normalizeUrl<GivenLog>(given)
   const tree = treeOf(log)
   if (tree !== undefined) return TreeDecisions.view(tree)
   const file = fileOf(log)
@@ -38,7 +42,8 @@ export async function viewDecisions(log: Log): Promise<DecisionView> {
 }
 
 /** Tells a log from its copies; undefined where nothing does. */
-export async function identityOfLog(log: Log): Promise<string | undefined> {
+export async function identityOfLog(given: GivenLog): Promise<string | undefined> {
+  const log = normalizeUrl<GivenLog>(given)
   const tree = treeOf(log)
   if (tree !== undefined) {
     const opened = await LogTree.open(tree)

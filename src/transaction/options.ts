@@ -2,6 +2,7 @@ import {
   booleanOption,
   checkKnownOptions,
   invalidOption,
+  normalizeUrl,
   wholeNumberOption,
   withoutCredentials,
 } from '../base/index.ts'
@@ -18,7 +19,7 @@ export interface TransactionsOptions {
    * what `openSqlite` gives. Replicated: the URL of a cluster (`fenbu://a,b,c/shop`, `zookeeper://a,b,c/shop`), or a client
    * of it such as `app.coordination`. All processes that share databases name the same one.
    */
-  readonly log: string | PostgresClient | SqliteDatabase | CoordinationClient
+  readonly log: string | URL | PostgresClient | SqliteDatabase | CoordinationClient
   /**
    * Those that can take part, each under a name: pools of `pg` or `mysql2`, instances of Kysely, or
    * what `openSqlite` gives. Names are letters, digits, `_` and
@@ -97,7 +98,8 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
     'keys',
     ...Object.keys(TIMES),
   ])
-  const { log, databases, lastAgent, topics = [] } = options
+  const { databases, lastAgent, topics = [] } = options
+  const log = normalizeUrl<TransactionsOptions['log']>(options.log)
   if (!isLog(log))
     throw invalidOption(
       WHERE,

@@ -1,14 +1,20 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { isFenbuError, withoutCredentials } from '../../src/base/index.ts'
+import { isFenbuError, urlOption, withoutCredentials } from '../../src/base/index.ts'
 import { parseCoordinationUrl } from '../../src/coordination/client/url.ts'
-import { schemeOf } from '../../src/engines/index.ts'
+import { openEtcd, schemeOf, sqlitePathOf } from '../../src/engines/index.ts'
+import { parseMysqlUrl } from '../../src/engines/mysql-url.ts'
+import { parsePostgresUrl } from '../../src/engines/postgres-url.ts'
 import { parseKvUrl } from '../../src/kv/client/options.ts'
 import { parseMqUrl } from '../../src/mq/client/url.ts'
 
 const READERS: Readonly<Record<string, (url: string) => unknown>> = {
   coordination: parseCoordinationUrl,
-  mq: parseMqUrl,
+  mq: (url) => parseMqUrl(urlOption('mq', url)),
+  etcd: (url) => void openEtcd(url).close(),
+  postgres: parsePostgresUrl,
+  mysql: parseMysqlUrl,
+  sqlite: sqlitePathOf,
   kv: parseKvUrl,
   'scheme of a lock': (url) => schemeOf(url, 'lock'),
   'scheme of a registry': (url) => schemeOf(url, 'registry'),
@@ -20,6 +26,10 @@ const schemes = fc.constantFrom(
   'amqps://',
   'postgres://',
   'mysql://',
+  'etcd://',
+  'redis://',
+  ' AMQP://',
+  'jdbc:postgresql://',
   '',
 )
 /** As people type them: with signs that mean something in a URL. */
@@ -27,6 +37,12 @@ const passwords = fc
   .string({ unit: fc.constantFrom(...'/?#@%: a1é'), maxLength: 6 })
   .map((odd) => `geheim${odd}nis`)
 const hosts = fc.constantFrom('h:1', 'h1:1,h2:2/v', 'h/a@b', '[::1]:1', 'h:99999', '')
+const secretQueries = fc
+  .tuple(
+    fc.constantFrom('password', 'PASSWORD', 'sslpassword', 'db=1&sentinelPassword'),
+    fc.constantFrom('', '&', '#', '/', '@', '%40'),
+  )
+  .map(([name, odd]) => `${name}=geheim${odd}nis`)
 
 describe.each(Object.entries(READERS))('%s', (_what, read) => {
   it('takes a URL or refuses it with a code, and never tells the password', () => {
@@ -35,6 +51,14 @@ describe.each(Object.entries(READERS))('%s', (_what, read) => {
         expect(refusalOf(() => read(`${scheme}user:${password}@${host}`))).not.toMatch(/geheim|nis/)
       }),
       { numRuns: 1_000 },
+    )
+  })
+
+  it('never shows a password of the query', () => {
+    fc.assert(
+      fc.property(schemes, hosts, secretQueries, (scheme, host, query) => {
+        expect(refusalOf(() => read(`${scheme}${host}?${query}`))).not.toMatch(/geheim|nis/)
+      }),
     )
   })
 
@@ -52,6 +76,33 @@ it('a URL without a password is shown as it is', () => {
   ])
     expect(withoutCredentials(url)).toBe(url)
   expect(withoutCredentials('amqps://user:a/b@rabbit:5671/shop')).toBe('amqps://rabbit:5671/shop')
+})
+
+it('withoutCredentials shows no part of a password, escaped or not', () => {
+  fc.assert(
+    fc.property(schemes, passwords, hosts, secretQueries, (scheme, password, host, query) => {
+      for (const url of [`user:${password}@${host}`, `${host}?${query}`, `user:${password}@${host}?${query}`])
+        expect(withoutCredentials(scheme + url)).not.toMatch(/geheim|nis/)
+    }),
+    { numRuns: 3_000 },
+  )
+  expect(withoutCredentials('postgres://user:123/abc@db')).toBe('postgres://db')
+  expect(withoutCredentials('postgres://u@/shop?password=x&host=/run/pg')).toBe(
+    'postgres:///shop?host=/run/pg',
+  )
+  expect(withoutCredentials('host=db password=x')).toBe('host=db password=…')
+})
+
+it('any percent-encoded password is accepted and read back', () => {
+  fc.assert(
+    fc.property(fc.string({ unit: 'grapheme' }), (password) => {
+      const rest = `://user:${encodeURIComponent(password)}@[::1]:1/a`
+      expect(parseMqUrl(urlOption('mq', `amqp${rest}`)).password).toBe(password)
+      expect(parseCoordinationUrl(`zookeeper${rest}`).credentials[0].secret).toBe(`user:${password}`)
+      expect(parsePostgresUrl(`postgres${rest}`).config.connectionString).toBe(`postgres${rest}`)
+      expect(decodeURIComponent(new URL(parseMysqlUrl(`mysql${rest}`).uri).password)).toBe(password)
+    }),
+  )
 })
 
 function refusalOf(read: () => unknown): string {

@@ -324,6 +324,37 @@ describe('who may ask', () => {
     expect(answer.headers).not.toHaveProperty('access-control-allow-origin')
   })
 
+  it('calls without a body only from the same origin, a listed one, or outside a browser', async () => {
+    let runs = 0
+    const server = await serve(undefined, { http: { cors: { origins: ['https://shop.example'] } } })
+    await server.provide('admin', { reset: () => ++runs })
+    const own = `http://127.0.0.1:${server.httpAddress!.port}`
+    const statusOf = async (headers) => {
+      const response = await fetch(`${own}/admin/reset`, {
+        method: 'POST',
+        headers: { connection: 'close', ...headers },
+      })
+      await response.arrayBuffer()
+      return response.status
+    }
+    for (const headers of [
+      { origin: 'http://other.example', 'sec-fetch-site': 'cross-site' },
+      { origin: 'http://127.0.0.1:1', 'sec-fetch-site': 'same-site' },
+      { origin: 'http://other.example' },
+      { origin: 'null' },
+      { 'sec-fetch-site': 'cross-site' },
+    ])
+      expect(await statusOf(headers)).toBe(403)
+    expect(runs).toBe(0)
+    for (const headers of [
+      {},
+      { origin: own },
+      { origin: 'https://proxy.example', 'sec-fetch-site': 'same-origin' },
+      { origin: 'https://shop.example', 'sec-fetch-site': 'cross-site' },
+    ])
+      expect(await statusOf(headers)).toBe(200)
+  })
+
   it('is a page whose origin is listed', async () => {
     const port = await open({ cors: { origins: ['https://shop.example'] } })
     const allowed = { 'access-control-allow-origin': 'https://shop.example' }

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs'
 import { Command } from 'commander'
+import { normalizeUrl } from '../../base/index.ts'
 import type { CoordinationClient } from '../../engines/index.ts'
 import type { DatabaseHandle, InDoubt, Transactions } from '../../transaction/index.ts'
 import { cliError } from '../errors.ts'
@@ -271,13 +272,13 @@ async function withPools(flags: Flags, action: (targets: Targets) => Promise<voi
   try {
     for (const each of flags.database) {
       const [, name, url] =
-        /^([\w-]+)=((?:(?:postgres(?:ql)?|mysql|mariadb):\/\/|sqlite:).+)$/.exec(each) ?? []
+        /^([\w-]+)=\s*((?:(?:postgres(?:ql)?|mysql|mariadb):\/\/|sqlite:).+)$/i.exec(each.trim()) ?? []
       if (name === undefined || url === undefined || Object.hasOwn(databases, name))
         throw cliError(
           'CLI_ARGUMENT_INVALID',
           `--database ${BEFORE_CREDENTIALS.exec(each)![0]}…: write NAME=postgres://HOST/DATABASE, NAME=mysql://HOST/DATABASE or NAME=sqlite:FILE, each name once`,
         )
-      const { handle, close } = await openDatabase(url)
+      const { handle, close } = await openDatabase(normalizeUrl(url))
       databases[name] = handle
       closing.push(close)
     }
@@ -291,7 +292,8 @@ async function withPools(flags: Flags, action: (targets: Targets) => Promise<voi
 const LOG_TIMEOUT_MS = 10_000
 
 async function withLog(flags: Flags, use: (log: Targets['log']) => Promise<void>): Promise<void> {
-  const { log, tlsCa, tlsCert, tlsKey, credentialsFile } = flags
+  const { tlsCa, tlsCert, tlsKey, credentialsFile } = flags
+  const log = normalizeUrl(flags.log)
   if (/^(fenbu|zookeeper):/.test(log))
     return withCoordination({ ...flags, coordination: log, timeoutMs: LOG_TIMEOUT_MS }, use)
   if ((tlsCa ?? tlsCert ?? tlsKey ?? credentialsFile) !== undefined)

@@ -41,7 +41,7 @@ const CALLABLE: readonly string[] = ['read', 'watch', 'write', 'sync']
  * await client.close()
  * ```
  */
-export function connect(url: string, options: CoordinationClientOptions = {}): CoordinationClient {
+export function connect(url: string | URL, options: CoordinationClientOptions = {}): CoordinationClient {
   const parsed = parseCoordinationUrl(url)
   const resolved = resolveClientOptions(options)
   const chroot = new Chroot(parsed.chroot, resolved.acl)

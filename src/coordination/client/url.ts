@@ -1,4 +1,10 @@
-import { FENBU_PORT_DEFAULT, invalidOption } from '../../base/index.ts'
+import {
+  FENBU_PORT_DEFAULT,
+  invalidOption,
+  normalizeUrl,
+  urlOption,
+  withoutCredentials,
+} from '../../base/index.ts'
 import { type Address, formatAddress, parseAddress } from '../../host/index.ts'
 import { isValidPath } from '../core/index.ts'
 import type { Credential } from './credentials.ts'
@@ -21,8 +27,9 @@ const PORT_DEFAULTS: Readonly<Record<'zookeeper' | 'fenbu', number>> = {
   fenbu: FENBU_PORT_DEFAULT,
 }
 
-export function parseCoordinationUrl(url: string): CoordinationUrl {
-  const [, scheme, user, hosts, path = ''] = PARTS.exec(String(url)) ?? []
+export function parseCoordinationUrl(given: string | URL): CoordinationUrl {
+  const url = urlOption('coordination', given)
+  const [, scheme, user, hosts, path = ''] = PARTS.exec(url) ?? []
   const chroot = path.replace(/\/$/, '')
   if (hosts === undefined || (chroot !== '' && !isValidPath(chroot))) throw invalidUrl(url)
   const defaultPort = PORT_DEFAULTS[scheme as keyof typeof PORT_DEFAULTS]
@@ -36,7 +43,7 @@ export function parseCoordinationUrl(url: string): CoordinationUrl {
 /** The same URL with every port: `fenbu://host` is `fenbu://host:7430`. Throws as `connect` does. */
 export function completeCoordinationUrl(url: string): string {
   const { hosts, chroot } = parseCoordinationUrl(url)
-  const [, scheme, user] = PARTS.exec(url)!
+  const [, scheme, user] = PARTS.exec(normalizeUrl(url))!
   return `${scheme}://${user === undefined ? '' : `${user}@`}${hosts.map(formatAddress).join(',')}${chroot}`
 }
 
@@ -62,5 +69,5 @@ function decodedUser(user: string, url: string): string {
 
 /** Everything in front of an at sign may be a password, however wrong the URL is. */
 function invalidUrl(url: string): Error {
-  return invalidOption('coordination', 'url', String(url).replace(/^.*@/s, '…@'), ALLOWED)
+  return invalidOption('coordination', 'url', withoutCredentials(url).replace(/^.*@/s, '…@'), ALLOWED)
 }

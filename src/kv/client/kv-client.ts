@@ -43,7 +43,7 @@ const RETRY_MS = 25
  *     const { version } = await map.put('colour', new TextEncoder().encode('red'))
  *     await map.put('colour', new TextEncoder().encode('blue'), { ifVersion: version })
  */
-export function connect(url: string, options: KvClientOptions = {}): KvClient {
+export function connect(url: string | URL, options: KvClientOptions = {}): KvClient {
   return new KvClient(parseKvUrl(url), resolveKvClientOptions(options))
 }
 

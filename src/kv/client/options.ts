@@ -3,6 +3,7 @@ import {
   FENBU_PORT_DEFAULT,
   invalidOption,
   oneOfOption,
+  urlOption,
   wholeNumberOption,
   withoutCredentials,
 } from '../../base/index.ts'
@@ -53,7 +54,7 @@ export const KV_CLIENT_DEFAULTS: ResolvedKvClientOptions = {
 /** What fits into a frame beside its key and numbers: a server ends the connection at a longer one, for all calls on it. */
 const VALUE_BYTES_MAX = CONNECTION_DEFAULTS.maxFrameBytes - KEY_BYTES_MAX - 64
 const WHERE = 'kv'
-const URL = /^fenbu:\/\/([^/?#@]+)\/?$/
+const URL_FORM = /^fenbu:\/\/([^/?#@]+)\/?$/
 
 export function resolveKvClientOptions(options: KvClientOptions = {}): ResolvedKvClientOptions {
   const d = KV_CLIENT_DEFAULTS
@@ -82,8 +83,8 @@ export function checkChangeOptions(options: KvChangeOptions): KvChangeOptions {
 }
 
 /** Reads `fenbu://host:port,host:port`. */
-export function parseKvUrl(url: string): readonly Address[] {
-  const hosts = URL.exec(String(url))?.[1]
+export function parseKvUrl(url: string | URL): readonly Address[] {
+  const hosts = URL_FORM.exec(urlOption(WHERE, url))?.[1]
   if (hosts === undefined)
     throw invalidOption(WHERE, 'url', withoutCredentials(String(url)), 'fenbu://host:port,host:port')
   return hosts.split(',').map((host) => parseAddress(host, FENBU_PORT_DEFAULT))

@@ -1,4 +1,4 @@
-import { checkKnownOptions, checkWaitOptions, invalidOption } from '../../base/index.ts'
+import { checkKnownOptions, checkWaitOptions, invalidOption, urlOption } from '../../base/index.ts'
 import type { Channel, ChannelHandlers } from './channel.ts'
 import type { MqClient, MqClientStatus, WaitOptions } from './client.ts'
 import { type MqClientOptions, resolveMqClientOptions } from './options.ts'
@@ -21,8 +21,8 @@ import { type MqClientWorld, nodeMqClientWorld } from './world.ts'
  * await mq.close()
  * ```
  */
-export function connect(url: string, options: MqClientOptions = {}): MqClient {
-  return connectIn(nodeMqClientWorld, url, options)
+export function connect(url: string | URL, options: MqClientOptions = {}): MqClient {
+  return connectIn(nodeMqClientWorld, urlOption('mq', url), options)
 }
 
 /** The same in another world: simulations. */

@@ -1,5 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import { shown } from '../../base/index.ts'
 import type { CorsOptions } from './options.ts'
+import { requestInvalid } from './request-invalid.ts'
 
 const PREFLIGHT_SECONDS = '600'
 
@@ -26,4 +28,23 @@ export function answerPreflight({ headers }: IncomingMessage, response: ServerRe
     'access-control-max-age': PREFLIGHT_SECONDS,
   })
   response.end()
+}
+
+/**
+ * Refuses a POST without `Content-Type` from a page of another origin. A browser sends such a request without a
+ * preflight, so withholding the CORS headers would hide the result but still run the method.
+ */
+export function checkSameOrigin({ headers }: IncomingMessage): void {
+  if (headers['content-type'] !== undefined) return
+  const { origin, host, 'sec-fetch-site': site } = headers
+  // Browsers send `Sec-Fetch-Site` only to HTTPS and loopback addresses; it stays right behind a proxy that rewrites `Host`.
+  const isSame =
+    site === undefined
+      ? origin === undefined || (URL.canParse(origin) && new URL(origin).host === host?.toLowerCase())
+      : site === 'same-origin' || site === 'none'
+  if (!isSame)
+    throw requestInvalid(
+      403,
+      `a call from a page of the origin ${shown(origin ?? 'null')}; list it in http.cors.origins`,
+    )
 }

@@ -3,7 +3,7 @@ import { type Address, HttpListener, type PeerCertificate } from '../../host/ind
 import type { Backend } from './backend.ts'
 import { BodyBudget, checkContentType } from './body.ts'
 import { readCallHead } from './call-head.ts'
-import { allowOrigin, answerPreflight } from './cors.ts'
+import { allowOrigin, answerPreflight, checkSameOrigin } from './cors.ts'
 import { Exchange, type ExchangeLimits } from './exchange.ts'
 import { checkHost, evidenceOf } from './identity.ts'
 import { type HttpOptions, type ResolvedHttpOptions, resolveHttpOptions } from './options.ts'
@@ -109,6 +109,7 @@ export class HttpDoor {
       answerPreflight(request, response)
       return
     }
+    if (request.method === 'POST' && !allowed) checkSameOrigin(request)
     const principal = await this.#backend.identify(evidenceOf(request, certificate), this.#options.timeoutMs)
     if (request.method === 'GET') this.#show(url, response)
     else if (request.method === 'POST') await this.#call(request, response, url, principal)

@@ -41,7 +41,7 @@ const LOOK_MS = 2
  * Fails with `ENGINE_URL_INVALID`, `ENGINE_DRIVER_MISSING`, `TX_DISK_FULL` or `TX_FILE_FAILED`.
  */
 export async function openSqlite(
-  url: string,
+  url: string | URL,
   { driver }: { readonly driver?: SqliteDriver } = {},
 ): Promise<SqliteFile> {
   const { path, connect } = await sqliteOf(url, driver)
