@@ -16,7 +16,8 @@ const VERSION_MIN = 13
 const STATE = `select current_setting('server_version_num')::int / 10000 as version,
   current_setting('max_prepared_transactions')::int as prepared, current_setting('max_connections')::int as connections,
   current_setting('fsync') as fsync, current_setting('synchronous_commit') as commits, pg_is_in_recovery() as replica,
-  (select count(*)::int from pg_prepared_xacts where prepared < now() - interval '1 min') as forgotten`
+  (select count(*)::int from pg_prepared_xacts
+    where database = current_database() and prepared < now() - interval '1 min') as forgotten`
 
 /** What a PostgreSQL is like for locks, ids and transactions. */
 export async function postgresFindings(ask: Ask): Promise<readonly Finding[]> {

@@ -44,15 +44,15 @@ export class Branch {
 
   private constructor(
     database: Database,
-    transaction: TransactionId,
+    part: Part,
     begun?: { readonly session: Session; readonly work: Work },
   ) {
     this.database = database.name
     this.#database = database
     this.#dialect = database.dialect
     // The part of a caller has a row of its own to show, and no office here that would merge its receipt.
-    this.#receipts = callerOf(transaction) ? undefined : database.receipts
-    this.#part = { transaction, database: database.name }
+    this.#receipts = callerOf(part.transaction) ? undefined : database.receipts
+    this.#part = part
     this.#session = begun?.session
     this.#work = begun?.work
     this.#state = begun ? 'working' : 'prepared'
@@ -68,7 +68,7 @@ export class Branch {
     limits: PartLimits,
   ): Promise<Branch> {
     const session = await database.open()
-    const branch = new Branch(database, transaction, { session, work })
+    const branch = new Branch(database, { transaction, database: database.name }, { session, work })
     try {
       // Here and below nothing is awaited that is there: each promise costs the hooks that follow a transaction (ADR 134).
       const lent = session.lend(() => branch.#revocation())
@@ -83,8 +83,8 @@ export class Branch {
   }
 
   /** One that an earlier coordinator has left, if it is still there. */
-  static found(database: Database, transaction: TransactionId): Branch {
-    return new Branch(database, transaction)
+  static found(database: Database, transaction: TransactionId, isNamed = false): Branch {
+    return new Branch(database, { transaction, database: database.name, isNamed })
   }
 
   /** It was told how the transaction ended, and did not take it. */

@@ -30,6 +30,8 @@ export interface Database {
 export interface Part {
   readonly transaction: TransactionId
   readonly database: string
+  /** True if an operator gave its id: it is then ended without proof that it belongs to this deployment. */
+  readonly isNamed?: boolean
 }
 
 /** A part that a database has promised to end either way. */
@@ -38,6 +40,8 @@ export interface Prepared extends Part {
   readonly coordinator: string
   /** By the clock of the database, milliseconds since 1970; undefined if it does not know. */
   readonly sinceMs: number | undefined
+  /** True if it is listed only because its transaction was named: it may belong to another deployment. */
+  readonly isUnproved?: boolean
 }
 
 /** What a prepared transaction keeps from others. */
@@ -96,8 +100,10 @@ export interface Dialect {
   /** Whether `rollBack` waits behind statements of the application; closing the connection then does the same at once. */
   readonly queuesStatements: boolean
   rollBack(session: Session, part: Part): Promise<void>
-  /** Everything that databases of this name have promised. */
-  prepared(session: Session, database: string): Promise<readonly Prepared[]>
+  /** The prepared branches of this database under this name, and that of the transaction `named` wherever the server has it. */
+  prepared(session: Session, database: string, named?: string): Promise<readonly Prepared[]>
+  /** Whether a prepared branch provably belongs to this deployment; undefined where no other one can have branches. */
+  isOwn?(session: Session, part: Part): Promise<boolean>
   /** Undefined if it has ended, or the database does not tell. */
   held(session: Session, part: Part): Promise<Held | undefined>
   /** Whether the server has answered that a statement failed: then it surely did nothing. */

@@ -43,11 +43,14 @@ const RETRY_MS = 250
 
 type Targets = Pick<TransactionsOptions, 'log' | 'databases'>
 
-/** What databases have promised, oldest first, and what the log says to that. Changes nothing. */
-export async function listInDoubt({ log, databases }: Targets): Promise<readonly InDoubt[]> {
+/**
+ * Lists the transactions in doubt in these databases, oldest first, with their state in the log. Changes nothing. Branches in
+ * other schemas of a MariaDB server are left out, except those of the transaction `named`.
+ */
+export async function listInDoubt({ log, databases }: Targets, named?: string): Promise<readonly InDoubt[]> {
   const all = [...databasesOf(databases).values()]
   const reach = await reachOf(log, all)
-  const answers = await Promise.all(all.map(preparedIn))
+  const answers = await Promise.all(all.map((database) => preparedIn(database, named)))
   const found = new Map<TransactionId, { databases: readonly string[]; sinceMs: number | undefined }>()
   for (const { transaction, database, sinceMs } of answers.flat()) {
     const before = found.get(transaction) ?? { databases: [], sinceMs: undefined }
@@ -55,6 +58,9 @@ export async function listInDoubt({ log, databases }: Targets): Promise<readonly
     const since = times.length > 0 ? Math.min(...times) : undefined
     found.set(transaction, { databases: [...before.databases, database], sinceMs: since })
   }
+  const branchesOfNamed = answers.flat().filter(({ transaction }) => transaction === named)
+  // A copy of this log has the same coordinator ids, so the id alone does not make the transaction one of this log.
+  const isUnproved = branchesOfNamed.length > 0 && branchesOfNamed.every((each) => each.isUnproved)
   const view = await viewDecisions(log)
   try {
     const sagas = new Map((await view.sagas.waiting()).map((saga) => [saga.gid, saga]))
@@ -75,7 +81,8 @@ export async function listInDoubt({ log, databases }: Targets): Promise<readonly
       .map(([gid, each]) => {
         const saga = sagas.get(gid)
         const isCommitted = committed.has(gid) || forgotten.has(gid) || saga?.decision === 'confirm'
-        const state = saga?.decision === 'cancel' ? ABORTED : judged(gid, holders, isCommitted)
+        const owners = gid === named && isUnproved && !isCommitted ? [] : holders
+        const state = saga?.decision === 'cancel' ? ABORTED : judged(gid, owners, isCommitted)
         return { gid, ...each, forgotten: forgotten.get(gid) ?? [], ...stepsOf(saga), ...state }
       })
       .sort((a, b) => (a.sinceMs ?? 0) - (b.sinceMs ?? 0))
@@ -200,10 +207,25 @@ export async function heldBy(
 
 /**
  * Rolls back what the log has never heard of, which nobody else will end, and returns how many those were. Only who knows
- * that the databases have no other log may say this: the other one may have decided to commit.
+ * that the databases have no other log may say this: the other one may have decided to commit. With `gid`, it rolls back only
+ * that transaction; without, only those that provably belong to this deployment.
  */
-export async function rollBackUnknown(targets: Targets): Promise<number> {
-  return endByHand(targets, await listInDoubt(targets), 'unknown', 'abort')
+export async function rollBackUnknown(targets: Targets, gid?: string): Promise<number> {
+  const chosen: InDoubt[] = []
+  for (const found of await listInDoubt(targets, gid))
+    if (gid === undefined ? await isOwn(targets, found) : found.gid === gid) chosen.push(found)
+  return endByHand(targets, chosen, 'unknown', 'abort')
+}
+
+/** Whether all prepared branches of the transaction provably belong to this deployment. */
+async function isOwn(targets: Targets, { gid, databases }: InDoubt): Promise<boolean> {
+  for (const database of databasesOf(targets.databases).values()) {
+    const { name, dialect } = database
+    if (!dialect.isOwn || !databases.includes(name)) continue
+    const part = { transaction: gid as TransactionId, database: name }
+    if (!(await withSession(database, (session) => dialect.isOwn!(session, part)))) return false
+  }
+  return true
 }
 
 /**
@@ -211,7 +233,7 @@ export async function rollBackUnknown(targets: Targets): Promise<number> {
  * seen its changes in one of its databases may say this: then it was decided, in a log that is lost.
  */
 export async function commitUnknown(targets: Targets, gid: string): Promise<boolean> {
-  const found = (await listInDoubt(targets)).filter((each) => each.gid === gid)
+  const found = (await listInDoubt(targets, gid)).filter((each) => each.gid === gid)
   return (await endByHand(targets, found, 'unknown', 'commit')) > 0
 }
 
@@ -224,7 +246,7 @@ export async function endCalledPart(
   name: string,
   decision: 'commit' | 'abort',
 ): Promise<boolean> {
-  const found = (await listInDoubt(targets)).filter(({ gid }) => gid === name)
+  const found = (await listInDoubt(targets, name)).filter(({ gid }) => gid === name)
   return (await endByHand(targets, found, 'called', decision)) > 0
 }
 
@@ -238,7 +260,7 @@ async function endByHand(
   const databases = [...databasesOf(targets.databases).values()]
   for (const { gid, databases: names } of chosen)
     for (const database of databases.filter(({ name }) => names.includes(name))) {
-      const branch = Branch.found(database, gid as TransactionId)
+      const branch = Branch.found(database, gid as TransactionId, true)
       for (let waitedMs = 0; !(await branch[decision]()); waitedMs += RETRY_MS) {
         if (branch.isForgotten)
           throw txError(

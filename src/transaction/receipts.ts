@@ -73,7 +73,7 @@ export class Receipts {
 }
 
 /** A database owes nothing to these transactions of an office; `ownerOf` names the two. */
-interface Receipt extends Span {
+export interface Receipt extends Span {
   readonly owner: string
 }
 
@@ -83,7 +83,7 @@ export interface ReceiptRow {
   readonly values: readonly string[]
 }
 
-function receiptOf({ transaction, database }: Part): Receipt {
+export function receiptOf({ transaction, database }: Part): Receipt {
   const name = parseTransactionId(transaction)!
   const { low, high } = spanOf(name)
   return { owner: ownerOf(name.coordinator, database), low, high }

@@ -21,8 +21,8 @@ export async function withSession<Result>(
 }
 
 /** What a database has promised to end either way, and has not ended. */
-export function preparedIn(database: Database): Promise<readonly Prepared[]> {
-  return withSession(database, (session) => database.dialect.prepared(session, database.name))
+export function preparedIn(database: Database, named?: string): Promise<readonly Prepared[]> {
+  return withSession(database, (session) => database.dialect.prepared(session, database.name, named))
 }
 
 export async function checkThatItPrepares(database: Database): Promise<void> {

@@ -1,8 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import type { TransactionId } from '../../src/atomic-commit/index.ts'
 import { connect } from '../../src/transaction/index.ts'
+import { receiptOf } from '../../src/transaction/receipts.ts'
 import { startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type Bank, type BankServer, startBankServer } from '../transaction/bank.ts'
-import { openMixedBank } from '../transaction/mixed-bank.ts'
+import { leaveMysqlBranch, openMixedBank } from '../transaction/mixed-bank.ts'
 import { EXIT, fenbu } from './command-line.ts'
 
 let server: BankServer
@@ -36,7 +38,7 @@ describe('fenbu tx', () => {
     ])
     const shown = await fenbu('tx', 'show', 'fenbu:gone/3/2:left', ...options)
     expect(shown.stdout).toMatch(/^transaction {2}gone\/3\/2$/m)
-    expect(shown.stdout).toMatch(/^left {9}holds rows of sale for postgres$/m)
+    expect(shown.stdout).toMatch(/^left {9}holds rows of \S*sale\S* for postgres$/m)
     expect(shown.stdout).toMatch(/^do .*fenbu tx resolve does/m)
 
     expect(await fenbu('tx', 'resolve', ...options)).toMatchObject({
@@ -138,14 +140,13 @@ describe('fenbu tx', () => {
     )
     await left.query(`insert into fenbu_decision values ('moved/3/1', 'moved', '{right}')`)
     await right.query('insert into account values (2, 100)')
-    for (const [id, gid] of ['moved/3/1', 'stranger/1/1'].entries()) {
-      const client = await right.getConnection()
-      await client.query(`xa start '${gid}','right'`)
-      await client.query('update account set balance = 110 where id = ?', [id + 1])
-      await client.query(`xa end '${gid}','right'`)
-      await client.query(`xa prepare '${gid}','right'`)
-      client.destroy()
-    }
+    for (const [id, gid] of ['moved/3/1', 'stranger/1/1'].entries())
+      await leaveMysqlBranch(
+        urls.right,
+        gid,
+        'right',
+        `update account set balance = 110 where id = ${id + 1}`,
+      )
     expect(await fenbu('doctor', mariadb.url)).toMatchObject({
       exitCode: EXIT.OK,
       stdout: expect.stringMatching(/MariaDB.*: well/),
@@ -193,8 +194,10 @@ describe('fenbu tx', () => {
 async function prepare(bank: Bank, gid: string): Promise<void> {
   for (const side of ['left', 'right'] as const) {
     await bank[side].query('create table if not exists sale (id text)')
+    const { owner, low, high } = receiptOf({ transaction: gid as TransactionId, database: side })
+    const marker = `insert into fenbu_receipt values ('${owner}', '${low}', '${high}')`
     await bank[side].query(
-      `begin; insert into sale values ('${gid}'); prepare transaction 'fenbu:${gid}:${side}'`,
+      `begin; insert into sale values ('${gid}'); ${marker}; prepare transaction 'fenbu:${gid}:${side}'`,
     )
   }
 }

@@ -1,6 +1,5 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
-import mysql from 'mysql2/promise'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { databaseOf } from '../../src/transaction/handle.ts'
 import { connect, type DatabaseHandle, listInDoubt } from '../../src/transaction/index.ts'
@@ -10,7 +9,7 @@ import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from '
 import { frozen } from './frozen.ts'
 import { itSurvivesKilledServices } from './killed-service.ts'
 import { itFinishesForAKilledWorker } from './killed-worker.ts'
-import { mysqlPoolOf, openMixedBank } from './mixed-bank.ts'
+import { leaveMysqlBranch, mysqlPoolOf, openMixedBank } from './mixed-bank.ts'
 import { itTakesPartForCallers, itTakesSeveralCalls } from './services-contract.ts'
 
 let server: BankServer
@@ -274,13 +273,8 @@ async function leave(bank: AnyBank, count: number): Promise<readonly string[]> {
     const uri = bank.urls[side]
     for (const id of ids) {
       const sale = `insert into sale values ('${id}')`
-      if (uri.startsWith('mysql:')) {
-        // A connection has one promise at most, which outlives it.
-        const connection = await mysql.createConnection({ uri, multipleStatements: true })
-        const xid = `'${id}','${side}'`
-        await connection.query(`xa start ${xid}; ${sale}; xa end ${xid}; xa prepare ${xid}`)
-        await connection.end()
-      } else await ask(bank[side], `begin; ${sale}; prepare transaction 'fenbu:${id}:${side}'`)
+      if (uri.startsWith('mysql:')) await leaveMysqlBranch(uri, id, side, sale)
+      else await ask(bank[side], `begin; ${sale}; prepare transaction 'fenbu:${id}:${side}'`)
     }
   }
   expect(await bank.prepared()).toBe(2 * count)

@@ -1,6 +1,8 @@
 import { randomUUID } from 'node:crypto'
 import mysql from 'mysql2/promise'
 import { onTestFinished } from 'vitest'
+import type { TransactionId } from '../../src/atomic-commit/index.ts'
+import { receiptOf } from '../../src/transaction/receipts.ts'
 import { type Bank, type BankServer, START } from './bank.ts'
 
 /** Returns the URL of a new database on that server. */
@@ -35,6 +37,21 @@ export async function openMixedBank(server: BankServer, url: string): Promise<Ba
         : (await ask('select id from account for update skip locked')).length === 0,
     prepared: async () => (await postgres.prepared()) + (await ask('xa recover')).length,
   }
+}
+
+/** Leaves a prepared branch as a crashed process does: with its commit marker, and without a connection. */
+export async function leaveMysqlBranch(
+  uri: string,
+  gid: string,
+  database: string,
+  work: string,
+): Promise<void> {
+  const { owner, low, high } = receiptOf({ transaction: gid as TransactionId, database })
+  const marker = `insert into fenbu_receipt values ('${owner}', '${low}', '${high}')`
+  const xid = `'${gid}','${database}'`
+  const connection = await mysql.createConnection({ uri, multipleStatements: true })
+  await connection.query(`xa start ${xid}; ${work}; ${marker}; xa end ${xid}; xa prepare ${xid}`)
+  await connection.end()
 }
 
 /** Does something once before a connection of the pool sends such a statement, right after that, or instead of hearing its answer. */

@@ -16,7 +16,7 @@ interface Flags extends AccessFlags {
 
 interface ResolveFlags extends Flags {
   readonly timeoutMs: number
-  readonly rollBackUnknown?: true
+  readonly rollBackUnknown?: true | string
   readonly commitUnknown?: string
   readonly commitPart?: string
   readonly rollBackPart?: string
@@ -92,8 +92,8 @@ export function txCommand(): Command {
         .description('Finish what ended processes have left, as it was decided. What lives is left alone.')
         .option('--timeout-ms <ms>', 'how long to try', wholeNumber(1, 600_000), 30_000)
         .option(
-          '--roll-back-unknown',
-          'also roll back what this log has never heard of: only if there is no other log',
+          '--roll-back-unknown [transaction]',
+          'also roll back what this log has never heard of, or only that transaction: only if there is no other log',
         )
         .option(
           '--commit-unknown <transaction>',
@@ -171,7 +171,7 @@ const IN_A_DATABASE = /^fenbu:(.+):[\w-]+$/
 async function show(targets: Targets, name: string): Promise<void> {
   const { heldBy, listInDoubt } = await import('../../transaction/index.ts')
   const gid = IN_A_DATABASE.exec(name)?.[1] ?? name
-  const all = await listInDoubt(targets)
+  const all = await listInDoubt(targets, gid)
   const found = all.find((each) => each.gid === gid) ?? all.find(({ caller }) => caller === gid)
   if (found === undefined) {
     process.stdout.write(`${gid} is not in doubt: these databases have ended it, or never heard of it\n`)
@@ -217,12 +217,11 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
     process.stdout.write('1 finished\n')
     return
   }
-  if (commitUnknown !== undefined) {
-    if (!(await transaction.commitUnknown(targets, commitUnknown)))
-      throw cliError(
-        'CLI_ARGUMENT_INVALID',
-        `${commitUnknown} is not in doubt, or this log knows who began it`,
-      )
+  const named = typeof rollBackUnknown === 'string' ? rollBackUnknown : commitUnknown
+  if (named !== undefined) {
+    const end = named === commitUnknown ? transaction.commitUnknown : transaction.rollBackUnknown
+    if (!(await end(targets, named)))
+      throw cliError('CLI_ARGUMENT_INVALID', `${named} is not in doubt, or this log knows who began it`)
     process.stdout.write('1 finished\n')
     return
   }
@@ -240,8 +239,11 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
       await new Promise((done) => setTimeout(done, LOOK_MS))
     }
     const unknown = rollBackUnknown ? await transaction.rollBackUnknown(targets) : 0
-    const broken = (await transaction.listInDoubt(targets)).filter(({ forgotten }) => forgotten.length > 0)
+    const after = await transaction.listInDoubt(targets)
+    const broken = after.filter(({ forgotten }) => forgotten.length > 0)
     if (broken.length > 0) throw notRepaired(broken)
+    const unproved = rollBackUnknown ? after.filter(({ state }) => state === 'unknown') : []
+    if (unproved.length > 0) throw notProved(unproved)
     process.stdout.write(`${before.length + unknown} finished\n`)
   } finally {
     await transactions.close()
@@ -255,6 +257,13 @@ function notResolved(left: readonly InDoubt[], { problems }: Transactions): Erro
   const missing = [...new Set(left.flatMap((found) => found.missing))]
   const why = missing.length > 0 ? [`--database is missing for ${missing.join()}`, ...problems] : problems
   const text = `${left.length} transactions are still in doubt${why.map((each) => `; ${each}`).join('')}`
+  return cliError('CLI_TRANSACTIONS_LEFT', text)
+}
+
+function notProved(unproved: readonly InDoubt[]): Error {
+  const text =
+    `not rolled back, because they may belong to another deployment: ${unproved.map(({ gid }) => gid).join(', ')}. ` +
+    'Check each with fenbu tx show, and then: fenbu tx resolve --roll-back-unknown TRANSACTION'
   return cliError('CLI_TRANSACTIONS_LEFT', text)
 }
 

@@ -4,6 +4,7 @@ import type { Dialect, Part, PartLimits, Prepared, Session } from '../database.t
 import { txError } from '../errors.ts'
 import type { ReceiptRow } from '../receipts.ts'
 import { hold, isHandedOver, letGo } from './handover.ts'
+import { isPending, ownBranches } from './ownership.ts'
 import { mariadbTables } from './tables.ts'
 import { partOf, type Recovered, xidOf } from './xid.ts'
 
@@ -22,11 +23,6 @@ interface Settings {
 }
 
 const settingsOf = new WeakMap<Session, Settings>()
-/**
- * By the name of a database, what it had prepared when it was last asked. The server lists only all promises at once, which is
- * too slow to do for each of a thousand. What stands here wrongly is only waited for longer.
- */
-const lastListed = new Map<string, ReadonlySet<string>>()
 
 /**
  * MariaDB, by `xa`. What is prepared belongs to its connection until that ends, and nobody else can end it: that of
@@ -82,12 +78,7 @@ export const mariadbDialect: Dialect = {
   },
 
   async end(session: Session, part: Part, decision: 'commit' | 'rollback'): Promise<boolean> {
-    if (!settingsOf.has(session) && !(await isHandedOver(session, part))) {
-      const wasListed = lastListed.get(part.database)?.has(part.transaction)
-      if (!wasListed && !(await isPrepared(session, part))) return false
-      const text = `${part.database} has not taken ${part.transaction} over from its connection yet`
-      throw txError('TX_UNAVAILABLE', text)
-    }
+    if (!settingsOf.has(session) && !(await takeOver(session, part))) return false
     let wasThere = true
     try {
       await session.query(`xa ${decision} ${xidOf(part)}`)
@@ -119,6 +110,8 @@ export const mariadbDialect: Dialect = {
 
   prepared: preparedIn,
 
+  isOwn,
+
   /** Only administrators hear that. */
   async held(): Promise<undefined> {},
 }
@@ -135,18 +128,41 @@ async function identityIn(session: Session): Promise<string | undefined> {
   }
 }
 
-async function preparedIn(session: Session, database: string): Promise<readonly Prepared[]> {
+/** The branches of all schemas on the server that have this database name in their XID. */
+async function listedOnServer(session: Session, database: string): Promise<readonly Prepared[]> {
   const rows = await session.query<Recovered>('xa recover')
-  const prepared = rows.flatMap((row) => {
+  return rows.flatMap((row) => {
     const found = partOf(row, database)
     return found ? [{ ...found, sinceMs: undefined }] : []
   })
-  lastListed.set(database, new Set(prepared.map(({ transaction }) => transaction)))
-  return prepared
+}
+
+async function preparedIn(session: Session, database: string, named?: string): Promise<readonly Prepared[]> {
+  const listed = await listedOnServer(session, database)
+  const own = new Set(await ownBranches(session, listed))
+  const unproved = listed.filter((each) => !own.has(each) && each.transaction === named)
+  return [...own, ...unproved.map((each) => ({ ...each, isUnproved: true }))]
+}
+
+async function isOwn(session: Session, part: Part): Promise<boolean> {
+  return (await ownBranches(session, [part])).length > 0
 }
 
 async function isPrepared(session: Session, { transaction, database }: Part): Promise<boolean> {
-  return (await preparedIn(session, database)).some((found) => found.transaction === transaction)
+  return (await listedOnServer(session, database)).some((found) => found.transaction === transaction)
+}
+
+/**
+ * Checks that this connection may end a branch that another one began. False if this deployment has no such branch; fails
+ * with `TX_UNAVAILABLE` while the other connection may still have it.
+ */
+async function takeOver(session: Session, part: Part): Promise<boolean> {
+  if (await isHandedOver(session, part)) return part.isNamed || isOwn(session, part)
+  // An earlier listing is no evidence: under load, most listed branches have committed by now. The marker is checked first
+  // because `xa recover` is too slow to run for each of a thousand branches.
+  if (!(await isPending(session, part)) && !(await isPrepared(session, part))) return false
+  const text = `${part.database} has not taken ${part.transaction} over from its connection yet`
+  throw txError('TX_UNAVAILABLE', text)
 }
 
 function set({ lockWait, tableWait, idle }: Settings): string {

@@ -43,6 +43,16 @@ const HELD = `select owner, array(
     and held.mode <> 'AccessShareLock' and held.relation in (select oid from pg_class where relkind in ('r', 'p'))
 ) as tables from pg_prepared_xacts where gid = $1`
 
+/**
+ * Gid. Returns a row if the branch locks application tables and none of them is on the `search_path`: it may then belong to
+ * another deployment, which has another schema of this database.
+ */
+const IN_OTHER_SCHEMA = `select 1 from pg_prepared_xacts
+join pg_locks as itself on itself.transactionid = transaction and itself.pid is null
+join pg_locks as held on held.virtualtransaction = itself.virtualtransaction and held.pid is null
+join pg_class on pg_class.oid = held.relation and relkind in ('r', 'p') and relname !~ '^fenbu_'
+where gid = $1 and held.mode <> 'AccessShareLock' having not bool_or(pg_table_is_visible(pg_class.oid))`
+
 /** PostgreSQL, by `prepare transaction`. */
 export const postgresDialect: Dialect = {
   tables: postgresTables,
@@ -124,6 +134,8 @@ export const postgresDialect: Dialect = {
       return found ? [{ ...found, sinceMs: since }] : []
     })
   },
+
+  isOwn: async (session, part) => (await session.query(IN_OTHER_SCHEMA, [gidOf(part)])).length === 0,
 
   async held(session: Session, part: Part): Promise<Held | undefined> {
     const [held] = await session.query<Held>(HELD, [gidOf(part)])
