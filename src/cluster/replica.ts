@@ -259,6 +259,11 @@ export class Replica<Output> implements AsyncClosable {
     })
   }
 
+  /** Starts a snapshot ahead of schedule, so that the log can free the entries that it covers. */
+  compact(): void {
+    if (!this.#closing) this.#snapshotter.snapshotNow()
+  }
+
   /** Hands over the lead, if this node has it, so that the others need not find out by themselves that it is gone. */
   async resign(): Promise<void> {
     const { role, leader, members, epoch } = this.#log.status()

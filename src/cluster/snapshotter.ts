@@ -11,6 +11,8 @@ import { SnapshotThrottle } from './snapshot-throttle.ts'
  */
 const SNAPSHOTS_BEHIND_MAX = 3
 
+type AppliedEntry = Pick<Entry, 'index' | 'epoch' | 'leaseMs'>
+
 export interface SnapshotterOwner {
   readonly timers: Timers
   failed(error: unknown): void
@@ -34,6 +36,7 @@ export class Snapshotter {
   #sent: (number | undefined)[] = []
   #bytes = 0
   #entries = 0
+  #lastApplied: AppliedEntry | undefined
   #writing: Promise<void> | undefined
   /** Of the snapshot that is being written. */
   #throttle: SnapshotThrottle | undefined
@@ -68,15 +71,21 @@ export class Snapshotter {
   applied(entry: Entry): void {
     this.#bytes += entry.data.length
     this.#entries++
+    this.#lastApplied = entry
     this.#throttle?.logGrew(entry.data.length)
     if (this.#bytes < this.#options.snapshotAfterBytes && this.#entries < this.#options.snapshotAfterEntries)
       return
+    this.snapshotNow()
+  }
+
+  /** Starts a snapshot of the applied state, unless one is being written or no entry was applied since the last. */
+  snapshotNow(): void {
     this.#throttle?.lift()
-    if (this.#writing || this.#stopped !== undefined) return
+    if (this.#writing || this.#stopped !== undefined || this.#entries === 0) return
     this.#bytes = 0
     this.#entries = 0
     this.#throttle = new SnapshotThrottle(this.#owner.timers)
-    this.#writing = this.#write(entry, this.#throttle)
+    this.#writing = this.#write(this.#lastApplied!, this.#throttle)
       .catch((error) => this.#report(error))
       .finally(() => {
         this.#writing = undefined
@@ -116,7 +125,7 @@ export class Snapshotter {
     for (const waiting of this.#waitingForDisk.splice(0)) waiting.reject(error)
   }
 
-  async #write(entry: Entry, throttle: SnapshotThrottle): Promise<void> {
+  async #write(entry: AppliedEntry, throttle: SnapshotThrottle): Promise<void> {
     const { index, epoch, leaseMs } = entry
     const info = { index, epoch, leaseMs, level: this.#machine.level, digest: this.#machine.digest() }
     // What is kept beside the log stays until a snapshot no longer refers to it, and somebody may be waiting for that room.

@@ -111,10 +111,11 @@ export function resolveServerOptions(options: ServerOptions = {}): ResolvedServe
   const temporary = booleanOption(where, 'temporary', options.temporary, false)
   if (temporary && options.data !== undefined)
     throw invalidOption(where, 'data', options.data, 'none, together with temporary: true')
-  if (
-    options.cluster &&
-    (options.amqpPort ?? options.managementPort ?? options.mq ?? options.only) !== undefined
-  )
+  const only = featuresOption(options.only)
+  const asksForBroker =
+    (options.amqpPort ?? options.managementPort ?? options.mq) !== undefined ||
+    (options.only !== undefined && only.includes('mq'))
+  if (options.cluster && asksForBroker)
     throw serverError(
       'SERVER_FEATURE_UNAVAILABLE',
       'startServer: servers of a cluster have no message broker yet; start one that stands alone for it',
@@ -135,7 +136,7 @@ export function resolveServerOptions(options: ServerOptions = {}): ResolvedServe
       0,
       2 ** 31 - 1,
     ),
-    only: featuresOption(options.only),
+    only,
     coordination: options.coordination ?? d.coordination,
     cluster: options.cluster,
     mq: options.mq ?? d.mq,

@@ -42,6 +42,8 @@ export interface WriteAheadLogStatus {
  * docs/internals/storage.md.
  */
 export class WriteAheadLog implements AsyncClosable {
+  /** Free disk space below which bulk streams are refused. Components that keep files beside the log must leave it free too. */
+  readonly reserveBytes: number
   readonly #lock: FolderLock
   readonly #seed: number
   readonly #streams: Map<string, StreamState>
@@ -69,6 +71,7 @@ export class WriteAheadLog implements AsyncClosable {
       durableUpTo: () => this.#commit.durableUpTo,
       failed: (error) => this.#commit.fail(error),
     })
+    this.reserveBytes = options.minFreeBytes + this.#segments.segmentBytes
     this.#commit = new GroupCommit(this.#segments, world.timers, options, this.#seed, recovered.sequence, {
       durable: (records, location) => this.#apply(records, location),
       announced: (firstSegment) => this.#remove(firstSegment),

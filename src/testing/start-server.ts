@@ -1,4 +1,4 @@
-import { checkKnownOptions, stringOption } from '../base/index.ts'
+import { booleanOption, checkKnownOptions, stringOption } from '../base/index.ts'
 import { type EmbeddedServer, type ServerFeature, startEmbedded } from '../server/index.ts'
 import { FaultProxy } from './fault-proxy.ts'
 
@@ -12,6 +12,11 @@ export interface TestServerOptions {
   readonly data?: string
   /** The coordinator's tick, ms: sessions live for 2 to 20 of them. Default 200, so that tests need not wait. */
   readonly tickMs?: number
+  /**
+   * Makes the broker refuse the requests that RabbitMQ 4.2 refuses, so that a test fails where production would. Default
+   * false: the broker accepts those that it can serve, with one warning per kind.
+   */
+  readonly strict?: boolean
 }
 
 /** What can go wrong between a client and the server, on demand. */
@@ -72,12 +77,13 @@ const TICK_MS_DEFAULT = 200
  */
 export async function startServer(options: TestServerOptions = {}): Promise<TestServer> {
   const where = 'startServer'
-  checkKnownOptions(where, options, ['only', 'data', 'tickMs'])
+  checkKnownOptions(where, options, ['only', 'data', 'tickMs', 'strict'])
   const { only, tickMs = TICK_MS_DEFAULT, data } = options
   const server = await startEmbedded({
     port: 0,
     ...(only && { only }),
     coordination: { tickMs },
+    mq: { strict: booleanOption(where, 'strict', options.strict, false) },
     ...(data === undefined ? { temporary: true } : { data: stringOption(where, 'data', data, data) }),
   })
   return new ServerBehindFaults(server, await FaultProxy.open(server))

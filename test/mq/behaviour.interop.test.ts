@@ -1,14 +1,23 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { defaultBuild } from '../interop/conda.ts'
 import { type RealRabbitMq, realRabbitMqInstalled, startRealRabbitMq } from '../interop/real-rabbitmq.ts'
 import { ATTACKS } from './attacks.ts'
+import { describeRefusals } from './behaviour/refusals.ts'
+import { Scene } from './behaviour/scene.ts'
 import { describeBehaviour } from './behaviour.ts'
 import { Client } from './client.ts'
 
 if (realRabbitMqInstalled) {
-  describeBehaviour('RabbitMQ', async () => {
-    const broker = await startRealRabbitMq()
-    return { ...broker, kill: () => broker.syncDefinitions().then(broker.kill) }
-  })
+  const scene = new Scene(defaultBuild === 'debian')
+  describeRefusals('RabbitMQ', scene)
+  describeBehaviour(
+    'RabbitMQ',
+    async () => {
+      const broker = await startRealRabbitMq()
+      return { ...broker, kill: () => broker.syncDefinitions().then(broker.kill) }
+    },
+    scene,
+  )
 
   describe('RabbitMQ: a client that breaks the rules', () => {
     let broker: RealRabbitMq

@@ -2,22 +2,29 @@ import { afterAll, beforeAll } from 'vitest'
 import { describeChannels } from './behaviour/channels.ts'
 import { describeConnections } from './behaviour/connections.ts'
 import { describeDeadLetters } from './behaviour/dead-letters.ts'
+import { describeDeclarations } from './behaviour/declarations.ts'
 import { describeDeliveries } from './behaviour/deliveries.ts'
 import { describeExchanges } from './behaviour/exchanges.ts'
+import { describePipelining } from './behaviour/pipelining.ts'
 import { describeQueues } from './behaviour/queues.ts'
 import { describeRestarts } from './behaviour/restarts.ts'
 import { Scene } from './behaviour/scene.ts'
 import type { TestBroker } from './embedded-broker.ts'
 
 /** What any broker that speaks AMQP 0-9-1 as RabbitMQ does it does for its clients. */
-export function describeBehaviour(name: string, startBroker: () => Promise<TestBroker>): void {
-  const scene = new Scene()
+export function describeBehaviour(
+  name: string,
+  startBroker: () => Promise<TestBroker>,
+  scene: Scene = new Scene(),
+): void {
   beforeAll(async () => {
     scene.broker = await startBroker()
   })
   afterAll(() => scene.broker.stop())
 
   describeQueues(name, scene)
+  describeDeclarations(name, scene)
+  describePipelining(name, scene)
   describeDeliveries(name, scene)
   describeExchanges(name, scene)
   describeDeadLetters(name, scene)

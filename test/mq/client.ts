@@ -65,10 +65,12 @@ export interface ClientOptions {
   readonly user?: string
   readonly password?: string
   readonly virtualHost?: string
-  readonly mechanism?: 'PLAIN' | 'AMQPLAIN' | 'EXTERNAL'
+  readonly mechanism?: 'PLAIN' | 'AMQPLAIN' | 'EXTERNAL' | 'ANONYMOUS'
   readonly tls?: ConnectionOptions
   /** What the client says that it takes. */
   readonly frameBytesMax?: number
+  /** Default: the broker's limit. */
+  readonly channelMax?: number
   /** Default none. */
   readonly heartbeatSeconds?: number
 }
@@ -81,6 +83,7 @@ export class Client {
   readonly #channels = new Map<number, Channel>()
   #rest: Buffer = Buffer.alloc(0)
   #nextChannel = 1
+  #corked: Uint8Array[] | undefined
 
   constructor(transport: Transport) {
     this.#transport = transport
@@ -113,7 +116,11 @@ export class Client {
     const { channelMax, frameMax } = await control.next('connection.tune')
     const agreed = options.frameBytesMax ?? frameMax
     const heartbeat = options.heartbeatSeconds ?? 0
-    control.send('connection.tune-ok', { channelMax, frameMax: agreed, heartbeat })
+    control.send('connection.tune-ok', {
+      channelMax: options.channelMax ?? channelMax,
+      frameMax: agreed,
+      heartbeat,
+    })
     await control.call('connection.open', { virtualHost })
   }
 
@@ -140,7 +147,18 @@ export class Client {
   }
 
   write(bytes: Uint8Array): void {
-    this.#transport.write(bytes)
+    if (this.#corked) this.#corked.push(bytes)
+    else this.#transport.write(bytes)
+  }
+
+  /** Sends everything that `send` writes synchronously in one write. */
+  together<Result>(send: () => Result): Result {
+    const chunks: Uint8Array[] = []
+    this.#corked = chunks
+    const result = send()
+    this.#corked = undefined
+    this.write(Buffer.concat(chunks))
+    return result
   }
 
   async close(): Promise<void> {
@@ -199,6 +217,8 @@ interface Waiting {
 
 export class Channel {
   readonly number: number
+  /** Called when the broker closes the channel, before `channel.close-ok` is sent. */
+  onClose: () => void = () => undefined
   readonly #client: Client
   readonly #arrived: (AnyMethod | Message)[] = []
   readonly #waiting: Waiting[] = []
@@ -333,7 +353,9 @@ export class Channel {
       const error = new ClosedError(closes, method.fields.replyCode, method.fields.replyText)
       if (closes === 'connection') this.#client.endAll(error)
       else this.end(error)
-      if (closes === 'channel') this.send('channel.close-ok')
+      if (closes !== 'channel') return
+      this.onClose()
+      this.send('channel.close-ok')
     } else this.#arrive(method)
   }
 

@@ -2,10 +2,14 @@ import fc from 'fast-check'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { FieldTable, FieldValue, MessageProperties } from '../../src/mq/core/index.ts'
 import { effort } from '../effort.ts'
+import { defaultBuild } from '../interop/conda.ts'
 import { realRabbitMqInstalled, startRealRabbitMq } from '../interop/real-rabbitmq.ts'
 import { type Channel, Client, type Message, table } from './client.ts'
 import { startEmbeddedBroker, type TestBroker } from './embedded-broker.ts'
 
+/** RabbitMQ 3.10 has no `x-last-death-*` headers, and closes the connection for an unknown exchange type. */
+const IS_RABBITMQ_3 = defaultBuild === 'debian'
+const EXCHANGE_TYPES = ['topic', 'headers', ...(IS_RABBITMQ_3 ? [] : ['odd'])]
 const QUEUES = ['a', 'b', 'c']
 const queue = fc.constantFrom(...QUEUES)
 const exchange = fc.constantFrom('amq.direct', 'amq.topic', 'amq.fanout', 'amq.headers', 'e')
@@ -84,7 +88,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   step(
     2,
     'declare exchange',
-    fc.record({ type: fc.constantFrom('topic', 'headers', 'odd'), durable: flag, internal: flag }),
+    fc.record({ type: fc.constantFrom(...EXCHANGE_TYPES), durable: flag, internal: flag }),
     ({ channel }, fields) => channel.call('exchange.declare', { exchange: 'e', ...fields }),
   ),
   step(1, 'delete exchange', fc.record({ exchange, ifUnused: flag }), ({ channel }, fields) =>
@@ -261,7 +265,7 @@ function plain(value: FieldValue | FieldTable): unknown {
   if (!(value instanceof Map)) return value
   return Object.fromEntries(
     [...value]
-      .filter(([name]) => name !== 'time')
+      .filter(([name]) => name !== 'time' && !(IS_RABBITMQ_3 && name.startsWith('x-last-death-')))
       .map(([name, inner]) => [name, plain(inner)])
       .sort(),
   )

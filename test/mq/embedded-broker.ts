@@ -23,6 +23,8 @@ export interface EmbeddedBroker extends TestBroker {
 
 export interface EmbeddedOptions {
   readonly mq?: MqServerOptions
+  /** Default: warnings are ignored. */
+  readonly onWarning?: (message: string) => void
   readonly listener?: Omit<ListenerOptions, 'port' | 'services'>
 }
 
@@ -54,11 +56,12 @@ export async function startEmbeddedBroker(options: EmbeddedOptions = {}): Promis
   }
 }
 
-async function open(root: string, port: number, { mq, listener: limits }: EmbeddedOptions): Promise<Running> {
+async function open(root: string, port: number, options: EmbeddedOptions): Promise<Running> {
+  const { mq, listener: limits, onWarning = () => undefined } = options
   const files = nodeFiles(root)
   const world = { clock: nodeClock, timers: nodeTimers, random: nodeRandom, files }
   const wal = await WriteAheadLog.open(world, 'log')
-  const server = await MqServer.open({ world, wal, folder: 'mq', ...(mq && { options: mq }) })
+  const server = await MqServer.open({ world, wal, folder: 'mq', onWarning, ...(mq && { options: mq }) })
   const services = [server.service()]
   const listener = await Listener.open({ ...limits, port, services })
   return { files, wal, server, listener }

@@ -41,6 +41,53 @@ it('a broker whose disk is full holds publishers, serves consumers, and goes on 
   expect(server.failures).toEqual([])
 })
 
+/** Starts a server with a reserve of 2 MiB, and publishes to a queue without consumers until it blocks the publisher. */
+async function filledServer(snapshotAfterBytes: number) {
+  const server = new SimulatedServer('reserve', { capacityBytes: 5 * 2 ** 20 })
+  server.minFreeBytes = 2 * 2 ** 20
+  server.snapshotAfterBytes = snapshotAfterBytes
+  await server.start()
+  const publisher = await server.connect()
+  const channel = await server.until(publisher.channel())
+  await server.until(channel.call('queue.declare', { queue: 'q', durable: true }))
+  await server.until(channel.call('confirm.select'))
+  // The first snapshots after an alarm free some space, so the publisher is blocked for good only after a few rounds.
+  let lastConfirm: Promise<string>
+  do {
+    channel.publish('', 'q', new Uint8Array(30_000), PERSISTENT)
+    lastConfirm = channel.confirmed()
+  } while (await server.until(Promise.race([lastConfirm, passed(server, 5_000)])))
+  await server.until(publisher.control.next('connection.blocked'))
+  return { server, lastConfirm }
+}
+
+it('a backlog leaves the disk reserve to the other streams of the log, and is reported', async () => {
+  const { server } = await filledServer(150_000)
+  const observer = await server.until((await server.connect()).channel())
+  const warnings = [...server.warnings]
+  expect(warnings[0]).toContain('Publishers are blocked')
+  const count = await server.until(observer.count('q'))
+  for (let i = 0; i < 20; i++) {
+    const channel = await server.until((await server.connect()).channel())
+    channel.publish('', 'q', new Uint8Array(60_000), PERSISTENT)
+  }
+  await server.until(passed(server, 3_000))
+  expect(await server.until(observer.count('q')), 'new connections are blocked too').toBe(count)
+  expect(server.disk.freeBytes).toBeGreaterThan(server.minFreeBytes)
+  const other = server.wal.stream('coordination')
+  for (let i = 0; i < 10; i++) await server.until(other.append([new Uint8Array(50_000)]))
+  expect(server.warnings, 'one warning per alarm').toEqual(warnings)
+  expect(server.failures).toEqual([])
+})
+
+it('a purge unblocks publishers also if the messages are in the log and no snapshot is due', async () => {
+  const { server, lastConfirm } = await filledServer(2 ** 30)
+  const channel = await server.until((await server.connect()).channel())
+  await server.until(channel.call('queue.purge', { queue: 'q' }))
+  expect(await server.until(lastConfirm)).toBe('basic.ack')
+  expect(server.failures).toEqual([])
+})
+
 function passed(server: SimulatedServer, ms: number): Promise<void> {
   return new Promise((resolve) => void server.time.after(ms, resolve))
 }

@@ -70,6 +70,28 @@ describe('the files of pages', () => {
     expect((await machine.until(write(1))).file).toBe(2)
   })
 
+  it.each(['missing', 'truncated'])('fail the start if one that holds messages is %s', async (damage) => {
+    const server = new SimulatedServer('damaged pages')
+    await server.start()
+    const channel = await server.until((await server.connect()).channel())
+    await server.until(channel.call('confirm.select'))
+    await server.until(channel.call('queue.declare', { queue: 'q', durable: true }))
+    for (let n = 0; n < 40; n++) {
+      channel.publish('', 'q', new Uint8Array(30_000))
+      await server.until(channel.next('basic.ack'))
+    }
+    await server.until(new Promise<void>((resolve) => void server.time.after(1_000, resolve)))
+    const { files } = server
+    const path = `mq/pages/${(await server.until(files.list('mq/pages')))[0]}`
+    if (damage === 'missing') await server.until(files.remove(path))
+    else await server.until(files.open(path, 'write').then((file) => file.truncate(1_000)))
+    server.kill()
+    await expect(server.start()).rejects.toMatchObject({
+      code: 'MQ_DATA_DAMAGED',
+      message: expect.stringContaining(path),
+    })
+  })
+
   it('keep what queues share over power cuts, while one queue after the other is emptied', async () => {
     const server = new SimulatedServer('shared pages')
     const queues = ['a', 'b', 'c']

@@ -1,3 +1,4 @@
+import type { Files } from '../../src/base/index.ts'
 import { ByteWriter } from '../../src/bytes/index.ts'
 import type { ConnectionHandler, Service } from '../../src/host/index.ts'
 import { frameBytes } from '../../src/mq/core/index.ts'
@@ -13,10 +14,12 @@ export class SimulatedServer {
   readonly time: VirtualTime = new VirtualTime()
   readonly disk: VirtualDisk
   readonly failures: unknown[] = []
+  readonly warnings: string[] = []
   /** Files that its starts found, by folder: what a test that saw none has not tried. */
   readonly found = { snapshots: 0, pages: 0 }
   /** For the next start. */
   snapshotAfterBytes = 150_000
+  minFreeBytes: number = 64 * 1024
   readonly #seed: string
   #process: VirtualProcess | undefined
   #server: MqServer | undefined
@@ -37,13 +40,14 @@ export class SimulatedServer {
         for (const folder of ['snapshots', 'pages'] as const)
           this.found[folder] += (await world.files.list(`mq/${folder}`)).length
         const limits = { segmentBytes: 256 * 1024, maxBatchBytes: 64 * 1024, maxLogBytes: 24 * 256 * 1024 }
-        this.#wal = await WriteAheadLog.open(world, 'log', { ...limits, minFreeBytes: 64 * 1024 })
+        this.#wal = await WriteAheadLog.open(world, 'log', { ...limits, minFreeBytes: this.minFreeBytes })
         return await MqServer.open({
           world,
           wal: this.#wal,
           folder: 'mq',
           options: { memoryBytes: 2 ** 19 },
           replica: { snapshotAfterBytes: this.snapshotAfterBytes },
+          onWarning: (message) => void this.warnings.push(message),
           onFailure: (error) => void this.failures.push(error),
         })
       })(),
@@ -66,6 +70,16 @@ export class SimulatedServer {
   powerCut(): void {
     this.#process!.kill()
     this.disk.powerCut()
+  }
+
+  /** The shared log of the running server. */
+  get wal(): WriteAheadLog {
+    return this.#wal!
+  }
+
+  /** The files of the running server. */
+  get files(): Files {
+    return this.#process!.world.files
   }
 
   /** What a virtual network leads to. */

@@ -134,8 +134,8 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   {
     id: 'mq takes from publishers whatever they send',
     file: 'src/mq/core/connection/amqp-connection.ts',
-    find: 'if (!this.broker.isOverloaded) return',
-    replace: 'if (this.broker.isOverloaded) return',
+    find: 'if (this.broker.isOverloaded) this.pausePublishing()',
+    replace: 'if (!this.broker.isOverloaded) this.pausePublishing()',
     why: 'Memory fills while the disk is slow, until the process ends.',
     tests: BROKER,
     title: 'stops reading from publishers',

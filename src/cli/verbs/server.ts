@@ -33,6 +33,7 @@ interface ServerFlags extends TlsFlags {
   readonly amqp?: number
   readonly amqpUsers?: string
   readonly amqpMemoryBytes?: number
+  readonly amqpStrict?: boolean
   readonly management?: number
 }
 
@@ -116,6 +117,10 @@ export function serverCommand(): Command {
       wholeNumber(2 ** 16, Number.MAX_SAFE_INTEGER),
     )
     .option(
+      '--amqp-strict',
+      'refuse the AMQP requests that RabbitMQ refuses (default: accept them with a warning)',
+    )
+    .option(
       '--management <port>',
       "a port on 127.0.0.1 for `fenbu mq` and others who know RabbitMQ's management API",
       wholeNumber(0, 65_535),
@@ -180,12 +185,12 @@ function coordinationOptions(flags: ServerFlags): CoordinationServerOptions {
 }
 
 async function mqOptions(flags: ServerFlags): Promise<MqServerOptions | undefined> {
-  const { amqpUsers, amqpMemoryBytes: memoryBytes } = flags
-  const memory = memoryBytes === undefined ? undefined : { memoryBytes }
-  if (amqpUsers === undefined) return memory
+  const { amqpUsers, amqpMemoryBytes: memoryBytes, amqpStrict: strict } = flags
+  const options = { ...(memoryBytes !== undefined && { memoryBytes }), ...(strict && { strict }) }
+  if (amqpUsers === undefined) return Object.keys(options).length > 0 ? options : undefined
   const users = await readUsers(amqpUsers)
   const named = Array.isArray(users) ? users.flatMap((user) => Object.keys(user?.permissions ?? {})) : []
-  return { ...memory, users, virtualHosts: [...new Set(['/', ...named])] }
+  return { ...options, users, virtualHosts: [...new Set(['/', ...named])] }
 }
 
 function clusterOptions(flags: ServerFlags): ClusterOptions | undefined {

@@ -13,6 +13,7 @@ import { messageBytes } from './message.ts'
 import type { BrokerOptions } from './options.ts'
 import type { Queue } from './queue/queue.ts'
 import type { QueueKeeper, Removal } from './queue/queue-keeper.ts'
+import { Strictness } from './strictness.ts'
 import { DirectReplies } from './topology/direct-replies.ts'
 import { routesIn } from './topology/extra-routes.ts'
 import { route } from './topology/router.ts'
@@ -28,6 +29,13 @@ export interface BrokerWorld {
   soon(): void
   /** Calls `turn` at that time of the wall clock or a little later. */
   wakeAt(ms: number): void
+  /** Reports an accepted request that RabbitMQ would refuse. Default: not reported. */
+  warn?(message: string): void
+}
+
+/** Consumers that compete for one limit: a channel's prefetch, or a connection's write buffer. */
+export interface ConsumerGroup {
+  readonly consumers: ReadonlyMap<string, { readonly queue: Queue; readonly lastDelivery: number }>
 }
 
 /** Each may reach many queues that let go of it at once: one message could keep the broker busy for hours. */
@@ -64,6 +72,7 @@ export class Broker implements QueueKeeper {
   readonly memory: PageMemory
   readonly journal: Journal
   readonly users: UserTable
+  readonly strictness: Strictness
   readonly changes: TopologyChanges
   readonly replies: DirectReplies
   /** Bytes of messages and transactions that clients have begun and not ended. */
@@ -76,9 +85,12 @@ export class Broker implements QueueKeeper {
   state: BrokerState = new BrokerState()
   /** The wall clock, as of the present turn. */
   nowMs = 0
+  /** Number of deliveries so far, which orders consumers by when they were last served. */
+  deliveries = 0
   readonly #world: BrokerWorld
   readonly #deadlines = new Deadlines<Alarmed>()
   #awake: Queue[] = []
+  readonly #resumed = new Set<ConsumerGroup>()
   #ending: TurnEnd[] = []
   #isScheduled = false
   /** Of this turn. */
@@ -99,6 +111,7 @@ export class Broker implements QueueKeeper {
     this.memory = new PageMemory(world.pages, options.memoryBytes, () => this.schedule())
     this.journal = new Journal(world.log, relieved)
     this.users = new UserTable(options.users)
+    this.strictness = new Strictness(options.strict, (message) => world.warn?.(message))
     this.replies = new DirectReplies(world.random)
     this.partial = new Holdings(
       'bytes of messages and transactions that are not whole',
@@ -148,7 +161,7 @@ export class Broker implements QueueKeeper {
     if (!this.#isServing) return
     for (let due = this.#deadlines.take(nowMs); due; due = this.#deadlines.take(nowMs)) due.alarm()
     // Those that are woken meanwhile, such as by dead letters, have the next turn.
-    for (const queue of this.#takeAwake()) if (!queue.isDeleted) queue.dispatch()
+    for (const queue of this.#queuesToDispatch()) if (!queue.isDeleted) queue.dispatch()
     const ending = this.#ending
     this.#ending = []
     for (const one of ending) one.turnEnd()
@@ -163,10 +176,30 @@ export class Broker implements QueueKeeper {
     this.schedule()
   }
 
+  /** Offers messages to consumers whose shared limit has capacity again, in the next turn. */
+  resume(group: ConsumerGroup): void {
+    this.#resumed.add(group)
+    this.schedule()
+  }
+
+  /** Calls `done` after the queue has dispatched its new messages and dropped those beyond its length limit. */
+  afterDispatch(queue: Queue, done: () => void): void {
+    const turnEnd = (): void => {
+      if (queue.isOverLimit) queue.whenHeadLoaded(() => this.afterDispatch(queue, done))
+      else done()
+    }
+    this.atTurnEnd({ turnEnd })
+  }
+
   schedule(): void {
     if (this.#isScheduled) return
     this.#isScheduled = true
     this.#world.soon()
+  }
+
+  /** Whether a resource alarm is in effect, during which no message is accepted. */
+  get hasAlarm(): boolean {
+    return this.#alarm !== undefined
   }
 
   /** More is published than the disk takes: publishers have to wait. */
@@ -269,6 +302,18 @@ export class Broker implements QueueKeeper {
     const held = this.#held
     this.#held = []
     for (const publisher of held) publisher.released()
+  }
+
+  /** The first queue may use up a shared limit, so the queues of the least recently served consumers come first. */
+  #queuesToDispatch(): Iterable<Queue> {
+    const awake = this.#takeAwake()
+    if (this.#resumed.size === 0) return awake
+    const waiting = [...this.#resumed]
+      .flatMap(({ consumers }) => [...consumers.values()])
+      .filter(({ queue }) => queue.messageCount > 0)
+      .sort((a, b) => a.lastDelivery - b.lastDelivery)
+    this.#resumed.clear()
+    return new Set([...waiting.map(({ queue }) => queue), ...awake])
   }
 
   #takeAwake(): Queue[] {

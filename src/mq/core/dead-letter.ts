@@ -55,6 +55,9 @@ export function deadLetterOf(
     changes.set('x-first-death-queue', queue.name)
     changes.set('x-first-death-reason', reason)
   }
+  changes.set('x-last-death-exchange', from.exchange)
+  changes.set('x-last-death-queue', queue.name)
+  changes.set('x-last-death-reason', reason)
   if (deadLetterRoutingKey !== undefined) changes.set('CC', undefined)
   const to = { exchange, routingKey: deadLetterRoutingKey ?? from.routingKey }
   const message = rewrittenMessage(bytes, start, to, { headers: changes, expiration: undefined })

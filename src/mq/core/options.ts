@@ -1,4 +1,4 @@
-import { checkKnownOptions, invalidOption, wholeNumberOption } from '../../base/index.ts'
+import { booleanOption, checkKnownOptions, invalidOption, wholeNumberOption } from '../../base/index.ts'
 import { GUEST, type UserDefinition } from './users.ts'
 
 /** All optional; sizes in bytes. */
@@ -39,6 +39,11 @@ export interface BrokerOptionsInput {
   readonly consumerTimeoutMs?: number
   /** Interval of heartbeats that is offered, in seconds; 0 for none. Default 60. */
   readonly heartbeatSeconds?: number
+  /**
+   * Refuses the requests that RabbitMQ 4.2 refuses and this broker could serve, such as `x-max-priority` on a quorum queue.
+   * Default false: they are accepted, with one warning per kind. docs/compatibility.md lists them.
+   */
+  readonly strict?: boolean
 }
 
 export type BrokerOptions = Required<BrokerOptionsInput>
@@ -55,6 +60,7 @@ export const BROKER_DEFAULTS: BrokerOptions = {
   maxChannels: 2_047,
   consumerTimeoutMs: 1_800_000,
   heartbeatSeconds: 60,
+  strict: false,
 }
 
 const WHERE = 'message queue'
@@ -76,6 +82,7 @@ export function resolveBrokerOptions(options: BrokerOptionsInput = {}): BrokerOp
     maxChannels: whole('maxChannels', 1, 65_535),
     consumerTimeoutMs: whole('consumerTimeoutMs', 0),
     heartbeatSeconds: whole('heartbeatSeconds', 0, 65_535),
+    strict: booleanOption(WHERE, 'strict', options.strict, d.strict),
   }
 }
 

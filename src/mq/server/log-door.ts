@@ -21,6 +21,8 @@ export class ReplicaDoor implements LogDoor {
   replica: Pick<Replica<void>, 'maxEntryBytes' | 'submit'> | undefined
   /** Told when the log has no room, and when it has again. */
   onShortage: (isShort: boolean) => void = () => undefined
+  /** Called with the size of each proposed entry. */
+  onProposed: (bytes: number) => void = () => undefined
   readonly #timers: Timers
   readonly #held: Proposal[] = []
   #waitingBytes = 0
@@ -41,6 +43,7 @@ export class ReplicaDoor implements LogDoor {
 
   propose(entry: Uint8Array, ended: (error?: FenbuError) => void): void {
     this.#waitingBytes += entry.length
+    this.onProposed(entry.length)
     this.#submit({ entry, ended })
   }
 

@@ -6,12 +6,15 @@ import { packageVersion } from '../../installation/index.ts'
 import { LocalLog, SnapshotStore, type WriteAheadLog } from '../../storage/index.ts'
 import { Broker, BrokerMachine, type BrokerOptionsInput, resolveBrokerOptions } from '../core/index.ts'
 import { ClientConnection } from './client-connection.ts'
+import { DiskMonitor } from './disk-monitor.ts'
 import { ReplicaDoor } from './log-door.ts'
 import { ManagedLists } from './managed-lists.ts'
 import { PageFiles } from './page-files.ts'
 import { amqpProtocol, recognisesAmqp } from './protocol.ts'
 
 const STREAM = 'mq'
+/** Longest timer delay, in ms. A TTL can exceed what a timer holds; each turn sets the timer again. */
+const TIMER_MS_MAX = 3_600_000
 
 export interface MqServerSetup {
   readonly world: World
@@ -23,6 +26,8 @@ export interface MqServerSetup {
   readonly nodeId?: string
   /** Told once if the disk failed: the process must stop, since nothing can be confirmed any more. */
   readonly onFailure?: (error: FenbuError) => void
+  /** Reports low disk space, and accepted requests that RabbitMQ refuses. Default: a `FenbuBrokerWarning` of the process. */
+  readonly onWarning?: (message: string) => void
   readonly options?: BrokerOptionsInput
   readonly replica?: ReplicaOptions
 }
@@ -36,10 +41,14 @@ export class MqServer {
   readonly #broker: Broker
   readonly #door: ReplicaDoor
   readonly #pages: PageFiles
+  readonly #disk: DiskMonitor
+  /** The components that currently lack disk space. Publishers are blocked while there is any. */
+  readonly #lowOnDisk = new Set<object>()
   readonly #connections = new Set<ClientConnection>()
   #replica: Replica<void> | undefined
   #alarm: { readonly ms: number; readonly timer: Timer } | undefined
   #turn: NodeJS.Immediate | undefined
+  #isRecovered = false
   #closing: Promise<void> | undefined
 
   private constructor(setup: MqServerSetup, pages: PageFiles) {
@@ -54,16 +63,26 @@ export class MqServer {
         this.#turn ??= setImmediate(this.#takeTurn)
       },
       wakeAt: (ms: number) => this.#wakeAt(ms),
+      warn: (message: string) => this.#warn(message),
     }
     this.#broker = new Broker(world, resolveBrokerOptions(setup.options), packageVersion())
-    // The log and the pages notice each for itself, and publishers go on when both have room.
-    const short = new Set<unknown>()
+    this.#disk = new DiskMonitor({
+      world: setup.world,
+      folder: setup.folder,
+      reserveBytes: setup.wal.reserveBytes,
+      pendingBytes: () => this.#broker.memory.heldBytes + this.#broker.journal.waitingBytes,
+      measured: (shortage) => {
+        this.#setShortage(this.#disk, shortage)
+        // Without publishers the log does not grow to its next snapshot, and would keep the consumed messages for ever.
+        if (shortage !== undefined && this.#isRecovered) this.#replica!.compact()
+      },
+      failed: (error) => setup.onFailure?.(error),
+    })
+    pages.disk = this.#disk
+    this.#door.onProposed = (bytes) => this.#disk.wrote(bytes)
+    const shortage = `there is no space to write in ${setup.world.files.fullPath(setup.folder)}`
     for (const writer of [this.#door, pages])
-      writer.onShortage = (isShort) => {
-        if (isShort) short.add(writer)
-        else short.delete(writer)
-        this.#broker.setAlarm(short.size > 0 ? 'low on disk' : undefined)
-      }
+      writer.onShortage = (isShort) => this.#setShortage(writer, isShort ? shortage : undefined)
   }
 
   /** Recovers what was confirmed. Rejects with `OPTION_…`, and with `STORAGE_…`, `CLUSTER_…`, `MQ_…` or `FILE_…` if the data cannot be used. */
@@ -129,8 +148,29 @@ export class MqServer {
     })
     this.#door.replica = this.#replica
     await this.#replica.readBarrier()
+    await this.#pages.checkAdopted()
     await this.#pages.removeStrangers()
+    this.#isRecovered = true
+    await this.#disk.poll()
     this.#broker.serve(world.clock.wallMs())
+  }
+
+  #setShortage(component: object, shortage: string | undefined): void {
+    const wasLow = this.#lowOnDisk.size > 0
+    if (shortage === undefined) this.#lowOnDisk.delete(component)
+    else this.#lowOnDisk.add(component)
+    const isLow = this.#lowOnDisk.size > 0
+    if (isLow === wasLow) return
+    this.#broker.setAlarm(isLow ? 'low on disk' : undefined)
+    if (isLow)
+      this.#warn(
+        `Publishers are blocked because the disk is nearly full: ${shortage}. Consume or purge queues, or free disk space.`,
+      )
+  }
+
+  #warn(message: string): void {
+    if (this.#setup.onWarning) this.#setup.onWarning(message)
+    else process.emitWarning(message, 'FenbuBrokerWarning')
   }
 
   /** The log that is read back waits for the disk as its publishers did. */
@@ -145,6 +185,7 @@ export class MqServer {
     if (this.#replica) this.#broker.rest(this.#setup.world.clock.wallMs())
     if (this.#turn) clearImmediate(this.#turn)
     this.#alarm?.timer.cancel()
+    await this.#disk.close()
     await this.#replica?.close()
     this.#door.close()
     await this.#pages.close()
@@ -160,7 +201,7 @@ export class MqServer {
     if (this.#alarm !== undefined && this.#alarm.ms <= ms) return
     this.#alarm?.timer.cancel()
     const { clock, timers } = this.#setup.world
-    const timer = timers.after(Math.max(1, ms - clock.wallMs()), () => {
+    const timer = timers.after(Math.min(Math.max(1, ms - clock.wallMs()), TIMER_MS_MAX), () => {
       this.#alarm = undefined
       this.#takeTurn()
     })

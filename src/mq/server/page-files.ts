@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib'
 import { type FenbuError, type Files, isFenbuError, type OpenFile, type World } from '../../base/index.ts'
 import { mqError, type PageOwner, type PagePlace, type PageStore } from '../core/index.ts'
+import type { DiskMonitor } from './disk-monitor.ts'
 
 /** A queue goes on to its next file from here: space comes back in pieces of this size. */
 const FILE_BYTES_MAX = 64 * 2 ** 20
@@ -28,6 +29,8 @@ interface PageFile {
 export class PageFiles implements PageStore {
   /** Told when the disk is full, and when a page was written after all. */
   onShortage: (isShort: boolean) => void = () => undefined
+  /** Consulted before each write: pages stay in memory instead of using the disk's reserve. */
+  disk: Pick<DiskMonitor, 'isAtReserve' | 'wrote'> | undefined
   readonly #files: Files
   readonly #timers: World['timers']
   readonly #folder: string
@@ -77,6 +80,7 @@ export class PageFiles implements PageStore {
     const write = async (): Promise<void> => {
       await (await this.#opened(file)).write(at, bytes)
       file.isSynced = false
+      this.disk?.wrote(bytes.length)
       done(place)
     }
     this.#writes = this.#writes.then(() => this.#insist(write)).catch(this.#fail)
@@ -133,6 +137,28 @@ export class PageFiles implements PageStore {
     if (written.length > 0) await this.#files.syncFolder(this.#folder)
   }
 
+  /**
+   * Throws `MQ_DATA_DAMAGED` if a file that the snapshot refers to is missing or truncated. Call it after the log is
+   * replayed: until then the snapshot also refers to files that were removed with their last message.
+   */
+  checkAdopted(): Promise<void> {
+    return this.#after(async () => {
+      const present = new Set((await this.#files.list(this.#folder)).map(numberOf))
+      for (const file of this.#byNumber.values()) {
+        if (file.owner !== undefined) continue
+        const size = present.has(file.number) ? await (await this.#opened(file)).size() : undefined
+        if (size !== undefined && size >= file.end) continue
+        const path = this.#files.fullPath(this.#path(file.number))
+        const problem =
+          size === undefined ? 'is missing' : `has ${size} bytes instead of at least ${file.end}`
+        throw mqError(
+          'MQ_DATA_DAMAGED',
+          `${path} holds queued messages and ${problem}; restore the file, or the data directory from a backup`,
+        )
+      }
+    })
+  }
+
   /** Removes the files that no page is in: they were left by a process that was killed. */
   removeStrangers(): Promise<void> {
     return this.#after(async () => {
@@ -166,19 +192,29 @@ export class PageFiles implements PageStore {
 
   /** On a full disk again and again: until then the page stays in memory, and publishers wait. */
   async #insist(write: () => Promise<void>): Promise<void> {
-    while (!this.#isClosed)
-      try {
-        await this.#after(write)
+    while (!this.#isClosed) {
+      if (await this.#tryWrite(write)) {
         if (this.#isFull) this.onShortage(false)
         this.#isFull = false
         return
-      } catch (error) {
-        if (!isFenbuError(error, 'FILE_DISK_FULL')) throw error
-        this.#isFull = true
-        this.#foundFull()
-        this.onShortage(true)
-        await new Promise<void>((resolve) => void this.#timers.after(RETRY_MS, resolve))
       }
+      this.#isFull = true
+      this.#foundFull()
+      this.onShortage(true)
+      await new Promise<void>((resolve) => void this.#timers.after(RETRY_MS, resolve))
+    }
+  }
+
+  /** False if there is no space for the page. */
+  async #tryWrite(write: () => Promise<void>): Promise<boolean> {
+    if (this.disk?.isAtReserve) return false
+    try {
+      await this.#after(write)
+      return true
+    } catch (error) {
+      if (!isFenbuError(error, 'FILE_DISK_FULL')) throw error
+      return false
+    }
   }
 
   #fileOf(owner: number, isDurable: boolean): PageFile {

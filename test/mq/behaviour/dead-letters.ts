@@ -23,6 +23,7 @@ export function describeDeadLetters(name: string, scene: Scene): void {
       expect(headers?.get('kept')).toBe('yes')
       expect(headers?.get('x-first-death-reason')).toBe('expired')
       expect(headers?.get('x-first-death-queue')).toBe(own)
+      expect(headers?.get('x-last-death-queue')).toBe(scene.isRabbitMq3 ? undefined : own)
       const deaths = headers?.get('x-death') as ReadonlyMap<string, unknown>[] | undefined
       expect(Object.fromEntries(deaths?.[0] ?? [])).toMatchObject({
         count: 1,

@@ -8,7 +8,13 @@ export const PERSISTENT = { deliveryMode: 2 } as const
 /** The broker of a suite, and what its tests do again and again. */
 export class Scene {
   broker!: TestBroker
+  /** The broker is RabbitMQ 3.10, which differs from the reference, RabbitMQ 4.2, in a few cases. */
+  readonly isRabbitMq3: boolean
   #names = 0
+
+  constructor(isRabbitMq3 = false) {
+    this.isRabbitMq3 = isRabbitMq3
+  }
 
   /** A connection that ends with the test. */
   readonly connect = async (): Promise<Client> => {

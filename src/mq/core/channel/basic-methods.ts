@@ -6,6 +6,7 @@ import type { Channel } from './channel.ts'
 import { ChannelConsumer } from './channel-consumer.ts'
 import type { MethodHandlers } from './method-handlers.ts'
 import { findQueue } from './queue-methods.ts'
+import { checkConsumer, checkGet } from './rabbitmq-rules.ts'
 import type { SettleDelivery } from './unacked.ts'
 
 /** Channels and consumers of one connection: each takes some hundred bytes. */
@@ -42,9 +43,10 @@ export const basicMethods: MethodHandlers = {
     const priority = args.get('x-priority') ?? 0
     if (typeof priority !== 'number')
       throw mqError('MQ_PRECONDITION_FAILED', "invalid arg 'x-priority' for consumer: not a number")
-    channel.afterLog(() => {
+    channel.afterDispatch(name, () => {
       const queue = findQueue(channel, name)
       channel.connection.demand('read', queue.name, 'queue')
+      checkConsumer(channel, queue, exclusive, args)
       if (queue.consumers.isExclusive || (exclusive && queue.consumers.size > 0))
         throw mqError(
           'MQ_ACCESS_REFUSED',
@@ -64,9 +66,10 @@ export const basicMethods: MethodHandlers = {
     if (!noWait) channel.reply('basic.cancel-ok', { consumerTag })
   },
   'basic.get'(channel, { queue: name, noAck }) {
-    channel.afterLog(() => {
+    channel.afterDispatch(name, () => {
       const queue = findQueue(channel, name)
       channel.connection.demand('read', queue.name, 'queue')
+      checkGet(channel.broker.strictness, queue)
       let answer = (): void => undefined
       channel.change(
         (found) =>
@@ -115,6 +118,13 @@ export const basicMethods: MethodHandlers = {
 
 function settle(channel: Channel, tag: number, isMultiple: boolean, settled: SettleDelivery): void {
   const deliveries = channel.transaction ?? channel.unacked
+  if (
+    isMultiple &&
+    tag > channel.unacked.oldestTag &&
+    tag < channel.unacked.nextTag &&
+    !deliveries.isUnacked(tag)
+  )
+    channel.broker.strictness.violated('multiple with a settled tag', `unknown delivery tag ${tag}`)
   const isKnown = isMultiple ? deliveries.settleUpTo(tag, settled) : deliveries.settle(tag, settled)
   if (!isKnown) throw mqError('MQ_PRECONDITION_FAILED', `unknown delivery tag ${tag}`)
 }

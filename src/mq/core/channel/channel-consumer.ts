@@ -20,6 +20,8 @@ export class ChannelConsumer implements Consumer {
   readonly queue: Queue
   readonly isExclusive: boolean
   readonly priority: number
+  /** Value of `Broker.deliveries` at its last delivery. */
+  lastDelivery = 0
   readonly #isAutomatic: boolean
   readonly #channel: Channel
   /** How many deliveries may wait for an acknowledgement; 0: any number. */
@@ -46,11 +48,13 @@ export class ChannelConsumer implements Consumer {
   deliver(queue: Queue, level: number, backlog: Backlog): void {
     const { link, unacked, number, frameBytesMax } = this.#channel
     const { sequence, isRedelivered, bytes, start } = backlog
+    this.lastDelivery = ++this.#channel.broker.deliveries
     const tag = this.#isAutomatic ? unacked.skip() : unacked.add(queue, level, sequence, this)
     writeDelivery(link.writer, number, this.#head, tag, isRedelivered, bytes, start, frameBytesMax)
     if (this.#isAutomatic) queue.settle(level, sequence, 'acknowledged')
     else {
       this.#unacked++
+      this.#channel.prefetched++
       this.#channel.patience.delivered()
     }
   }
@@ -58,6 +62,7 @@ export class ChannelConsumer implements Consumer {
   /** One of its deliveries was settled: it may take another one. */
   settled(): void {
     this.#unacked--
+    this.#channel.prefetched--
     this.queue.mayDispatch()
   }
 

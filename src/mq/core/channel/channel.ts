@@ -42,6 +42,8 @@ export class Channel {
   prefetch = 0
   /** Of all consumers together; 0: no limit. */
   sharedPrefetch = 0
+  /** Unacknowledged deliveries to its consumers. Those of `basic.get` do not count towards a prefetch. */
+  prefetched = 0
   /** The queue that was declared last: methods without a name mean it. */
   lastQueue = ''
   /** Where direct replies come to, if the client consumes them. */
@@ -85,9 +87,11 @@ export class Channel {
   /** Whether a consumer may be handed a message now, for all that the channel knows. */
   takesDeliveries(isAutomatic: boolean): boolean {
     if (this.#state !== 'open' || this.link.isFull) return false
-    if (isAutomatic) return true
     const { size } = this.unacked
-    if (this.sharedPrefetch > 0 && size >= this.sharedPrefetch) return false
+    const isAtPrefetch = this.sharedPrefetch > 0 && this.prefetched >= this.sharedPrefetch
+    // AMQP exempts no-ack consumers from the prefetch. RabbitMQ pauses them with the rest of the channel.
+    if (isAutomatic) return !(isAtPrefetch && this.broker.strictness.isStrict)
+    if (isAtPrefetch) return false
     return size < UNACKED_SURE || size < this.broker.unacked.left * UNACKED_SHARE
   }
 
@@ -121,6 +125,22 @@ export class Channel {
     this.#wait((passed) => this.broker.journal.barrier(passed), step)
   }
 
+  /**
+   * Like `afterLog`, for a method that reads the contents of a queue: also waits until the queue has applied its TTL and
+   * length limit to the messages published before.
+   */
+  afterDispatch(queueName: string, step: () => void): void {
+    this.afterLog(() => {
+      const queue = this.host.queues.get(queueName || this.lastQueue)
+      if (queue === undefined || !(queue.isAwake || queue.isOverLimit)) step()
+      else
+        this.#wait(
+          (done) => this.broker.afterDispatch(queue, done),
+          () => (queue.isDeleted ? this.afterLog(step) : step()),
+        )
+    })
+  }
+
   /** Runs `step` once the change is made, which `begin` begins. */
   change(begin: (changed: Changed) => void, step: () => void): void {
     this.#wait(begin, step)
@@ -142,17 +162,21 @@ export class Channel {
   /** One delivery was settled by the client. */
   settled(consumer: ChannelConsumer | undefined): void {
     consumer?.settled()
-    if (this.sharedPrefetch > 0) this.mayDispatch()
+    if (this.sharedPrefetch > 0 || this.unacked.size >= UNACKED_SURE - 1) this.mayDispatch()
   }
 
   /** Its consumers may take messages again. */
   mayDispatch(): void {
-    for (const { queue } of this.consumers.values()) queue.mayDispatch()
+    if (this.#consumers.size > 0) this.broker.resume(this)
   }
 
-  /** Puts back all that was delivered and not settled. */
+  /** Requeues the unacknowledged deliveries, except those that the open transaction has acknowledged or rejected. */
   requeueAll(): void {
-    this.unacked.settleUpTo(0, this.requeue)
+    const { transaction, unacked } = this
+    if (transaction === undefined) unacked.settleUpTo(0, this.requeue)
+    else
+      for (const tag of unacked.tagsBetween(1, unacked.nextTag))
+        if (transaction.isUnacked(tag)) unacked.settle(tag, this.requeue)
   }
 
   readonly requeue = (
@@ -249,6 +273,6 @@ export class Channel {
   /** What the client sent before it knew is dropped. */
   #whileClosing(method: number): void {
     if (method === CLOSE) this.reply('channel.close-ok', {})
-    if (method === CLOSE || method === CLOSE_OK) this.connection.channelClosed(this)
+    if (method === CLOSE || method === CLOSE_OK) this.connection.channelClosed(this, method === CLOSE)
   }
 }

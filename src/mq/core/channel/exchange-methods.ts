@@ -10,7 +10,8 @@ const ALTERNATE = 'alternate-exchange'
 
 export const exchangeMethods: MethodHandlers = {
   'exchange.declare'(channel, fields) {
-    const { exchange: name, passive, noWait, arguments: args } = fields
+    const { passive, noWait, arguments: args } = fields
+    const name = exchangeName(channel, fields.exchange)
     const declaration = {
       name,
       type: fields.type,
@@ -40,7 +41,8 @@ export const exchangeMethods: MethodHandlers = {
       reply()
     })
   },
-  'exchange.delete'(channel, { exchange: name, ifUnused, noWait }) {
+  'exchange.delete'(channel, { exchange: given, ifUnused, noWait }) {
+    const name = exchangeName(channel, given)
     channel.afterLog(() => {
       checkNotDefault(name)
       channel.connection.demand('configure', name, 'exchange')
@@ -49,6 +51,12 @@ export const exchangeMethods: MethodHandlers = {
       }
       const exchange = channel.host.exchanges.get(name)
       if (exchange === undefined) {
+        if (name.startsWith('amq.'))
+          channel.broker.strictness.violated(
+            'reserved exchange name',
+            `exchange name '${name}' contains reserved prefix 'amq.*'`,
+            'MQ_ACCESS_REFUSED',
+          )
         reply()
         return
       }
@@ -64,7 +72,8 @@ export const exchangeMethods: MethodHandlers = {
   },
   'exchange.bind'(channel, { source, destination, routingKey, noWait, arguments: args }) {
     channel.afterLog(() => {
-      const { from, to } = ends(channel, source, destination)
+      const names = ends(channel, source, destination)
+      const [from, to] = [findExchange(channel, names.source), findExchange(channel, names.destination)]
       from.kind.checkBinding?.(args)
       channel.checkRoom()
       channel.change(
@@ -77,8 +86,10 @@ export const exchangeMethods: MethodHandlers = {
   },
   'exchange.unbind'(channel, { source, destination, routingKey, noWait, arguments: args }) {
     channel.afterLog(() => {
-      const { from, to } = ends(channel, source, destination)
-      const binding = channel.host.findBinding(from, to, routingKey, args)
+      const { host } = channel
+      const names = ends(channel, source, destination)
+      const [from, to] = [host.exchanges.get(names.source), host.exchanges.get(names.destination)]
+      const binding = from && to && host.findBinding(from, to, routingKey, args)
       channel.change(
         (changed) => (binding ? channel.broker.changes.unbind(channel.host, binding, changed) : changed()),
         () => {
@@ -87,6 +98,10 @@ export const exchangeMethods: MethodHandlers = {
       )
     })
   },
+}
+
+export function exchangeName({ broker, host }: Channel, given: string): string {
+  return broker.strictness.resolveName(given, host.exchanges)
 }
 
 /** Throws `MQ_NOT_FOUND` if there is none. */
@@ -102,12 +117,14 @@ export function checkNotDefault(name: string): void {
   if (name === '') throw mqError('MQ_ACCESS_REFUSED', 'operation not permitted on the default exchange')
 }
 
-function ends(channel: Channel, source: string, destination: string): { from: Exchange; to: Exchange } {
+/** Resolves the names of an exchange-to-exchange binding and checks the user's permissions. */
+function ends(channel: Channel, from: string, to: string): { source: string; destination: string } {
+  const [source, destination] = [exchangeName(channel, from), exchangeName(channel, to)]
   checkNotDefault(source)
   checkNotDefault(destination)
   channel.connection.demand('write', destination, 'exchange')
   channel.connection.demand('read', source, 'exchange')
-  return { from: findExchange(channel, source), to: findExchange(channel, destination) }
+  return { source, destination }
 }
 
 type Declaration = Parameters<Channel['broker']['changes']['declareExchange']>[1]
@@ -117,7 +134,7 @@ function checkNew(channel: Channel, { name, type, args }: Declaration): void {
   channel.checkRoom()
   if (name.startsWith('amq.'))
     throw mqError('MQ_ACCESS_REFUSED', `exchange name '${name}' contains reserved prefix 'amq.*'`)
-  if (!EXCHANGE_TYPES.has(type)) throw mqError('MQ_COMMAND_INVALID', `unknown exchange type '${type}'`)
+  checkType(type)
   const alternate = args.get(ALTERNATE)
   if (alternate === undefined) return
   if (typeof alternate !== 'string')
@@ -126,10 +143,13 @@ function checkNew(channel: Channel, { name, type, args }: Declaration): void {
   channel.connection.demand('write', alternate, 'exchange')
 }
 
+function checkType(type: string): void {
+  if (!EXCHANGE_TYPES.has(type)) throw mqError('MQ_PRECONDITION_FAILED', `unknown exchange type '${type}'`)
+}
+
 function checkEquivalence(channel: Channel, present: Exchange, wanted: Declaration): void {
   const what = `exchange '${present.name}' in vhost '${channel.host.name}'`
-  if (!EXCHANGE_TYPES.has(wanted.type))
-    throw mqError('MQ_COMMAND_INVALID', `unknown exchange type '${wanted.type}'`)
+  checkType(wanted.type)
   checkSame('type', what, wanted.type, present.type)
   checkSame('durable', what, wanted.isDurable, present.isDurable)
   checkSame('auto_delete', what, wanted.isAutoDelete, present.isAutoDelete)

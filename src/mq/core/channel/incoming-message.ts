@@ -1,6 +1,7 @@
 import { ByteReader, readText } from '../../../bytes/index.ts'
 import { mqError } from '../errors.ts'
 import { copyBytes, MESSAGE_FLAG, MESSAGE_HEAD_BYTES, setMessageHead, setUint32, uint32 } from '../message.ts'
+import { DURATION_MS_MAX } from '../queue-arguments/queue-argument.ts'
 import { EMPTY_TABLE, type FieldTable, readTable } from '../wire/field-table.ts'
 import { FRAME_END, FRAME_HEAD_BYTES, FRAME_TYPE } from '../wire/frame.ts'
 import { checkProperties, PROPERTY_FLAG, propertyAt } from '../wire/properties.ts'
@@ -19,7 +20,6 @@ const LETTER_C = 0x43
 const BUFFER_BYTES_MIN = 512
 /** A buffer that one large message needed is not kept. */
 const BUFFER_BYTES_KEPT = 128 * 1024
-const TTL_MS_MAX = 0xffff_ffff
 /** What a header frame may say that decides where and how long a message lives. */
 const DECIDING =
   PROPERTY_FLAG.deliveryMode |
@@ -235,7 +235,7 @@ export class IncomingMessage implements BufferKeeper {
 /** Milliseconds in digits: that is how AMQP has it. */
 function ttlOf(text: string): number {
   const ms = /^\d+$/.test(text) ? Number(text) : Number.NaN
-  if (!(ms <= TTL_MS_MAX)) throw mqError('MQ_PRECONDITION_FAILED', `invalid expiration '${text}'`)
+  if (!(ms <= DURATION_MS_MAX)) throw mqError('MQ_PRECONDITION_FAILED', `invalid expiration '${text}'`)
   return ms
 }
 

@@ -6,7 +6,7 @@ import type { Exchange } from '../topology/exchange.ts'
 import { checkRoutes, routesIn } from '../topology/extra-routes.ts'
 import { route } from '../topology/router.ts'
 import { writeReturn } from '../wire/content-writer.ts'
-import type { FieldTable } from '../wire/field-table.ts'
+import { EMPTY_TABLE, type FieldTable } from '../wire/field-table.ts'
 import { PROPERTY_FLAG } from '../wire/properties.ts'
 import { REPLY_CODES } from '../wire/reply-codes.ts'
 import type { Channel } from './channel.ts'
@@ -14,6 +14,15 @@ import { Confirms } from './confirms.ts'
 import { IncomingMessage } from './incoming-message.ts'
 
 const NO_ROUTE = REPLY_CODES.MQ_NO_ROUTE
+const ROUTING_HEADERS = ['CC', 'BCC'] as const
+
+/** Result of routing a message. A transaction keeps it until the commit. */
+export interface Destination {
+  readonly queues: readonly Queue[]
+  /** Name of the direct reply consumer that the message is addressed to. */
+  readonly replyName: string | undefined
+  readonly isMandatory: boolean
+}
 
 /** Messages that a client publishes on a channel: takes them in, finds their queues, says when they are safe. */
 export class Publisher {
@@ -57,12 +66,11 @@ export class Publisher {
     this.checkIdle()
     const message = this.#message
     const isRepeated = message.begin(bytes, start, end)
+    // Before the content is read: otherwise every new connection could add messages to a full disk.
+    if (this.#channel.broker.hasAlarm) this.#channel.connection.pausePublishing()
     const { version } = this.#channel.host
     if (isRepeated && version === this.#version && this.#exchange !== undefined) return
-    this.#version = version
-    this.#queues = undefined
-    this.#exchange = undefined
-    this.#exchange = this.#open(message.exchange)
+    this.#findExchange()
   }
 
   header(bytes: Uint8Array, start: number, end: number): void {
@@ -85,8 +93,16 @@ export class Publisher {
     this.#confirms?.close()
   }
 
+  /** Delivers a routed message, or returns a mandatory one that has no recipient. False if a full queue refused it. */
+  send(bytes: Uint8Array, { queues, replyName, isMandatory }: Destination): boolean {
+    const reply = replyName === undefined ? undefined : this.#channel.broker.replies.find(replyName)
+    if (reply) reply(bytes, 0)
+    else if (queues.length === 0 && isMandatory) this.#return(bytes)
+    return this.#enqueue(bytes, queues)
+  }
+
   /** Puts the message into the queues it reaches, and numbers it for the confirm. False if one of them refused it. */
-  deliver(bytes: Uint8Array, queues: readonly Queue[]): boolean {
+  #enqueue(bytes: Uint8Array, queues: readonly Queue[]): boolean {
     const { broker } = this.#channel
     const confirms = this.#confirms
     confirms?.published()
@@ -104,6 +120,13 @@ export class Publisher {
     // Only now: a dead letter could take the place that was found for the message.
     for (const queue of queues) if (!taking.includes(queue)) queue.refuse(bytes)
     return false
+  }
+
+  #findExchange(): void {
+    this.#version = this.#channel.host.version
+    this.#queues = undefined
+    this.#exchange = undefined
+    this.#exchange = this.#open(this.#message.exchange)
   }
 
   #open(name: string): Exchange {
@@ -125,20 +148,19 @@ export class Publisher {
     channel.connection.hasPublished = true
     let { bytes } = message
     if (message.properties & ODD) bytes = this.#checked(bytes)
-    const { routingKey, exchange } = message
-    if (exchange === '' && channel.broker.replies.isReply(routingKey)) this.#reply(bytes, routingKey)
-    else {
-      const queues = this.#route()
-      if (queues.length === 0 && message.isMandatory) this.#return(bytes)
-      if (channel.transaction) channel.transaction.publish(bytes, queues)
-      else this.deliver(bytes, queues)
-    }
+    const { routingKey, exchange, isMandatory } = message
+    const replyName = exchange === '' && channel.broker.replies.isReply(routingKey) ? routingKey : undefined
+    const destination = { queues: replyName === undefined ? this.#route() : [], replyName, isMandatory }
+    if (channel.transaction) channel.transaction.publish(bytes, destination)
+    else this.send(bytes, destination)
     message.done()
   }
 
   #route(): readonly Queue[] {
     const message = this.#message
     const { host } = this.#channel
+    // The exchange may have been deleted or replaced while the connection was paused within this message.
+    if (this.#version !== host.version) this.#findExchange()
     const exchange = this.#exchange!
     if (message.properties & PROPERTY_FLAG.headers) {
       let headers: FieldTable | undefined
@@ -150,17 +172,14 @@ export class Publisher {
       checkRoutes(more)
       return route(host, exchange, message.routingKey, readHeaders, more)
     }
-    if (this.#queues === undefined || this.#version !== host.version) {
-      this.#version = host.version
-      this.#queues = route(host, exchange, message.routingKey, () => message.headers())
-    }
+    this.#queues ??= route(host, exchange, message.routingKey, () => message.headers())
     return this.#queues
   }
 
   /** Properties that the broker looks into. May give the message in another form. */
   #checked(bytes: Uint8Array): Uint8Array {
     const message = this.#message
-    const { connection, replyConsumer } = this.#channel
+    const { broker, connection, replyConsumer } = this.#channel
     const userId = message.text('userId')
     if (userId !== undefined && userId !== connection.userName)
       throw mqError(
@@ -170,20 +189,19 @@ export class Publisher {
     const isReplyTo = message.text('replyTo') === DIRECT_REPLY_TO
     if (isReplyTo && replyConsumer === undefined)
       throw mqError('MQ_PRECONDITION_FAILED', 'fast reply consumer does not exist')
-    const hidesRoutes = message.hasExtraRoutes && message.headers().has('BCC')
+    const headers = message.hasExtraRoutes ? message.headers() : EMPTY_TABLE
+    for (const name of ROUTING_HEADERS)
+      if (headers.has(name) && !Array.isArray(headers.get(name)))
+        broker.strictness.violated(
+          'CC type',
+          `invalid message: header '${name}' must be an array of routing keys`,
+        )
+    const hidesRoutes = headers.has('BCC')
     if (!isReplyTo && !hidesRoutes) return bytes
     return rewrittenMessage(bytes, 0, message, {
       ...(hidesRoutes && { headers: new Map([['BCC', undefined]]) }),
       ...(isReplyTo && { replyTo: replyConsumer!.name }),
     })
-  }
-
-  /** Straight to the channel that asked; nobody keeps a reply. */
-  #reply(bytes: Uint8Array, name: string): void {
-    const take = this.#channel.broker.replies.find(name)
-    if (take) take(bytes, 0)
-    else if (this.#message.isMandatory) this.#return(bytes)
-    this.deliver(bytes, [])
   }
 
   #return(bytes: Uint8Array): void {

@@ -7,14 +7,16 @@ import { DIRECT_REPLY_TO } from '../topology/direct-replies.ts'
 import type { FieldTable } from '../wire/field-table.ts'
 import type { Channel } from './channel.ts'
 import { checkSame, checkSameArguments } from './equivalence.ts'
-import { checkNotDefault, findExchange } from './exchange-methods.ts'
+import { checkNotDefault, exchangeName, findExchange } from './exchange-methods.ts'
 import type { MethodHandlers } from './method-handlers.ts'
+import { checkNewQueue, checkRedeclaredQueue } from './rabbitmq-rules.ts'
 
 export const queueMethods: MethodHandlers = {
   'queue.declare'(channel, fields) {
     const { passive, noWait, arguments: args } = fields
-    const isNameless = fields.queue === ''
-    const name = nameOf(channel, fields.queue, passive)
+    const given = queueName(channel, fields.queue)
+    const isNameless = given === ''
+    const name = nameOf(channel, given, passive)
     const declaration = {
       name,
       isDurable: fields.durable,
@@ -33,15 +35,24 @@ export const queueMethods: MethodHandlers = {
         consumerCount: queue.consumers.size,
       })
     }
-    channel.afterLog(() => {
+    channel.afterDispatch(name, () => {
       const present = channel.host.queues.get(name)
+      if (name.startsWith(DIRECT_REPLY_TO)) {
+        declareReplyQueue(channel, name, noWait)
+        return
+      }
       if (passive) {
-        if (name.startsWith(DIRECT_REPLY_TO)) declareReplyQueue(channel, name)
-        else reply()
+        if (noWait && present === undefined)
+          channel.broker.strictness.violated(
+            'passive no-wait',
+            `no queue '${name}' in vhost '${channel.host.name}'`,
+            'MQ_NOT_FOUND',
+          )
+        reply()
         return
       }
       if (present) {
-        checkOwner(channel, present)
+        checkOwner(channel, present, declaration.isExclusive)
         channel.connection.demand('configure', name, 'queue')
         checkEquivalence(channel, present, declaration)
         reply()
@@ -70,8 +81,9 @@ export const queueMethods: MethodHandlers = {
   },
   'queue.unbind'(channel, { queue: given, exchange, routingKey, arguments: args }) {
     channel.afterLog(() => {
-      const name = given === '' ? lastName(channel) : given
-      const isThere = channel.host.queues.has(name) && channel.host.exchanges.has(exchange)
+      const name = given === '' ? lastName(channel) : queueName(channel, given)
+      const isThere =
+        channel.host.queues.has(name) && channel.host.exchanges.has(exchangeName(channel, exchange))
       // What is not there is not bound either.
       const binding = isThere ? bindingOf(channel, given, exchange, routingKey, args) : undefined
       channel.change(
@@ -81,7 +93,7 @@ export const queueMethods: MethodHandlers = {
     })
   },
   'queue.purge'(channel, { queue: given, noWait }) {
-    channel.afterLog(() => {
+    channel.afterDispatch(given, () => {
       const queue = findQueue(channel, given)
       channel.connection.demand('read', queue.name, 'queue')
       let messageCount = 0
@@ -98,8 +110,8 @@ export const queueMethods: MethodHandlers = {
     })
   },
   'queue.delete'(channel, { queue: given, ifUnused, ifEmpty, noWait }) {
-    channel.afterLog(() => {
-      const name = given === '' ? lastName(channel) : given
+    const name = given === '' ? lastName(channel) : queueName(channel, given)
+    channel.afterDispatch(name, () => {
       const queue = channel.host.queues.get(name)
       const reply = (messageCount: number): void => {
         if (!noWait) channel.reply('queue.delete-ok', { messageCount })
@@ -132,11 +144,15 @@ export function findQueue(channel: Channel, given: string): Queue {
   return queue
 }
 
-/** A passive declaration asks whether the one who waits for a reply is still there. */
-function declareReplyQueue(channel: Channel, name: string): void {
+/** Declaring a direct reply pseudo-queue, passively or not, creates nothing: it checks that the requester still consumes. */
+function declareReplyQueue(channel: Channel, name: string, noWait: boolean): void {
   if (name !== DIRECT_REPLY_TO && channel.broker.replies.find(name) === undefined)
     throw mqError('MQ_NOT_FOUND', `no queue '${name}' in vhost '${channel.host.name}'`)
-  channel.reply('queue.declare-ok', { queue: name, messageCount: 0, consumerCount: 1 })
+  if (!noWait) channel.reply('queue.declare-ok', { queue: name, messageCount: 0, consumerCount: 1 })
+}
+
+function queueName({ broker, host }: Channel, given: string): string {
+  return broker.strictness.resolveName(given, host.queues)
 }
 
 function nameOf(channel: Channel, given: string, passive: boolean): string {
@@ -149,8 +165,9 @@ function lastName(channel: Channel): string {
   return channel.lastQueue
 }
 
-function checkOwner(channel: Channel, queue: Queue): void {
-  if (queue.isExclusive && queue.owner !== channel.connection)
+/** `isExclusive`: the flag of a redeclaration, which must match the queue's. */
+function checkOwner(channel: Channel, queue: Queue, isExclusive = queue.isExclusive): void {
+  if (isExclusive !== queue.isExclusive || (queue.isExclusive && queue.owner !== channel.connection))
     throw mqError(
       'MQ_RESOURCE_LOCKED',
       `cannot obtain exclusive access to locked queue '${queue.name}' in vhost '${channel.host.name}'. ` +
@@ -164,7 +181,8 @@ function checkNew(channel: Channel, declaration: QueueDeclaration, isNameless: b
     throw mqError('MQ_ACCESS_REFUSED', `queue name '${name}' contains reserved prefix 'amq.*'`)
   channel.connection.demand('configure', name, 'queue')
   channel.checkRoom()
-  const { deadLetterExchange } = readQueueSettings(declaration)
+  const { deadLetterExchange, type } = readQueueSettings(declaration)
+  checkNewQueue(channel.broker.strictness, declaration, type, isNameless)
   if (deadLetterExchange === undefined) return
   channel.connection.demand('read', name, 'queue')
   channel.connection.demand('write', deadLetterExchange, 'exchange')
@@ -172,11 +190,23 @@ function checkNew(channel: Channel, declaration: QueueDeclaration, isNameless: b
 
 function checkEquivalence(channel: Channel, present: Queue, wanted: QueueDeclaration): void {
   const what = `queue '${present.name}' in vhost '${channel.host.name}'`
-  checkSame('durable', what, wanted.isDurable, present.isDurable)
-  checkSame('exclusive', what, wanted.isExclusive, present.isExclusive)
+  const { strictness } = channel.broker
+  if (present.name.startsWith('amq.'))
+    strictness.violated(
+      'reserved queue name',
+      `queue name '${present.name}' contains reserved prefix 'amq.*'; declare it passively`,
+      'MQ_ACCESS_REFUSED',
+    )
+  // An exclusive queue is transient, whichever flag it was declared with.
+  if (!present.isExclusive) checkSame('durable', what, wanted.isDurable, present.isDurable)
   checkSame('auto_delete', what, wanted.isAutoDelete, present.isAutoDelete)
   const names = QUEUE_ARGUMENTS.map(({ name }) => name)
-  checkSameArguments(names, what, wanted.args, present.args)
+  checkSameArguments(names, what, withDefaultType(wanted.args), withDefaultType(present.args))
+  checkRedeclaredQueue(strictness, present, wanted.args)
+}
+
+function withDefaultType(args: FieldTable): FieldTable {
+  return new Map([['x-queue-type', 'classic'], ...args])
 }
 
 function bindingOf(
@@ -193,10 +223,11 @@ function bindingOf(
 function ends(
   channel: Channel,
   given: string,
-  exchange: string,
+  givenExchange: string,
   routingKey: string,
 ): { readonly queue: Queue; readonly source: ReturnType<typeof findExchange>; readonly key: string } {
-  const queue = findQueue(channel, given)
+  const queue = findQueue(channel, queueName(channel, given))
+  const exchange = exchangeName(channel, givenExchange)
   checkNotDefault(exchange)
   channel.connection.demand('write', queue.name, 'queue')
   channel.connection.demand('read', exchange, 'exchange')

@@ -1,8 +1,8 @@
 import { mqError } from '../errors.ts'
 import { messageBytes } from '../message.ts'
-import type { Queue } from '../queue/queue.ts'
 import type { Changed } from '../topology/topology-changes.ts'
 import type { Channel } from './channel.ts'
+import type { Destination } from './publisher.ts'
 import type { SettleDelivery } from './unacked.ts'
 
 /** What a message or a settled delivery takes in the log, beside the message. */
@@ -11,7 +11,7 @@ const OVERHEAD_BYTES = 64
 /** What a client publishes and settles on a channel until it commits: then all of it happens, or nothing. */
 export class Transaction {
   readonly #channel: Channel
-  #messages: { readonly bytes: Uint8Array; readonly queues: readonly Queue[] }[] = []
+  #messages: { readonly bytes: Uint8Array; readonly destination: Destination }[] = []
   /** What becomes of deliveries, by their tags. */
   #settled = new Map<number, SettleDelivery>()
   /** All that wait up to this tag are among them. */
@@ -22,10 +22,15 @@ export class Transaction {
     this.#channel = channel
   }
 
-  publish(message: Uint8Array, queues: readonly Queue[]): void {
+  publish(message: Uint8Array, destination: Destination): void {
     const bytes = message.slice(0, messageBytes(message, 0))
-    this.#messages.push({ bytes, queues })
-    this.#grow(bytes.length + OVERHEAD_BYTES * (1 + queues.length))
+    this.#messages.push({ bytes, destination })
+    this.#grow(bytes.length + OVERHEAD_BYTES * (1 + destination.queues.length))
+  }
+
+  /** Whether the delivery is unacknowledged, also within this transaction. */
+  isUnacked(tag: number): boolean {
+    return this.#channel.unacked.isUnacked(tag) && !this.#settled.has(tag)
   }
 
   /** As that of `Unacked`, with the commit. A wrong tag shows now, not when half of the commit is done. */
@@ -50,9 +55,9 @@ export class Transaction {
     broker.journal.atomically(
       bytes,
       () => {
-        for (const message of messages) {
-          const queues = message.queues.filter((queue) => !queue.isDeleted)
-          if (!publisher.deliver(message.bytes, queues)) refused++
+        for (const { bytes: message, destination } of messages) {
+          const queues = destination.queues.filter((queue) => !queue.isDeleted)
+          if (!publisher.send(message, { ...destination, queues })) refused++
         }
         for (const [tag, settle] of settled) unacked.settle(tag, settle)
       },

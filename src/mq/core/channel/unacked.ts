@@ -69,11 +69,14 @@ export class Unacked {
     return this.#next++
   }
 
+  isUnacked(tag: number): boolean {
+    return this.#slotOf(tag) >= 0
+  }
+
   /** Settles one delivery; false if there is none with that tag. */
   settle(tag: number, settled: SettleDelivery): boolean {
-    const place = this.#placeOf(tag)
-    const slot = this.#slot(place)
-    if (place === this.#tail || this.#tags[slot] !== tag || this.#queues[slot] === undefined) return false
+    const slot = this.#slotOf(tag)
+    if (slot < 0) return false
     this.#settle(slot, settled)
     this.#forgetSettled()
     return true
@@ -112,6 +115,13 @@ export class Unacked {
 
   #slot(place: number): number {
     return place & (this.#queues.length - 1)
+  }
+
+  /** Slot of an unacknowledged delivery, or -1. */
+  #slotOf(tag: number): number {
+    const place = this.#placeOf(tag)
+    const slot = this.#slot(place)
+    return place === this.#tail || this.#tags[slot] !== tag || this.#queues[slot] === undefined ? -1 : slot
   }
 
   /** The first place with this tag or a higher one; the tail if there is none. */

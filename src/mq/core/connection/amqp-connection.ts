@@ -14,6 +14,7 @@ import { Handshake } from './handshake.ts'
 import type { Holder } from './holdings.ts'
 
 const CHANNEL_OPEN = (20 << 16) | 10
+const CHANNEL_CLOSE_OK = (20 << 16) | 41
 const HEARTBEAT: Uint8Array = Uint8Array.of(FRAME_TYPE.HEARTBEAT, 0, 0, 0, 0, 0, 0, FRAME_END)
 
 /** One client of the broker: the handshake, then frames for its channels. */
@@ -25,10 +26,12 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
   hasPublished = false
   readonly #handshake: Handshake
   readonly #channels = new Map<number, Channel>()
+  /** Closed channels on which the client has yet to answer the broker's `channel.close`. */
+  readonly #awaitingCloseOk = new Set<number>()
   #isOver = false
   #holds = 0
   /** Ends the hold of a publisher that waits. */
-  #resume: () => void = () => undefined
+  #resume: (() => void) | undefined
   #isBlocked = false
   /** Class and method that an error names. */
   #method = 0
@@ -85,7 +88,12 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
   batchEnd(): void {
     if (!this.hasPublished) return
     this.hasPublished = false
-    if (!this.broker.isOverloaded) return
+    if (this.broker.isOverloaded) this.pausePublishing()
+  }
+
+  /** Stops reading from the client until the broker accepts messages again. */
+  pausePublishing(): void {
+    if (this.#resume !== undefined) return
     this.#resume = this.hold()
     this.broker.holdPublisher(this)
   }
@@ -100,7 +108,9 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
   released(): void {
     if (this.#isBlocked && !this.#isOver) this.#send('connection.unblocked', {})
     this.#isBlocked = false
-    this.#resume()
+    const resume = this.#resume
+    this.#resume = undefined
+    resume?.()
   }
 
   /** Something is wrong with what the client sent: tells it, and closes. Throws what is a bug of ours. */
@@ -169,7 +179,9 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
     )
   }
 
-  channelClosed(channel: Channel): void {
+  /** `hasCrossed`: both sides sent `channel.close`, so each answers the other's with `channel.close-ok`. */
+  channelClosed(channel: Channel, hasCrossed = false): void {
+    if (hasCrossed) this.#awaitingCloseOk.add(channel.number)
     channel.close()
     if (this.#channels.delete(channel.number)) this.broker.opened.change(this, -1)
   }
@@ -193,6 +205,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
   #control(type: number, bytes: Uint8Array, start: number, end: number): void {
     if (type !== FRAME_TYPE.METHOD) throw mqError('MQ_UNEXPECTED_FRAME', 'a message on channel 0')
     this.#method = methodKeyAt(bytes, start)
+    this.#handshake.checkFrameSize(end - start)
     const method = readMethod(bytes, start, end)
     if (method.name === 'connection.close') this.#close()
     else if (!this.#handshake.isDone) this.#handshake.take(method)
@@ -204,6 +217,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
   #openChannel(type: number, number: number, bytes: Uint8Array, start: number): void {
     const { isDone, maxChannels } = this.#handshake
     this.#method = type === FRAME_TYPE.METHOD ? methodKeyAt(bytes, start) : 0
+    if (this.#awaitingCloseOk.delete(number) && this.#method === CHANNEL_CLOSE_OK) return
     if (!isDone || this.#method !== CHANNEL_OPEN)
       throw mqError('MQ_CHANNEL_ERROR', `expected 'channel.open' on channel ${number}`)
     if (number > maxChannels || this.#channels.size >= maxChannels)

@@ -32,13 +32,19 @@ const AMQPLAIN: Mechanism = {
   },
 }
 
+/** Equivalent to PLAIN with the default credentials, as in RabbitMQ 4: it fails once `guest` is removed or has another password. */
+const ANONYMOUS: Mechanism = {
+  name: 'ANONYMOUS',
+  authenticate: (users, _response, { isLoopback }) => users.byPassword('guest', 'guest', isLoopback),
+}
+
 const EXTERNAL: Mechanism = {
   name: 'EXTERNAL',
   authenticate: (users, _response, { certificateName }) =>
     certificateName === undefined ? undefined : users.byCertificate(certificateName),
 }
 
-const MECHANISMS: readonly Mechanism[] = [PLAIN, AMQPLAIN, EXTERNAL]
+const MECHANISMS: readonly Mechanism[] = [PLAIN, AMQPLAIN, EXTERNAL, ANONYMOUS]
 
 /** What is offered: a certificate only to those who showed one. */
 export function mechanismsFor(peer: Peer): string {

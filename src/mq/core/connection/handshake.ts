@@ -3,7 +3,7 @@ import { mqError } from '../errors.ts'
 import type { VirtualHost } from '../topology/virtual-host.ts'
 import type { User } from '../users.ts'
 import type { FieldTable } from '../wire/field-table.ts'
-import { FRAME_BYTES_MAX, FRAME_BYTES_MIN, PROTOCOL_HEADER } from '../wire/frame.ts'
+import { FRAME_BYTES_MAX, FRAME_BYTES_MIN, FRAME_HEAD_BYTES, PROTOCOL_HEADER } from '../wire/frame.ts'
 import { writeMethod } from '../wire/method-codec.ts'
 import type { AnyMethod, MethodFields, MethodName } from '../wire/methods.ts'
 import { authenticate, mechanismsFor } from './authentication.ts'
@@ -11,6 +11,8 @@ import type { ClientLink } from './client-link.ts'
 import { serverProperties } from './server-properties.ts'
 
 const utf8 = new TextEncoder()
+/** Smallest `frame_max` that RabbitMQ 4.2 accepts; the specification allows 4096. */
+const RABBITMQ_FRAME_BYTES_MIN = 8192
 
 /** What a client has to send next (§2.2.4). */
 type Stage = 'header' | 'start-ok' | 'tune-ok' | 'open' | 'done'
@@ -66,6 +68,16 @@ export class Handshake {
     })
   }
 
+  /** Checks the size of a frame that arrives before `frame_max` is negotiated. */
+  checkFrameSize(bytes: number): void {
+    if (this.#stage === 'start-ok' && bytes > RABBITMQ_FRAME_BYTES_MIN + FRAME_HEAD_BYTES + 1)
+      this.#broker.strictness.violated(
+        'handshake frame size',
+        `a frame of ${bytes} bytes exceeds the limit of ${RABBITMQ_FRAME_BYTES_MIN} before connection.tune; send fewer client properties`,
+        'MQ_FRAME_ERROR',
+      )
+  }
+
   /** Takes a method; one that is not due is refused. */
   take({ name, fields }: AnyMethod): void {
     if (name !== `connection.${this.#stage}`)
@@ -88,6 +100,19 @@ export class Handshake {
   #tune({ channelMax, frameMax, heartbeat }: MethodFields<'connection.tune-ok'>): void {
     checkAgreed('channel_max', channelMax, 0, this.maxChannels)
     checkAgreed('frame_max', frameMax, FRAME_BYTES_MIN, FRAME_BYTES_MAX)
+    const { strictness } = this.#broker
+    if (channelMax === 0)
+      strictness.violated(
+        'channel_max',
+        `negotiated channel_max = 0 (no limit) is higher than the maximum allowed value (${this.maxChannels})`,
+        'MQ_NOT_ALLOWED',
+      )
+    if (frameMax < RABBITMQ_FRAME_BYTES_MIN)
+      strictness.violated(
+        'frame_max',
+        `negotiated frame_max = ${frameMax} is outside the allowed range (${RABBITMQ_FRAME_BYTES_MIN} to ${FRAME_BYTES_MAX})`,
+        'MQ_NOT_ALLOWED',
+      )
     if (channelMax > 0) this.maxChannels = channelMax
     if (frameMax > 0) this.frameBytesMax = frameMax
     this.heartbeatSeconds = heartbeat

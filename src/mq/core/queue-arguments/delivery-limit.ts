@@ -1,10 +1,11 @@
 import { type QueueArgument, wholeNumber } from './queue-argument.ts'
 
-/** How often a message may come back; after that it is dead-lettered as `delivery_limit`. */
+/** How often a message may come back; after that it is dead-lettered as `delivery_limit`. Negative: no limit. */
 export const deliveryLimit: QueueArgument = {
   name: 'x-delivery-limit',
   read(value, settings) {
-    settings.deliveryLimit = wholeNumber(this.name, value, 0, Number.MAX_SAFE_INTEGER)
+    const limit = wholeNumber(this.name, value, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
+    if (limit >= 0) settings.deliveryLimit = limit
     settings.countsReturns = true
   },
 }

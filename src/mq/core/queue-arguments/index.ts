@@ -14,7 +14,7 @@ import { queueMode } from './queue-mode.ts'
 import { queueType } from './queue-type.ts'
 import { singleActiveConsumer } from './single-active-consumer.ts'
 
-/** Every argument that a queue understands; others are kept and compared, and change nothing. */
+/** Every argument that a queue understands; others are stored and have no effect. */
 export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   messageTtl,
   expires,

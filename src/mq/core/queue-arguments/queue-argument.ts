@@ -89,5 +89,5 @@ export function shortText(name: string, value: FieldValue): string {
 
 const SHORT_STRING_BYTES_MAX = 255
 
-/** About 49 days: what RabbitMQ takes, too. */
-export const DURATION_MS_MAX = 0xffff_ffff
+/** Longest TTL of a message or a queue: ten years, as in RabbitMQ. */
+export const DURATION_MS_MAX = 315_360_000_000

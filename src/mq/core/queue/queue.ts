@@ -77,6 +77,16 @@ export class Queue implements QueueDeclaration {
     return this.levels.ready
   }
 
+  /** Whether messages beyond its length limit are still to be dropped. */
+  get isOverLimit(): boolean {
+    return !this.settings.refusesExcess && this.room.isExceeded
+  }
+
+  /** Calls `ready` once the next message is in memory. The queue must not be empty. */
+  whenHeadLoaded(ready: () => void): void {
+    this.levels.backlogs[this.levels.highest]!.whenLoaded(ready)
+  }
+
   /** Whether it has no room for the message at `start`, and those that publish are to notice. */
   refuses(message: Uint8Array, start: number): boolean {
     return this.settings.refusesExcess && !this.room.hasPlaceFor(message, start)
@@ -139,7 +149,7 @@ export class Queue implements QueueDeclaration {
       // Nobody else may come for the message behind it.
       this.#setAlarm()
     } else if (this.messageCount === 0 || this.isDeleted) use(0, undefined)
-    else this.levels.backlogs[this.levels.highest]!.whenLoaded(() => this.get(use))
+    else this.whenHeadLoaded(() => this.get(use))
     this.levels.lookAway()
   }
 

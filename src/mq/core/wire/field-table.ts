@@ -40,10 +40,20 @@ export function readTable(reader: ByteReader, depth = 0): FieldTable {
   const table = new Map<string, FieldValue>()
   while (inner.remaining > 0) {
     const name = inner.utf8(inner.uint8())
-    table.set(name, readValue(inner, depth))
+    const type = String.fromCharCode(inner.uint8())
+    table.set(name, readValue(inner, type, depth))
+    if (type === 'f' || type === 'd' || type === 'D')
+      floatFields.set(table, (floatFields.get(table) ?? new Set<string>()).add(name))
   }
   return table
 }
+
+/** Whether `readTable` read this field from a float, double or decimal, which a whole `number` does not show. */
+export function isFloatField(table: FieldTable, name: string): boolean {
+  return floatFields.get(table)?.has(name) === true
+}
+
+const floatFields = new WeakMap<FieldTable, Set<string>>()
 
 export function writeTable(writer: ByteWriter, table: FieldTable): void {
   const at = writer.length
@@ -83,8 +93,7 @@ function isSameTable(a: FieldTable, b: FieldTable): boolean {
 }
 
 /** The letters are those of RabbitMQ, which all clients use; the specification's own differ for a few. */
-function readValue(reader: ByteReader, depth: number): FieldValue {
-  const type = String.fromCharCode(reader.uint8())
+function readValue(reader: ByteReader, type: string, depth: number): FieldValue {
   switch (type) {
     case 'S':
       return readText(reader)
@@ -145,7 +154,7 @@ function readArray(reader: ByteReader, depth: number): readonly FieldValue[] {
   checkDepth(depth)
   const inner = new ByteReader(reader.bytes(reader.uint32()))
   const values: FieldValue[] = []
-  while (inner.remaining > 0) values.push(readValue(inner, depth))
+  while (inner.remaining > 0) values.push(readValue(inner, String.fromCharCode(inner.uint8()), depth))
   return values
 }
 

@@ -1,0 +1,80 @@
+import type { FenbuError, Timer, World } from '../../base/index.ts'
+
+/** Poll interval while disk space is low, in ms. */
+const POLL_MS = 1_000
+/** Free space is measured again after the broker has written this fraction of the reserve. */
+const POLL_AFTER_RESERVE_SHARE = 1 / 128
+/** Hysteresis: a shortage ends when this fraction of the reserve is free in addition. */
+const RESUME_RESERVE_SHARE = 1 / 16
+
+export interface DiskMonitorSetup {
+  readonly world: Pick<World, 'files' | 'timers'>
+  readonly folder: string
+  /** Free bytes that the broker must leave to the other users of the log. */
+  readonly reserveBytes: number
+  /** Bytes that the broker has accepted and may still write, to the log, a page file or a snapshot. */
+  pendingBytes(): number
+  /** Called after each measurement, with a description while space is low. */
+  measured(shortage: string | undefined): void
+  failed(error: FenbuError): void
+}
+
+/**
+ * Watches free disk space for the broker. The log protects its reserve only from its own records, and most of a backlog
+ * is in page files. The broker's records cannot simply be refused either: consumers free space by logging acknowledgements.
+ */
+export class DiskMonitor {
+  readonly #setup: DiskMonitorSetup
+  #freeBytes = Number.POSITIVE_INFINITY
+  /** Since the last measurement began. */
+  #writtenBytes = 0
+  #polling: Promise<void> | undefined
+  #timer: Timer | undefined
+  #isLow = false
+  #isClosed = false
+
+  constructor(setup: DiskMonitorSetup) {
+    this.#setup = setup
+  }
+
+  /** Whether only the reserve was left at the last measurement. */
+  get isAtReserve(): boolean {
+    return this.#freeBytes < this.#setup.reserveBytes
+  }
+
+  wrote(bytes: number): void {
+    this.#writtenBytes += bytes
+    if (this.#writtenBytes >= this.#setup.reserveBytes * POLL_AFTER_RESERVE_SHARE) void this.poll()
+  }
+
+  /** Measures free space now. Never rejects. */
+  poll(): Promise<void> {
+    if (this.#isClosed) return Promise.resolve()
+    this.#polling ??= this.#measure()
+      .catch(this.#setup.failed)
+      .finally(() => {
+        this.#polling = undefined
+      })
+    return this.#polling
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#timer?.cancel()
+    await this.#polling
+  }
+
+  async #measure(): Promise<void> {
+    const { world, folder, reserveBytes, pendingBytes, measured } = this.#setup
+    this.#timer?.cancel()
+    this.#writtenBytes = 0
+    this.#freeBytes = await world.files.freeBytes(folder)
+    if (this.#isClosed) return
+    const marginBytes = this.#isLow ? Math.ceil(reserveBytes * RESUME_RESERVE_SHARE) : 0
+    const neededBytes = reserveBytes + marginBytes + pendingBytes()
+    this.#isLow = this.#freeBytes < neededBytes
+    if (!this.#isLow) return measured(undefined)
+    this.#timer = world.timers.after(POLL_MS, () => void this.poll())
+    measured(`${world.files.fullPath(folder)} has ${this.#freeBytes} bytes free and needs ${neededBytes}`)
+  }
+}
