@@ -21,7 +21,7 @@ const HELP = `npm run bench -- NAME [options]
 NAME           ${NAMES.join(', ')}
 --json         the figures in one line of JSON, the last of stdout
 --quick        a short run, to see that it works; its figures mean little
---write FILE   puts the figures into a page, such as docs/benchmarks.md; not with --quick
+--write FILE   puts the figures into a page, such as docs/reference/benchmarks.md; not with --quick
 --help         this text, with NAME also what is particular to that bench`
 
 const log = (line) => console.error(line)

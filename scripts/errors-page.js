@@ -1,9 +1,9 @@
-// Writes docs/errors.md from the tables of errors in the code.
+// Writes docs/reference/errors.md from the tables of errors in the code.
 import { writeFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { globSync } from './glob.js'
 
-const PAGE = 'docs/errors.md'
+const PAGE = 'docs/reference/errors.md'
 
 export async function errorsPage() {
   const tables = []

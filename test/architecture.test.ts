@@ -3,9 +3,9 @@ import { dirname, join, relative } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 /**
- * Who may import whom: an area on the left may import the doors (`index.ts`) of those on the right, itself, and
- * `OPEN`. What is not listed fails, siblings too. A feature's parts are areas of their own (`rpc/core`); what client
- * and server of a feature share beside its core lies in the feature's own folder.
+ * Allowed imports. An area on the left may import its own files, `OPEN`, and the entry files (`index.ts`, `internal.ts`) of
+ * the areas on the right. A feature's parts (`rpc/core`) are areas of their own; they may also import the other files of
+ * their feature.
  */
 const LAYERS: Readonly<Record<string, readonly string[]>> = {
   base: [],
@@ -119,7 +119,7 @@ const OPEN = ['base', 'bytes']
 /** Only by `await import()`: what most processes never load. */
 const LAZY: Readonly<Record<string, readonly string[]>> = { app: ['server'] }
 
-/** Imports every public door, and those of the areas whose errors it explains. */
+/** Imports every public entry point, and those of the areas whose errors it explains. */
 const OUTERMOST = 'cli'
 
 /** Packages beside Node's own that an area may import; all others are an engine's, and lazy. */
@@ -135,8 +135,8 @@ interface Import {
   readonly lazy: boolean
 }
 
-describe('who imports whom', () => {
-  it.each(filesBelow('src', '.ts'))('%s imports only what its area may, through doors', (file) => {
+describe('imports', () => {
+  it.each(filesBelow('src', '.ts'))('%s imports only what its area may, through entry files', (file) => {
     expect(importsOf(file).flatMap((found) => objections(file, found))).toEqual([])
   })
 
@@ -147,7 +147,7 @@ describe('who imports whom', () => {
     expect(inside.filter(({ target }) => target.startsWith('.'))).toEqual([])
   })
 
-  it('has no circle', () => {
+  it('have no cycle', () => {
     const visit = (area: string, path: readonly string[]): void => {
       expect(path).not.toContain(area)
       for (const next of [...(LAYERS[area] ?? []), ...(OPEN.includes(area) ? [] : OPEN)])
@@ -156,7 +156,7 @@ describe('who imports whom', () => {
     for (const area of Object.keys(LAYERS)) visit(area, [])
   })
 
-  it('lists every area there is', () => {
+  it('are listed for every area', () => {
     const areas = new Set(filesBelow('src', '.ts').map(areaOf))
     areas.delete(OUTERMOST)
     areas.delete('web.d.ts')
@@ -173,7 +173,7 @@ describe('what runs in virtual time', () => {
     ...['connection', 'dial', 'inbox', 'linger', 'outbox', 'watchdog'].map((name) => `src/host/${name}.ts`),
   ]
 
-  it.each(files)('%s takes time and chance from its world', (file) => {
+  it.each(files)('%s takes time and randomness from its world', (file) => {
     const source = readFileSync(file, 'utf8').replaceAll(/^\s*(?:\/\/|\/?\*).*$/gm, '')
     expect(source).not.toMatch(/\bperformance\.|\bDate\.now|\bset(?:Timeout|Interval)\(|\bMath\.random/)
   })
@@ -201,7 +201,8 @@ function objections(file: string, { target, lazy }: Import): string[] {
   if (to === from || to === featureOf(from)) return []
   const allowed = from === OUTERMOST || [...(LAYERS[from] ?? []), ...OPEN].includes(to)
   if (!allowed && !(lazy && LAZY[from]?.includes(to))) return [`${from} may not import ${to} (${target})`]
-  return path === doorOf(to) ? [] : [`${target} is inside ${to}; its door is ${doorOf(to)}`]
+  const entries = entryFilesOf(to)
+  return entries.includes(path) ? [] : [`${target} is inside ${to}; import ${entries.join(' or ')}`]
 }
 
 function packageObjections(file: string, from: string, target: string, lazy: boolean): string[] {
@@ -229,8 +230,8 @@ function featureOf(area: string): string | undefined {
   return area.includes('/') ? area.split('/')[0] : undefined
 }
 
-function doorOf(area: string): string {
-  return area === 'index.ts' ? 'src/index.ts' : `src/${area}/index.ts`
+function entryFilesOf(area: string): string[] {
+  return area === 'index.ts' ? ['src/index.ts'] : [`src/${area}/index.ts`, `src/${area}/internal.ts`]
 }
 
 function isPure(file: string): boolean {

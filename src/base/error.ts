@@ -4,7 +4,7 @@
  */
 export type Outcome = 'not-executed' | 'executed' | 'unknown'
 
-/** One row of an area's table of errors; `docs/errors.md` lists the same rows. */
+/** One row of an area's table of errors; `docs/reference/errors.md` lists the same rows. */
 export interface ErrorSpec {
   /** The outcome unless the thrower knows better. */
   readonly outcome: Outcome

@@ -1,4 +1,6 @@
 export { AssertionError, assert, assertCounter, unreachable } from './assert.ts'
+export { onAbort, sleep, TIMER_MS_MAX, withTimeout } from './async.ts'
+export { backoffMs } from './backoff.ts'
 export type { Brand } from './brand.ts'
 export {
   type ErrorDetails,

@@ -8,7 +8,7 @@ const LOOK_MS = 1_000
 
 /**
  * Keeps V8 from collecting a small heap as a whole for every few MiB of buffers that pass through. A server keeps its data
- * outside of the heap, and stood still for that several times a second (docs/adr/0139-snapshots-keep-step-with-the-log.md).
+ * outside of the heap, and stood still for that several times a second (docs/internals/adr/0139-snapshots-keep-step-with-the-log.md).
  * It holds for the whole process, so it is for the command, which has one to itself. A value that Node was started with stays.
  */
 export function giveCollectorRoom(): void {

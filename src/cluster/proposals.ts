@@ -119,7 +119,7 @@ export class Proposals {
 
   /**
    * As `askHere`, for another member. That one sees its entry applied and answers its client then: to be told as well can wait
-   * for the next tick, when one write tells of many (docs/adr/0140-fewer-wake-ups-for-a-write.md).
+   * for the next tick, when one write tells of many (docs/internals/adr/0140-fewer-wake-ups-for-a-write.md).
    */
   askForPeer(request: LeaderRequest, ended: ProposalListener): void {
     this.askHere(request, (end) => {

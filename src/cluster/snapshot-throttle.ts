@@ -10,7 +10,7 @@ const SLICE_BYTES_MIN = 16 * 1024
 
 /**
  * Writes a snapshot as fast as the log grows, and otherwise a slice now and then. Nobody waits for it, and at full speed it
- * takes a core and the disk from those who do wait (docs/adr/0139-snapshots-keep-step-with-the-log.md).
+ * takes a core and the disk from those who do wait (docs/internals/adr/0139-snapshots-keep-step-with-the-log.md).
  */
 export class SnapshotThrottle {
   readonly #timers: Timers

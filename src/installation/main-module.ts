@@ -5,7 +5,7 @@ export type Main = 'host/disk/disk-thread-main' | 'server/embedded-server-main' 
 
 /**
  * Where it is. The published package has it joined with all that it imports: Node takes half a millisecond for each
- * module that it loads, and a server has more than 150 (`scripts/join.js`, docs/adr/0050-joined-modules.md). Threads run
+ * module that it loads, and a server has more than 150 (`scripts/join.js`, docs/internals/adr/0050-joined-modules.md). Threads run
  * compiled code, also when this file is loaded as TypeScript: Node 20 cannot.
  */
 export function mainModule(main: Main): URL {

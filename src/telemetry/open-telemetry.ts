@@ -3,7 +3,7 @@ import type { Histogram, Tracer } from '@opentelemetry/api'
 
 type Api = typeof import('@opentelemetry/api')
 
-/** The semantic conventions that names and meanings follow: docs/observability.md. */
+/** The semantic conventions that names and meanings follow: docs/operating/monitoring.md. */
 const SCHEMA_URL = 'https://opentelemetry.io/schemas/1.44.0'
 const SCOPE = 'fenbu'
 const PACKAGE = '@opentelemetry/api'

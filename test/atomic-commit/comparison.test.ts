@@ -7,7 +7,7 @@ const UPDATE = process.env['FENBU_UPDATE_TRACES'] === '1'
 
 /** The words of each page; the figures are the same. */
 const PAGES = {
-  'docs/atomic-commit.md': {
+  'docs/concepts/atomic-commit.md': {
     columns: [
       '',
       'messages',
@@ -18,7 +18,7 @@ const PAGES = {
     ],
     rows: ['two phases', 'three phases, time-out', 'three phases, survivors', 'three phases, quorum'],
   },
-  'docs/atomic-commit.zh-CN.md': {
+  'docs/zh-CN/concepts/atomic-commit.md': {
     columns: [
       '',
       '消息数',

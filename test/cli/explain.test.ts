@@ -7,7 +7,7 @@ import { explain } from '../../src/cli/explain.ts'
 const OF_NO_COMMAND = /^(HISTORY|COMMIT)_/
 
 it('says what to do about every error that a command may meet', async () => {
-  const listed = [...readFileSync('docs/errors.md', 'utf8').matchAll(/^\| `([A-Z_0-9]+)` \|/gm)]
+  const listed = [...readFileSync('docs/reference/errors.md', 'utf8').matchAll(/^\| `([A-Z_0-9]+)` \|/gm)]
   const codes = listed.map(([, code = '']) => code).filter((code) => !OF_NO_COMMAND.test(code))
   expect(codes.length).toBeGreaterThan(200)
   const told = await Promise.all(codes.map((code) => explain(new FenbuError(code, 'unknown', 'why'))))

@@ -11,9 +11,9 @@ interface Manifest {
 const examples = readdirSync('examples').map((name) => `examples/${name}`)
 
 it.each(['.', 'bench', 'test/interop', ...examples])(
-  'docs/dependencies.md says why each package is there that %s needs',
+  'docs/internals/dependencies.md says why each package is there that %s needs',
   (folder) => {
-    const page = readFileSync('docs/dependencies.md', 'utf8')
+    const page = readFileSync('docs/internals/dependencies.md', 'utf8')
     const manifest = JSON.parse(readFileSync(`${folder}/package.json`, 'utf8')) as Manifest
     const { dependencies, devDependencies, peerDependencies } = manifest
     const needed = Object.keys({ ...dependencies, ...devDependencies, ...peerDependencies })

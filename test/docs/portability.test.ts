@@ -5,7 +5,7 @@ import type { EngineRole } from '../../src/engines/engine.ts'
 import { type RedisClient, schemeOf } from '../../src/engines/index.ts'
 import { connect } from '../../src/lock/index.ts'
 
-const page = readFileSync('docs/portability.md', 'utf8')
+const page = readFileSync('docs/reference/engines.md', 'utf8')
 
 /** The cells of the table under a heading, its head first. */
 function table(heading: string): string[][] {
@@ -22,7 +22,7 @@ function refusalOf(url: string, role: string): FenbuError | undefined {
   }
 }
 
-describe('docs/portability.md', () => {
+describe('docs/reference/engines.md', () => {
   const [[, ...roles] = [], ...rows] = table('Which URL')
 
   it.each(roles)('says of every URL whether it serves as %s', (role) => {
@@ -50,7 +50,7 @@ describe('docs/portability.md', () => {
   })
 
   it('names only errors that exist', () => {
-    const errors = readFileSync('docs/errors.md', 'utf8')
+    const errors = readFileSync('docs/reference/errors.md', 'utf8')
     expect(page.match(/`[A-Z]+_[A-Z_]+`/g)!.filter((code) => !errors.includes(code))).toEqual([])
   })
 })

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 import { QUEUE_ARGUMENTS } from '../../src/mq/core/queue-arguments/index.ts'
 
-it('every argument of a queue has its line in docs/compatibility.md', () => {
-  const page = readFileSync('docs/compatibility.md', 'utf8')
+it('every argument of a queue has its line in docs/reference/compatibility.md', () => {
+  const page = readFileSync('docs/reference/compatibility.md', 'utf8')
   const missing = QUEUE_ARGUMENTS.filter(({ name }) => !page.includes(`\`${name}\``))
   expect(missing.map(({ name }) => name)).toEqual([])
 })

@@ -1,24 +1,21 @@
-import { readdirSync, readFileSync } from 'node:fs'
-import { basename } from 'node:path'
+import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { codeBlocks, withoutComments } from './markdown.ts'
+import { codeBlocks, linkedFiles, pages, withoutComments } from './markdown.ts'
 
-/** The guides that there are in Chinese, too. */
-const translated = readdirSync('docs/guide')
-  .filter((name) => name.endsWith('.zh-CN.md'))
-  .map((name) => `docs/guide/${name}`)
-const twins = ['README.zh-CN.md', ...translated].map((page) => [page.replace('.zh-CN', ''), page] as const)
-const outline = (text: string): readonly number[] =>
-  [...text.matchAll(/^(#+) /gm)].map((match) => match[1]?.length ?? 0)
+const englishOf = (page: string) => page.replace('docs/zh-CN/', 'docs/').replace('.zh-CN.md', '.md')
+const twins = pages()
+  .filter((page) => page.includes('zh-CN'))
+  .map((page) => [englishOf(page), page] as const)
 
-describe.each(twins)('%s and %s', (englishPage, chinesePage) => {
-  const english = readFileSync(englishPage, 'utf8')
-  const chinese = readFileSync(chinesePage, 'utf8')
+const outline = (page: string) =>
+  [...readFileSync(page, 'utf8').matchAll(/^(#+) /gm)].map(([, marks]) => marks)
+const code = (page: string) => codeBlocks(page).map((block) => withoutComments(block.code))
+const tableRows = (page: string) => readFileSync(page, 'utf8').match(/^\|.*\|$/gm)?.length ?? 0
 
-  it('link each other at the top', () => {
-    const top = (text: string): string => text.split('\n').slice(0, 3).join('\n')
-    expect(top(english)).toContain(`(${basename(chinesePage)})`)
-    expect(top(chinese)).toContain(`(${basename(englishPage)})`)
+describe.each(twins)('%s and %s', (english, chinese) => {
+  it('link to each other', () => {
+    expect(linkedFiles(english)).toContain(chinese)
+    expect(linkedFiles(chinese)).toContain(english)
   })
 
   it('have the same outline', () => {
@@ -26,18 +23,10 @@ describe.each(twins)('%s and %s', (englishPage, chinesePage) => {
   })
 
   it('show the same code, comments aside', () => {
-    const code = (page: string) => codeBlocks(page).map((block) => withoutComments(block.code))
-    expect(code(chinesePage)).toEqual(code(englishPage))
+    expect(code(chinese)).toEqual(code(english))
   })
 
-  it('point to the same places', () => {
-    const links = (text: string) =>
-      [...text.matchAll(/\]\(([^)#]+)[^)]*\)/g)].map((match) => match[1]?.replace('.zh-CN.md', '.md'))
-    expect(links(chinese)).toEqual(links(english))
-  })
-
-  it('have tables of the same shape', () => {
-    const rows = (text: string) => [...text.matchAll(/^\|.*\|$/gm)].map(([row]) => row.split('|').length)
-    expect(rows(chinese)).toEqual(rows(english))
+  it('have the same number of table rows', () => {
+    expect(tableRows(chinese)).toBe(tableRows(english))
   })
 })

@@ -81,7 +81,9 @@ describe('the package, installed into an empty project', () => {
     const pages = (readdirSync(inPackage, { recursive: true }) as string[]).filter((path) =>
       /\.md$/.test(path),
     )
-    expect(pages).toEqual(expect.arrayContaining(['README.md', 'docs/governance.md', 'src/rpc/README.md']))
+    expect(pages).toEqual(
+      expect.arrayContaining(['README.md', 'docs/guide/governance.md', 'src/rpc/README.md']),
+    )
     const missing = pages.flatMap((page) =>
       linkedFiles(join(inPackage, page)).filter((target) => !existsSync(target)),
     )

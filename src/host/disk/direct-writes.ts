@@ -8,7 +8,7 @@ const SLOW_FOR_MS = 1_000
 
 /**
  * Durable writes in the thread that asks for them, which does nothing else meanwhile. To wake the disk thread, and to be woken
- * by it, takes half as long as a sync: that is saved where nobody else waits (docs/adr/0114-direct-writes.md).
+ * by it, takes half as long as a sync: that is saved where nobody else waits (docs/internals/adr/0114-direct-writes.md).
  */
 export class DirectWrites {
   readonly #mayWait: () => boolean

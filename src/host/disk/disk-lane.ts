@@ -21,7 +21,7 @@ export interface LaneWrite {
 /**
  * Memory that a disk thread shares with the one that asks it. It has room for one durable write, so that a batch
  * crosses without a message and without a new buffer, and it wakes the thread, which sleeps in `sleep` and not in an
- * event loop. A message of 64 KiB costs as much as the sync that it asks for (docs/adr/0005-shared-lane.md).
+ * event loop. A message of 64 KiB costs as much as the sync that it asks for (docs/internals/adr/0005-shared-lane.md).
  */
 export class DiskLane {
   readonly memory: SharedArrayBuffer

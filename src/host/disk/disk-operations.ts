@@ -134,7 +134,7 @@ function writeFully(descriptor: number, offset: number, bytes: Uint8Array): void
 /**
  * Linux caches a file in units as large as the writes that made it, and goes through a whole unit for each sector that is changed
  * and synced later: in a segment that was filled with zeros a MiB at a time, that was a third of what a sync computes
- * (docs/adr/0140-fewer-wake-ups-for-a-write.md).
+ * (docs/internals/adr/0140-fewer-wake-ups-for-a-write.md).
  */
 const PIECE_BYTES = 64 * 1024
 

@@ -13,7 +13,7 @@ export interface DiskThreadData {
 
 /**
  * A thread that does blocking file operations in the order they were asked for. What waits for it waits for the
- * disk alone, never for a look-up or a compression that occupies the shared pool (docs/adr/0001-disk-thread.md).
+ * disk alone, never for a look-up or a compression that occupies the shared pool (docs/internals/adr/0001-disk-thread.md).
  * It keeps the process alive only while something is asked of it.
  */
 export class DiskThread {

@@ -10,7 +10,7 @@ export interface Series {
   readonly values: readonly number[]
 }
 
-/** One comparison of `docs/governance.md`: the same trouble under several policies. */
+/** One comparison of `docs/guide/governance.md`: the same trouble under several policies. */
 export interface Scenario {
   readonly name: string
   readonly columns: readonly string[]

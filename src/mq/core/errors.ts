@@ -109,7 +109,7 @@ export const MQ_ERRORS: ErrorTable<MqErrorCode> = {
   MQ_NOT_IMPLEMENTED: {
     outcome: 'not-executed',
     meaning: 'A method or flag that this broker does not have (540).',
-    remedy: 'docs/compatibility.md lists them, with what to use instead.',
+    remedy: 'docs/reference/compatibility.md lists them, with what to use instead.',
   },
   MQ_INTERNAL_ERROR: {
     outcome: 'unknown',

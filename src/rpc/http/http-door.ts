@@ -18,7 +18,7 @@ export interface SharedLimits extends Taking {
   readonly streamStallMs: number
 }
 
-/** The same services as JSON over HTTP/1.1. `docs/http.md` says what is asked how. */
+/** The same services as JSON over HTTP/1.1. `docs/guide/http.md` says what is asked how. */
 export class HttpDoor {
   readonly #options: ResolvedHttpOptions
   readonly #backend: Backend
