@@ -1,4 +1,5 @@
 import { type ErrorTable, isFenbuError } from '../base/index.ts'
+import { escapeControls } from './escape.ts'
 
 /**
  * An error for people: what happened, its code, what to do. The tables of all areas are loaded only now: a command
@@ -6,12 +7,17 @@ import { type ErrorTable, isFenbuError } from '../base/index.ts'
  */
 export async function explain(error: unknown): Promise<string> {
   if (!isFenbuError(error))
-    return `fenbu: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`
+    return `fenbu: ${error instanceof Error ? stackOf(error) : escapeControls(String(error))}`
   const remedy = (await allErrors())[error.code]?.remedy
   const lines = [`fenbu: ${error.message}`, ...causes(error).map((cause) => `  because  ${cause}`)]
   lines.push(`  code     ${error.code}`)
   if (remedy !== undefined) lines.push(`  do       ${remedy}`)
-  return lines.join('\n')
+  return lines.map(escapeControls).join('\n')
+}
+
+/** The line breaks between frames stay; those of the message are escaped. */
+function stackOf({ stack, message }: Error): string {
+  return (stack ?? message).replace(message, () => escapeControls(message))
 }
 
 /** Messages of the causes, outermost first, without those that the message above them repeats. */

@@ -1,7 +1,8 @@
 import { Command, CommanderError } from 'commander'
-import { isFenbuError } from '../base/index.ts'
+import { isFenbuError, withoutCredentials } from '../base/index.ts'
 import { packageVersion } from '../installation/index.ts'
 import { EXIT, type ExitCode } from './exit.ts'
+import { printMessage } from './output.ts'
 import { VERBS } from './verbs.ts'
 
 const EXAMPLES = `
@@ -49,12 +50,23 @@ async function exitCodeOf(error: unknown): Promise<ExitCode> {
   // Commander has said what is wrong.
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.OK : EXIT.USAGE
   const { explain } = await import('./explain.ts')
-  process.stderr.write(`${await explain(error)}\n`)
+  printMessage(...(await explain(error)).split('\n'))
   return isFenbuError(error) && USAGE_CODES.test(error.code) ? EXIT.USAGE : EXIT.FAILED
 }
 
 /** Verbs are made before they are added, so that each has to be told. */
 function throwInsteadOfExiting(command: Command, path: string): void {
+  command.configureOutput({ outputError: printUsageError })
   command.exitOverride().showHelpAfterError(`See: ${path} --help`)
   for (const verb of command.commands) throwInsteadOfExiting(verb, `${path} ${verb.name()}`)
+}
+
+/** Commander quotes the argument that it refuses, which may be a URL with a password. */
+function printUsageError(text: string): void {
+  printMessage(
+    ...text
+      .replace(/[a-z][a-z0-9+.-]*:\/\/.*?(?='(?:[ .]|$)|$)/gim, withoutCredentials)
+      .trimEnd()
+      .split('\n'),
+  )
 }

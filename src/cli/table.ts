@@ -1,10 +1,12 @@
+import { escapeControls } from './escape.ts'
+
 /** Rows under a heading: aligned for a terminal, separated by tabs for a program. */
 export function formatTable(
   heading: readonly string[],
   rows: readonly (readonly string[])[],
   terminal: boolean,
 ): string {
-  const lines = [heading, ...rows]
+  const lines = [heading, ...rows].map((cells) => cells.map(escapeControls))
   if (!terminal) return lines.map((cells) => `${cells.join('\t')}\n`).join('')
   const widths = heading.map((_, at) => Math.max(...lines.map((cells) => displayWidth(cells[at] ?? ''))))
   return lines

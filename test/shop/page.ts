@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process'
 import { request } from 'node:http'
 import { beforeAll, describe, expect, test } from 'vitest'
 import { buy, insist } from './customer.ts'
@@ -185,6 +186,14 @@ export function describePage(opened: () => OpenShop): void {
       expect(await statusOf('POST', at, { 'x-shop-token': token, ...headers })).toBe(403)
       expect(await statusOf('GET', '/state', headers)).toBe(403)
       expect(await statusOf('GET', '/events', headers)).toBe(403)
+      expect(await statusOf('POST', '/orders', headers)).toBe(403)
+    })
+
+    test('and no process has a URL, which may hold a password, among its arguments', async () => {
+      const pids = (await stateOf(shop.url)).processes.map(({ pid }) => pid).join()
+      const commands = execFileSync('ps', ['-ww', '-o', 'args=', '-p', pids], { encoding: 'utf8' })
+      expect(commands).toContain('--role gateway')
+      expect(commands).not.toMatch(/:\/\/|--mail/)
     })
 
     test('and nothing of that killed anybody', async () => {

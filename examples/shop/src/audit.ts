@@ -7,6 +7,7 @@ import { messages } from './messages.ts'
 import { isRight, recount } from './recount.ts'
 import { isAlive, listRuns, RunFolder, type RunRecord } from './run-folder.ts'
 import { leftoversFinished } from './settling.ts'
+import { escapeControls } from './terminal.ts'
 
 const HELP = `Recounts a run of the shop from its databases alone, and holds them against the client's list of accepted orders.
 
@@ -29,7 +30,7 @@ async function main(): Promise<number> {
   try {
     return await audit(options)
   } catch (error) {
-    process.stderr.write(`${messages(error)}\n`)
+    process.stderr.write(`${escapeControls(messages(error))}\n`)
     return 1
   }
 }
@@ -62,7 +63,7 @@ async function audit(options: AuditOptions): Promise<number> {
   const accepted = await readAcceptedList(new RunFolder(record.run).accepted)
   const { recount: result, problems } = recount(accepted, await readBooks(record, options.engines))
   const right = isRight(result)
-  for (const problem of problems) process.stderr.write(`${problem}\n`)
+  for (const problem of problems) process.stderr.write(`${escapeControls(problem)}\n`)
   if (options.json) process.stdout.write(`${JSON.stringify(result)}\n`)
   else
     process.stdout.write(

@@ -18,20 +18,39 @@ export interface Databases {
 
 /** Reads one URL, or one for each kind with a comma between them. Each may name several hosts, with commas too. */
 export function readEngines(text: string): Engines {
-  const urls = text.split(/,(?=[a-z]+:\/\/)/)
+  const urls = splitUrls(text)
+  const unescaped = urls.find((url) => /^\w+:\/\/[^/?#@]*:(?!\d+[/?])[^/?#@\]]*[/?#].*@/.test(url))
+  if (unescaped !== undefined)
+    throw new Error(
+      `--engines: the password in ${withoutSecrets(unescaped)} has an unescaped character; percent-encode it (/ is %2F, ? is %3F, # is %23)`,
+    )
   const coordination = urls.filter((url) => /^(fenbu|zookeeper):\/\/[^/]/.test(url))
   const mq = urls.filter((url) => /^amqps?:\/\/[^/]/.test(url))
-  const stores = urls.filter((url) => /^((postgres(ql)?|mysql):\/\/[^/]|sqlite:\/\/.)/.test(url))
+  const stores = urls.filter((url) => /^((postgres(ql)?|mysql|mariadb):\/\/[^/]|sqlite:\/\/.)/.test(url))
   const databases = databasesOf(stores)
   const known = coordination.length + mq.length + (databases ? stores.length : 0)
   if (coordination.length > 1 || mq.length > 1 || known < urls.length)
     throw new Error(
-      `--engines is ${JSON.stringify(text.replace(/\/\/[^/]*@/g, '//'))}; allowed: zookeeper://host:port,host:port/path ` +
+      `--engines is ${JSON.stringify(withoutSecrets(text))}; allowed: zookeeper://host:port,host:port/path ` +
         'or fenbu://host, amqp://user:password@host:port/virtual-host, and postgres://user:password@host/database or ' +
         'sqlite://FILE twice, for the orders and for the stock (which may be at mysql://user:password@host), or ' +
         'postgres://… once for both; all with a comma between them',
     )
   return { coordination: coordination[0], mq: mq[0], ...(databases && { databases }) }
+}
+
+/** The URLs of a list, without surrounding space and with lower-case schemes. */
+function splitUrls(text: string): readonly string[] {
+  return text
+    .split(/,(?=\s*[a-z]+:\/\/)/i)
+    .map((url) => url.trim().replace(/^[a-z]+:/i, (scheme) => scheme.toLowerCase()))
+}
+
+/** One URL or a list of them for display: without user, password and query, which may hold a password too. */
+export function withoutSecrets(text: string): string {
+  return splitUrls(text)
+    .map((url) => url.replace(/^(\w+:\/\/)?(?:.*\?.*=.*@.*|.*@)/s, '$1').replace(/[?#].*/s, ''))
+    .join(',')
 }
 
 /** Undefined if these cannot keep the books. Beside the orders lie the decisions, which MariaDB does not keep. */
@@ -41,7 +60,7 @@ function databasesOf([orders, stock = orders, ...more]: readonly string[]): Data
 }
 
 export function isMariaDb(url: string): boolean {
-  return url.startsWith('mysql:')
+  return /^(mysql|mariadb):/.test(url)
 }
 
 export function engineText({ coordination, mq, databases }: Engines): string {

@@ -3,6 +3,7 @@ import type { IncomingMessage } from 'node:http'
 import { isFenbuError } from 'fenbu'
 import type { ShopErrorCode } from './errors.ts'
 import { HttpError, type Reply, readJson } from './http-door.ts'
+import { checkOwnPage } from './page/guard.ts'
 import { checkItem, checkQuantity, checkRequestId } from './request.ts'
 import type { AcceptedOrder, Order, Progress, StockService } from './services.ts'
 
@@ -30,6 +31,7 @@ export interface Bought {
 export async function route(backend: Backend, request: IncomingMessage, url: URL): Promise<Reply> {
   const [folder = '', name, ...rest] = url.pathname.slice(1).split('/').map(decodeSegment)
   const one = name !== undefined && name !== '' && rest.length === 0
+  if (folder === 'orders') checkOwnPage(request)
   if (folder === 'orders' && name === undefined)
     return await only('POST', request, () => placeOrder(backend, request, url))
   if (folder === 'orders' && one) {

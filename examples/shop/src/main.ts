@@ -1,6 +1,6 @@
 import { HELP, readShopOptions, type ShopOptions } from './options.ts'
 import { runShop } from './run-shop.ts'
-import { createTerminal } from './terminal.ts'
+import { createTerminal, escapeLines } from './terminal.ts'
 
 /** `npm start`: exit code 0 when all went well, 1 when something failed, 2 for a wrong command line, 130 interrupted. */
 async function main(): Promise<number> {
@@ -13,7 +13,7 @@ async function main(): Promise<number> {
   try {
     return await runShop(options, createTerminal())
   } catch (error) {
-    process.stdout.write(`\n${error instanceof Error ? error.message : error}\n`)
+    process.stdout.write(escapeLines(`\n${error instanceof Error ? error.message : error}\n`))
     return 1
   }
 }
@@ -23,7 +23,7 @@ function readOptions(): ShopOptions | 'help' | 'wrong' {
     return readShopOptions(process.argv.slice(2), new Date())
   } catch (error) {
     process.stderr.write(
-      `${error instanceof Error ? error.message : error}\nAll options: npm start -- --help\n`,
+      escapeLines(`${error instanceof Error ? error.message : error}\nAll options: npm start -- --help\n`),
     )
     return 'wrong'
   }

@@ -74,6 +74,9 @@ Options
   --run NAME         name of the run (from the time); its books and list are in .fenbu/shop/NAME, or, with
                      --engines, in the schemas orders_NAME and stock_NAME. An earlier name opens its books again
   --help             this text
+
+SHOP_ENGINES and SHOP_MAIL are the defaults of --engines and --mail. Use them for URLs with passwords: every user of a
+machine can read a command line.
 `
 
 /** Reads the command line; throws with a message for the user. */
@@ -105,8 +108,9 @@ export function readShopOptions(args: readonly string[], now: Date): ShopOptions
   if (orders !== undefined && burst !== undefined)
     throw new Error('--orders and --burst are two runs; give one of them')
   if (values.chaos && orders === undefined) throw new Error('--chaos is for --orders; give a number of them')
-  const engines =
-    values.engines === undefined ? { coordination: undefined, mq: undefined } : readEngines(values.engines)
+  const { SHOP_ENGINES, SHOP_MAIL } = process.env
+  const urls = values.engines ?? (SHOP_ENGINES || undefined)
+  const engines = urls === undefined ? { coordination: undefined, mq: undefined } : readEngines(urls)
   const cluster = values.cluster === undefined ? undefined : clusterSize(values.cluster)
   if (cluster !== undefined && engines.coordination !== undefined)
     throw new Error('--cluster starts coordinators, and --engines names one; leave one of them out')
@@ -125,7 +129,7 @@ export function readShopOptions(args: readonly string[], now: Date): ShopOptions
     burst,
     chaos: values.chaos ?? false,
     exit: values.exit ?? burst !== undefined,
-    mail: mailUrl(values.mail ?? 'log'),
+    mail: mailUrl(values.mail ?? (SHOP_MAIL || 'log')),
     port: whole('--port', values.port ?? '8080', 0, 65_535),
     concurrency: whole('--concurrency', values.concurrency ?? (burst === undefined ? '8' : '200'), 1, 256),
     seed: whole('--seed', values.seed ?? String(Math.floor(Math.random() * 1_000_000)), 0, 2 ** 32),
@@ -153,10 +157,11 @@ function clusterSize(text: string): number {
   return Number(text)
 }
 
-function mailUrl(text: string): string {
-  if (text !== 'log' && !/^smtps?:\/\/[^/]+\/[^/]+@[^/]+$/.test(text))
+function mailUrl(given: string): string {
+  const text = given.trim()
+  if (text !== 'log' && !(/^smtps?:\/\/[^/?#]+\/[^/]+@[^/]+$/i.test(text) && URL.canParse(text)))
     throw new Error(
-      '--mail is no URL of a mail server with an address; allowed: smtp://user:password@host:port/to@address',
+      '--mail is no URL of a mail server with an address; allowed: smtp://user:password@host:port/to@address, with the password percent-encoded',
     )
   return text
 }

@@ -15,13 +15,14 @@ export interface RoleOptions {
   text(option: string, fallback?: string): string
 }
 
-/** Reads `--name` and the further options named. */
+/** Reads `--name` and the further options named. `--engines` and `--mail` default to `SHOP_ENGINES` and `SHOP_MAIL`. */
 export function readRoleOptions(defaultName: string, ...further: readonly string[]): RoleOptions {
   const names = ['name', ...further]
   const options: ParseArgsConfig['options'] = Object.fromEntries(
     names.map((name) => [name, { type: 'string' }]),
   )
-  const values = parseArgs({ options }).values as Values
+  const { SHOP_ENGINES: engines, SHOP_MAIL: mail } = process.env
+  const values = { engines, mail, ...parseArgs({ options }).values } as Values
   return {
     name: values.name ?? defaultName,
     number: (option, fallback, max = Number.MAX_SAFE_INTEGER) =>

@@ -83,7 +83,8 @@ export class RunFolder {
 
   async write(record: RunRecord): Promise<void> {
     const path = join(this.path, RECORD)
-    await writeFile(`${path}.new`, `${JSON.stringify(record, undefined, 2)}\n`)
+    // The URLs of the databases may hold passwords.
+    await writeFile(`${path}.new`, `${JSON.stringify(record, undefined, 2)}\n`, { mode: 0o600 })
     await rename(`${path}.new`, path)
   }
 

@@ -5,7 +5,15 @@ import type { Lease } from 'fenbu/lock'
 import { Books } from './books/books.ts'
 import { burst } from './burst.ts'
 import { demonstrate } from './demonstration.ts'
-import { areComplete, completed, type Databases, type Engines, engineText, targetsOf } from './engines.ts'
+import {
+  areComplete,
+  completed,
+  type Databases,
+  type Engines,
+  engineText,
+  targetsOf,
+  withoutSecrets,
+} from './engines.ts'
 import { type Interrupts, listenForInterrupts } from './interrupts.ts'
 import { chooseMembers } from './members.ts'
 import { messages } from './messages.ts'
@@ -78,7 +86,9 @@ async function openAndWork(
     opened.app = await reach(chosen, interrupts.signal)
     const { app, books } = opened
     const engines = await namesOf(app, books, interrupts.signal)
-    terminal.done(`the registry is at ${chosen.coordination}, server version ${engines.coordination}`)
+    terminal.done(
+      `the registry is at ${withoutSecrets(chosen.coordination ?? '')}, server version ${engines.coordination}`,
+    )
     terminal.done(`the books are in two databases, ${engines.databases}; mode ${options.mode}`)
     terminal.done(`messages go through ${app.mq.status.url}, ${engines.mq}`)
     opened.shop = { ...(monolith ?? (await start())), app, books, engines }
@@ -110,10 +120,10 @@ async function work(
 
   terminal.heading('The shop is open')
   for (const [what, command] of invitations(options.run, shop, engines)) {
-    terminal.line(`  ${terminal.style('dim', what)}`)
-    terminal.line(`    ${terminal.style('cyan', command)}`)
+    terminal.line(`  ${what}`, 'dim')
+    terminal.line(`    ${command}`, 'cyan')
   }
-  terminal.line(`  ${terminal.style('dim', 'Ctrl-C closes it.')}\n`)
+  terminal.line('  Ctrl-C closes it.\n', 'dim')
   await interrupts.requested
   return ending
 }
@@ -201,6 +211,9 @@ function invitations(
   { coordination, mq }: Engines,
 ): readonly [string, string][] {
   const [first] = orderProviders
+  const engines = engineText({ coordination, mq })
+  const shown = withoutSecrets(engines)
+  const note = shown === engines ? '' : '  # add the credentials and parameters of the URLs'
   const statistics = fileURLToPath(new URL('statistics.js', import.meta.url))
   return [
     ['Watch it, break it and buy, in a browser:', gatewayUrl],
@@ -214,9 +227,9 @@ function invitations(
     ],
     [
       'Let somebody else listen to what is sold that way; nobody has to be told:',
-      `node ${relative('', statistics)} --engines '${engineText({ coordination, mq })}' --run ${run}`,
+      `node ${relative('', statistics)} --engines '${shown}' --run ${run}${note}`,
     ],
     [`Kill ${first?.name} and order again:`, `kill -9 ${first?.pid}`],
-    ['See who is registered:', `npx fenbu services --registry ${coordination}`],
+    ['See who is registered:', `npx fenbu services --registry ${withoutSecrets(coordination ?? '')}`],
   ]
 }

@@ -139,26 +139,30 @@ export class Shop {
     const { run, mode, lock, mail, port, orders, burst, seed } = this.#options
     const told = {
       role,
-      engines,
       run,
       mode,
       lock,
-      mail,
       cache: this.#folder.cache,
       ...(orders !== undefined && { 'chaos-seed': seed, 'chaos-share': DYING_SHARE }),
       ...(burst !== undefined && STORE),
     }
-    return this.#supervise(name, 'shop-process.js', (before) => [
-      ...Object.entries(told).flatMap(([option, value]) => [`--${option}`, `${value}`]),
-      ...(isGateway(name) ? ['--port', before ? new URL(before.url).port : `${port}`] : []),
-      ...this.#serving,
-    ])
+    return this.#supervise(
+      name,
+      'shop-process.js',
+      (before) => [
+        ...Object.entries(told).flatMap(([option, value]) => [`--${option}`, `${value}`]),
+        ...(isGateway(name) ? ['--port', before ? new URL(before.url).port : `${port}`] : []),
+        ...this.#serving,
+      ],
+      { SHOP_ENGINES: engines, SHOP_MAIL: mail },
+    )
   }
 
   #supervise(
     name: string,
     program: string,
     args: (before: Ready | undefined) => readonly string[],
+    env: Readonly<Record<string, string>> = {},
   ): SupervisedProcess {
     if (this.#isClosing) throw new Error('the shop is closing')
     const terminal = this.#terminal
@@ -166,6 +170,7 @@ export class Shop {
       name,
       program,
       args,
+      env,
       log: (source, line) => terminal.from(source, line),
       came: (source, pid, { url }) => {
         terminal.done(`${source.padEnd(8)} pid ${`${pid}`.padEnd(8)} ${url}`)

@@ -12,6 +12,8 @@ export interface SupervisedOptions {
   readonly program: string
   /** Of the next start; what it said when it was up before lets a server keep its port. */
   readonly args: (before: Ready | undefined) => readonly string[]
+  /** Further environment variables. Secrets go here: every user of the machine can read a process's arguments. */
+  readonly env?: Readonly<Record<string, string>>
   readonly log: (name: string, line: string) => void
   /** Told each time it is up. */
   readonly came: (name: string, pid: number, ready: Ready) => void
@@ -150,13 +152,18 @@ export class SupervisedProcess {
   }
 
   #start(): ChildProcess {
-    const { name, program, args, log, said } = this.#options
+    const { name, program, args, env, log, said } = this.#options
     const path = fileURLToPath(new URL(program, import.meta.url))
     const child = spawn(
       process.execPath,
       ['--enable-source-maps', path, '--name', name, ...args(this.#before)],
       // Out of reach of the terminal's Ctrl-C, which would end those that are still starting; but for a moment.
-      { stdio: ['ignore', 'pipe', 'pipe', 'ipc'], detached: true, windowsHide: true },
+      {
+        stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
+        detached: true,
+        windowsHide: true,
+        env: { ...process.env, ...env },
+      },
     )
     for (const stream of [child.stdout, child.stderr]) {
       if (stream) createInterface({ input: stream }).on('line', (line) => log(name, line))

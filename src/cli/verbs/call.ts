@@ -4,6 +4,7 @@ import { Command } from 'commander'
 import { isFenbuError } from '../../base/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
+import { printText } from '../output.ts'
 import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
 import { withRegistry } from '../with-registry.ts'
 
@@ -123,7 +124,7 @@ async function printStream(stream: AsyncIterable<unknown>): Promise<void> {
 /** False once nobody reads the output any more. */
 async function write(text: string | undefined): Promise<boolean> {
   try {
-    if (!process.stdout.write(`${text ?? 'undefined'}\n`)) await once(process.stdout, 'drain')
+    if (!printText(text ?? 'undefined')) await once(process.stdout, 'drain')
     return true
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EPIPE') throw error

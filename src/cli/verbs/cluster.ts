@@ -1,8 +1,8 @@
 import { Command } from 'commander'
 import type { GroupReport, NodeName, NodeReport } from '../../cluster/peers/index.ts'
 import { wholeNumber } from '../numbers.ts'
+import { printJson, printMessage, printTable } from '../output.ts'
 import { readSecret } from '../secret.ts'
-import { formatTable } from '../table.ts'
 import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
 
 interface ClusterFlags extends TlsFlags {
@@ -78,15 +78,15 @@ function restoreCommand(): Command {
       const { restoreData } = await import('../../server/index.ts')
       const { clusterId, founders } = await restoreData(folder, address, ledger, { newLedger })
       if (founders === undefined || address === undefined) {
-        process.stderr.write(`${folder} is restored; start it with: fenbu server --data ${folder}\n`)
+        printMessage(`${folder} is restored; start it with: fenbu server --data ${folder}`)
         return
       }
       const { isLoopback, parseAddress } = await import('../../host/index.ts')
       const { host, port } = parseAddress(address)
       const start = `fenbu server --data ${folder} --host ${host} --port ${port} --cluster ${address}`
-      process.stderr.write(`${folder} is cluster ${clusterId} now; start it with: ${start}\n`)
+      printMessage(`${folder} is cluster ${clusterId} now; start it with: ${start}`)
       if (!isLoopback(host))
-        process.stderr.write('and with the flags for the secret and TLS that the lost servers had\n')
+        printMessage('and with the flags for the secret and TLS that the lost servers had')
     })
 }
 
@@ -109,18 +109,18 @@ async function ask(flags: ClusterFlags, asked: Question): Promise<void> {
     ...(tls && { tls }),
   }
   const report = await askServer(server, asked, { credentials, timeoutMs })
-  if (json) process.stdout.write(`${JSON.stringify(report, undefined, 2)}\n`)
+  if (json) printJson(report)
   else show(report)
 }
 
 function show(report: NodeReport): void {
   const [group] = report.groups
   if (group === undefined) {
-    process.stderr.write(`${report.address} (node ${report.nodeId}) belongs to no cluster yet\n`)
+    printMessage(`${report.address} (node ${report.nodeId}) belongs to no cluster yet`)
     return
   }
   const { voters, outgoing, learners, epoch, commitIndex } = group
-  process.stderr.write(`cluster ${report.clusterId}, epoch ${epoch}, agreed up to entry ${commitIndex}\n`)
+  printMessage(`cluster ${report.clusterId}, epoch ${epoch}, agreed up to entry ${commitIndex}`)
   const members = new Map([...voters, ...outgoing, ...learners].map((member) => [member.id, member]))
   const rows = [...members.values()].map((member) => [
     member.id,
@@ -129,14 +129,14 @@ function show(report: NodeReport): void {
     stateOf(member, report),
     connectionOf(member, report, group),
   ])
-  process.stdout.write(formatTable(COLUMNS, rows, process.stdout.isTTY === true))
+  printTable(COLUMNS, rows)
   for (const { name, ignored } of report.groups) showCounts(`${name} has ignored`, ignored)
   showCounts('connections refused', report.refused)
 }
 
 function showCounts(what: string, byReason: Readonly<Record<string, number>> = {}): void {
   const counts = Object.entries(byReason).map(([reason, count]) => `${reason} (${count})`)
-  if (counts.length > 0) process.stderr.write(`${what}: ${counts.join(', ')}\n`)
+  if (counts.length > 0) printMessage(`${what}: ${counts.join(', ')}`)
 }
 
 /** In the middle of a change those who leave still vote. */

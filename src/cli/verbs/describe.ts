@@ -4,7 +4,7 @@ import type { Instance, Registry } from '../../registry/index.ts'
 import type { MethodDescription, SchemaDescription, ServiceDescription } from '../../rpc/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
-import { formatTable } from '../table.ts'
+import { print, printJson, printTable } from '../output.ts'
 import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
 import { withRegistry } from '../with-registry.ts'
 
@@ -54,8 +54,8 @@ async function describe(service: string, flags: DescribeFlags): Promise<void> {
     const described: ServiceDescription[] = []
     for (const instance of instances)
       described.push(await ask(instance, flags.timeoutMs, flags.tlsProviders ? (tls ?? {}) : undefined))
-    if (flags.json) process.stdout.write(`${JSON.stringify(described, undefined, 2)}\n`)
-    else process.stdout.write(described.map(page).join('\n'))
+    if (flags.json) printJson(described)
+    else described.forEach(printService)
   })
 }
 
@@ -100,9 +100,10 @@ async function ask(
   }
 }
 
-function page({ service, version, group, methods }: ServiceDescription): string {
-  const rows = methods.map(row)
-  return `${service} ${version} (group ${group})\n${formatTable(COLUMNS, rows, process.stdout.isTTY === true)}`
+function printService({ service, version, group, methods }: ServiceDescription, index: number): void {
+  if (index > 0) print('')
+  print(`${service} ${version} (group ${group})`)
+  printTable(COLUMNS, methods.map(row))
 }
 
 const ANSWERS = { value: 'one value', stream: 'a stream', unknown: '-' } as const

@@ -3,6 +3,7 @@ import { Command } from 'commander'
 import type { Examination, Finding } from '../../engines/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
+import { print, printJson } from '../output.ts'
 import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
 
 interface Flags extends TlsFlags {
@@ -50,8 +51,8 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
   const examined = await Promise.all(
     all.map((url) => examine(url, { timeoutMs: flags.timeoutMs, ...(tls && { tls }) })),
   )
-  if (flags.json) process.stdout.write(`${JSON.stringify(examined, undefined, 2)}\n`)
-  else process.stdout.write(examined.map(described).join(''))
+  if (flags.json) printJson(examined)
+  else print(...examined.flatMap(described))
   const ill = examined.filter(({ findings }) => findings.some(({ severity }) => severity !== 'advice'))
   if (ill.length > 0)
     throw cliError(
@@ -60,12 +61,12 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
     )
 }
 
-function described({ url, version = 'no answer', findings }: Examination): string {
+function described({ url, version = 'no answer', findings }: Examination): readonly string[] {
   const lines = findings.flatMap(({ severity, what, todo }) => [
     `  ${HEADS[severity].padEnd(7)} ${what}`,
     `  ${'do'.padEnd(7)} ${todo}`,
   ])
-  return `${[`${url}  ${version}${findings.length === 0 ? ': well' : ''}`, ...lines].join('\n')}\n`
+  return [`${url}  ${version}${findings.length === 0 ? ': well' : ''}`, ...lines]
 }
 
 function readConfig(file: string): unknown {

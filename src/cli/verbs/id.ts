@@ -2,6 +2,7 @@ import { Command, InvalidArgumentError, Option } from 'commander'
 import type { IdForm, SnowflakeLayout } from '../../id/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
+import { print, printJson } from '../output.ts'
 import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
 
 interface LayoutFlags {
@@ -66,7 +67,7 @@ async function printNext(flags: NextFlags, command: Command): Promise<void> {
   const { objectId, uuidV4, uuidV7 } = await import('../../id/index.ts')
   const local = { uuidv7: uuidV7, uuidv4: uuidV4, objectid: objectId }[scheme]
   if (local) {
-    for (let made = 0; made < count; made++) process.stdout.write(`${local()}\n`)
+    for (let made = 0; made < count; made++) print(`${local()}`)
     return
   }
   if (engine === undefined)
@@ -86,7 +87,7 @@ async function printShared(flags: NextFlags, engine: string): Promise<void> {
         : scheme === 'segment'
           ? sources.segment(name, { form, stepMin: count })
           : sources.strict(name, { form })
-    for (let made = 0; made < count; made++) process.stdout.write(`${await ids.take({ timeoutMs })}\n`)
+    for (let made = 0; made < count; made++) print(`${await ids.take({ timeoutMs })}`)
   } finally {
     await sources.close()
   }
@@ -101,7 +102,7 @@ function inspectCommand(): Command {
       const { inspectId } = await import('../../id/index.ts')
       const found = inspectId(text, layout)
       const time = found.timeMs === undefined ? {} : { time: new Date(found.timeMs).toISOString() }
-      process.stdout.write(`${JSON.stringify({ ...found, ...time })}\n`)
+      printJson({ ...found, ...time }, 0)
     })
 }
 

@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import { listOf, MANAGEMENT_URL_DEFAULT } from '../management.ts'
 import { wholeNumber } from '../numbers.ts'
-import { formatTable } from '../table.ts'
+import { printJson, printTable } from '../output.ts'
 
 /** What both fenbu and RabbitMQ say, as far as it is shown. */
 interface Item {
@@ -72,12 +72,12 @@ async function show(what: string, columns: List['columns'], flags: ListFlags): P
   const all = await listOf<Item>(management, what, timeoutMs)
   const items = all.filter((item) => vhost === undefined || item.vhost === vhost)
   if (json) {
-    process.stdout.write(`${JSON.stringify(items, undefined, 2)}\n`)
+    printJson(items)
     return
   }
   const fields = Object.values(columns)
   const rows = items.map((item) => fields.map((field) => shown(item[field])))
-  process.stdout.write(formatTable(Object.keys(columns), rows, process.stdout.isTTY === true))
+  printTable(Object.keys(columns), rows)
 }
 
 function shown(value: unknown): string {

@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import { mqError } from '../../mq/core/index.ts'
 import { connect, type MqClient } from '../../mq/index.ts'
 import { wholeNumber } from '../numbers.ts'
+import { print, printData } from '../output.ts'
 
 const PERSISTENT = 2
 
@@ -74,7 +75,7 @@ async function get(
     for (let left = count; left > 0; left--) {
       const message = await channel.get(queue)
       if (message === undefined) break
-      process.stdout.write(`${Buffer.from(message.body).toString()}\n`)
+      printData(`${Buffer.from(message.body).toString()}\n`)
       // What is not acknowledged goes back when the channel ends.
       if (remove) channel.send('basic.ack', { deliveryTag: message.method.fields.deliveryTag })
     }
@@ -86,7 +87,7 @@ async function purge(queue: string, flags: MessageFlags): Promise<void> {
   await withClient(flags, async (client) => {
     const channel = await client.channel()
     const { messageCount } = await channel.call('queue.purge', { queue })
-    process.stdout.write(`${messageCount}\n`)
+    print(`${messageCount}`)
   })
 }
 

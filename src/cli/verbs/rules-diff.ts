@@ -1,5 +1,6 @@
 import { Command } from 'commander'
 import type { RuleDocument, RuleStore } from '../../governance/index.ts'
+import { print, printMessage } from '../output.ts'
 import { type RulesFlags, readRules, rulesInForce, withRules, withRulesFlags } from '../with-rules.ts'
 
 interface DiffFlags extends RulesFlags {
@@ -29,8 +30,8 @@ async function diff(one: string, other: string | undefined, flags: DiffFlags): P
 async function say(before: RuleDocument, after: RuleDocument): Promise<void> {
   const { diffRules } = await import('../../governance/index.ts')
   const sentences = diffRules(before, after)
-  if (sentences.length === 0) process.stderr.write('they say the same\n')
-  for (const sentence of sentences) process.stdout.write(`${sentence}\n`)
+  if (sentences.length === 0) printMessage('they say the same')
+  for (const sentence of sentences) print(sentence)
 }
 
 async function rulesOf(store: RuleStore, name: string, force: boolean): Promise<RuleDocument> {

@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import type { RuleStore } from '../../governance/index.ts'
 import { wholeNumber } from '../numbers.ts'
-import { formatTable } from '../table.ts'
+import { printJson, printTable } from '../output.ts'
 import { type RulesFlags, rulesInForce, withRules, withRulesFlags } from '../with-rules.ts'
 
 interface GetFlags extends RulesFlags {
@@ -20,20 +20,20 @@ export function rulesGetCommand(): Command {
 
 async function get(version: number | undefined, flags: GetFlags): Promise<void> {
   await withRules(flags, async (store) => {
-    if (flags.list) process.stdout.write(await table(store))
+    if (flags.list) await printVersions(store)
     else {
       const document =
         version === undefined ? await rulesInForce(store) : (await store.read(version)).book.document
-      process.stdout.write(`${JSON.stringify(document, undefined, 2)}\n`)
+      printJson(document)
     }
   })
 }
 
-async function table(store: RuleStore): Promise<string> {
+async function printVersions(store: RuleStore): Promise<void> {
   const rows: string[][] = []
   for (const version of await store.versions()) {
     const { atMs, book } = await store.read(version)
     rows.push([String(version), new Date(atMs).toISOString(), String(book.document.rules.length)])
   }
-  return formatTable(COLUMNS, rows, process.stdout.isTTY === true)
+  printTable(COLUMNS, rows)
 }

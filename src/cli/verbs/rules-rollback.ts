@@ -1,5 +1,6 @@
 import { Command } from 'commander'
 import { wholeNumber } from '../numbers.ts'
+import { print } from '../output.ts'
 import { type RulesFlags, withRules, withRulesFlags } from '../with-rules.ts'
 
 export function rulesRollbackCommand(): Command {
@@ -12,6 +13,6 @@ export function rulesRollbackCommand(): Command {
 async function rollback(version: number, flags: RulesFlags): Promise<void> {
   await withRules(flags, async (store) => {
     const now = await store.rollback(version)
-    process.stdout.write(`version ${now} is in force: the rules of version ${version}\n`)
+    print(`version ${now} is in force: the rules of version ${version}`)
   })
 }

@@ -1,5 +1,6 @@
 import { Command } from 'commander'
 import { wholeNumber } from '../numbers.ts'
+import { print } from '../output.ts'
 import { type RulesFlags, readRules, rulesInForce, withRules, withRulesFlags } from '../with-rules.ts'
 
 interface SetFlags extends RulesFlags {
@@ -26,10 +27,10 @@ async function set(file: string, flags: SetFlags): Promise<void> {
       document,
       flags.expect === undefined ? {} : { expectedVersion: flags.expect },
     )
-    process.stdout.write(`version ${version} is in force\n`)
+    print(`version ${version} is in force`)
     if (before === undefined) return
     const sentences = diffRules(before, document)
-    if (sentences.length === 0) process.stdout.write('  it says the same as the version before\n')
-    for (const sentence of sentences) process.stdout.write(`  ${sentence}\n`)
+    if (sentences.length === 0) print('  it says the same as the version before')
+    for (const sentence of sentences) print(`  ${sentence}`)
   })
 }

@@ -9,6 +9,7 @@ import { giveCollectorRoom } from '../collector-room.ts'
 import { cliError } from '../errors.ts'
 import { EXIT } from '../exit.ts'
 import { wholeNumber } from '../numbers.ts'
+import { print, printMessage } from '../output.ts'
 import { readSecret } from '../secret.ts'
 import { settledOptions, withSettings } from '../settings.ts'
 import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
@@ -165,11 +166,11 @@ async function serve(flags: ServerFlags): Promise<void> {
     ...(zookeeper === undefined ? [] : [` and zookeeper://${server.host}:${server.zookeeperPort}`]),
     ...(amqp === undefined ? [] : [` and amqp://${server.host}:${server.amqpPort}`]),
   ].join('')
-  process.stdout.write(`fenbu server ready at ${server.url}${also} (data in ${server.data}, ${tookMs} ms)\n`)
+  print(`fenbu server ready at ${server.url}${also} (data in ${server.data}, ${tookMs} ms)`)
   // Not before: with another flag, Node compiles anew what it has compiled of itself.
   giveCollectorRoom()
   await Promise.race([stop, died])
-  process.stderr.write('fenbu server is draining\n')
+  printMessage('fenbu server is draining')
   await server.close()
 }
 
@@ -202,7 +203,7 @@ function clusterOptions(flags: ServerFlags): ClusterOptions | undefined {
   }
   return {
     members: cluster.split(','),
-    onProblem: (problem) => process.stderr.write(`fenbu server: ${problem}\n`),
+    onProblem: (problem) => printMessage(`fenbu server: ${problem}`),
     ...(address !== undefined && { address }),
     ...(file !== undefined && { secret: readSecret('--cluster-secret-file', file) }),
     ...(certificateName !== undefined && { certificateName }),

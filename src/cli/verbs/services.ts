@@ -2,7 +2,7 @@ import { Command } from 'commander'
 import type { Instance, InstanceList, Registry } from '../../registry/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
-import { formatTable } from '../table.ts'
+import { printJson, printMessage, printTable } from '../output.ts'
 import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
 import { withRegistry } from '../with-registry.ts'
 
@@ -50,10 +50,10 @@ async function list(service: string | undefined, flags: ServicesFlags): Promise<
     const names = service === undefined ? await registry.services({ signal }) : [service]
     const lists = await Promise.all(names.map((name) => listOf(registry, name, signal)))
     const instances = lists.flatMap((found) => found.instances)
-    if (flags.json) process.stdout.write(`${JSON.stringify(instances, undefined, 2)}\n`)
-    else process.stdout.write(formatTable(COLUMNS, instances.map(row), process.stdout.isTTY === true))
+    if (flags.json) printJson(instances)
+    else printTable(COLUMNS, instances.map(row))
     if (service === undefined && instances.length === 0)
-      process.stderr.write(`${registry.status().url} lists no service\n`)
+      printMessage(`${registry.status().url} lists no service`)
     if (service !== undefined && instances.length === 0)
       throw cliError(
         'CLI_NO_INSTANCES',

@@ -5,7 +5,7 @@ import type { CoordinationClient } from '../../engines/index.ts'
 import type { DatabaseHandle, InDoubt, Transactions } from '../../transaction/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
-import { formatTable } from '../table.ts'
+import { print, printJson, printMessage, printTable } from '../output.ts'
 import { type AccessFlags, withAccessFlags, withCoordination } from '../with-coordination.ts'
 
 interface Flags extends AccessFlags {
@@ -125,13 +125,11 @@ function collect(value: string, before: readonly string[] = []): readonly string
 async function list(targets: Targets, { json }: Flags): Promise<void> {
   const { databasesLeftOut, listInDoubt } = await import('../../transaction/index.ts')
   const found = await listInDoubt(targets)
-  if (json) process.stdout.write(`${JSON.stringify(found, undefined, 2)}\n`)
-  else process.stdout.write(formatTable(COLUMNS, found.map(row), process.stdout.isTTY === true))
+  if (json) printJson(found)
+  else printTable(COLUMNS, found.map(row))
   const others = await databasesLeftOut(targets)
   if (others.length > 0)
-    process.stderr.write(
-      `the log also knows ${others.join()}: give each with --database to see what waits there\n`,
-    )
+    printMessage(`the log also knows ${others.join()}: give each with --database to see what waits there`)
 }
 
 function row(found: InDoubt): readonly string[] {
@@ -174,7 +172,7 @@ async function show(targets: Targets, name: string): Promise<void> {
   const all = await listInDoubt(targets, gid)
   const found = all.find((each) => each.gid === gid) ?? all.find(({ caller }) => caller === gid)
   if (found === undefined) {
-    process.stdout.write(`${gid} is not in doubt: these databases have ended it, or never heard of it\n`)
+    print(`${gid} is not in doubt: these databases have ended it, or never heard of it`)
     return
   }
   const held = Object.entries(await heldBy(found, targets.databases))
@@ -186,7 +184,7 @@ async function show(targets: Targets, name: string): Promise<void> {
     ...(found.steps.length > 0 ? [['steps', found.steps.join()]] : []),
     ['do', whatToDo(found)],
   ]
-  process.stdout.write(lines.map(([what, text]) => `${what!.padEnd(11)}  ${text}\n`).join(''))
+  print(...lines.map(([what, text]) => `${what!.padEnd(11)}  ${text}`))
 }
 
 async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
@@ -201,20 +199,20 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
   if (flags.replaced !== undefined) await transaction.forgetDatabase(targets.log, flags.replaced)
   if (stepsDone !== undefined) {
     const isForgotten = await transaction.forgetSteps(targets.log, stepsDone)
-    process.stdout.write(isForgotten ? '1 finished\n' : `no step of ${stepsDone} waits for a decision\n`)
+    print(isForgotten ? '1 finished' : `no step of ${stepsDone} waits for a decision`)
     return
   }
   const part = flags.commitPart ?? flags.rollBackPart
   if (part !== undefined) {
     if (!(await transaction.endCalledPart(targets, part, flags.commitPart ? 'commit' : 'abort')))
       throw cliError('CLI_ARGUMENT_INVALID', `${part} waits for no caller: name it as fenbu tx list does`)
-    process.stdout.write('1 finished\n')
+    print('1 finished')
     return
   }
   if (repaired !== undefined) {
     if (!(await transaction.markRepaired(targets, repaired)))
       throw cliError('CLI_ARGUMENT_INVALID', `none of these databases has forgotten a part of ${repaired}`)
-    process.stdout.write('1 finished\n')
+    print('1 finished')
     return
   }
   const named = typeof rollBackUnknown === 'string' ? rollBackUnknown : commitUnknown
@@ -222,7 +220,7 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
     const end = named === commitUnknown ? transaction.commitUnknown : transaction.rollBackUnknown
     if (!(await end(targets, named)))
       throw cliError('CLI_ARGUMENT_INVALID', `${named} is not in doubt, or this log knows who began it`)
-    process.stdout.write('1 finished\n')
+    print('1 finished')
     return
   }
   const left = async (): Promise<readonly InDoubt[]> =>
@@ -244,7 +242,7 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
     if (broken.length > 0) throw notRepaired(broken)
     const unproved = rollBackUnknown ? after.filter(({ state }) => state === 'unknown') : []
     if (unproved.length > 0) throw notProved(unproved)
-    process.stdout.write(`${before.length + unknown} finished\n`)
+    print(`${before.length + unknown} finished`)
   } finally {
     await transactions.close()
   }

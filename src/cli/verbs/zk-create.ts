@@ -2,6 +2,7 @@ import { Command, Option } from 'commander'
 import type { CreateMode } from '../../coordination/index.ts'
 import { dataArgument } from '../data-argument.ts'
 import { wholeNumber } from '../numbers.ts'
+import { print } from '../output.ts'
 import { type CoordinationFlags, withCoordination, withCoordinationFlags } from '../with-coordination.ts'
 
 interface CreateFlags extends CoordinationFlags {
@@ -42,6 +43,6 @@ async function create(path: string, text: string, flags: CreateFlags): Promise<v
       ...(ttlMs !== undefined && { ttlMs }),
       ...(flags.private && { acl: [acl.auth('all')] }),
     })
-    process.stdout.write(`${created.path}\n`)
+    print(created.path)
   })
 }

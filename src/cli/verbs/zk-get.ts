@@ -1,5 +1,6 @@
 import { Command } from 'commander'
 import { statForJson } from '../node-stat.ts'
+import { printData, printJson } from '../output.ts'
 import { type CoordinationFlags, withCoordination, withCoordinationFlags } from '../with-coordination.ts'
 
 interface GetFlags extends CoordinationFlags {
@@ -17,19 +18,10 @@ export function zkGetCommand(): Command {
 async function get(path: string, flags: GetFlags): Promise<void> {
   await withCoordination(flags, async (client) => {
     const { data, stat } = await client.get(path)
-    if (flags.json)
-      process.stdout.write(
-        `${JSON.stringify({ path, ...readable(data), stat: statForJson(stat) }, undefined, 2)}\n`,
-      )
-    else {
-      process.stdout.write(Buffer.from(data))
-      // A shell's next line is not to stand behind the data.
-      if (process.stdout.isTTY && data.length > 0 && data.at(-1) !== LINE_BREAK) process.stdout.write('\n')
-    }
+    if (flags.json) printJson({ path, ...readable(data), stat: statForJson(stat) })
+    else printData(data)
   })
 }
-
-const LINE_BREAK = 0x0a
 
 function readable(data: Uint8Array): { readonly text: string } | { readonly base64: string } {
   try {

@@ -1,4 +1,5 @@
 import { Command } from 'commander'
+import { print, printJson } from '../output.ts'
 import { Progress } from '../progress.ts'
 import { nodesBelow } from '../tree-walk.ts'
 import { type CoordinationFlags, withCoordination, withCoordinationFlags } from '../with-coordination.ts'
@@ -26,10 +27,10 @@ async function ls(path: string, flags: LsFlags): Promise<void> {
       : (await client.children(path)).children.toSorted()
     for await (const node of nodes) {
       if (flags.json) found.push(node)
-      else process.stdout.write(`${node}\n`)
+      else print(node)
       if (flags.json || !process.stdout.isTTY) progress.step()
     }
     progress.end()
-    if (flags.json) process.stdout.write(`${JSON.stringify(found, undefined, 2)}\n`)
+    if (flags.json) printJson(found)
   })
 }

@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import { isFenbuError } from '../../base/index.ts'
 import type { CoordinationClient } from '../../coordination/index.ts'
 import { cliError } from '../errors.ts'
+import { printMessage } from '../output.ts'
 import { Progress } from '../progress.ts'
 import { nodesBelow } from '../tree-walk.ts'
 import { type CoordinationFlags, withCoordination, withCoordinationFlags } from '../with-coordination.ts'
@@ -35,7 +36,7 @@ async function rm(path: string, flags: RmFlags): Promise<void> {
         `${path} has ${below} nodes below it, and nothing was deleted; add --yes to delete all of them`,
       )
     if (below === 0) await client.delete(path)
-    else process.stderr.write(`${await deleteTree(client, path)} nodes deleted\n`)
+    else printMessage(`${await deleteTree(client, path)} nodes deleted`)
   })
 }
 

@@ -1,6 +1,7 @@
 import { Command } from 'commander'
 import { dataArgument } from '../data-argument.ts'
 import { wholeNumber } from '../numbers.ts'
+import { printMessage } from '../output.ts'
 import { type CoordinationFlags, withCoordination, withCoordinationFlags } from '../with-coordination.ts'
 
 interface SetFlags extends CoordinationFlags {
@@ -24,6 +25,6 @@ async function set(path: string, text: string | undefined, flags: SetFlags): Pro
       data,
       flags.expect === undefined ? {} : { version: flags.expect },
     )
-    process.stderr.write(`${path} has version ${version}\n`)
+    printMessage(`${path} has version ${version}`)
   })
 }

@@ -2,6 +2,7 @@ import { Command } from 'commander'
 import { isFenbuError } from '../../base/index.ts'
 import type { Acl, CoordinationClient, Stat } from '../../coordination/index.ts'
 import { aclEntry, hexadecimal, statForJson } from '../node-stat.ts'
+import { print, printJson } from '../output.ts'
 import { type CoordinationFlags, withCoordination, withCoordinationFlags } from '../with-coordination.ts'
 
 interface StatFlags extends CoordinationFlags {
@@ -19,9 +20,8 @@ export function zkStatCommand(): Command {
 async function stat(path: string, flags: StatFlags): Promise<void> {
   await withCoordination(flags, async (client) => {
     const { acl, stat } = await look(client, path)
-    if (flags.json)
-      process.stdout.write(`${JSON.stringify({ path, ...statForJson(stat), acl }, undefined, 2)}\n`)
-    else process.stdout.write(lines(stat, acl).join('\n').concat('\n'))
+    if (flags.json) printJson({ path, ...statForJson(stat), acl })
+    else print(...lines(stat, acl))
   })
 }
 

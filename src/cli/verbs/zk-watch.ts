@@ -1,4 +1,5 @@
 import { Command } from 'commander'
+import { printJson, printMessage, printRow } from '../output.ts'
 import { type CoordinationFlags, withCoordination, withCoordinationFlags } from '../with-coordination.ts'
 
 interface WatchFlags extends CoordinationFlags {
@@ -28,10 +29,11 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
     process.once('SIGINT', stop)
     // Whoever read the output is gone.
     process.stdout.once('error', stop)
-    process.stderr.write(`watching ${path}; Ctrl-C ends it\n`)
+    printMessage(`watching ${path}; Ctrl-C ends it`)
     try {
       for await (const change of changes)
-        process.stdout.write(flags.json ? `${JSON.stringify(change)}\n` : `${change.type}\t${change.path}\n`)
+        if (flags.json) printJson(change, 0)
+        else printRow([change.type, change.path])
     } finally {
       process.off('SIGINT', stop)
       process.stdout.off('error', stop)
