@@ -1,22 +1,22 @@
 /**
- * What is known about an operation that failed. Retries, transactions and proposals all read this one word:
- * `not-executed` may be tried again, `executed` must not be, `unknown` only if it is idempotent.
+ * The effect of a failed operation. `not-executed` is safe to retry, `executed` is not, and `unknown` only if the
+ * operation is idempotent.
  */
 export type Outcome = 'not-executed' | 'executed' | 'unknown'
 
-/** One row of an area's table of errors; `docs/reference/errors.md` lists the same rows. */
+/** One row of a module's error table, from which `docs/reference/errors.md` is generated. */
 export interface ErrorSpec {
-  /** The outcome unless the thrower knows better. */
+  /** Default outcome of errors with this code. */
   readonly outcome: Outcome
-  /** What happened, for someone who has only the code. */
+  /** Description of the failure. */
   readonly meaning: string
-  /** What to do about it. */
+  /** Advice for the user. */
   readonly remedy: string
 }
 
 /**
- * The one error class: the world misbehaved (a failed `assert` is a bug of ours instead).
- * `code` is stable (`AREA_REASON`); `message` names the thing, the value seen and the way out.
+ * The class of all errors that fenbu reports, other than failed assertions. `code` is stable (`AREA_REASON`); `message`
+ * says what failed, with which value, and what to do.
  */
 export class FenbuError<Code extends string = string> extends Error {
   readonly code: Code
@@ -33,14 +33,14 @@ export class FenbuError<Code extends string = string> extends Error {
 /** Options of an error made by an area's factory. */
 export interface ErrorDetails {
   readonly cause?: unknown
-  /** Overrides the outcome of the table where the thrower knows more. */
+  /** Overrides the default outcome of the code. */
   readonly outcome?: Outcome
 }
 
-/** All errors of one area; the union of their codes is declared beside it. */
+/** All errors of one module, by code. */
 export type ErrorTable<Code extends string> = Readonly<Record<Code, ErrorSpec>>
 
-/** Makes the errors of one area from its table: `const rpcError = errorFactory(RPC_ERRORS)`. */
+/** Creates the error factory of a module from its table: `const rpcError = errorFactory(RPC_ERRORS)`. */
 export function errorFactory<Code extends string>(
   table: ErrorTable<Code>,
 ): (code: Code, message: string, details?: ErrorDetails) => FenbuError<Code> {
@@ -54,8 +54,8 @@ export function errorFactory<Code extends string>(
 }
 
 /**
- * True for a fenbu error (of that code, if one is given), also when it comes from another copy of the package. Never
- * throws: what throws when it is looked at is none.
+ * True for a fenbu error (with that code, if one is given), also when it comes from another copy of the package. Never
+ * throws, even if the value has getters that do.
  */
 export function isFenbuError<Code extends string = string>(
   error: unknown,
@@ -73,14 +73,14 @@ export function isFenbuError<Code extends string = string>(
   }
 }
 
-/** What code that is not ours threw, for a message. Never throws, whatever that was. */
+/** Formats any thrown value for a message. Never throws. */
 export function shownError(error: unknown): string {
   try {
-    // What Node throws when none of several addresses answers says nothing by itself.
+    // Node's error for a host whose addresses all failed has an empty message.
     if (error instanceof AggregateError && error.message === '')
       return error.errors.map(shownError).join(', ')
     return isFenbuError(error) ? `${error.code}: ${error.message}` : String(error)
   } catch {
-    return 'something that throws when it is looked at'
+    return 'a value that cannot be printed'
   }
 }

@@ -13,38 +13,38 @@ export type FileErrorCode =
 export const FILE_ERRORS: ErrorTable<FileErrorCode> = {
   FILE_NOT_FOUND: {
     outcome: 'not-executed',
-    meaning: 'There is no file or folder of this name.',
-    remedy: 'Check the path of the data folder.',
+    meaning: 'The file or directory does not exist.',
+    remedy: 'Check the path of the data directory.',
   },
   FILE_EXISTS: {
     outcome: 'not-executed',
-    meaning: 'A file that was to be created exists.',
-    remedy: 'Something else writes in this folder; give every server a data folder of its own.',
+    meaning: 'A file that fenbu tried to create already exists.',
+    remedy: 'Another program writes to this directory. Give each server its own data directory.',
   },
   FILE_DENIED: {
     outcome: 'not-executed',
-    meaning: 'The operating system does not let this process use the file or folder.',
+    meaning: 'The operating system denied access to the file or directory.',
     remedy: 'Check owner, permissions and whether the disk is mounted read-only.',
   },
   FILE_DISK_FULL: {
     outcome: 'unknown',
     meaning: 'The disk or the quota is full; part of the data may have been written.',
-    remedy: 'Free space on the disk that holds the folder.',
+    remedy: 'Free space on the disk that holds the directory.',
   },
   FILE_LOCKED: {
     outcome: 'not-executed',
-    meaning: 'Another running process, or this one, has the folder open.',
-    remedy: 'Stop the process that the message names, or use another folder.',
+    meaning: 'The directory is locked by a running process, possibly this one.',
+    remedy: 'Stop the process that the message names, or use another directory.',
   },
   FILE_CLOSED: {
     outcome: 'not-executed',
-    meaning: 'The file, or the disk it is on, was closed by this process.',
+    meaning: 'This process has already closed the file or its disk.',
     remedy: 'Do not use it after close().',
   },
   FILE_FAILED: {
     outcome: 'unknown',
     meaning: 'The disk or the operating system reported an error.',
-    remedy: 'The cause names it; a failing disk must be replaced.',
+    remedy: 'See `cause` for the system error. Replace the disk if it is failing.',
   },
 }
 

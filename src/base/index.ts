@@ -51,7 +51,7 @@ export {
 } from './url.ts'
 export type { Clock } from './world/clock.ts'
 export type { Files, FolderLock, OpenFile } from './world/files.ts'
-export type { ByteStream, StreamMoment } from './world/network.ts'
+export type { ByteStream, StreamEvent } from './world/network.ts'
 export type { Random } from './world/random.ts'
 export type { Timer, Timers } from './world/timers.ts'
 export type { World } from './world/world.ts'

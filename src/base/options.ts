@@ -2,7 +2,7 @@ import { type ErrorTable, errorFactory, type FenbuError } from './error.ts'
 
 export type OptionErrorCode = 'OPTION_INVALID' | 'OPTION_UNKNOWN'
 
-/** Errors of wrong arguments, the same in every area. */
+/** Errors for invalid arguments, shared by all modules. */
 export const OPTION_ERRORS: ErrorTable<OptionErrorCode> = {
   OPTION_INVALID: {
     outcome: 'not-executed',
@@ -11,15 +11,15 @@ export const OPTION_ERRORS: ErrorTable<OptionErrorCode> = {
   },
   OPTION_UNKNOWN: {
     outcome: 'not-executed',
-    meaning: 'An option of that name does not exist.',
-    remedy: 'The message lists the options that do; look for a spelling mistake.',
+    meaning: 'There is no option with that name.',
+    remedy: 'Check the spelling. The message lists the valid options.',
   },
 }
 
 export const optionError: (code: OptionErrorCode, message: string) => FenbuError<OptionErrorCode> =
   errorFactory(OPTION_ERRORS)
 
-/** Shows a value in an error message, shortened. */
+/** Formats a value for an error message, shortened. */
 export function shown(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value.length > 80 ? `${value.slice(0, 77)}...` : value)
   if (typeof value === 'function') return `function ${value.name || '(anonymous)'}`
@@ -27,7 +27,7 @@ export function shown(value: unknown): string {
   return String(value)
 }
 
-/** Refuses a value at the door: `reject('connect', 'timeoutMs', -1, 'a whole number of milliseconds from 1')`. */
+/** Creates the error for an invalid argument: `invalidOption('connect', 'timeoutMs', -1, 'a whole number from 1')`. */
 export function invalidOption(
   where: string,
   name: string,
@@ -38,8 +38,8 @@ export function invalidOption(
 }
 
 /**
- * Refuses what are no options, misspelled ones, which would otherwise be silent defaults, and a `signal` that is none,
- * such as its controller.
+ * Rejects a value that is not an options object, a misspelled option (which would silently fall back to its default),
+ * and a `signal` that is not an `AbortSignal`.
  */
 export function checkKnownOptions(where: string, options: object, known: readonly string[]): void {
   checkOptions(where, options, known)
@@ -52,15 +52,17 @@ export function checkKnownOptions(where: string, options: object, known: readonl
   }
 }
 
-/** What every call takes that may wait. */
+/** Options of every call that may wait. */
 const WAIT_OPTIONS: readonly string[] = ['timeoutMs', 'signal']
 
-/** Checks the options of a call that takes `timeoutMs` and `signal`, all but the value of the first. */
+/**
+ * Checks the options of a call that takes only `timeoutMs` and `signal`. The caller checks the value of `timeoutMs`.
+ */
 export function checkWaitOptions(where: string, options: object): void {
   checkKnownOptions(where, options, WAIT_OPTIONS)
 }
 
-/** The part that needs no names: for those who look at some options before others look at all. */
+/** Checks the object and its `signal`, but not the option names, for callers that pass the options on. */
 export function checkOptions(where: string, options: object, known: readonly string[] = WAIT_OPTIONS): void {
   checkRecord(where, 'options', options, `an object with any of ${known.join(', ')}`)
   const { signal } = options as { readonly signal?: { readonly throwIfAborted?: unknown } | null }
@@ -68,7 +70,7 @@ export function checkOptions(where: string, options: object, known: readonly str
     throw invalidOption(where, 'signal', signal, 'an AbortSignal, such as the signal of an AbortController')
 }
 
-/** An object whose names are the caller's own, such as headers. */
+/** Checks an object whose keys the user chooses, such as headers. */
 export function checkRecord(where: string, name: string, value: unknown, allowed: string): void {
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     throw invalidOption(where, name, value, allowed)
@@ -97,7 +99,7 @@ export function stringOption(where: string, name: string, value: unknown, fallba
   return value
 }
 
-/** A list of non-empty texts, or the default where it is undefined. */
+/** A list of non-empty strings, or the default where it is undefined. */
 export function textsOption<Text extends string>(
   where: string,
   name: string,
@@ -110,7 +112,7 @@ export function textsOption<Text extends string>(
   return value
 }
 
-/** What is called later must be a function now: a handler that is none would fail for each of its messages. */
+/** Checks a callback when it is passed in, so that a wrong one does not fail later, for every message. */
 export function checkFunction(where: string, name: string, value: unknown): void {
   if (typeof value !== 'function') throw invalidOption(where, name, value, 'a function')
 }

@@ -11,7 +11,7 @@ declare global {
   }
 }
 
-/** A thing that must be closed. Closing twice is fine; closing finishes what was accepted. */
+/** A resource that must be closed. Closing completes the work that was accepted, and is idempotent. */
 export interface AsyncClosable {
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>

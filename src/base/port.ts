@@ -1,2 +1,2 @@
-/** Where a fenbu server listens unless told otherwise, and what a `fenbu://` URL means that names no port. */
+/** Default port of a fenbu server and of a `fenbu://` URL. */
 export const FENBU_PORT_DEFAULT = 7430

@@ -1,32 +1,32 @@
 /**
- * A schema of any library that follows Standard Schema, version 1 (https://standardschema.dev), such as zod, valibot or
- * ArkType. The types are our own and hold what is used of it, so that none of them is installed with this package.
+ * A schema of any library that implements Standard Schema version 1 (https://standardschema.dev), such as zod, valibot
+ * or ArkType. fenbu declares the parts that it uses, so that it depends on none of those libraries.
  */
 export interface StandardSchema<Input = unknown, Output = Input> {
   readonly '~standard': {
     readonly version: 1
     readonly vendor: string
     readonly validate: (value: unknown) => SchemaResult<Output> | Promise<SchemaResult<Output>>
-    /** Never there at run time: carries the types. */
+    /** Carries the types; absent at run time. */
     readonly types?: { readonly input: Input; readonly output: Output } | undefined
   }
 }
 
-/** What a schema made of a value, or why it refuses it. */
+/** The parsed value, or the validation issues. */
 export type SchemaResult<Output> =
   | { readonly value: Output; readonly issues?: undefined }
   | { readonly issues: readonly SchemaIssue[] }
 
-/** One reason of a refusal, in the words of the schema's library. */
+/** One validation issue, as the schema's library words it. */
 export interface SchemaIssue {
   readonly message: string
   readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined
 }
 
-/** What a schema takes. */
+/** Input type of a schema. */
 export type InputOf<Schema extends StandardSchema> = NonNullable<Schema['~standard']['types']>['input']
 
-/** What a schema gives. */
+/** Output type of a schema. */
 export type OutputOf<Schema extends StandardSchema> = NonNullable<Schema['~standard']['types']>['output']
 
 export function isStandardSchema(value: unknown): value is StandardSchema {

@@ -7,7 +7,7 @@ import { readText } from './text.ts'
  */
 export class ByteReader {
   #bytes: Uint8Array
-  /** Made when a 64-bit field is read: most messages have none, and making one costs more than reading them. */
+  /** Created on the first 64-bit read: most messages have no such field, and a view costs more than decoding them. */
   #view: DataView | undefined
   #offset: number
   #end: number
@@ -66,7 +66,7 @@ export class ByteReader {
     return this.#wholeView().getBigUint64(at)
   }
 
-  /** An unsigned 64-bit field that is a counter of ours: below 2^53, else `BYTES_INVALID`. */
+  /** An unsigned 64-bit counter. A value of 2^53 or more is `BYTES_INVALID`. */
   counter(): number {
     const at = this.#take(8)
     const value = (this.#int32At(at) >>> 0) * 0x1_0000_0000 + (this.#int32At(at + 4) >>> 0)
@@ -125,7 +125,7 @@ export class ByteReader {
 
   #take(length: number): number {
     const at = this.#offset
-    // `length` may come from the peer: negative, NaN-free by construction, or larger than what is left.
+    // `length` may come from the peer, so it can be negative or larger than the remaining bytes.
     if (length < 0 || length > this.#end - at)
       throw bytesError('BYTES_TRUNCATED', `${length} bytes wanted at byte ${at}, ${this.#end - at} left`)
     this.#offset = at + length

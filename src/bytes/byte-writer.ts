@@ -2,9 +2,9 @@ import { assert, assertCounter } from '../base/index.ts'
 
 const encoder = new TextEncoder()
 const SHORT_STRING_CHARS = 24
-/** A writer that outgrew its first buffer skips the small steps. */
+/** Smallest size to which a buffer grows, to avoid many small reallocations. */
 const GROWN_BYTES_MIN = 1024
-/** Up to here a loop costs less than making a view for a native copy. */
+/** Longest range for which a loop is cheaper than creating a view for a native copy. */
 const LOOP_BYTES_MAX = 64
 
 /**
@@ -90,7 +90,7 @@ export class ByteWriter {
     this.#bytes.set(value, at)
   }
 
-  /** `source[start, end)`: as `bytes` of a view of it, which short ranges do without. */
+  /** Appends `source[start, end)`, without creating a view for a short range. */
   range(source: Uint8Array, start: number, end: number): void {
     const length = end - start
     const at = this.#grow(length)
@@ -98,7 +98,7 @@ export class ByteWriter {
     else for (let i = 0; i < length; i++) this.#bytes[at + i] = source[start + i]!
   }
 
-  /** Writes text as UTF-8 and returns how many bytes that were. */
+  /** Writes text as UTF-8 and returns the number of bytes written. */
   utf8(text: string): number {
     const start = this.#length
     // A UTF-16 unit becomes at most three bytes.
@@ -124,18 +124,18 @@ export class ByteWriter {
     this.#view.setUint32(at, value)
   }
 
-  /** Forgets everything after `length`: undoes a record that turned out too large. */
+  /** Discards everything after `length`, to undo a record that turned out too large. */
   truncate(length: number): void {
     assert(length <= this.#length, 'truncating to less than was written')
     this.#length = length
   }
 
-  /** What was written so far, sharing memory: valid until the next write. */
+  /** The bytes written so far, sharing memory: valid until the next write. */
   view(from = 0): Uint8Array<ArrayBuffer> {
     return this.#bytes.subarray(from, this.#length)
   }
 
-  /** A copy of what was written; the writer starts over with its buffer kept. */
+  /** Returns a copy of the bytes written, and resets the writer, which keeps its buffer. */
   copyAndReset(): Uint8Array<ArrayBuffer> {
     const copy = this.#bytes.slice(0, this.#length)
     this.#length = 0
@@ -169,7 +169,7 @@ export class ByteWriter {
   }
 }
 
-/** By hand, which costs less than a crossing into the encoder; undefined where surrogates need its judgement. */
+/** Encodes a short string without the overhead of `TextEncoder`. Returns undefined if it contains surrogates. */
 function writeShort(bytes: Uint8Array, start: number, text: string): number | undefined {
   let at = start
   for (let i = 0; i < text.length; i++) {

@@ -1,4 +1,4 @@
-/** A copy with memory of its own. Not `slice()`: what sockets give is a Buffer, whose `slice` shares memory. */
+/** Copies bytes into new memory. `slice()` would not: sockets deliver a `Buffer`, whose `slice` shares memory. */
 export function copyOf(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes)
 }

@@ -2,7 +2,7 @@ import { type ErrorTable, errorFactory, type FenbuError } from '../base/index.ts
 
 export type BytesErrorCode = 'BYTES_TRUNCATED' | 'BYTES_TRAILING' | 'BYTES_INVALID' | 'BYTES_TOO_LARGE'
 
-/** Errors of decoding: the bytes of a peer or of a file are not what they claim to be. */
+/** Errors for malformed data from a peer or a file. */
 export const BYTES_ERRORS: ErrorTable<BytesErrorCode> = {
   BYTES_TRUNCATED: {
     outcome: 'not-executed',

@@ -2,7 +2,7 @@ import { ByteReader } from './byte-reader.ts'
 import type { ByteWriter } from './byte-writer.ts'
 import { bytesError } from './errors.ts'
 
-/** `text` and `bytes` have their length in front, `rest` takes what is left. */
+/** Encoding of a field. `text` and `bytes` have a length prefix; `rest` extends to the end of the frame. */
 export type FieldKind = 'uint8' | 'counter' | 'text' | 'bytes' | 'rest'
 
 type KindOf<Value> = Value extends number
@@ -11,7 +11,7 @@ type KindOf<Value> = Value extends number
     ? 'text'
     : 'bytes' | 'rest'
 
-/** The number of each frame, and its fields in the order of the wire. */
+/** The type number of each frame, and its fields in wire order. */
 export type FrameTable<Frames> = {
   readonly [Type in keyof Frames]: {
     readonly number: number
@@ -38,7 +38,10 @@ interface Row {
 }
 
 const LENGTH_BYTES = 4
-/** At three bytes for each unit the length of such a text is one byte, so it is written in place. */
+/**
+ * Longest string whose length prefix is always one byte (3 bytes for each UTF-16 unit), so that it can be encoded in
+ * place.
+ */
 const SHORT_TEXT_UNITS = 42
 const encoder = new TextEncoder()
 

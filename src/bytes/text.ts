@@ -3,19 +3,19 @@ import { bytesError } from './errors.ts'
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
 const SLOTS = 4096
-/** Longer texts are seldom the same twice. With `SLOTS` it bounds what is kept: 256 KiB of text. */
-const KEPT_BYTES_MAX = 64
+/** Longest cached string; longer ones rarely repeat. With `SLOTS` it bounds the cache to 256 KiB. */
+const CACHED_BYTES_MAX = 64
 
 /** The hash of the text that was last read into each slot, and the text once it was read twice in a row. */
 const hashes: Int32Array = new Int32Array(SLOTS)
-const kept: string[] = new Array<string>(SLOTS).fill('')
+const cache: string[] = new Array<string>(SLOTS).fill('')
 
 /**
- * The text of `bytes[start, end)` as UTF-8; ill-formed text is `BYTES_INVALID`. The names that a protocol sends over
- * and over (paths, methods, exchanges) are kept, so that they are made only once and carry the hash a Map needs.
+ * Decodes `bytes[start, end)` as UTF-8; ill-formed text is `BYTES_INVALID`. Names that a protocol repeats (paths,
+ * methods, exchanges) are cached, so that each is allocated and hashed only once.
  */
 export function readText(bytes: Uint8Array, start: number, end: number): string {
-  if (end - start > KEPT_BYTES_MAX) return decode(bytes, start, end)
+  if (end - start > CACHED_BYTES_MAX) return decode(bytes, start, end)
   const hash = hashOf(bytes, start, end)
   // The low bits alone would depend on the low bits of the bytes only.
   const slot = (hash ^ (hash >>> 12) ^ (hash >>> 24)) & (SLOTS - 1)
@@ -23,11 +23,11 @@ export function readText(bytes: Uint8Array, start: number, end: number): string 
     hashes[slot] = hash
     return decode(bytes, start, end)
   }
-  const known = kept[slot]!
+  const known = cache[slot]!
   if (isSame(known, bytes, start, end)) return known
   const text = decode(bytes, start, end)
-  // One unit for each byte: all ASCII, which `isSame` takes for granted.
-  if (text.length === end - start) kept[slot] = text
+  // One unit for each byte means ASCII, which `isSame` assumes.
+  if (text.length === end - start) cache[slot] = text
   return text
 }
 

@@ -3,7 +3,7 @@ import { connect as connectTls } from 'node:tls'
 import {
   type ByteStream,
   checkKnownOptions,
-  type StreamMoment,
+  type StreamEvent,
   shown,
   wholeNumberOption,
 } from '../base/index.ts'
@@ -69,7 +69,7 @@ export async function dial(
 
 interface Attempt {
   readonly world: DialWorld
-  readonly event: StreamMoment
+  readonly event: StreamEvent
   readonly limitMs: number
   readonly signal: AbortSignal | undefined
   /** What is connected to what, for messages. */

@@ -1,4 +1,4 @@
-import type { ByteStream, StreamMoment } from '../base/index.ts'
+import type { ByteStream, StreamEvent } from '../base/index.ts'
 import type { VirtualWay, WayReader } from './virtual-way.ts'
 
 type Listener = (value: never) => void
@@ -92,7 +92,7 @@ export class VirtualStream implements ByteStream, WayReader {
     this.#in?.deliver()
   }
 
-  once(event: StreamMoment, listener: () => void): void {
+  once(event: StreamEvent, listener: () => void): void {
     const first = (): void => {
       this.off(event, first)
       listener()

@@ -1,4 +1,4 @@
-/** Two clocks, never mixed: deadlines use the monotonic one, people read the wall clock. */
+/** A monotonic clock for deadlines and a wall clock for timestamps. Their values must not be mixed. */
 export interface Clock {
   /** Milliseconds (with fraction) since an arbitrary start; never goes back. */
   monotonicMs(): number

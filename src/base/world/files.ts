@@ -9,21 +9,21 @@
  * the next one as a success).
  */
 export interface Files {
-  /** Where people find it, for messages. */
+  /** Absolute path, for messages. */
   fullPath(path: string): string
   /** Opens for reading and writing. `create` makes the file (its name is not durable yet) and fails if it exists. */
   open(path: string, mode: 'read' | 'write' | 'create'): Promise<OpenFile>
   /** Names in a folder, sorted; an empty list for a folder that does not exist. */
   list(folder: string): Promise<readonly string[]>
-  /** Makes the folder and its missing parents, durably; one that exists is fine. */
+  /** Creates the directory and its missing parents durably. Succeeds if it exists. */
   makeFolder(folder: string): Promise<void>
-  /** Within one folder, in one step: after a crash the file has its old name or the new one. Replaces `to`. */
+  /** Renames atomically within one directory: after a crash the file has its old name or the new one. Replaces `to`. */
   rename(from: string, to: string): Promise<void>
   remove(path: string): Promise<void>
   syncFolder(folder: string): Promise<void>
   /** Bytes that can still be written on the disk that holds the folder. */
   freeBytes(folder: string): Promise<number>
-  /** Claims a folder that exists for this caller alone, until `release` or the death of the process. */
+  /** Locks an existing directory for this caller, until `release` or the end of the process. */
   lock(folder: string): Promise<FolderLock>
 }
 
@@ -39,9 +39,9 @@ export interface OpenFile {
   write(offset: number, bytes: Uint8Array): Promise<void>
   /** Resolves once every earlier resolved `write` and `truncate` of this file survives a power cut. */
   datasync(): Promise<void>
-  /** `write` then `datasync`, in one crossing to the disk. */
+  /** `write` then `datasync`, in one request to the disk thread. */
   writeDurably(offset: number, bytes: Uint8Array): Promise<void>
   truncate(size: number): Promise<void>
-  /** Closes once everything that was asked of the file before is done. Closing twice is fine. */
+  /** Closes the file after all earlier requests have completed. Idempotent. */
   close(): Promise<void>
 }

@@ -1,4 +1,7 @@
-/** A source of randomness; each user gets a stream of its own, so that one more draw here changes nothing there. */
+/**
+ * A source of randomness. Each component gets its own stream, so that an extra random number in one does not change the
+ * others.
+ */
 export interface Random {
   /** A uniform integer in [0, 2^32). */
   uint32(): number

@@ -1,4 +1,4 @@
-/** A timer that was set; cancelling one that fired, or twice, does nothing. */
+/** A scheduled timer. Cancelling it after it has fired, or twice, has no effect. */
 export interface Timer {
   cancel(): void
 }

@@ -3,7 +3,10 @@ import type { Files } from './files.ts'
 import type { Random } from './random.ts'
 import type { Timers } from './timers.ts'
 
-/** Everything non-deterministic that a server may touch. `host` makes the real one, `sim` the virtual one. */
+/**
+ * The non-deterministic environment of a server: time, randomness and files. `host` implements it on Node, `sim`
+ * virtually.
+ */
 export interface World {
   readonly clock: Clock
   readonly timers: Timers
