@@ -1,0 +1,216 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setImmediate as tick } from 'node:timers/promises'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { freePort } from '../free-port.ts'
+import { sharedEtcd, sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
+import { buildRelease, CURRENT, importFrom } from './released-build.js'
+import { spawnServer } from './server-process.js'
+
+const PACKAGES = { released: await buildRelease(), current: CURRENT }
+const DIRECTIONS = [
+  ['released', 'current'],
+  ['current', 'released'],
+]
+const SLOW_MS = 60_000
+const bytes = (text) => new TextEncoder().encode(text)
+
+function temporaryDirectory() {
+  const directory = mkdtempSync(join(tmpdir(), 'fenbu-mixed-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  return directory
+}
+
+function server(version, flags = ['--port', '0', '--data', temporaryDirectory()]) {
+  const spawned = spawnServer(PACKAGES[version], flags)
+  onTestFinished(() => spawned.stop('SIGKILL'))
+  return spawned
+}
+
+/** Calls `connect` of an entry point of one version. */
+async function connect(version, specifier, ...args) {
+  const client = await (await importFrom(PACKAGES[version], specifier)).connect(...args)
+  onTestFinished(() => client.close())
+  return client
+}
+
+const application = (version, url) =>
+  connect(version, 'fenbu', url, { timeoutMs: SLOW_MS, registry: { cacheFolder: false } })
+
+describe.each(DIRECTIONS)('a %s client and a %s provider and server', (caller, callee) => {
+  it('exchange values, metadata, typed errors, streams, callbacks and cancellations', async () => {
+    const url = await server(callee).ready
+    const [providerRpc, callerRpc] = await Promise.all(
+      [callee, caller].map((version) => importFrom(PACKAGES[version], 'fenbu/rpc')),
+    )
+    const [Thrown, Caught] = [providerRpc, callerRpc].map((rpc) =>
+      rpc.defineError('SHOP_SOLD_OUT', { outcome: 'not-executed' }),
+    )
+    let signal: AbortSignal | undefined
+    await (await application(callee, url)).provide('shop', {
+      echo: async (value) => value,
+      tenant: async () => providerRpc.currentCall().metadata.tenant,
+      buy: async () => {
+        throw Thrown('sold out', { left: 0 })
+      },
+      async *double(numbers) {
+        for await (const number of numbers) yield number * 2
+      },
+      ask: async (question) => await question('?'),
+      hang() {
+        signal = providerRpc.currentCall().signal
+        return new Promise((resolve) => signal.addEventListener('abort', resolve))
+      },
+    })
+    const options = { timeoutMs: SLOW_MS, errors: [Caught], metadata: { tenant: 'east' } }
+    const shop = (await application(caller, url)).service('shop', options)
+
+    const value = {
+      text: '键盘'.repeat(100_000),
+      numbers: [0, -1.5, 2n ** 63n],
+      absent: null,
+      at: new Date(1e12),
+      bytes: Uint8Array.of(0, 255),
+      map: new Map([[1, new Set(['a'])]]),
+    }
+    expect(await shop.echo(value)).toEqual(value)
+    expect([...(await shop.echo(Buffer.of(1, 2)))]).toEqual([1, 2])
+    expect(await shop.tenant()).toBe('east')
+    await expect(shop.buy()).rejects.toMatchObject({
+      code: 'SHOP_SOLD_OUT',
+      outcome: 'not-executed',
+      data: { left: 0 },
+    })
+    expect(await shop.ask(async (text) => `${text}!`)).toBe('?!')
+
+    const sent = Array.from({ length: 500 }, (_, number) => number)
+    async function* numbers() {
+      yield* sent
+    }
+    const received = []
+    for await (const number of shop.double(numbers())) received.push(number)
+    expect(received).toEqual(sent.map((number) => number * 2))
+
+    const cancel = new AbortController()
+    const hanging = shop.with({ signal: cancel.signal }).hang()
+    await expect.poll(() => signal).toBeDefined()
+    cancel.abort()
+    await expect(hanging).rejects.toThrow()
+    await expect.poll(() => signal.aborted).toBe(true)
+  })
+
+  it('exchange messages through a queue', async () => {
+    const url = await server(callee).ready
+    await (await application(caller, url)).queue('orders').send({ sku: '键盘' })
+    const queue = (await application(callee, url)).queue('orders')
+    expect(await new Promise((resolve, reject) => queue.consume(resolve).catch(reject))).toEqual({
+      sku: '键盘',
+    })
+  })
+})
+
+describe('a lock that both versions contend for', () => {
+  it.each([
+    ['a released server', () => server('released').ready],
+    ['a current server', () => server('current').ready],
+    ['Redis', async () => (await sharedRedis()).url],
+    ['PostgreSQL', async () => (await sharedPostgres()).url],
+    ['etcd', async () => (await sharedEtcd()).url],
+  ])('has one holder at a time and growing tokens on %s', async (engine, start) => {
+    const url = await start()
+    const clients = await Promise.all(
+      Object.keys(PACKAGES).map((version) => connect(version, 'fenbu/lock', url)),
+    )
+    const lock = (locks, timeoutMs = SLOW_MS) => locks.lock('mixed-versions', { timeoutMs })
+    for (const [holder, other] of [clients, clients.toReversed()]) {
+      const lease = await lock(holder)
+      await expect(lock(other, 200)).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' })
+      await lease.close()
+    }
+
+    const tokens = []
+    let holders = 0
+    const contend = async (locks) => {
+      for (let round = 0; round < 20; round++) {
+        const lease = await lock(locks)
+        expect(++holders).toBe(1)
+        tokens.push(lease.token)
+        await tick()
+        holders--
+        await lease.close()
+      }
+    }
+    await Promise.all([...clients, ...clients].map(contend))
+    // Redis gives no fencing tokens.
+    if (engine === 'Redis') return
+    expect(new Set(tokens.map(({ domain }) => domain)).size).toBe(1)
+    expect(tokens.filter(({ value }, at) => at > 0 && value <= tokens[at - 1].value)).toEqual([])
+  })
+})
+
+it('upgrades a cluster one server at a time, and loses no acknowledged write, session or lock', async () => {
+  const directory = temporaryDirectory()
+  const ports = [await freePort(), await freePort(), await freePort()]
+  const addresses = ports.map((port) => `127.0.0.1:${port}`)
+  const members = addresses.join()
+  const start = (version, port) =>
+    server(version, ['--port', `${port}`, '--data', join(directory, `${port}`), '--cluster', members])
+  const servers = ports.map((port) => start('released', port))
+  await Promise.all(servers.map(({ ready }) => ready))
+
+  const tree = await connect('released', 'fenbu/coordination', `zookeeper://${members}`, {
+    sessionTimeoutMs: 40_000,
+  })
+  await tree.create('/ephemeral', bytes(''), { mode: 'ephemeral' })
+  const locks = await connect('released', 'fenbu/lock', `zookeeper://${members}`, { ttlMs: 40_000 })
+  const lease = await locks.lock('held', { timeoutMs: SLOW_MS })
+
+  const acknowledged = { released: [], current: [] }
+  let isWriting = true
+  const writers = Object.keys(PACKAGES).map(async (version) => {
+    const map = await connect(version, 'fenbu/kv', `fenbu://${members}`)
+    const nodes = await connect(version, 'fenbu/coordination', `zookeeper://${members}`, {
+      sessionTimeoutMs: 40_000,
+    })
+    for (let number = 0; isWriting; number++) {
+      const name = `${version}-${number}`
+      const results = await Promise.allSettled([
+        map.put(name, bytes(name)),
+        nodes.create(`/${name}`, bytes(name)),
+      ])
+      // A write may fail while its server stops.
+      if (results.every(({ status }) => status === 'fulfilled')) acknowledged[version].push(name)
+    }
+  })
+  onTestFinished(() => {
+    isWriting = false
+  })
+  async function moreWrites() {
+    const lists = Object.values(acknowledged)
+    const before = lists.map(({ length }) => length)
+    await expect.poll(() => lists.every(({ length }, at) => length >= before[at] + 20)).toBe(true)
+  }
+
+  for (const [at, port] of ports.entries()) {
+    await moreWrites()
+    expect(await servers[at].stop()).toBe(0)
+    // For the second server, the quorum now consists of one server of each version.
+    await moreWrites()
+    await start('current', port).ready
+  }
+  await moreWrites()
+  isWriting = false
+  await Promise.all(writers)
+
+  expect(lease.isHeld).toBe(true)
+  const names = Object.values(acknowledged).flat()
+  for (const address of addresses) {
+    const nodes = await connect('current', 'fenbu/coordination', `zookeeper://${address}`)
+    await nodes.sync('/')
+    const children = new Set((await nodes.children('/')).children)
+    expect(['ephemeral', ...names].filter((name) => !children.has(name))).toEqual([])
+    const map = await connect('current', 'fenbu/kv', `fenbu://${address}`)
+    for (const name of names) expect(new TextDecoder().decode((await map.get(name))?.value)).toBe(name)
+  }
+})

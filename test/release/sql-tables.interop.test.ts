@@ -1,0 +1,31 @@
+import { readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import mysql from 'mysql2/promise'
+import pg from 'pg'
+import { it, onTestFinished } from 'vitest'
+import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
+import { FIXTURES, RELEASES } from './fixture-directory.ts'
+import { POSTGRES_IDENTITY, rowsOf } from './stored-state.js'
+import { expectTablesOpenWhole, renewRows } from './transaction-tables.ts'
+
+it.each(RELEASES)('finishes the transactions that %s has left in PostgreSQL and MariaDB', async (release) => {
+  const dump = (name) => readFileSync(join(FIXTURES, release, name), 'utf8')
+  const [postgres, mariadb] = await Promise.all([sharedPostgres(), sharedMariaDb()])
+
+  // The dumps change the settings of their connections, and MariaDB keeps a prepared branch with its connection.
+  const postgresLoader = new pg.Client(postgres.url)
+  await postgresLoader.connect()
+  const [{ id }] = await rowsOf(postgresLoader, POSTGRES_IDENTITY)
+  await postgresLoader
+    .query(dump('postgres.sql').replaceAll('@IDENTITY@', id))
+    .finally(() => postgresLoader.end())
+  const mariadbLoader = await mysql.createConnection({ uri: mariadb.url, multipleStatements: true })
+  await mariadbLoader.query(dump('mariadb.sql')).finally(() => mariadbLoader.end())
+
+  const pools = [new pg.Pool({ connectionString: postgres.url }), mysql.createPool(mariadb.url)]
+  for (const pool of pools) {
+    onTestFinished(() => pool.end())
+    await renewRows(pool)
+  }
+  await expectTablesOpenWhole(postgres.url, ...pools)
+})

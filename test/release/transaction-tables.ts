@@ -1,0 +1,44 @@
+import { expect, onTestFinished } from 'vitest'
+import { connect, listInDoubt } from '../../src/transaction/index.ts'
+import { defineStep, handleMessage, rowsOf, runKeyed } from './stored-state.js'
+
+/** Checks that the current code finishes and honours all that `dying-coordinator.js` has left. */
+export async function expectTablesOpenWhole(log, orders, stock) {
+  const databases = { released_orders: orders, released_stock: stock }
+  const balances = async (database) =>
+    Object.fromEntries(
+      (await rowsOf(database, 'select name, balance from account')).map((row) => [row.name, row.balance]),
+    )
+  for (const database of [orders, stock]) expect((await balances(database)).transfer).toBe(100)
+  expect(await listInDoubt({ log, databases })).toContainEqual(
+    expect.objectContaining({ state: 'committed' }),
+  )
+
+  const events = []
+  const topic = { name: 'sold', publish: async (event) => void events.push(event) }
+  for (const database of [orders, stock]) {
+    const transactions = await connect({
+      log,
+      databases,
+      topics: [topic],
+      keys: { database },
+      timeoutMs: 60_000,
+    })
+    onTestFinished(() => transactions.close())
+    defineStep(transactions, stock)
+    expect(await runKeyed(transactions, database, topic, 'second result')).toBe('first result')
+    await handleMessage(transactions, database)
+  }
+
+  // The transfer is committed, the saga is compensated, and neither the keyed run nor the message ran again.
+  await expect.poll(() => balances(orders)).toEqual({ transfer: 90, saga: 100, keyed: 1, handled: 1 })
+  await expect.poll(() => balances(stock)).toEqual({ transfer: 110, saga: 100, keyed: 1, handled: 1 })
+  await expect.poll(() => events).toEqual([{ sku: '键盘' }, { sku: '键盘' }])
+  await expect.poll(() => listInDoubt({ log, databases })).toEqual([])
+}
+
+/** Keys and barrier rows expire, and the fixtures grow older: this dates them now. */
+export async function renewRows(database) {
+  for (const table of ['fenbu_key', 'fenbu_barrier'])
+    await database.query(`update ${table} set made_ms = ${Date.now()}`)
+}

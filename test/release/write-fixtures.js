@@ -1,0 +1,235 @@
+// node test/release/write-fixtures.js POSTGRES_URL MARIADB_URL: lets the released commit write fixtures/COMMIT. Both URLs name
+// empty databases on the loopback, and PostgreSQL must allow prepared transactions. Needs tar, pg_dump and mariadb-dump.
+import assert from 'node:assert/strict'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import mysql from 'mysql2/promise'
+import pg from 'pg'
+import { buildRelease, importFrom, RELEASED_COMMIT } from './released-build.js'
+import { spawnServer } from './server-process.js'
+import {
+  CLUSTER_MEMBERS,
+  CLUSTER_PORTS,
+  POSTGRES_IDENTITY,
+  REGISTRY_PORT,
+  readTree,
+  rowsOf,
+} from './stored-state.js'
+
+const [postgresUrl, mariadbUrl] = process.argv.slice(2)
+assert(mariadbUrl, 'usage: node test/release/write-fixtures.js POSTGRES_URL MARIADB_URL')
+const release = await buildRelease()
+const { connect } = await importFrom(release, 'fenbu')
+const { acl } = await importFrom(release, 'fenbu/coordination')
+const target = join(import.meta.dirname, 'fixtures', RELEASED_COMMIT)
+const scratch = mkdtempSync(join(tmpdir(), 'fenbu-fixtures-'))
+const bytes = (text) => new TextEncoder().encode(text)
+
+/** No option sets the snapshot threshold. With a low one, a small directory has snapshots and log entries after them. */
+const FREQUENT_SNAPSHOTS = [
+  '--import',
+  `data:text/javascript,(await import('${pathToFileURL(join(release, 'dist/cluster/replica-options.js'))}')).REPLICA_DEFAULTS.snapshotAfterEntries = 37`,
+]
+
+mkdirSync(target, { recursive: true })
+await archive('standalone', (directory) => writeStandalone(directory, 'SIGTERM'))
+await archive('killed', (directory) => writeStandalone(directory, 'SIGKILL'))
+await archive('cluster', writeCluster)
+await archive('registry-cache', writeRegistryCache)
+await archive('sqlite', (directory) =>
+  crash(['log', 'orders', 'stock'].map((name) => `sqlite:${directory}/${name}.db`)),
+)
+await writeDumps()
+rmSync(scratch, { recursive: true })
+
+/** Packs what `write` leaves in a directory, with its result as `expected.json`. */
+async function archive(name, write) {
+  const directory = join(scratch, name)
+  mkdirSync(directory)
+  const expected = await write(directory)
+  if (expected) writeFileSync(join(directory, 'expected.json'), JSON.stringify(expected))
+  for (const path of readdirSync(directory, { recursive: true }))
+    if (/(^|\/)lock\.\d+$/.test(path)) anonymizeLock(join(directory, path))
+  const flags = ['--sort=name', '--owner=0', '--group=0', '--numeric-owner', '--warning=no-file-ignored']
+  execFileSync('tar', [...flags, '-czf', join(target, `${name}.tar.gz`), '-C', directory, '.'])
+}
+
+/** The lock file of a killed server names its machine. With other names, it counts as foreign wherever the tests run. */
+function anonymizeLock(path) {
+  const text = readFileSync(path, 'utf8')
+  const anonymous = text.replace(
+    /("(?:boot|machine)":")([^"]*)/g,
+    (_, key, value) => key + '0'.repeat(value.length),
+  )
+  writeFileSync(path, anonymous)
+}
+
+async function writeCoordination(app) {
+  const client = app.coordination
+  await client.create('/orders', bytes('订单'))
+  await client.create('/read-only', Uint8Array.of(0, 255), { acl: [acl.world('read')] })
+  for (let number = 0; number < 50; number++)
+    await client.create('/orders/order-', bytes(`order ${number}`), { mode: 'persistent-sequential' })
+  await client.set('/orders', bytes('所有订单'))
+  await client.delete('/orders/order-0000000007')
+  const lease = await app.lock('sku/42')
+  await lease.close()
+  const lastId = await app.idSources.segment('bill').take()
+  return { token: `${lease.token.value}`, lastId: `${lastId}` }
+}
+
+async function writeMessages(app) {
+  const waiting = Array.from({ length: 50 }, (_, number) => ({
+    number,
+    text: '键盘'.repeat(number === 9 ? 50_000 : 1),
+  }))
+  await app.queue('handled').send('acknowledged')
+  await new Promise((resolve) => void app.queue('handled').consume(resolve))
+  await (await app.topic('sold').subscribe('books', () => {})).close()
+  await app.topic('sold').publish('published by the release')
+  for (const message of waiting) await app.queue('waiting').send(message)
+  return waiting
+}
+
+/** Runs `work` with a connected application, and adds the tree as it is after that has closed. */
+async function withTree(url, work) {
+  const app = await connect(url, { registry: { cacheFolder: false } })
+  const expected = await work(app)
+  await app.close()
+  const client = await (await importFrom(release, 'fenbu/coordination')).connect(url)
+  const tree = await readTree(client)
+  await client.close()
+  return { ...expected, tree }
+}
+
+async function writeStandalone(directory, signal) {
+  const server = spawnServer(release, ['--port', '0', '--data', join(directory, 'data')], FREQUENT_SNAPSHOTS)
+  try {
+    return await withTree(await server.ready, async (app) => ({
+      ...(await writeCoordination(app)),
+      waiting: await writeMessages(app),
+    }))
+  } finally {
+    await server.stop(signal)
+  }
+}
+
+async function writeCluster(directory) {
+  const servers = CLUSTER_PORTS.map((port) =>
+    spawnServer(
+      release,
+      ['--port', `${port}`, '--data', join(directory, `${port}`), '--cluster', CLUSTER_MEMBERS],
+      FREQUENT_SNAPSHOTS,
+    ),
+  )
+  try {
+    await Promise.all(servers.map(({ ready }) => ready))
+    const map = (await importFrom(release, 'fenbu/kv')).connect(`fenbu://${CLUSTER_MEMBERS}`)
+    const entries = {}
+    for (let number = 0; number < 50; number++) {
+      const { version } = await map.put(`键-${number % 45}`, bytes(`value ${number}`))
+      entries[`键-${number % 45}`] = { value: `value ${number}`, version }
+    }
+    await map.close()
+    return { entries, ...(await withTree(`zookeeper://${CLUSTER_MEMBERS}`, writeCoordination)) }
+  } finally {
+    await Promise.all(servers.map((server) => server.stop()))
+  }
+}
+
+async function writeRegistryCache(cacheFolder) {
+  const server = spawnServer(release, ['--port', `${REGISTRY_PORT}`, '--data', join(scratch, 'registry')])
+  try {
+    const { openRegistry } = await importFrom(release, 'fenbu/registry')
+    const registry = await openRegistry(await server.ready, { app: 'gateway', cacheFolder })
+    const common = { service: 'order', host: '127.0.0.1', version: '1.2.0' }
+    await registry.register({ ...common, port: 15_435 })
+    await registry.register({
+      ...common,
+      port: 15_436,
+      group: 'canary',
+      weight: 5,
+      zone: 'east',
+      metadata: { 机房: '东' },
+    })
+    const reader = await openRegistry(await server.ready, { app: 'gateway', cacheFolder })
+    const { instances } = await reader.watch('order').ready()
+    await reader.close()
+    await registry.close()
+    return { instances }
+  } finally {
+    await server.stop()
+  }
+}
+
+function crash(urls) {
+  const program = join(import.meta.dirname, 'dying-coordinator.js')
+  const { signal } = spawnSync(process.execPath, [program, release, ...urls], { stdio: 'inherit' })
+  assert.equal(signal, 'SIGKILL')
+}
+
+/**
+ * A dump has no prepared transaction. Each file therefore ends with one that has the original's name and writes the same rows.
+ * `@IDENTITY@` stands for the identity of the PostgreSQL database, which a restored dump does not keep.
+ */
+async function writeDumps() {
+  crash([postgresUrl, postgresUrl, mariadbUrl])
+  const postgres = new pg.Pool({ connectionString: postgresUrl })
+  const [{ gid }] = await rowsOf(
+    postgres,
+    'select gid from pg_prepared_xacts where database = current_database()',
+  )
+  const [{ id }] = await rowsOf(postgres, POSTGRES_IDENTITY)
+  await writeDump('postgres.sql', {
+    dump: () =>
+      execFileSync('pg_dump', ['--inserts', '--no-owner', postgresUrl], { encoding: 'utf8' }).replaceAll(
+        id,
+        '@IDENTITY@',
+      ),
+    commit: () => postgres.query(`commit prepared '${gid}'`),
+    begin: `commit;\nbegin;\nupdate public.account set balance = balance - 10 where name = 'transfer';`,
+    prepare: `prepare transaction '${gid}';`,
+  })
+  await postgres.end()
+
+  const mariadb = await mysql.createConnection(mariadbUrl)
+  const { hostname, port, username, pathname } = new URL(mariadbUrl)
+  const flags = [
+    '--no-defaults',
+    '-h',
+    hostname,
+    '-P',
+    port,
+    '-u',
+    username,
+    '--compact',
+    '--skip-lock-tables',
+    '--skip-extended-insert',
+    '--hex-blob',
+  ]
+  const xid = `'${gid.split(':')[1]}','released_stock'`
+  await writeDump('mariadb.sql', {
+    dump: () => execFileSync('mariadb-dump', [...flags, pathname.slice(1)], { encoding: 'utf8' }),
+    commit: () => mariadb.query(`xa commit ${xid}`),
+    begin: `xa start ${xid};\nupdate account set balance = balance + 10 where name = 'transfer';`,
+    prepare: `xa end ${xid};\nxa prepare ${xid};`,
+  })
+  await mariadb.end()
+}
+
+async function writeDump(name, { dump, commit, begin, prepare }) {
+  const lines = () =>
+    dump()
+      .split('\n')
+      .filter((line) => !/^(--|\\|\/\*M!|$)/.test(line))
+  const before = lines()
+  await commit()
+  const markers = lines().filter(
+    (line) => /^INSERT INTO \S*fenbu_receipt/.test(line) && !before.includes(line),
+  )
+  assert.equal(markers.length, 1, 'a prepared branch writes one commit marker')
+  writeFileSync(join(target, name), `${[...before, begin, ...markers, prepare].join('\n')}\n`)
+}
