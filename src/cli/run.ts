@@ -1,7 +1,7 @@
 import { Command, CommanderError } from 'commander'
 import { isFenbuError, withoutCredentials } from '../base/index.ts'
 import { packageVersion } from '../installation/index.ts'
-import { EXIT, type ExitCode } from './exit.ts'
+import { EXIT, type ExitCode, ExitWith } from './exit.ts'
 import { printMessage } from './output.ts'
 import { VERBS } from './verbs.ts'
 
@@ -47,6 +47,7 @@ async function verbsFor(args: readonly string[]): Promise<readonly Command[]> {
 }
 
 async function exitCodeOf(error: unknown): Promise<ExitCode> {
+  if (error instanceof ExitWith) return error.exitCode
   // Commander has said what is wrong.
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.OK : EXIT.USAGE
   const { explain } = await import('./explain.ts')

@@ -8,6 +8,7 @@ interface Verb {
 
 /** In the order of the help. */
 export const VERBS: readonly Verb[] = [
+  { name: 'demo', load: async () => (await import('./verbs/demo.ts')).demoCommand() },
   { name: 'server', load: async () => (await import('./verbs/server.ts')).serverCommand() },
   { name: 'cluster', load: async () => (await import('./verbs/cluster.ts')).clusterCommand() },
   { name: 'call', load: async () => (await import('./verbs/call.ts')).callCommand() },

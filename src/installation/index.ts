@@ -1,2 +1,3 @@
+export { demoModule } from './demo-module.ts'
 export { type Main, mainModule } from './main-module.ts'
 export { packageVersion } from './package-version.ts'

@@ -156,7 +156,7 @@ export class SupervisedProcess {
     const path = fileURLToPath(new URL(program, import.meta.url))
     const child = spawn(
       process.execPath,
-      ['--enable-source-maps', path, '--name', name, ...args(this.#before)],
+      [path, '--name', name, ...args(this.#before)],
       // Out of reach of the terminal's Ctrl-C, which would end those that are still starting; but for a moment.
       {
         stdio: ['ignore', 'pipe', 'pipe', 'ipc'],

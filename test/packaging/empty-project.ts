@@ -1,0 +1,47 @@
+import { type SpawnSyncReturns, spawnSync } from 'node:child_process'
+import { mkdtempSync, readdirSync, writeFileSync } from 'node:fs'
+import { join, relative } from 'node:path'
+import { expect } from 'vitest'
+
+/** The environment of a user's shell: `npm run` passes its project and its settings on in variables. */
+const env = Object.fromEntries(
+  Object.entries(process.env).filter(
+    ([name]) => !/^npm_(config_(local_)?prefix|package_|lifecycle_)|^INIT_CWD$/.test(name),
+  ),
+)
+
+export function attempt(command: string, args: readonly string[], cwd?: string): SpawnSyncReturns<string> {
+  return spawnSync(command, args, { cwd, env, encoding: 'utf8' })
+}
+
+/** Runs a command that must succeed, and returns its standard output. */
+export function run(command: string, args: readonly string[], cwd?: string): string {
+  const { status, stdout, stderr } = attempt(command, args, cwd)
+  expect(status, `${command} ${args.join(' ')}: ${stdout}${stderr}`).toBe(0)
+  return stdout
+}
+
+/** Installs a tarball or a git URL into a new project below `parent`, and returns the project's directory. */
+export function installInEmptyProject(parent: string, source: string): string {
+  const project = mkdtempSync(join(parent, 'project-'))
+  writeFileSync(join(project, 'package.json'), '{ "private": true, "type": "module" }')
+  run('npm', ['install', '--no-audit', '--no-fund', '--prefer-offline', source], project)
+  return project
+}
+
+/** The files of the installed package, sorted. */
+export function installedFiles(project: string): string[] {
+  const directory = join(project, 'node_modules/fenbu')
+  return readdirSync(directory, { recursive: true, withFileTypes: true })
+    .filter((entry) => entry.isFile())
+    .map((entry) => relative(directory, join(entry.parentPath, entry.name)))
+    .sort()
+}
+
+/** The arguments of `npx` for the demo. `--no` forbids a download if the command is missing. */
+export const DEMO = ['--no', '--', 'fenbu', 'demo', '--orders', '30', '--exit']
+
+/** The last line of the demo's output is its result. */
+export function expectDemoSucceeded(stdout: string): void {
+  expect(JSON.parse(stdout.trimEnd().split('\n').at(-1)!)).toMatchObject({ accepted: 30 })
+}

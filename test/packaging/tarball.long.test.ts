@@ -1,0 +1,218 @@
+import { spawnSync } from 'node:child_process'
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  unlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, resolve } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import { codeBlocks, linkedFiles } from '../docs/markdown.ts'
+import { runPrograms } from '../docs/run-programs.ts'
+import { effort } from '../effort.ts'
+import {
+  attempt,
+  DEMO,
+  expectDemoSucceeded,
+  installedFiles,
+  installInEmptyProject,
+  run,
+} from './empty-project.ts'
+
+const BIN = resolve('node_modules/.bin')
+const manifest = JSON.parse(readFileSync('package.json', 'utf8')) as {
+  version: string
+  files: string[]
+  exports: Record<string, unknown>
+  scripts: Record<string, string>
+  dependencies: Record<string, string>
+}
+const entryPoints = Object.keys(manifest.exports)
+  .filter((path) => path !== './package.json')
+  .map((path) => path.replace(/^\./, 'fenbu'))
+const programs = codeBlocks('README.md').filter(({ language }) => language === 'ts')
+
+/** What README's programs take from their surroundings, for projects that have neither the DOM nor @types/node. */
+const GLOBALS = `
+declare const console: { log(...values: unknown[]): void }
+declare class TextEncoder { encode(text: string): Uint8Array }
+declare class TextDecoder { decode(bytes: Uint8Array): string }
+`
+
+describe('the package, installed into an empty project', () => {
+  let folder: string
+  let project: string
+
+  beforeAll(() => {
+    folder = mkdtempSync(join(tmpdir(), 'fenbu-pack-'))
+    // The steps of `prepack` run on a copy, because other tests are using dist. install.deep.test.ts runs `npm pack` itself.
+    const copy = join(folder, 'fenbu')
+    const sources = [
+      'package.json',
+      'README.md',
+      'LICENSE',
+      ...manifest.files.map((path) => path.split('/*')[0]!),
+    ]
+    for (const path of sources) cpSync(path, join(copy, path), { recursive: true })
+    run('node', ['scripts/join.js', join(copy, 'dist')])
+    run('node', ['scripts/ignore-unused.js', copy])
+    const tarball = run('npm', ['pack', '--ignore-scripts', '--silent'], copy).trim()
+    project = installInEmptyProject(folder, join(copy, tarball))
+    programs.forEach(({ code }, at) => {
+      writeFileSync(join(project, `readme-${at}.ts`), code)
+    })
+    const imports = entryPoints.map(
+      (specifier, at) => `import * as entry${at} from '${specifier}'\nexport { entry${at} }`,
+    )
+    writeFileSync(join(project, 'entry-points.ts'), imports.join('\n'))
+  })
+
+  afterAll(() => rmSync(folder, { recursive: true, force: true }))
+
+  it('has no install script, and brings only what it declares', () => {
+    // npm does not run `prepare` for a tarball: it would have failed, since scripts/ is not shipped.
+    expect(Object.keys(manifest.scripts).filter((name) => /^(pre|post)?install$/.test(name))).toEqual([])
+    const installed = readdirSync(join(project, 'node_modules')).filter((name) => !name.startsWith('.'))
+    const declared = Object.keys(manifest.dependencies).map((name) => name.split('/')[0]!)
+    expect(installed.sort()).toEqual([...new Set([...declared, 'fenbu'])].sort())
+  })
+
+  it('holds no tests, sources, build leftovers or simulator', () => {
+    const files = installedFiles(project)
+    const unwanted = /^(test|scripts|dist\/(sim|models))\/|\.(tsbuildinfo|map)$|(?<!\.d)\.ts$/
+    expect(files.filter((path) => unwanted.test(path))).toEqual([])
+    expect(files).toEqual(
+      expect.arrayContaining(['README.md', 'README.zh-CN.md', 'examples/shop/page/index.html']),
+    )
+  })
+
+  it('holds every file that its README and its guides link to', () => {
+    const pages = installedFiles(project).filter((path) => /^(README.*|docs\/guide\/.*)\.md$/.test(path))
+    expect(pages).toContain('README.md')
+    const linked = pages.flatMap((page) => linkedFiles(join(project, 'node_modules/fenbu', page)))
+    expect(linked.filter((target) => !existsSync(target))).toEqual([])
+  })
+
+  it('starts the threads of a server from bundles', () => {
+    const dist = join(project, 'node_modules/fenbu/dist')
+    for (const main of ['host/disk/disk-thread-main.js', 'server/embedded-server-main.js'])
+      rmSync(join(dist, main))
+    const program = `
+      import { startServer } from 'fenbu/testing'
+      const server = await startServer()
+      console.log(server.url)
+      await server.close()`
+    expect(run('node', ['--input-type=module', '--eval', program], project)).toMatch(/^fenbu:\/\//)
+  })
+
+  it('loads every entry point', () => {
+    const program = entryPoints.map((specifier) => `import '${specifier}'`).join('\n')
+    expect(attempt('node', ['--input-type=module', '--eval', program], project)).toMatchObject({
+      status: 0,
+      stderr: '',
+    })
+  })
+
+  const surroundings: readonly [string, readonly string[]][] = [
+    ['lib es2022 alone', ['--lib', 'es2022', '--types', '']],
+    ['the DOM', ['--lib', 'es2022,dom', '--types', '']],
+    ['@types/node', ['--lib', 'es2022', '--typeRoots', resolve('node_modules/@types'), '--types', 'node']],
+    [
+      'everything at once',
+      [
+        '--lib',
+        'esnext,dom',
+        '--typeRoots',
+        resolve('node_modules/@types'),
+        '--types',
+        'node',
+        '--exactOptionalPropertyTypes',
+      ],
+    ],
+  ]
+  // The one that has least, and with all tests each.
+  const compiledIn = effort < 1 ? surroundings.slice(0, 1) : surroundings
+  it.each(compiledIn)('compiles with %s, its declarations checked too', (title, options) => {
+    const bare = title === 'lib es2022 alone'
+    if (bare) writeFileSync(join(project, 'globals.d.ts'), GLOBALS)
+    const files = [
+      'entry-points.ts',
+      ...programs.map((_, at) => `readme-${at}.ts`),
+      ...(bare ? ['globals.d.ts'] : []),
+    ]
+    const compiled = spawnSync(
+      join(BIN, 'tsc'),
+      [
+        '--strict',
+        '--target',
+        'es2022',
+        '--module',
+        'nodenext',
+        '--skipLibCheck',
+        'false',
+        '--outDir',
+        'built',
+        ...options,
+        ...files,
+      ],
+      { cwd: project, encoding: 'utf8' },
+    )
+    expect(compiled.stdout).toBe('')
+    expect(compiled.status).toBe(0)
+  })
+
+  it('runs the programs of README.md, as the JavaScript that they compile to', () => {
+    const outcomes = runPrograms(
+      programs.map((_, at) => `built/readme-${at}.js`),
+      project,
+    )
+    const told = programs.map(({ line }, at) => ({ line, ...outcomes[at]! }))
+    expect(told.filter(({ stdout, stderr }) => stdout === '' || stderr !== '')).toEqual([])
+  })
+
+  const fenbu = (...args: string[]) => attempt('node_modules/.bin/fenbu', args, project)
+
+  it('has the command', () => {
+    expect(fenbu('--help')).toMatchObject({ status: 0, stdout: expect.stringContaining('Usage: fenbu') })
+    expect(fenbu('--version').stdout.trim()).toBe(manifest.version)
+  })
+
+  it('passes the flags of fenbu demo to the shop, and its exit code back', () => {
+    const { stdout } = fenbu('demo', '--help')
+    expect(stdout).toContain('npx fenbu demo --orders 200 --exit')
+    expect(stdout).not.toMatch(/npm (start|run)/)
+    expect(fenbu('demo', '--orders', 'many')).toMatchObject({
+      status: 2,
+      stderr: expect.stringMatching(/^--orders is "many".*npx fenbu demo --help\n$/s),
+    })
+  })
+
+  it('names the packages that the demo lacks, before it starts anything', () => {
+    // Node 22.16 and later bring SQLite.
+    const flags = process.allowedNodeEnvironmentFlags.has('--no-experimental-sqlite')
+      ? ['--no-experimental-sqlite']
+      : []
+    expect(attempt('node', [...flags, 'node_modules/.bin/fenbu', 'demo'], project)).toMatchObject({
+      status: 1,
+      stderr: expect.stringMatching(/npm i libsql\n$/),
+    })
+    const engines = 'postgres://127.0.0.1:1/orders,mysql://127.0.0.1:1'
+    expect(fenbu('demo', '--engines', engines, '--mail', 'smtp://127.0.0.1:1/a@example.com')).toMatchObject({
+      status: 1,
+      stderr: expect.stringMatching(/npm i pg mysql2 nodemailer\n$/),
+    })
+    expect(existsSync(join(project, '.fenbu/shop'))).toBe(false)
+  })
+
+  it('runs the demo with nothing but an SQLite driver', () => {
+    symlinkSync(resolve('node_modules/libsql'), join(project, 'node_modules/libsql'))
+    onTestFinished(() => unlinkSync(join(project, 'node_modules/libsql')))
+    expectDemoSucceeded(run('npx', [...DEMO, '--port', '0', '--seed', '1'], project))
+  })
+})
