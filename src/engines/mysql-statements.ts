@@ -6,7 +6,9 @@ import { assert } from '../base/index.ts'
  * connection has not.
  */
 export function mysqlStatement(text: string, values: readonly unknown[]): string {
-  return text.replace(/\$(\d+)/g, (_, place) => literalOf(values[Number(place) - 1]))
+  return text.replace(/`[^`]*`|\$(\d+)/g, (name, place) =>
+    place ? literalOf(values[Number(place) - 1]) : name,
+  )
 }
 
 /** The rows of a result, with the bytes of binary columns as texts. */

@@ -19,8 +19,6 @@ const TABLE = {
 
 /** A mark that is there only while the work is done: others see it only if that has committed by itself. */
 const UNFINISHED = 'unfinished'
-/** Id, who. */
-const UNFINISHED_ROW = `from ${TABLE.name} where gid = $1 and branch = $2 and op = '${UNFINISHED}'`
 
 /** Remembers what was done, in the transaction that does it: so it is done once, however often it is asked for. */
 export class Barrier {
@@ -77,7 +75,7 @@ export class Barrier {
   ): Promise<Result> {
     if ((await this.#pass(branch, gid, who, [UNFINISHED])).length === 0) throw this.#torn(gid, who)
     const result = await work()
-    await branch.query(`delete ${UNFINISHED_ROW} and ${this.database.dialect.isBegunSql ?? 'true'}`, [
+    await branch.query(`delete ${this.#unfinishedRow} and ${this.database.dialect.isBegunSql ?? 'true'}`, [
       gid,
       who,
     ])
@@ -85,7 +83,13 @@ export class Barrier {
   }
 
   async #checkFinished(branch: Branch, gid: string, who: string): Promise<void> {
-    if ((await branch.query(`select op ${UNFINISHED_ROW}`, [gid, who])).length > 0) throw this.#torn(gid, who)
+    if ((await branch.query(`select op ${this.#unfinishedRow}`, [gid, who])).length > 0)
+      throw this.#torn(gid, who)
+  }
+
+  /** Values: id, consumer or step number. */
+  get #unfinishedRow(): string {
+    return `from ${this.table.name} where gid = $1 and branch = $2 and op = '${UNFINISHED}'`
   }
 
   #torn(gid: string, who: string): Error {
@@ -105,7 +109,7 @@ export class Barrier {
     if (long !== undefined)
       throw invalidOption(this.database.name, 'an id or a name', long, `up to ${KEY_BYTES_MAX} bytes`)
     const rows = marks.map((op) => ({ gid, branch: who, op }))
-    return (await this.database.dialect.tables!.addNew(branch, TABLE.name, rows)).map(({ op }) => op)
+    return (await this.database.dialect.tables!.addNew(branch, this.table.name, rows)).map(({ op }) => op)
   }
 }
 

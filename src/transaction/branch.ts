@@ -1,4 +1,5 @@
 import type { TransactionId, Vote } from '../atomic-commit/index.ts'
+import { isFenbuError } from '../base/index.ts'
 import type { Database, Dialect, Look, Part, PartLimits, Session } from './database.ts'
 import { txError } from './errors.ts'
 import type { LastAgent } from './last-agent.ts'
@@ -99,7 +100,10 @@ export class Branch {
   /** A statement of ours beside those of the application. */
   query<Row>(text: string, values: readonly unknown[]): Promise<readonly Row[]> {
     const error = this.#revocation()
-    return error ? Promise.reject(error) : this.#session!.query<Row>(text, values)
+    if (error) return Promise.reject(error)
+    const session = this.#session!
+    const send = () => session.query<Row>(text, values)
+    return session.guard ? session.guard.send(undefined, send) : send()
   }
 
   /** Undefined if it was asked before; `forgotten` if nobody knows what became of it, so that it must be rolled back. */
@@ -108,6 +112,7 @@ export class Branch {
       if (this.#state !== 'working') return undefined
       const session = this.#session!
       try {
+        if (session.guard) await session.guard.finish()
         const receipt = this.#receipts?.rowFor(this.#part)
         this.#state = 'prepared'
         if (await this.#dialect.prepareIfChanged?.(session, this.#part, receipt)) return 'yes'
@@ -135,6 +140,7 @@ export class Branch {
     return this.#inTurn(async () => {
       if (this.#look !== undefined || this.#state !== 'working') return undefined
       try {
+        await this.#session!.guard?.finish()
         this.#look = await agent.look(this.#session!, this.#part)
         if (this.#look.hasChanged) return 'yes'
         await this.#dialect.commit(this.#session!, this.#part)
@@ -173,6 +179,7 @@ export class Branch {
       if (this.#state !== 'working') return undefined
       const session = this.#session!
       try {
+        if (session.guard) await session.guard.finish()
         this.#look = await this.#dialect.look(session, this.#part)
         this.#state = 'committing'
         await this.#dialect.commit(session, this.#part)
@@ -199,7 +206,7 @@ export class Branch {
   abort(): Promise<boolean> {
     return this.#inTurn(async () => {
       if (this.#state === 'prepared') return this.#decide('rollback')
-      if (this.#state === 'working') await this.#rollBack()
+      if (this.#state === 'working') await this.#rollBackWork()
       return true
     })
   }
@@ -207,7 +214,7 @@ export class Branch {
   /** This process decides nothing any more; what is prepared is left to who does. */
   async letGo(): Promise<void> {
     await this.#inTurn(async () => {
-      if (this.#state === 'working') await this.#rollBack()
+      if (this.#state === 'working') await this.#rollBackWork()
       else if (this.#state === 'prepared') this.#finish(!this.#dialect.letsGoOfPrepared, 'left')
       else if (this.#state === 'committing') this.#finish()
     })
@@ -271,6 +278,16 @@ export class Branch {
   async #wasKept(): Promise<boolean> {
     const receipts = this.#receipts
     return receipts === undefined || receipts.has(this.#session!, this.#part)
+  }
+
+  /** Rolls back a branch that was never asked to commit, and notes if the application has ended it before. */
+  async #rollBackWork(): Promise<void> {
+    if (this.#dialect.checkNotEnded && this.#work?.isOver)
+      await this.#dialect.checkNotEnded(this.#session!, this.#part).catch((error) => {
+        // Other errors mean that the transaction is still open, or that the server rolls it back.
+        if (isFenbuError(error, 'TX_ENDED_WITHIN')) this.problem = error
+      })
+    await this.#rollBack()
   }
 
   /** Never waits for the function of the application: that may be waiting for somebody who needs this connection. */

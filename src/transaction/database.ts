@@ -1,4 +1,5 @@
 import type { TransactionId } from '../atomic-commit/index.ts'
+import type { StatementGuard } from './lent/statement-guard.ts'
 import type { ReceiptRow, Receipts } from './receipts.ts'
 import type { TableSql } from './tables.ts'
 
@@ -8,6 +9,8 @@ export type Revocation = () => Error | undefined
 /** A connection that belongs to one transaction until it is released. */
 export interface Session {
   readonly handle: unknown
+  /** Checks and orders the statements of the application; undefined for saga steps, which have none. */
+  readonly guard?: StatementGuard
   /** What the application works with, or a promise of it. Once it is revoked, nothing of it reaches the database. */
   lend(revocation: Revocation): unknown
   query<Row>(text: string, values?: readonly unknown[]): Promise<readonly Row[]>
@@ -78,6 +81,10 @@ export interface Dialect {
   begin(session: Session, part: Part, limits: PartLimits): Promise<unknown> | undefined
   /** A condition that is false once the application has ended the part; undefined where no statement is taken after that. */
   readonly isBegunSql?: string
+  /** The statement that ends a local transaction, if a plain `rollback` does not. */
+  readonly rollbackSql?: string
+  /** Before a rollback: fails with `TX_ENDED_WITHIN` if the branch was ended past the guard, and may have committed. */
+  checkNotEnded?(session: Session, part: Part): Promise<void>
   /** Fails if the transaction cannot commit any more, or is not the one that was begun. */
   look(session: Session, part: Part): Promise<Look>
   /**

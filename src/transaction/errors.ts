@@ -5,6 +5,7 @@ export type TransactionErrorCode =
   | 'TX_CONFLICT'
   | 'TX_OUTCOME_UNKNOWN'
   | 'TX_ENDED_WITHIN'
+  | 'TX_STATEMENT_REFUSED'
   | 'TX_OVER'
   | 'TX_NESTED'
   | 'TX_UNAVAILABLE'
@@ -47,8 +48,15 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   TX_ENDED_WITHIN: {
     outcome: 'unknown',
     meaning:
-      'Somebody ran commit or rollback on the connection of a transaction: what came before is outside of it.',
-    remedy: 'Leave both to run(), which ends the transaction when the function returns or throws.',
+      'A transaction was committed or rolled back past the connection that tx.use returned: a part of it may be committed.',
+    remedy: 'Check its changes, and send all statements through the result of tx.use.',
+  },
+  TX_STATEMENT_REFUSED: {
+    outcome: 'not-executed',
+    meaning:
+      'A statement would have ended the transaction, overlapped another inner transaction, or needed a stricter isolation level.',
+    remedy:
+      'The message names the statement. Run it outside of run(), or change the default isolation level of the pool.',
   },
   TX_OVER: {
     outcome: 'not-executed',

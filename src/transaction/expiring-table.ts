@@ -2,6 +2,7 @@ import type { Clock } from '../base/index.ts'
 import type { Database } from './database.ts'
 import { checkNotHeld } from './nesting.ts'
 import { withSession } from './session.ts'
+import { tableIn } from './table-names.ts'
 
 interface Definition {
   readonly name: string
@@ -27,6 +28,11 @@ export class ExpiringTable {
     this.#clock = clock
   }
 
+  /** Its qualified name, for statements. */
+  get name(): string {
+    return tableIn(this.#database, this.#definition.name)
+  }
+
   /** Before a transaction uses the database: the table is there, and without what is too old to come again. */
   async open(): Promise<void> {
     checkNotHeld(this.#database)
@@ -42,7 +48,8 @@ export class ExpiringTable {
   }
 
   async #prepare(): Promise<void> {
-    const { name, key, values, retentionMs } = this.#definition
+    const { name } = this
+    const { key, values, retentionMs } = this.#definition
     const { nowMs, types, makeTable, removeWhere } = this.#database.dialect.tables!
     const columns = [
       ...key.map((column) => `${column} ${types.key}`),

@@ -9,10 +9,6 @@ import { ExpiringTable } from './expiring-table.ts'
 import type { OpenTransaction } from './open-transaction.ts'
 
 const TABLE = { name: 'fenbu_key', key: ['name'], values: ['request', 'gid', 'result'] }
-/** Key. */
-const READ = 'select request, gid, result from fenbu_key where name = $1'
-/** Key, result. */
-const ANSWER = 'update fenbu_key set result = $2 where name = $1'
 
 const RESULT_BYTES_MAX = 1024 * 1024
 const CODEC = codecNamed('messagepack')
@@ -60,7 +56,11 @@ export class Keys {
       if (first) return decoded(this.#resultOf(first, key))
       isClaimed = true
       const result = await tx.perform(async () => kept(await work(tx)))
-      await branch.query(`${ANSWER} and ${this.#database.dialect.isBegunSql ?? 'true'}`, [key, result])
+      const isBegun = this.#database.dialect.isBegunSql ?? 'true'
+      await branch.query(`update ${this.#table.name} set result = $2 where name = $1 and ${isBegun}`, [
+        key,
+        result,
+      ])
       return decoded(result)
     }
     for (;;) {
@@ -84,9 +84,12 @@ export class Keys {
 
   /** Undefined if the key is now that of this transaction; else what was committed under it. */
   async #claim(branch: Branch, key: string, digest: string, gid: string): Promise<Row | undefined> {
+    const table = this.#table.name
     const row = { name: key, request: digest, gid }
-    if ((await this.#database.dialect.tables!.addNew(branch, TABLE.name, [row])).length > 0) return undefined
-    const [first] = await branch.query<Row>(READ, [key])
+    if ((await this.#database.dialect.tables!.addNew(branch, table, [row])).length > 0) return undefined
+    const [first] = await branch.query<Row>(`select request, gid, result from ${table} where name = $1`, [
+      key,
+    ])
     if (first === undefined) throw txError('TX_CONFLICT', `the key ${key} has just expired`)
     if (first.request === digest) return first
     const text = `${first.gid} has committed another request under the key ${key} in ${this.#database.name}: give this one a key of its own`

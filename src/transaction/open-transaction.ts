@@ -1,5 +1,5 @@
 import type { TransactionId } from '../atomic-commit/index.ts'
-import { invalidOption, shownError } from '../base/index.ts'
+import { invalidOption, isFenbuError, shownError } from '../base/index.ts'
 import { Branch, type Work } from './branch.ts'
 import type { Database, PartLimits } from './database.ts'
 import { isConflict, TxAborted, txError } from './errors.ts'
@@ -7,7 +7,7 @@ import type { DatabaseHandle, SessionOf } from './handle.ts'
 import { jsonOf } from './json.ts'
 import { checkNotHeld } from './nesting.ts'
 import type { Office } from './office.ts'
-import { type EventTopic, KEEP_EVENT } from './outbox.ts'
+import { type EventTopic, keepEventIn } from './outbox.ts'
 import { callsOf } from './steps/saga-database.ts'
 import type { Step } from './steps/step.ts'
 import type { Steps } from './steps/steps.ts'
@@ -19,6 +19,8 @@ export interface Transaction {
   /**
    * The database within this transaction: for a pool of `pg` a client, for Kysely the same kind of Kysely. It is one of
    * those that `connect` was given, takes part from now on, and fails with `TX_OVER` once the transaction has ended.
+   * BEGIN, COMMIT and ROLLBACK on it become savepoints; other statements that would end the transaction fail with
+   * `TX_STATEMENT_REFUSED`.
    */
   use<Handle extends DatabaseHandle>(database: Handle): Promise<SessionOf<Handle>>
   /**
@@ -101,7 +103,7 @@ export class OpenTransaction implements Transaction, Work {
     // If it can be helped, no further database has to take part for the sake of an event.
     const database = databases.find(({ name }) => this.branches.has(name)) ?? databases[0]!
     this.publishedIn.add(database.name)
-    await (await this.branch(database)).query(KEEP_EVENT, [messageId, topic.name, text])
+    await (await this.branch(database)).query(keepEventIn(database), [messageId, topic.name, text])
   }
 
   async call<Input, Result>(step: Step<Input, Result>, input: Input): Promise<Result> {
@@ -194,6 +196,11 @@ export class OpenTransaction implements Transaction, Work {
   /** The databases that were told to commit, and had lost their part. */
   get forgottenIn(): readonly string[] {
     return this.#begun.filter(({ isForgotten }) => isForgotten).map(({ database }) => database)
+  }
+
+  /** The error of a branch that was committed or rolled back past the lent connection. */
+  get endedWithin(): unknown {
+    return this.#begun.find(({ problem }) => isFenbuError(problem, 'TX_ENDED_WITHIN'))?.problem
   }
 
   /** See `StepCalls.loss`. */

@@ -4,6 +4,7 @@ import type { Database, Session } from './database.ts'
 import { promised, tell } from './promised.ts'
 import { callerOf } from './services/protocol.ts'
 import { withSession } from './session.ts'
+import { tableIn } from './table-names.ts'
 import type { EventRow, EventTable } from './tables.ts'
 
 /** What is used of a topic of `fenbu/mq`. */
@@ -19,8 +20,12 @@ export interface EventTopic<Event = never> {
   ): Promise<void>
 }
 
-/** Message id, topic, event as JSON. */
-export const KEEP_EVENT = 'insert into fenbu_outbox (message_id, topic, event) values ($1, $2, $3)'
+const TABLE = 'fenbu_outbox'
+
+/** The statement that stores an event. Values: message id, topic, event as JSON. */
+export function keepEventIn(database: Database): string {
+  return `insert into ${tableIn(database, TABLE)} (message_id, topic, event) values ($1, $2, $3)`
+}
 
 /** How long the broker may take, ms. */
 const SEND_MS = 20_000
@@ -39,20 +44,20 @@ export class Outbox {
     take: (waiter) =>
       tell(
         waiter,
-        this.#ask((events, session) =>
-          events.take(session, [...this.#topics.keys()], SENDING_MAX, this.#claimMs),
+        this.#ask((events, session, table) =>
+          events.take(session, table, [...this.#topics.keys()], SENDING_MAX, this.#claimMs),
         ),
       ),
     publish: (row, waiter) => tell(waiter, this.#publish(row)),
     forget: (rows, waiter) =>
       tell(
         waiter,
-        this.#ask((events, session) => events.remove(session, idsOf(rows))),
+        this.#ask((events, session, table) => events.remove(session, table, idsOf(rows))),
       ),
     postpone: (rows, waiter) =>
       tell(
         waiter,
-        this.#ask((events, session) => events.postpone(session, idsOf(rows), AGAIN_MS)),
+        this.#ask((events, session, table) => events.postpone(session, table, idsOf(rows), AGAIN_MS)),
       ),
   })
 
@@ -64,7 +69,7 @@ export class Outbox {
 
   open(): Promise<void> {
     const { makeTable } = this.#database.dialect.tables!
-    return this.#ask((events, session) => makeTable(session, 'fenbu_outbox', events.columns, '(due_ms)'))
+    return this.#ask((events, session, table) => makeTable(session, table, events.columns, '(due_ms)'))
   }
 
   /** Why the last events were not sent. */
@@ -93,8 +98,13 @@ export class Outbox {
       .publish(JSON.parse(event) as never, { messageId, headers, timeoutMs: SEND_MS })
   }
 
-  #ask<Result>(action: (events: EventTable, session: Session) => Promise<Result>): Promise<Result> {
-    return withSession(this.#database, (session) => action(this.#database.dialect.tables!.events, session))
+  #ask<Result>(
+    action: (events: EventTable, session: Session, table: string) => Promise<Result>,
+  ): Promise<Result> {
+    const database = this.#database
+    return withSession(database, (session) =>
+      action(database.dialect.tables!.events, session, tableIn(database, TABLE)),
+    )
   }
 }
 

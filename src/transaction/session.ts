@@ -14,7 +14,7 @@ export async function withSession<Result>(
     return result
   } catch (error) {
     const isLost = !database.dialect.isRefusal(error)
-    if (!isLost) await session.query('rollback').catch(() => {})
+    if (!isLost) await session.query(database.dialect.rollbackSql ?? 'rollback').catch(() => {})
     session.release(isLost)
     throw error
   }

@@ -21,9 +21,9 @@ interface Row {
   readonly gid: string
   readonly steps: string
   readonly decision: Decision | null
-  /** Drivers give such numbers as text. */
-  readonly attempt: number | string
-  readonly age_ms: number | string
+  /** Numbers travel as text, which the application's type parsers leave alone. */
+  readonly attempt: string
+  readonly age_ms: string
   readonly problem: string | null
 }
 
@@ -43,7 +43,7 @@ export class SqlSagaLog implements SagaLog {
     this.#claimMs = claimMsOf(leaseMs)
     this.#query = query
     this.#sql = sql
-    this.#columns = `gid, steps, decision, attempt, ${sql.nowMs} - begun_ms as age_ms, problem`
+    this.#columns = `gid, steps, decision, cast(attempt as text) as attempt, cast(${sql.nowMs} - begun_ms as text) as age_ms, problem`
   }
 
   async add(gid: string, steps: readonly SagaStep[]): Promise<boolean> {

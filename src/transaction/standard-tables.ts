@@ -1,16 +1,21 @@
 import { dueSql } from './claim.ts'
+import type { Session } from './database.ts'
 import type { EventTable, TableSql } from './tables.ts'
 
-interface Words extends Pick<TableSql, 'nowMs' | 'makeTable'> {
+interface Words extends Pick<TableSql, 'nowMs' | 'makeTable' | 'schemaOf'> {
   /** At the end of a query whose rows are to be changed: without those that others are changing. */
   readonly free: string
   /** The texts of a parameter that is a JSON list. */
   texts(parameter: string): string
+  /** Wraps a session for statements that run outside of the application's transactions. */
+  alone?(session: Session): Pick<Session, 'query'>
 }
 
 /** For databases that have `on conflict` and `returning`, and lock no row that a statement only passes. */
 export function standardTables(words: Words): TableSql {
+  const { alone = (session) => session } = words
   return {
+    ...(words.schemaOf && { schemaOf: words.schemaOf }),
     nowMs: words.nowMs,
     types: { key: 'text', text: 'text' },
     makeTable: words.makeTable,
@@ -21,32 +26,32 @@ export function standardTables(words: Words): TableSql {
       return session.query(text, rows.flatMap(Object.values))
     },
     async removeWhere(session, table, _, condition) {
-      await session.query(`delete from ${table} where ${condition}`)
+      await alone(session).query(`delete from ${table} where ${condition}`)
     },
     events: eventTable(words),
   }
 }
 
-function eventTable({ nowMs, free, texts }: Words): EventTable {
+function eventTable({ nowMs, free, texts, alone = (session) => session }: Words): EventTable {
   return {
     columns: `message_id text primary key, topic text not null, event text not null,
   due_ms bigint not null default (${nowMs})`,
-    take(session, topics, most, claimMs) {
+    take(session, table, topics, most, claimMs) {
       const text = `with due as (
-  select message_id from fenbu_outbox where ${dueSql(nowMs)} and topic in ${texts('$1')}
+  select message_id from ${table} where ${dueSql(nowMs)} and topic in ${texts('$1')}
   order by due_ms limit ${most} ${free}
 )
-update fenbu_outbox set due_ms = ${nowMs} + ${claimMs}
+update ${table} set due_ms = ${nowMs} + ${claimMs}
 where message_id in (select message_id from due) returning message_id, topic, event`
-      return session.query(text, [JSON.stringify(topics)])
+      return alone(session).query(text, [JSON.stringify(topics)])
     },
-    async postpone(session, messageIds, delayMs) {
-      const text = `update fenbu_outbox set due_ms = ${nowMs} + ${delayMs} where message_id in ${texts('$1')}`
-      await session.query(text, [JSON.stringify(messageIds)])
+    async postpone(session, table, messageIds, delayMs) {
+      const text = `update ${table} set due_ms = ${nowMs} + ${delayMs} where message_id in ${texts('$1')}`
+      await alone(session).query(text, [JSON.stringify(messageIds)])
     },
-    async remove(session, messageIds) {
-      const text = `delete from fenbu_outbox where message_id in ${texts('$1')}`
-      await session.query(text, [JSON.stringify(messageIds)])
+    async remove(session, table, messageIds) {
+      const text = `delete from ${table} where message_id in ${texts('$1')}`
+      await alone(session).query(text, [JSON.stringify(messageIds)])
     },
   }
 }

@@ -13,6 +13,8 @@ export interface TableSql {
   readonly nowMs: string
   /** Types of columns for texts, which are equal only if their bytes are. Only a `key` can be indexed. */
   readonly types: { readonly key: string; readonly text: string }
+  /** The quoted schema in which this connection finds or would create the table; absent where there are no schemas. */
+  schemaOf?(session: Session, name: string): Promise<string | undefined>
   /** Makes a table and its index unless it is there: an application that may not make tables finds it made. */
   makeTable(session: Session, name: string, columns: string, index: string): Promise<void>
   /** Within a transaction: adds the rows whose keys are new, and returns them. Waits for others who add the same. */
@@ -39,10 +41,11 @@ export interface EventTable {
   /** The oldest events that are due. No lock is kept: nobody else gets them for `claimMs`, which `claimMsOf` gives. */
   take(
     session: Session,
+    table: string,
     topics: readonly string[],
     most: number,
     claimMs: number,
   ): Promise<readonly EventRow[]>
-  postpone(session: Session, messageIds: readonly string[], delayMs: number): Promise<void>
-  remove(session: Session, messageIds: readonly string[]): Promise<void>
+  postpone(session: Session, table: string, messageIds: readonly string[], delayMs: number): Promise<void>
+  remove(session: Session, table: string, messageIds: readonly string[]): Promise<void>
 }

@@ -31,6 +31,7 @@ import { alone } from './steps/guard.ts'
 import { runningStep } from './steps/running-step.ts'
 import type { Step, StepFunctions } from './steps/step.ts'
 import { Steps } from './steps/steps.ts'
+import { locateTables } from './table-names.ts'
 import { type TransactionWorld, within } from './world.ts'
 
 /** What is decided is carried out whatever happens; this long `run` waits to see it, ms. */
@@ -83,6 +84,7 @@ export class Transactions implements AsyncClosable {
   /** Resolves when it can begin transactions, and has looked for what others left behind. */
   async open(): Promise<this> {
     await openReceipts([...this.#databases.values()])
+    await Promise.all([...this.#databases.values()].map(locateTables))
     await this.#offices.open()
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.open()))
     this.#sendLeft()
@@ -366,7 +368,11 @@ export class Transactions implements AsyncClosable {
     // If it is the time that is over, the function may still be at work.
     if (transaction.isOver) await this.#settled(transaction)
     else transaction.cutOff()
-    return (await lossOfSteps(transaction, office)) ?? this.#explained(error, transaction)
+    return (
+      (await lossOfSteps(transaction, office)) ??
+      transaction.endedWithin ??
+      this.#explained(error, transaction)
+    )
   }
 
   /** What the function has thrown, unless it was others or the disk that kept it from its work. */
@@ -400,8 +406,10 @@ async function lossOfSteps(
 
 function errorOf({ id }: Begun, end: TransactionEnd, branches: readonly Branch[], office: Office): Error {
   const reason = end.type === 'committed' ? 'it has ended' : end.reason
-  const problem = branches.find((branch) => branch.problem !== undefined)?.problem ?? office.problem
-  if (isFenbuError(problem, 'TX_ENDED_WITHIN')) return problem
+  const problems = branches.map(({ problem }) => problem).filter((problem) => problem !== undefined)
+  const endedWithin = problems.find((problem) => isFenbuError(problem, 'TX_ENDED_WITHIN'))
+  if (endedWithin) return endedWithin
+  const problem = problems[0] ?? office.problem
   const because = problem === undefined ? reason : `${reason}: ${shownError(problem)}`
   if (end.type === 'unknown')
     return new TxOutcomeUnknown(id, `whether ${id} was committed is not known: ${because}`, problem)

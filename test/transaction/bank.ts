@@ -1,6 +1,5 @@
 import pg from 'pg'
 import { onTestFinished, vi } from 'vitest'
-import { Command } from '../../src/transaction/postgres/command.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 
 /** What one database has, and all others together have the rest of. */
@@ -102,22 +101,18 @@ export function interrupt(
     this: pg.Client,
     ...args: unknown[]
   ) {
-    // Those that are asked often have a name beside their text.
     const { text = String(args[0]) } = args[0] as { readonly text?: string }
     if (interruption.hasHappened || !statement.test(text)) return send.apply(this, args)
     interruption.hasHappened = true
-    const [command] = args
-    if (!(command instanceof Command)) return interrupted(() => send.apply(this, args))
-    const { callback } = command
-    const ask = () =>
-      new Promise<void>((resolve, reject) => {
-        command.callback = (error) => (error ? reject(error) : resolve())
-        void send.call(this, command)
-      })
-    return interrupted(ask).then(() => callback(), callback)
+    return interrupted(() => send.apply(this, args))
   } as never)
   onTestFinished(() => spy.mockRestore())
   return interruption
+}
+
+/** Sends the statement that ends a transaction past the lent client, on the driver's client beneath it. */
+export function endBeneath(lent: object, statement: 'commit' | 'rollback'): Promise<unknown> {
+  return pg.Client.prototype.query.call(lent, statement) as Promise<unknown>
 }
 
 export function poolOf(url: string): pg.Pool {

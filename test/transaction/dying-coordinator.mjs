@@ -28,13 +28,6 @@ function watched(statement, send) {
 
 const query = pg.Client.prototype.query
 pg.Client.prototype.query = function (statement, ...rest) {
-  if (statement.submit) {
-    const { callback } = statement
-    const send = () =>
-      new Promise((resolve) => query.call(this, Object.assign(statement, { callback: resolve })))
-    return watched(statement.text, send).then(callback)
-  }
-  // Those that are asked often have a name beside their text.
   return watched(statement.text ?? statement, () => query.call(this, statement, ...rest))
 }
 
@@ -46,7 +39,7 @@ function poolOf(url) {
     const connection = await getConnection()
     const send = connection.query.bind(connection)
     return Object.assign(connection, {
-      query: (statement, ...rest) => watched(statement, () => send(statement, ...rest)),
+      query: (statement, ...rest) => watched(statement.sql ?? statement, () => send(statement, ...rest)),
     })
   }
   return pool

@@ -10,6 +10,7 @@ import {
   type Transactions,
   type TransactionsOptions,
 } from '../../src/transaction/index.ts'
+import type { SqliteFile } from '../../src/transaction/sqlite/sqlite-file.ts'
 
 /** Two accounts of 100, each in an SQLite file of its own. */
 export interface FileBank {
@@ -71,6 +72,11 @@ export async function openFileBank(): Promise<FileBank> {
 
 export async function add(tx: Transaction, file: SqliteDatabase, amount: number): Promise<void> {
   await (await tx.use(file)).query('update account set balance = balance + $1', [amount])
+}
+
+/** Commits the open transaction of a file past the lent client, as the previous release let applications do. */
+export async function commitBeneath(file: SqliteDatabase): Promise<void> {
+  ;(file as SqliteFile).writer.query('commit')
 }
 
 export function move(transactions: Transactions, { left, right }: FileBank, amount = 10): Promise<void> {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { add, openFileBank } from './file-bank.ts'
+import { add, commitBeneath, openFileBank } from './file-bank.ts'
 import { itDoesStepsForOthers } from './market.ts'
 
 describe('a step in the SQLite file of another service', () => {
@@ -36,7 +36,7 @@ it.each(['action', 'cancel'] as const)(
     const transactions = await start()
     const change = transactions.guarded(left, async (tx, operation: string, half: number) => {
       await add(tx, left, half)
-      if (operation === torn) await (await tx.use(left)).query('commit')
+      if (operation === torn) await commitBeneath(left)
       await add(tx, left, half)
     })
     const take = transactions.step('take', {

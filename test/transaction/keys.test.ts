@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { openSqlite, type RunOptions, type Transaction } from '../../src/transaction/index.ts'
-import { add, openFileBank } from './file-bank.ts'
+import { add, commitBeneath, openFileBank } from './file-bank.ts'
 import { gate } from './impatient.ts'
 import { itKeepsKeys, type KeyedBank } from './key-behaviour.ts'
 
@@ -42,11 +42,7 @@ describe('a key in an SQLite file', () => {
   it('does not call done what a commit within the function has torn apart', async () => {
     const { start, left } = await openFileBank()
     const transactions = await start({ keys: { database: left } })
-    const buy = () =>
-      transactions.run(
-        { key: 'a' },
-        async (tx) => void (await Promise.allSettled([(await tx.use(left)).query('commit')])),
-      )
+    const buy = () => transactions.run({ key: 'a' }, () => commitBeneath(left))
     await expect(buy()).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
     await expect(buy()).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
   })

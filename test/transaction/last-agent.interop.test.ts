@@ -7,7 +7,7 @@ import {
   type Transactions,
   type TransactionsOptions,
 } from '../../src/transaction/index.ts'
-import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from './bank.ts'
+import { type Bank, type BankServer, endBeneath, interrupt, poolOf, startBankServer } from './bank.ts'
 import { openFileBank } from './file-bank.ts'
 import { gate } from './impatient.ts'
 
@@ -104,7 +104,7 @@ describe('the last agent', () => {
   })
 
   it('rolls the others back if it cannot commit, and is rolled back if one of them cannot', async () => {
-    const { move, left, right, settled } = await open()
+    const { transactions, move, left, right, settled } = await open()
     for (const [pool, balance] of [
       [left, 90],
       [right, 110],
@@ -116,7 +116,11 @@ describe('the last agent', () => {
       expect(await settled()).toEqual(UNDONE)
       await pool.query('drop trigger twin on account')
     }
-    await expect(move(`${TAKE}; rollback`)).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
+    const rolledBack = transactions.run(async (tx) => {
+      await move()
+      await endBeneath(await tx.use(left), 'rollback')
+    })
+    await expect(rolledBack).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
     expect(await settled()).toEqual(UNDONE)
   })
 
@@ -258,8 +262,12 @@ describe('a key in the last agent', () => {
   })
 
   it('does not call done what a commit within the function has torn apart', async () => {
-    const { transactions, move, settled } = await open()
-    const buy = () => transactions.run({ key: 'a' }, () => move(`${TAKE}; commit`))
+    const { transactions, move, settled, left } = await open()
+    const buy = () =>
+      transactions.run({ key: 'a' }, async (tx) => {
+        await move()
+        await endBeneath(await tx.use(left), 'commit')
+      })
     await expect(buy()).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
     await expect(buy()).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })
     expect(await settled()).toEqual([90, 100])
@@ -269,7 +277,7 @@ describe('a key in the last agent', () => {
     const { transactions, move, settled } = await open()
     const returned = gate()
     let late: Promise<void> | undefined
-    interrupt(/^update fenbu_key/, 'after', async () => {
+    interrupt(/^update \S*fenbu_key/, 'after', async () => {
       returned.open()
       await returned.opened
     })
@@ -298,7 +306,7 @@ it('a message whose handler has sent a commit is not taken for handled, until a 
   let calls = 0
   const handle = transactions.idempotent('pay', left, async (_, tx) => {
     calls++
-    await (await tx.use(left)).query('commit')
+    await endBeneath(await tx.use(left), 'commit')
   })
   const deliver = () => handle(1, { messageId: 'a' })
   await expect(deliver()).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })

@@ -125,17 +125,6 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
     else await (await open()).close()
   })
 
-  it('cannot be committed from within', async () => {
-    const { transactions, left, right, balances } = await openAccounts()
-    const run = transactions.run(async (tx) => {
-      await addLeft(tx, left, -10)
-      await addRight(tx, right, 10)
-      await (await tx.use(right)).query('commit')
-    })
-    await expect(run).rejects.toMatchObject({ code: 'ER_XAER_RMFAIL' })
-    expect(await balances()).toEqual([100, 100])
-  })
-
   it('does not wait for ever for a row that others hold', async () => {
     const { transactions, right, move, balances } = await openAccounts({ lockTimeoutMs: 1_000 })
     await transactions.run(async (tx) => {
@@ -179,11 +168,14 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
   it('is not called a success if somebody has rolled back its promise by hand', async () => {
     const { transactions, left, right } = await openAccounts()
     let rollBack: () => Promise<unknown>
+    const acquired = []
+    right.on('acquire', (connection) => acquired.push(connection))
     interruptMysql(right, /^xa commit/, 'before', async () => void (await rollBack()))
     const run = transactions.run(async (tx) => {
       await addLeft(tx, left, -10)
       await addRight(tx, right, 10)
-      const beneath = (await tx.use(right)).connection as unknown as { promise(): mysql.Connection }
+      const { threadId } = await tx.use(right)
+      const beneath = acquired.find((connection) => connection.threadId === threadId)
       rollBack = () => beneath.promise().query(`xa rollback '${tx.gid}','right'`)
     })
     await expect(run).rejects.toMatchObject({ code: 'TX_PART_FORGOTTEN' })

@@ -2,7 +2,7 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/mq/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { stepHandler } from '../../src/transaction/index.ts'
-import { add, openFileBank } from './file-bank.ts'
+import { add, commitBeneath, openFileBank } from './file-bank.ts'
 import { itKeepsMessages } from './messages-contract.ts'
 
 describe('events and handled messages in an SQLite file', () => {
@@ -43,9 +43,9 @@ it('a message whose handler has sent a commit is not taken for handled, until a 
   const { start, left } = await openFileBank()
   const transactions = await start()
   let calls = 0
-  const handle = transactions.idempotent('pay', left, async (_, tx) => {
+  const handle = transactions.idempotent('pay', left, async () => {
     calls++
-    await (await tx.use(left)).query('commit')
+    await commitBeneath(left)
   })
   const deliver = () => handle(1, { messageId: 'a' })
   await expect(deliver()).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN' })

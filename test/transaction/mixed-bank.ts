@@ -79,7 +79,8 @@ export function interruptMysql(
     const query = connection.query.bind(connection) as (...args: unknown[]) => Promise<unknown>
     return Object.assign(connection, {
       query: (...args: unknown[]) => {
-        const isDue = !interruption.hasHappened && statement.test(String(args[0]))
+        const isDue =
+          !interruption.hasHappened && statement.test((args[0] as { sql?: string }).sql ?? String(args[0]))
         interruption.hasHappened ||= isDue
         return isDue ? interrupted(() => query(...args)) : query(...args)
       },

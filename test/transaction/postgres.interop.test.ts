@@ -15,7 +15,7 @@ import { postgresTables } from '../../src/transaction/postgres/tables.ts'
 import { withSession } from '../../src/transaction/session.ts'
 import { clientOfOthers } from '../interop/clients-of-others.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
-import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from './bank.ts'
+import { type Bank, type BankServer, endBeneath, interrupt, poolOf, startBankServer } from './bank.ts'
 import { itTellsLostPromisesFromKeptOnes } from './forgetting.ts'
 import { connectImpatient, gate } from './impatient.ts'
 
@@ -128,13 +128,13 @@ describe('a transaction over two PostgreSQL databases', () => {
     expect(await locked).toBe(200)
   })
 
-  it('asks each of them three times for one change: for that, for the promise, and for the commit', async () => {
+  it('needs four round trips for one change: begin, the change, prepare, commit', async () => {
     const bank = await server.open()
     const transactions = await transactionsOf(bank, { leaseMs: 600_000 })
     let answers = 0
     bank.right.once('acquire', (client) => client.connection.on('readyForQuery', () => answers++))
     await transactions.run((tx) => Promise.all([add(tx, bank.left, -10), add(tx, bank.right, 10)]))
-    expect(answers).toBe(3)
+    expect(answers).toBe(4)
   })
 
   it('has begun with its first statement, however that is asked, and shows nothing of its own in the answer', async () => {
@@ -174,7 +174,7 @@ describe('a transaction over two PostgreSQL databases', () => {
       await client.query('select $1', [1]).catch(() => {})
       await client.query('rollback; update account set balance = 0').catch(() => {})
     })
-    await expect(run).rejects.toMatchObject({ code: 'TX_ABORTED' })
+    await expect(run).rejects.toMatchObject({ code: '25P02' })
     expect(await bank.balances()).toEqual([100, 100])
   })
 
@@ -370,13 +370,14 @@ describe('a transaction over two PostgreSQL databases', () => {
     expect(await bank.balances()).toEqual([100, 100])
   })
 
-  it('says so if somebody commits within it', async () => {
+  it.each(['returns', 'throws'])('reports a commit past the lent client if the function %s', async (end) => {
     const bank = await server.open()
     const transactions = await transactionsOf(bank)
     const run = transactions.run(async (tx) => {
       await add(tx, bank.left, -10)
       await add(tx, bank.right, 10)
-      await (await tx.use(bank.right)).query('commit')
+      await endBeneath(await tx.use(bank.right), 'commit')
+      if (end === 'throws') throw new Error('sold out')
     })
     await expect(run).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN', outcome: 'unknown' })
   })
@@ -467,22 +468,6 @@ describe('a transaction over two PostgreSQL databases', () => {
     await bank.right.query('grant select, insert, delete on fenbu_receipt to teller')
     await move()
     expect(await bank.balances()).toEqual([90, 110])
-  })
-
-  it.each([
-    ['has the server keep its statements, also after they were discarded', false, 3],
-    ['has no statements kept behind a pooler', true, 0],
-  ])('%s', async (_, isPooled, kept) => {
-    const bank = await server.open()
-    const right = new pg.Pool({ connectionString: bank.urls.right, max: 1, idleTimeoutMillis: 0 })
-    onTestFinished(() => right.end())
-    if (isPooled) right.on('connect', (client) => Object.assign(client, { processID: -7 }))
-    const transactions = await transactionsOf({ ...bank, right })
-    for (const text of ['', '', 'discard all', 'deallocate all', '']) {
-      await right.query(text)
-      await transactions.run((tx) => Promise.all([add(tx, bank.left, -1), add(tx, right, 1)]))
-    }
-    expect((await right.query('table pg_prepared_statements')).rowCount).toBe(kept)
   })
 
   it('gives connections back as they were, also those that have prepared something', async () => {

@@ -218,16 +218,6 @@ describe('a transaction over two SQLite files', () => {
     expect((await left.query('select * from account')).rows).toEqual([{ id: 1 }])
   })
 
-  it('says so if somebody commits within it', async () => {
-    const bank = await openFileBank()
-    const run = (await bank.start()).run(async (tx) => {
-      await add(tx, bank.left, -10)
-      await add(tx, bank.right, 10)
-      await (await tx.use(bank.right)).query('commit')
-    })
-    await expect(run).rejects.toMatchObject({ code: 'TX_ENDED_WITHIN', outcome: 'unknown' })
-  })
-
   it('changes tables only if it has no other database', async () => {
     const bank = await openFileBank()
     const transactions = await bank.start()

@@ -5,7 +5,7 @@ import { txError } from '../errors.ts'
 import type { ReceiptRow } from '../receipts.ts'
 import { hold, isHandedOver, letGo } from './handover.ts'
 import { isPending, ownBranches } from './ownership.ts'
-import { mariadbTables } from './tables.ts'
+import { COMMIT, mariadbTables } from './tables.ts'
 import { partOf, type Recovered, xidOf } from './xid.ts'
 
 const NO_SUCH_TABLE = 1146
@@ -33,6 +33,7 @@ export const mariadbDialect: Dialect = {
   tables: mariadbTables,
   letsGoOfPrepared: false,
   queuesStatements: true,
+  rollbackSql: 'rollback and no chain no release',
 
   isRefusal(error: unknown): boolean {
     if (isFenbuError(error, 'TX_UNAVAILABLE')) return true
@@ -51,15 +52,18 @@ export const mariadbDialect: Dialect = {
       'create table if not exists fenbu_identity (slot int primary key, id char(36) not null)',
     )
     await session.query('insert ignore into fenbu_identity values (1, uuid())')
-    await session.query('commit')
+    await session.query(COMMIT)
   },
 
   async begin(session: Session, part: Part, { lockTimeoutMs, timeoutMs }: PartLimits): Promise<void> {
-    const [settings] = await session.query<Settings>(
+    const [settings] = await session.query<Settings & { autocommit: number }>(
       `select @@innodb_lock_wait_timeout as lockWait, @@lock_wait_timeout as tableWait, @@wait_timeout as idle,
+        @@autocommit + 0 as autocommit,
         ${hold(part)} as held`,
     )
     settingsOf.set(session, settings!)
+    // Without autocommit even a read leaves a transaction open, in which XA START fails.
+    if (settings!.autocommit === 0) await session.query(COMMIT)
     // This process ends it in time; the server does, a while later, if the process is frozen.
     const lockWait = Math.ceil(lockTimeoutMs / 1_000)
     await session.query(set({ lockWait, tableWait: lockWait, idle: Math.ceil((2 * timeoutMs) / 1_000) }))
@@ -120,7 +124,7 @@ async function identityIn(session: Session): Promise<string | undefined> {
   try {
     const [row] = await session.query<{ id: string }>('select id from fenbu_identity')
     // Without `autocommit` that has begun a transaction, in which no part could begin.
-    await session.query('commit')
+    await session.query(COMMIT)
     return row?.id
   } catch (error) {
     if (mysqlErrnoOf(error) !== NO_SUCH_TABLE) throw error

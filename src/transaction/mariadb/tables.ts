@@ -5,6 +5,11 @@ import type { Session } from '../database.ts'
 import { type EventRow, type EventTable, KEY_BYTES_MAX, type TableSql } from '../tables.ts'
 
 const DUPLICATE_KEY = 1062
+const NO_SUCH_TABLE = 1146
+const IN_TRANSACTION = 1568
+/** Whatever `completion_type` is. */
+export const COMMIT = 'commit and no chain no release'
+const REPEATABLE_READ = 'set transaction isolation level repeatable read'
 /** Rows that one statement removes. */
 const REMOVED_MAX = 200
 
@@ -23,30 +28,30 @@ const events: EventTable = {
   columns: `message_id ${TYPES.key} primary key, topic ${TYPES.text} not null, event ${TYPES.text} not null,
   due_ms bigint not null default (${NOW_MS}), taker varbinary(36)`,
 
-  async take(session, topics, most, claimMs) {
+  async take(session, table, topics, most, claimMs) {
     const due = await alone<Pick<EventRow, 'message_id'>>(
       session,
-      `select message_id from fenbu_outbox where ${dueSql(NOW_MS)} and topic in $1 order by due_ms limit ${most}`,
+      `select message_id from ${table} where ${dueSql(NOW_MS)} and topic in $1 order by due_ms limit ${most}`,
       [topics],
     )
     if (due.length === 0) return []
     const values = [due.map((row) => row.message_id), randomUUID()]
-    const claim = `update fenbu_outbox ${BY_KEY} set due_ms = ${NOW_MS} + ${claimMs}, taker = $2
+    const claim = `update ${table} ${BY_KEY} set due_ms = ${NOW_MS} + ${claimMs}, taker = $2
       where message_id in $1 and ${dueSql(NOW_MS)}`
-    await session.query(claim, values)
-    const taken = 'select message_id, topic, event from fenbu_outbox where message_id in $1 and taker = $2'
+    await alone(session, claim, values)
+    const taken = `select message_id, topic, event from ${table} where message_id in $1 and taker = $2`
     return alone(session, taken, values)
   },
 
-  async postpone(session, messageIds, delayMs) {
-    const text = `update fenbu_outbox ${BY_KEY} set due_ms = ${NOW_MS} + ${delayMs} where message_id in $1`
+  async postpone(session, table, messageIds, delayMs) {
+    const text = `update ${table} ${BY_KEY} set due_ms = ${NOW_MS} + ${delayMs} where message_id in $1`
     await alone(session, text, [messageIds])
   },
 
-  async remove(session, messageIds) {
+  async remove(session, table, messageIds) {
     await remove(
       session,
-      'fenbu_outbox',
+      table,
       ['message_id'],
       messageIds.map((id) => [id]),
     )
@@ -59,9 +64,15 @@ export const mariadbTables: TableSql = {
   types: TYPES,
   events,
 
+  async schemaOf(session) {
+    const [{ name }] = (await session.query<{ name: string | null }>('select database() as name')) as [
+      { name: string | null },
+    ]
+    return name === null ? undefined : `\`${name.replaceAll('`', '``')}\``
+  },
+
   async makeTable(session, name, columns, index) {
-    const text = `select 1 from information_schema.tables where table_schema = database() and table_name = '${name}'`
-    if ((await alone(session, text)).length > 0) return
+    if (await exists(session, name)) return
     await session.query(
       `create table if not exists ${name} (${columns}, index ${index}) engine = InnoDB row_format = dynamic`,
     )
@@ -82,6 +93,17 @@ export const mariadbTables: TableSql = {
   },
 
   removeWhere,
+}
+
+async function exists(session: Session, table: string): Promise<boolean> {
+  try {
+    await alone(session, `select 1 from ${table} limit 0`)
+    return true
+  } catch (error) {
+    if (mysqlErrnoOf(error) !== NO_SUCH_TABLE) throw error
+    await session.query(COMMIT)
+    return false
+  }
 }
 
 /** `still`: what must hold when a row that was found is removed. */
@@ -118,13 +140,22 @@ async function remove(
   await alone(session, text, rows.flat())
 }
 
-/** Without `autocommit` a statement begins a transaction, which would go back to the pool with the connection. */
+/**
+ * Runs a statement in a REPEATABLE READ transaction of its own. READ UNCOMMITTED would show the rows of prepared branches,
+ * and SERIALIZABLE would wait for them. Without `autocommit` the transaction would go back to the pool with the connection.
+ */
 export async function alone<Row>(
   session: Session,
   text: string,
   values?: readonly unknown[],
 ): Promise<readonly Row[]> {
+  await session.query(REPEATABLE_READ).catch(async (error) => {
+    if (mysqlErrnoOf(error) !== IN_TRANSACTION) throw error
+    // The last user of the connection has left one open; START TRANSACTION would commit it too.
+    await session.query(COMMIT)
+    await session.query(REPEATABLE_READ)
+  })
   const rows = await session.query<Row>(text, values)
-  await session.query('commit')
+  await session.query(COMMIT)
   return rows
 }

@@ -7,7 +7,7 @@ import type { Session } from '../database.ts'
  */
 export async function makeOnce(session: Session, table: string, statements: string): Promise<void> {
   await session.query(`do $$ begin
-  perform pg_advisory_xact_lock(hashtext('${table}'));
+  perform pg_advisory_xact_lock(hashtext('${table.split('.').at(-1)}'));
   ${statements};
 exception when duplicate_table then null;
 end $$`)

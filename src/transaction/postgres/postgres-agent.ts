@@ -6,6 +6,7 @@ import type { AgentOutcome, CommitRecord, LastAgent } from '../last-agent.ts'
 import { withSession } from '../session.ts'
 import { IS_BEGUN } from './beginning.ts'
 import { endedWithin, IDENTITY } from './postgres-dialect.ts'
+import { selectJson } from './queries.ts'
 
 /** Where the tables of the log are: the application has a `search_path` of its own. */
 export interface AgentPlace {
@@ -18,7 +19,7 @@ const SCHEMA = `select relnamespace::regnamespace::text as schema from pg_class 
 
 /** Transaction. The server frees the lock only when others can see how the part has ended; a crash frees it, too. */
 const LOOK = `select txid_current_if_assigned() is not null as "hasChanged", ${IS_BEGUN} as begun,
-  pg_advisory_xact_lock(hashtextextended($1, 0))`
+  pg_advisory_xact_lock(hashtextextended($1, 0))::text as locked`
 
 /** Transaction. */
 const HAS_ENDED = 'select pg_try_advisory_xact_lock(hashtextextended($1, 0)) as ended'
@@ -46,7 +47,7 @@ export class PostgresAgent implements LastAgent {
   }
 
   async look(session: Session, part: Part): Promise<Look> {
-    const [row] = await session.query<Look & { begun: boolean }>(LOOK, [part.transaction])
+    const [row] = await selectJson<Look & { begun: boolean }>(session, LOOK, [part.transaction])
     if (!row!.begun) throw endedWithin(part)
     return row!
   }
@@ -60,7 +61,7 @@ export class PostgresAgent implements LastAgent {
   }
 
   async outcome(transaction: TransactionId): Promise<AgentOutcome | undefined> {
-    const [part] = await this.#log.query<{ ended: boolean }>(HAS_ENDED, [transaction])
+    const [part] = await selectJson<{ ended: boolean }>(this.#log, HAS_ENDED, [transaction])
     if (!part!.ended) return undefined
     // A statement of its own, whose snapshot is taken after that end.
     const [row] = await this.#log.query<{ outcome: AgentOutcome }>(OUTCOME, [

@@ -9,6 +9,7 @@ import type { CommitRecord, LastAgent } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
 import { SqlSagaLog } from '../sql-saga-log.ts'
 import { type AgentPlace, agentPlaceOf, PostgresAgent } from './postgres-agent.ts'
+import { selectJson } from './queries.ts'
 import { SeveralConnections } from './several-connections.ts'
 import * as statements from './statements.ts'
 
@@ -17,7 +18,6 @@ const ENDED_MAX = 200
 
 interface OfficeRow {
   readonly name: string
-  /** A 64-bit number, which the driver gives as text. */
   readonly epoch: string
 }
 
@@ -112,9 +112,8 @@ export class PostgresView implements DecisionView {
     this.#engine = engine
   }
 
-  async holders(databases: readonly string[]): Promise<readonly Holder[]> {
-    const rows = await this.#engine.query<Holder>(statements.HOLDERS, [databases])
-    return rows.map((row) => ({ ...row, epoch: Number(row.epoch) }))
+  holders(databases: readonly string[]): Promise<readonly Holder[]> {
+    return selectJson<Holder>(this.#engine, statements.HOLDERS, [databases])
   }
 
   async forgetIdentity(database: string): Promise<void> {
@@ -122,7 +121,8 @@ export class PostgresView implements DecisionView {
   }
 
   async decided(office: string): Promise<readonly CommitRecord[]> {
-    const rows = await this.#engine.query<{ transaction: TransactionId; databases: NodeId[] }>(
+    const rows = await selectJson<{ transaction: TransactionId; databases: NodeId[] }>(
+      this.#engine,
       statements.DECIDED,
       [office],
     )
@@ -149,7 +149,7 @@ export class PostgresView implements DecisionView {
 
 async function makeTables(engine: PostgresEngine): Promise<void> {
   // An application that may not make tables finds them made.
-  const [found] = await engine.query<{ there: boolean }>(statements.IS_THERE)
+  const [found] = await selectJson<{ there: boolean }>(engine, statements.IS_THERE)
   try {
     if (!found!.there) await engine.query(statements.SCHEMA)
   } catch (cause) {

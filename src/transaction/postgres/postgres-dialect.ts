@@ -4,7 +4,7 @@ import { txError } from '../errors.ts'
 import type { ReceiptRow } from '../receipts.ts'
 import { IS_BEGUN, limiting } from './beginning.ts'
 import { gidOf, partOf } from './gid.ts'
-import type { PostgresSession } from './postgres-sessions.ts'
+import { selectJson } from './queries.ts'
 import { postgresTables } from './tables.ts'
 
 interface PostgresLook extends Look {
@@ -61,16 +61,19 @@ export const postgresDialect: Dialect = {
   queuesStatements: true,
   isRefusal: isPostgresRefusal,
 
-  whyNot: async (session) => whyUnfit(await postgresFindings((text) => session.query(text))),
+  whyNot: async (session) => whyUnfit(await postgresFindings((text) => selectJson(session, text))),
 
   identity: async (session) => (await session.query<{ id: string }>(IDENTITY))[0]!.id,
 
-  begin({ wire, query }: PostgresSession, _: Part, limits: PartLimits) {
-    return wire ? void wire.begin(limits) : query(`begin; ${limiting(limits)}`)
+  begin: (session: Session, _: Part, limits: PartLimits) => session.query(`begin; ${limiting(limits)}`),
+
+  async checkNotEnded(session: Session, part: Part): Promise<void> {
+    if ((await session.query(`select where ${IS_BEGUN}`)).length === 0) throw endedWithin(part)
   },
 
   async look(session: Session, part: Part): Promise<PostgresLook> {
-    const [row] = await session.query<Pick<PostgresLook, 'xid' | 'server'> & { begun: boolean }>(
+    const [row] = await selectJson<Pick<PostgresLook, 'xid' | 'server'> & { begun: boolean }>(
+      session,
       `select txid_current_if_assigned()::text as xid, ${IS_BEGUN} as begun, ${SERVER} as server`,
     )
     const { xid, begun, server } = row!
@@ -78,31 +81,21 @@ export const postgresDialect: Dialect = {
     throw endedWithin(part)
   },
 
-  prepareIfChanged(session: PostgresSession, part: Part, receipt?: ReceiptRow): Promise<boolean> {
-    const gid = gidOf(part)
-    const { wire } = session
-    if (!wire?.hasWritten) return askAndPrepare(session, gid, receipt)
-    return new Promise((resolve, reject) =>
-      wire.command(`prepare transaction '${gid}'`, receipt, (error) => {
-        if (!error && wire.isPrepared) return resolve(true)
-        const text = `a statement that nobody waited for has ended the part in ${part.database}`
-        reject(error ?? txError('TX_ABORTED', text))
-      }),
-    )
-  },
+  prepareIfChanged: (session: Session, part: Part, receipt?: ReceiptRow) =>
+    askAndPrepare(session, gidOf(part), receipt),
 
   async prepare(session: Session, part: Part, receipt?: ReceiptRow): Promise<void> {
     await session.query(`${UNLESS_FAILED}${spelledOut(receipt)}prepare transaction '${gidOf(part)}'`)
   },
 
-  end({ wire, query }: PostgresSession, part: Part, decision: 'commit' | 'rollback'): Promise<boolean> {
-    const text = `${decision} prepared '${gidOf(part)}'`
-    return new Promise((resolve, reject) => {
-      const answered = (error?: unknown): void =>
-        !error || codeOf(error) === UNDEFINED_OBJECT ? resolve(!error) : reject(error)
-      if (wire) wire.command(text, undefined, answered)
-      else query(text).then(() => answered(), answered)
-    })
+  async end(session: Session, part: Part, decision: 'commit' | 'rollback'): Promise<boolean> {
+    try {
+      await session.query(`${decision} prepared '${gidOf(part)}'`)
+      return true
+    } catch (error) {
+      if (codeOf(error) === UNDEFINED_OBJECT) return false
+      throw error
+    }
   },
 
   async commit(session: Session): Promise<void> {
@@ -128,7 +121,7 @@ export const postgresDialect: Dialect = {
   },
 
   async prepared(session: Session, database: string): Promise<readonly Prepared[]> {
-    const rows = await session.query<{ gid: string; since: number }>(PREPARED)
+    const rows = await selectJson<{ gid: string; since: number }>(session, PREPARED)
     return rows.flatMap(({ gid, since }) => {
       const found = partOf(gid, database)
       return found ? [{ ...found, sinceMs: since }] : []
@@ -138,7 +131,7 @@ export const postgresDialect: Dialect = {
   isOwn: async (session, part) => (await session.query(IN_OTHER_SCHEMA, [gidOf(part)])).length === 0,
 
   async held(session: Session, part: Part): Promise<Held | undefined> {
-    const [held] = await session.query<Held>(HELD, [gidOf(part)])
+    const [held] = await selectJson<Held>(session, HELD, [gidOf(part)])
     return held
   },
 }

@@ -1,44 +1,35 @@
-import type { Revocation, Session } from '../database.ts'
+import type { Session } from '../database.ts'
 import type { KyselyInstance } from '../handle.ts'
-import { revocable } from '../revocable.ts'
-import { Wire, type WiredClient } from './wire.ts'
+import { type BoundKysely, type CompiledQuery, type KyselyConnection, lentKysely } from '../lent/kysely.ts'
+import { lentPgClient } from '../lent/pg-client.ts'
+import { StatementGuard } from '../lent/statement-guard.ts'
 
-export interface PostgresSession extends Session {
-  /** Without it the server is asked for what it would have told. */
-  readonly wire?: Wire | undefined
-}
-
-export type PoolClient = WiredClient & {
-  query(text: string, values?: readonly unknown[]): Promise<{ readonly rows: readonly unknown[] }>
+export interface PoolClient {
+  query(config: object): Promise<{ readonly rows: readonly unknown[] }>
   release(isLost: boolean): void
   on(event: 'error', listener: () => void): unknown
   off(event: 'error', listener: () => void): unknown
 }
 
-interface ConnectionProvider {
-  provideConnection(consumer: (connection: unknown) => Promise<unknown>): Promise<unknown>
-}
+/** Overrides the application's type parsers. With the option `binary`, text arrives as bytes. */
+const AS_TEXT = { getTypeParser: () => String }
 
-interface KyselySession extends KyselyInstance {
-  getExecutor(): ConnectionProvider & {
-    readonly adapter: { readonly supportsReturning: boolean; readonly supportsTransactionalDdl: boolean }
-    withConnectionProvider(provider: ConnectionProvider): unknown
-    withoutPlugins(): unknown
-  }
-  withoutPlugins(): unknown
-  executeQuery(query: object): Promise<{ readonly rows: readonly unknown[] }>
-}
-
-export function postgresSession(client: PoolClient): PostgresSession {
+/** Statements of a session return only `text` columns, or go through `selectJson`: Kysely has no way to override parsers. */
+export function postgresSession(client: PoolClient): Session {
   // While it is lent out the pool does not listen, and an error that nobody hears ends the process.
   const heard = (): void => {}
   client.on('error', heard)
+  const query = <Row>(text: string, values?: readonly unknown[]) =>
+    client.query({ text, values, types: AS_TEXT }).then(({ rows }) => rows as readonly Row[])
+  const guard = guardOf({ query })
   return {
     handle: client,
-    lend: (revocation) => revocable(client, revocation),
-    wire: Wire.of(client),
-    query: <Row>(text: string, values?: readonly unknown[]) =>
-      client.query(text, values).then(({ rows }) => rows as readonly Row[]),
+    guard,
+    lend(revocation) {
+      guard.revocation = revocation
+      return lentPgClient(client, guard)
+    },
+    query,
     release(isLost) {
       client.release(isLost)
       client.off('error', heard)
@@ -48,60 +39,51 @@ export function postgresSession(client: PoolClient): PostgresSession {
 
 /** Of the dialects of Kysely only that one can do both. */
 export function isOverPostgres(kysely: KyselyInstance): boolean {
-  const { adapter } = (kysely as KyselySession).getExecutor()
+  const { adapter } = (kysely as unknown as BoundKysely).getExecutor()
   return adapter.supportsReturning && adapter.supportsTransactionalDdl
 }
 
 /** Kysely lends a connection for as long as a callback runs. */
 export function kyselySession(kysely: KyselyInstance): Promise<Session> {
   return new Promise((resolve, reject) => {
-    const lend = (session: KyselySession): Promise<void> =>
-      new Promise((release) => {
-        const query = async <Row>(text: string, values?: readonly unknown[]): Promise<readonly Row[]> =>
-          (await session.executeQuery(compiled(text, values))).rows as readonly Row[]
-        // It is lent to others as it is: a statement that took too long may have left its transaction open.
-        const giveBack = (isLost: boolean): void =>
-          isLost
-            ? void query('rollback').then(
-                () => release(),
-                () => release(),
-              )
-            : release()
-        resolve({
-          handle: session,
-          lend: (revocation) => revocableKysely(session, revocation),
-          query,
-          release: giveBack,
-        })
-      })
-    kysely.connection().execute(lend).catch(reject)
+    const hold = async (bound: BoundKysely): Promise<void> => {
+      const connection = await bound.getExecutor().provideConnection(async (provided) => provided)
+      await new Promise<void>((release) => resolve(sessionOn(bound, connection, release)))
+    }
+    kysely.connection().execute(hold).catch(reject)
   })
 }
 
-/**
- * A Kysely that asks the session for its connection each time, as does all that is derived from it. A plugin would not
- * see what was compiled before. The executor that is changed here was made for this session alone.
- */
-function revocableKysely(session: KyselySession, revocation: Revocation): unknown {
-  const executor = session.getExecutor()
-  const unlessRevoked = (action: () => Promise<unknown>): Promise<unknown> => {
-    const error = revocation()
-    return error ? Promise.reject(error) : action()
+/** fenbu's statements go straight to the connection, past the application's plugins and inner transactions. */
+function sessionOn(bound: BoundKysely, connection: KyselyConnection, release: () => void): Session {
+  const query = async <Row>(text: string, values?: readonly unknown[]): Promise<readonly Row[]> =>
+    (await connection.executeQuery(compiled(text, values))).rows as readonly Row[]
+  const guard = guardOf({ query })
+  return {
+    handle: bound,
+    guard,
+    lend(revocation) {
+      guard.revocation = revocation
+      return lentKysely(bound, connection, guard)
+    },
+    query,
+    // It is lent to others as it is: a statement that took too long may have left its transaction open.
+    release: (isLost) => (isLost ? void query('rollback').then(release, release) : release()),
   }
-  // Before Kysely says that the connection is released, and again when the statement has waited for its turn.
-  const asking = executor.withConnectionProvider({
-    provideConnection: (consumer) =>
-      unlessRevoked(() =>
-        executor.provideConnection((connection) => unlessRevoked(() => consumer(connection))),
-      ),
-  })
-  // A way to a Kysely with that executor; its plugins stay. By `connection()` it would wait for itself from 0.28.21 on.
-  executor.withoutPlugins = () => asking
-  return session.withoutPlugins()
 }
 
-/** What `CompiledQuery.raw` of Kysely makes. */
-function compiled(sql: string, parameters: readonly unknown[] = []): object {
+function guardOf(session: Pick<Session, 'query'>): StatementGuard {
+  const setting = async (name: string): Promise<string> =>
+    (await session.query<{ value: string }>(`select current_setting('${name}') as value`))[0]!.value
+  return new StatementGuard({
+    syntax: 'postgres',
+    isolation: () => setting('transaction_isolation'),
+    backslashQuotes: async () => ((await setting('standard_conforming_strings')) === 'on' ? '' : `'`),
+  })
+}
+
+/** The result of Kysely's `CompiledQuery.raw`. */
+function compiled(sql: string, parameters: readonly unknown[] = []): CompiledQuery {
   const query = { kind: 'RawNode', sqlFragments: [sql], parameters: [] }
-  return { sql, query, parameters, queryId: { queryId: sql } }
+  return { sql, query, parameters, queryId: { queryId: sql } } as CompiledQuery
 }

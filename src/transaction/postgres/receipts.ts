@@ -1,5 +1,6 @@
 import type { ReceiptSql } from '../receipts.ts'
 import { makeOnce } from './make-once.ts'
+import { readCommitted, selectJson } from './queries.ts'
 
 /** Also outside of the `search_path`: whoever recovers may have another one, and must not begin a second table. */
 const FIND = `select relnamespace::regnamespace || '.fenbu_receipt' as name, has_table_privilege(oid, 'select') as readable
@@ -16,7 +17,7 @@ alter table fenbu_receipt replica identity full`
 
 export const postgresReceipts: ReceiptSql = {
   async find(session) {
-    const tables = await session.query<{ name: string; readable: boolean }>(FIND)
+    const tables = await selectJson<{ name: string; readable: boolean }>(session, FIND)
     // Rights that are missing on its own table must not pass for receipts that are.
     return tables.filter(({ readable }, at) => readable || at === 0).map(({ name }) => name)
   },
@@ -24,7 +25,7 @@ export const postgresReceipts: ReceiptSql = {
   make: (session) => makeOnce(session, 'fenbu_receipt', MAKE),
 
   has: async (session, table, condition) =>
-    (await session.query(`select from ${table} where ${condition} limit 1`)).length > 0,
+    (await readCommitted(session).query(`select from ${table} where ${condition} limit 1`)).length > 0,
 
   /** A serializable one would conflict with those of the application. A row that is there twice goes with the next one. */
   async replace(session, table, row, condition) {

@@ -43,7 +43,7 @@ function taking(which: string): string {
   select name from fenbu_coordinator where databases <@ $1 and ${which} for update skip locked
 )
 update fenbu_coordinator as office set epoch = epoch + 1, databases = $1, lease_ends = ${LEASE_ENDS}, lease_ms = $2::bigint
-from free where office.name = free.name returning office.name, epoch, ${POSTGRES_ON_DISK}`
+from free where office.name = free.name returning office.name, epoch::text, ${POSTGRES_ON_DISK}`
 }
 
 /** Databases, lease in ms. */
@@ -56,7 +56,7 @@ export const TAKE_ABANDONED: string = taking(
 
 /** Databases, lease in ms. */
 export const FOUND: string = `insert into fenbu_coordinator
-values (replace(gen_random_uuid()::text, '-', ''), 1, $1, ${LEASE_ENDS}, $2::bigint) returning name, epoch, ${POSTGRES_ON_DISK}`
+values (replace(gen_random_uuid()::text, '-', ''), 1, $1, ${LEASE_ENDS}, $2::bigint) returning name, epoch::text, ${POSTGRES_ON_DISK}`
 
 /** A lease of which more is left than it is long was given before the clock was set back. */
 export const CAP_LEASES = `update fenbu_coordinator set lease_ends = clock_timestamp() + lease_ms * interval '1 ms'

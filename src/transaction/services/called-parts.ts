@@ -168,14 +168,16 @@ export class CalledParts {
     return this.#host.run(async (tx) => {
       const branch = await tx.branch(this.#database)
       if (await this.#note(branch, name, 'rolled back')) return 'rolled back'
-      const text = `select outcome from ${TABLE.name} where name = $1`
+      const text = `select outcome from ${this.#table.name} where name = $1`
       return (await branch.query<{ outcome: PartEnd }>(text, [name]))[0]!.outcome
     })
   }
 
   /** False if the name has its row. Waits for others who are writing it. */
   async #note(branch: Branch, name: string, outcome: PartEnd): Promise<boolean> {
-    return (await this.#database.dialect.tables!.addNew(branch, TABLE.name, [{ name, outcome }])).length > 0
+    return (
+      (await this.#database.dialect.tables!.addNew(branch, this.#table.name, [{ name, outcome }])).length > 0
+    )
   }
 }
 

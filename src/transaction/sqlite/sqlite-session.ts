@@ -2,8 +2,8 @@ import type { SqliteResult } from '../../engines/index.ts'
 import { FilePart } from '../core/index.ts'
 import type { Session } from '../database.ts'
 import { txError } from '../errors.ts'
+import { sqliteLending } from '../lent/sqlite-client.ts'
 import { promised } from '../promised.ts'
-import { revocable } from '../revocable.ts'
 import type { SqliteClient, SqliteFile } from './sqlite-file.ts'
 
 /** Longer than any process lives, and what a timer takes. */
@@ -58,7 +58,7 @@ export function sqliteSession(file: SqliteFile): Session {
   const alive = file.world.timers.after(FOR_EVER_MS, () => {})
   return {
     handle: work,
-    lend: (revocation) => revocable(work, revocation),
+    ...sqliteLending(work),
     query: async <Row>(text: string, values?: readonly unknown[]) =>
       (await work.query<Row>(text, values)).rows,
     release(isLost) {
