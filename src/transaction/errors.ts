@@ -204,3 +204,8 @@ const CONFLICTS = [
 export function isConflict(error: unknown): boolean {
   return CONFLICTS.includes(String((error as { readonly code?: unknown } | null)?.code))
 }
+
+/** The snapshot of a PostgreSQL transaction is too old for what it tried to do. */
+export function isSerializationFailure(error: unknown): boolean {
+  return (error as { readonly code?: unknown } | null)?.code === '40001'
+}

@@ -12,7 +12,7 @@ import { Barrier } from './barrier.ts'
 import type { Branch } from './branch.ts'
 import type { Database } from './database.ts'
 import type { Decisions } from './decisions.ts'
-import { isConflict, partForgotten, TxAborted, TxOutcomeUnknown, txError } from './errors.ts'
+import { isConflict, isSerializationFailure, partForgotten, TxAborted, TxOutcomeUnknown, txError } from './errors.ts'
 import type { DatabaseHandle } from './handle.ts'
 import { Keys } from './keys.ts'
 import { enclose, transactionToJoin } from './nesting.ts'
@@ -38,6 +38,7 @@ import { type TransactionWorld, within } from './world.ts'
 export const SETTLE_MS = 2_000
 /** How often events are looked for that other processes have left, ms. */
 const POLL_MS = 1_000
+const BARRIER_ATTEMPTS_MAX = 5
 
 type Work<Result> = (tx: Transaction) => Promise<Result>
 
@@ -149,6 +150,31 @@ export class Transactions implements AsyncClosable {
   }
 
   /**
+   * Runs `work` if `pass` calls it. Above READ COMMITTED, a duplicate that waited for the barrier row of the original fails with
+   * a serialization error; it is retried with a new snapshot, which shows the row.
+   */
+  async #behindBarrier<Result>(
+    barrier: Barrier,
+    pass: (branch: Branch, perform: () => Promise<Result>) => Promise<Result | undefined>,
+    work: Work<Result>,
+  ): Promise<Result | undefined> {
+    let hasStarted = false
+    const attempt = async (tx: OpenTransaction) =>
+      pass(await tx.branch(barrier.database), () => {
+        hasStarted = true
+        return tx.perform(work)
+      })
+    for (let attempts = 1; ; attempts++) {
+      try {
+        return await this.#start(attempt)
+      } catch (error) {
+        const isStale = error instanceof TxAborted && isSerializationFailure(error.cause)
+        if (hasStarted || !isStale || attempts === BARRIER_ATTEMPTS_MAX) throw error
+      }
+    }
+  }
+
+  /**
    * A handler for the messages of a queue or topic that does its work once, however often a message comes: that it was
    * handled is kept in `database`, in the transaction of the work. `name` is that of the consumer; others have their own.
    * A message is remembered for 30 days; another one under its id fails with `TX_KEY_REUSED`.
@@ -170,11 +196,11 @@ export class Transactions implements AsyncClosable {
       if (messageId === undefined)
         throw invalidOption(name, 'messageId', messageId, 'an id that stays when the message is sent again')
       await barrier.table.open()
-      await this.#start(async (tx) => {
-        const branch = await tx.branch(barrier.database)
-        const handle = () => tx.perform(() => handler(message, tx, context))
-        await barrier.message(branch, messageId, name, message, handle)
-      })
+      await this.#behindBarrier(
+        barrier,
+        (branch, handle) => barrier.message(branch, messageId, name, message, handle),
+        (tx) => handler(message, tx, context),
+      )
     }
   }
 
@@ -209,14 +235,15 @@ export class Transactions implements AsyncClosable {
       const step = runningStep()
       if (step === undefined) throw txError('TX_NO_STEP', 'a guarded function was called outside of a step')
       await barrier.table.open()
-      return alone(step, barrier.database, () =>
-        this.#start(async (tx) => {
-          const branch = await tx.branch(barrier.database)
-          const result = await barrier.step(branch, step, () => tx.perform(() => work(tx, ...values)))
-          // Only `confirm` and `cancel` are skipped, and nobody asks what they return.
-          return result as Result
-        }),
+      const result = await alone(step, barrier.database, () =>
+        this.#behindBarrier(
+          barrier,
+          (branch, perform) => barrier.step(branch, step, perform),
+          (tx) => work(tx, ...values),
+        ),
       )
+      // Only `confirm` and `cancel` are skipped, and nobody asks what they return.
+      return result as Result
     }
   }
 

@@ -1,5 +1,6 @@
 import type { Database, Session } from '../../src/transaction/database.ts'
 import type { PostgresPool } from '../../src/transaction/handle.ts'
+import { IS_BEGUN } from '../../src/transaction/postgres/beginning.ts'
 import { postgresDialect } from '../../src/transaction/postgres/postgres-dialect.ts'
 
 interface NotePool extends PostgresPool {
@@ -58,6 +59,8 @@ class NoteSession {
 
   async query(statements: string): Promise<readonly object[]> {
     const database = this.#database
+    if (statements.endsWith(' as schema')) return [{ schema: null }]
+    if (statements === `select where ${IS_BEGUN}`) return [{}]
     const isQuestion = statements.startsWith('savepoint')
     // What comes first only finds out whether the transaction has failed, and here none does.
     const text = statements.replace(/^(select 1; |savepoint.*?::int;\s)/s, '')
@@ -65,7 +68,7 @@ class NoteSession {
     await database.onStatement(text, 'before')
     const rows = this.#answer(text)
     await database.onStatement(text, 'after')
-    return rows
+    return text.startsWith('select to_json') ? rows.map((row) => ({ json: JSON.stringify(row) })) : rows
   }
 
   #answer(text: string): readonly object[] {

@@ -10,7 +10,7 @@ interface PoolConnection {
   destroy(): void
 }
 
-const HAS_NO_ROWS = /^(?:insert|update|delete|set|do|commit|rollback|create|xa(?! recover))\b/
+const HAS_NO_ROWS = /^(?:insert|update|delete|set|do|commit|rollback|create|start|xa(?! recover))\b/
 const NUMERIC = /^(?:TINY|SHORT|INT24|LONG|LONGLONG|FLOAT|DOUBLE|(?:NEW)?DECIMAL)$/
 /** Overrides every option of the pool that changes the shape of rows. Only a function overrides a `typeCast` function. */
 const PLAIN_ROWS = {

@@ -3,6 +3,7 @@ import { mysqlErrnoOf } from '../../engines/index.ts'
 import type { Part, Session } from '../database.ts'
 import { receiptOf } from '../receipts.ts'
 import { callerOf } from '../services/protocol.ts'
+import { COMMIT } from './tables.ts'
 
 // `XA RECOVER` lists the branches of the whole server, and an XID does not name its schema. But before it is prepared, every
 // branch inserts a marker row into its own schema: `fenbu_receipt`, or `fenbu_part` for a remote caller. A dirty read shows
@@ -67,7 +68,7 @@ async function readAt(
   keys: readonly unknown[],
 ): Promise<readonly { readonly marker: string }[]> {
   // Without autocommit, a pooled connection can still be in a transaction, where the level cannot be set.
-  await session.query('commit')
+  await session.query(COMMIT)
   await session.query(`set transaction isolation level ${isolation}`)
   await session.query('start transaction read only')
   try {
@@ -76,6 +77,6 @@ async function readAt(
     if (mysqlErrnoOf(error) !== NO_SUCH_TABLE) throw error
     return []
   } finally {
-    await session.query('commit')
+    await session.query(COMMIT)
   }
 }
