@@ -9,9 +9,9 @@ import {
 } from '../../src/transaction/index.ts'
 import { openDecisions } from '../../src/transaction/open-decisions.ts'
 import { resolveTransactionsOptions } from '../../src/transaction/options.ts'
-import { withSession } from '../../src/transaction/session.ts'
 import { SETTLE_MS, Transactions } from '../../src/transaction/transactions.ts'
 import { NODE_WORLD } from '../../src/transaction/world.ts'
+import { read } from './services-contract.ts'
 
 type Targets = Pick<TransactionsOptions, 'log' | 'databases'>
 
@@ -65,7 +65,7 @@ class Teller {
   }
 
   async receipts(): Promise<number> {
-    return (await withSession(this.#right, (session) => session.query('select * from fenbu_receipt'))).length
+    return (await read(this.#targets.databases['right']!, 'select * from fenbu_receipt')).length
   }
 
   #faulty(dialect: Dialect): Dialect {

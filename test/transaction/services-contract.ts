@@ -30,7 +30,13 @@ export async function execute(tx: Transaction, database: DatabaseHandle, text: s
 }
 
 export function read<Row>(database: DatabaseHandle, text: string): Promise<readonly Row[]> {
-  return withSession(databaseOf('database', database), (session) => session.query<Row>(text))
+  const opened = databaseOf('database', database)
+  return withSession(opened, async (session) => {
+    const rows = await session.query<Row>(text)
+    // Without autocommit the read would keep its snapshot and its locks.
+    if (opened.dialect.rollbackSql) await session.query(opened.dialect.rollbackSql)
+    return rows
+  })
 }
 
 /** However slow the machine is, its `run` ends only when the services have answered to the decision. */
