@@ -12,7 +12,14 @@ import { Barrier } from './barrier.ts'
 import type { Branch } from './branch.ts'
 import type { Database } from './database.ts'
 import type { Decisions } from './decisions.ts'
-import { isConflict, isSerializationFailure, partForgotten, TxAborted, TxOutcomeUnknown, txError } from './errors.ts'
+import {
+  isConflict,
+  isSerializationFailure,
+  partForgotten,
+  TxAborted,
+  TxOutcomeUnknown,
+  txError,
+} from './errors.ts'
 import type { DatabaseHandle } from './handle.ts'
 import { Keys } from './keys.ts'
 import { enclose, transactionToJoin } from './nesting.ts'
@@ -196,7 +203,7 @@ export class Transactions implements AsyncClosable {
       if (messageId === undefined)
         throw invalidOption(name, 'messageId', messageId, 'an id that stays when the message is sent again')
       await barrier.table.open()
-      await this.#behindBarrier(
+      await this.#behindBarrier<void>(
         barrier,
         (branch, handle) => barrier.message(branch, messageId, name, message, handle),
         (tx) => handler(message, tx, context),

@@ -23,7 +23,8 @@ describe('a participant of another service, under global type parsers', () => {
 describe('a log under global type parsers, a search_path and a serializable default', () => {
   itIsALogOfDecisions(async () => {
     const { url, plain } = await configuredPg('serializable')
-    const later = (ms) => plain(`update fenbu_coordinator set lease_ends = lease_ends - ${ms} * interval '1 ms'`)
+    const later = (ms) =>
+      plain(`update fenbu_coordinator set lease_ends = lease_ends - ${ms} * interval '1 ms'`)
     return { log: url, later }
   })
 

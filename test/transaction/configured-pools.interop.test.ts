@@ -1,5 +1,5 @@
-import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import pg from 'pg'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../src/transaction/index.ts'
 import { clientOfOthers } from '../interop/clients-of-others.ts'
 import {
@@ -24,12 +24,18 @@ describe.each([
 })
 
 describe('Kysely with plugins and global type parsers', () => {
-  itFindsItsTablesOn(kyselyWithPlugins, async (db, text) => (await clientOfOthers('kysely')).sql.raw(text).execute(db))
+  itFindsItsTablesOn(kyselyWithPlugins, async (db, text) =>
+    (await clientOfOthers('kysely')).sql.raw(text).execute(db),
+  )
 })
 
 it('a last agent and a saga work with global type parsers and a serializable default', async () => {
   const [left, right] = [await configuredPg('serializable'), await openPgPool()]
-  const transactions = await connect({ log: left.url, databases: { left: left.handle, right }, lastAgent: 'left' })
+  const transactions = await connect({
+    log: left.url,
+    databases: { left: left.handle, right },
+    lastAgent: 'left',
+  })
   onTestFinished(() => transactions.close())
   const confirm = vi.fn(async () => {})
   const step = transactions.step('reserve', { action: async () => {}, confirm, cancel: async () => {} })

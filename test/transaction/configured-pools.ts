@@ -16,7 +16,10 @@ export interface Configured {
   plain(text: string): Promise<unknown>
 }
 
-const ACCOUNT = ['create table account (id int primary key, balance int not null)', 'insert into account values (1, 100)']
+const ACCOUNT = [
+  'create table account (id int primary key, balance int not null)',
+  'insert into account values (1, 100)',
+]
 
 /** Until the test ends, `pg` parses every built-in type but `text` into an object, as an application may for any of them. */
 export function replaceGlobalParsers(): void {
@@ -37,7 +40,11 @@ export async function configuredPg(isolation: string, options: pg.PoolConfig = {
     alter database ${database} set search_path = "Shop"; set search_path = "Shop";
     alter database ${database} set default_transaction_isolation = '${isolation}'; ${ACCOUNT.join(';')}`)
   replaceGlobalParsers()
-  return { url, handle: await openPgPool({ connectionString: url, ...options }), plain: (text) => admin.query(text) }
+  return {
+    url,
+    handle: await openPgPool({ connectionString: url, ...options }),
+    plain: (text) => admin.query(text),
+  }
 }
 
 /** A pool of `pg` with parsers of its own, which asks for binary results. */
@@ -57,12 +64,22 @@ export async function configuredMysql(options: object, ...settings: string[]): P
   const { url } = await sharedMariaDb()
   const admin = await openMysqlPool({ uri: url })
   for (const text of ACCOUNT) await admin.query(text)
-  return { url, handle: await openMysqlPool({ uri: url, ...options }, settings), plain: (text) => admin.query(text) }
+  return {
+    url,
+    handle: await openMysqlPool({ uri: url, ...options }, settings),
+    plain: (text) => admin.query(text),
+  }
 }
 
 export function mysqlWithArrays(): Promise<Configured> {
   return configuredMysql(
-    { supportBigNumbers: true, bigNumberStrings: true, rowsAsArray: true, namedPlaceholders: true, typeCast: false },
+    {
+      supportBigNumbers: true,
+      bigNumberStrings: true,
+      rowsAsArray: true,
+      namedPlaceholders: true,
+      typeCast: false,
+    },
     `set autocommit = 0, completion_type = 'CHAIN', sql_mode = 'ANSI,TRADITIONAL,NO_BACKSLASH_ESCAPES'`,
     'set session transaction isolation level serializable',
   )
@@ -87,7 +104,10 @@ export function itRecoversOn(open: () => Promise<Configured>): void {
 }
 
 /** A key, an event and a handled message in one transaction each; `send` runs a statement on the lent connection. */
-export function itFindsItsTablesOn(open: () => Promise<Configured>, send = (lent, text) => lent.query(text)): void {
+export function itFindsItsTablesOn(
+  open: () => Promise<Configured>,
+  send = (lent, text) => lent.query(text),
+): void {
   it('keeps keys, events and handled messages, also if the function changes the schema of its connection', async () => {
     const configured = await open()
     const { handle, url } = configured
@@ -116,4 +136,3 @@ export function itFindsItsTablesOn(open: () => Promise<Configured>, send = (lent
     expect(await listInDoubt(targets)).toEqual([])
   })
 }
-

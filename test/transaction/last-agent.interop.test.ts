@@ -86,7 +86,9 @@ describe('the last agent', () => {
     await move()
     expect(await settled()).toEqual(DONE)
     const sent = JSON.stringify(query.mock.calls.map(([statement]) => statement))
-    expect(sent.match(/prepare transaction|insert into(?! \S*fenbu_receipt)|commit prepared/g)).toEqual(forced)
+    expect(sent.match(/prepare transaction|insert into(?! \S*fenbu_receipt)|commit prepared/g)).toEqual(
+      forced,
+    )
     await transactions.close()
     expect((await left.query('table fenbu_decision')).rows).toEqual([])
   })

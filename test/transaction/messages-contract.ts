@@ -88,14 +88,18 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
     const database = databaseOf('database', handle)
     const takeAtOnce = async (name: string) => {
       const { take } = database.dialect.tables!.events
-      const other = () => withSession(database, (session) => take(session, 'fenbu_outbox', [name], 10, claimMsOf(DAY_MS)))
+      const other = () =>
+        withSession(database, (session) => take(session, 'fenbu_outbox', [name], 10, claimMsOf(DAY_MS)))
       let overtaking: ReturnType<typeof other> | undefined
       const own = await withSession(database, (session) => {
         // The other one comes right after this one has looked for events.
         const query: typeof session.query = (...asked) =>
           session.query<never>(...asked).finally(async () => {
- if (asked[0].includes('fenbu_outbox')) { overtaking ??= other(); await overtaking }
- })
+            if (asked[0].includes('fenbu_outbox')) {
+              overtaking ??= other()
+              await overtaking
+            }
+          })
         return take({ ...session, query }, 'fenbu_outbox', [name], 10, claimMsOf(DAY_MS))
       })
       return [...own, ...(await overtaking!)]

@@ -26,12 +26,18 @@ function poolOf(lent) {
 async function drizzle(lent, syntax) {
   const { drizzle } = await load(syntax === 'pg' ? 'drizzle-orm/node-postgres' : 'drizzle-orm/mysql2')
   const core = await load(`drizzle-orm/${syntax}-core`)
-  const item = syntax === 'pg' ? core.pgTable('item', { id: core.integer() }) : core.mysqlTable('item', { id: core.int() })
+  const item =
+    syntax === 'pg'
+      ? core.pgTable('item', { id: core.integer() })
+      : core.mysqlTable('item', { id: core.int() })
   const db = drizzle({ client: lent })
   return (id, then) =>
-    db.transaction((inner) => inner.transaction(async (nested) => nested.insert(item).values({ id }).then(then)), {
-      isolationLevel: 'read committed',
-    })
+    db.transaction(
+      (inner) => inner.transaction(async (nested) => nested.insert(item).values({ id }).then(then)),
+      {
+        isolationLevel: 'read committed',
+      },
+    )
 }
 
 async function knex(lent, syntax) {
@@ -43,9 +49,7 @@ async function knex(lent, syntax) {
 async function typeorm(lent, syntax) {
   const { DataSource, EntitySchema } = await load('typeorm')
   const Item = new EntitySchema({ name: 'item', columns: { id: { type: 'int', primary: true } } })
-  const createPool = function () {
-    return poolOf(lent)
-  }
+  const createPool = () => poolOf(lent)
   const source = await new DataSource({
     type: syntax === 'pg' ? 'postgres' : 'mysql',
     driver: { Pool: createPool, createPool },
@@ -61,8 +65,11 @@ async function typeorm(lent, syntax) {
 
 async function kysely(lent, syntax) {
   const { Kysely, MysqlDialect, PostgresDialect } = await load('kysely')
-  const db = new Kysely({ dialect: new (syntax === 'pg' ? PostgresDialect : MysqlDialect)({ pool: poolOf(lent) }) })
-  return (id, then) => db.transaction().execute((inner) => inner.insertInto('item').values({ id }).execute().then(then))
+  const db = new Kysely({
+    dialect: new (syntax === 'pg' ? PostgresDialect : MysqlDialect)({ pool: poolOf(lent) }),
+  })
+  return (id, then) =>
+    db.transaction().execute((inner) => inner.insertInto('item').values({ id }).execute().then(then))
 }
 
 /** The adapter alone, driven as Prisma's transaction manager does: a generated client needs a download. */
@@ -102,7 +109,9 @@ describe.each([
 })
 
 it('cursors and streams of pg read within the transaction', async () => {
-  const [Cursor, QueryStream, { Kysely, PostgresDialect }] = await Promise.all(['pg-cursor', 'pg-query-stream', 'kysely'].map(load))
+  const [Cursor, QueryStream, { Kysely, PostgresDialect }] = await Promise.all(
+    ['pg-cursor', 'pg-query-stream', 'kysely'].map(load),
+  )
   const { run } = await openItems(await openPgPool())
   await run(async (client) => {
     void client.query(insert(1))
@@ -117,7 +126,10 @@ it('cursors and streams of pg read within the transaction', async () => {
   const pool = await openPgPool()
   const handle = new Kysely({ dialect: new PostgresDialect({ pool, cursor: Cursor }) })
   const ids = await (await openItems(pool, { handle })).run(async (db) => {
-    await db.insertInto('item').values([{ id: 1 }, { id: 2 }, { id: 3 }]).execute()
+    await db
+      .insertInto('item')
+      .values([{ id: 1 }, { id: 2 }, { id: 3 }])
+      .execute()
     const seen = []
     for await (const { id } of db.selectFrom('item').selectAll().stream(1)) if (seen.push(id) === 2) break
     return seen
@@ -129,7 +141,9 @@ it("a transaction commits under OpenTelemetry's instrumentation of pg with SQL c
   const { PgInstrumentation } = await load('@opentelemetry/instrumentation-pg')
   const exporter = new InMemorySpanExporter()
   const instrumentation = new PgInstrumentation({ addSqlCommenterCommentToQueries: true })
-  instrumentation.setTracerProvider(new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }))
+  instrumentation.setTracerProvider(
+    new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }),
+  )
   onTestFinished(() => instrumentation.disable())
   const { connectionString } = (await openPgPool()).options
   const pool = new (await load('pg')).Pool({ connectionString })
@@ -137,5 +151,7 @@ it("a transaction commits under OpenTelemetry's instrumentation of pg with SQL c
   const { run, committed } = await openItems(pool)
   await run((client) => client.query(`begin; ${insert(1)}; commit`))
   expect(await committed()).toEqual({ ids: [1], transactions: 1 })
-  expect(JSON.stringify(exporter.getFinishedSpans().map(({ attributes }) => attributes))).toContain('commit prepared')
+  expect(JSON.stringify(exporter.getFinishedSpans().map(({ attributes }) => attributes))).toContain(
+    'commit prepared',
+  )
 })

@@ -21,7 +21,7 @@ const QUOTINGS = { postgres: ['', `'`], mysql: [`'"`, `'`, ''], sqlite: [''] } a
 const NO_OP = { postgres: 'select where false', mysql: 'do 0', sqlite: 'select 1 where 0' }
 
 /**
- * Keeps the statements of the application inside the distributed transaction (ADR 140). BEGIN, COMMIT and ROLLBACK become
+ * Keeps the statements of the application inside the distributed transaction (ADR 141). BEGIN, COMMIT and ROLLBACK become
  * savepoint statements, and everything else that would end the transaction is refused. Statements are sent one at a time:
  * one that waited in the driver's queue would commit by itself after MySQL has rolled back a deadlock victim.
  */
