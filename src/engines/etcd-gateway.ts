@@ -23,12 +23,22 @@ export class EtcdGateway {
   ): Promise<IncomingMessage> {
     const url = new URL(`${this.#scheme}://${host}/v3/${path}`)
     const send = this.#scheme === 'http' ? requestPlainly : requestOverTls
-    const headers = { 'content-type': 'application/json', ...(token && { authorization: token }) }
+    const headers = {
+      'content-type': 'application/json',
+      ...(token && { authorization: token }),
+      // Without it, a member that is cut off from its cluster keeps a watch open and reports nothing.
+      ...(path === 'watch' && { 'grpc-metadata-hasleader': 'true' }),
+    }
     return new Promise((resolve, reject) => {
       send(url, { method: 'POST', agent: this.#agent, headers, signal }, resolve)
         .once('error', reject)
         .end(JSON.stringify(body))
     })
+  }
+
+  /** Closes the connections that wait for reuse: after one has timed out, the others are likely to be dead, too. */
+  closeIdle(): void {
+    for (const socket of Object.values(this.#agent.freeSockets).flat()) socket?.destroy()
   }
 
   close(): void {

@@ -1,10 +1,11 @@
 import type { IncomingMessage } from 'node:http'
-import { withoutCredentials } from '../base/index.ts'
+import { isFenbuError, withoutCredentials } from '../base/index.ts'
 import { formatAddress, type TlsOptions } from '../host/index.ts'
 import type { Engine, EngineCallOptions, EngineHealth } from './engine.ts'
 import { engineUrl } from './engine-url.ts'
 import { engineError } from './errors.ts'
 import { EtcdGateway, readJson } from './etcd-gateway.ts'
+import { type EtcdKeys, keepWatching, type WatchReply } from './etcd-watch.ts'
 import { parseHosts } from './hosts.ts'
 
 const CALL_TIMEOUT_MS = 5_000
@@ -20,8 +21,11 @@ const OLD_RIGHTS = 'revision of auth store is old'
 export interface EtcdEngine extends Engine {
   /** Fails with `ENGINE_UNREACHABLE` or `ENGINE_REFUSED`; the outcome says whether it may have run. */
   call<Reply>(path: string, request: object, options?: EngineCallOptions): Promise<Reply>
-  /** The replies to one request, for as long as the server sends them; ends with the signal's reason. */
-  stream<Reply>(path: string, request: object, signal: AbortSignal): AsyncIterable<Reply>
+  /**
+   * Calls the listener for changes of the keys from a revision on, and whenever one may have been missed; returns a function
+   * that ends the watch. A watch that dies or is cancelled is re-created, on another server if its own does not answer.
+   */
+  watch(keys: EtcdKeys, fromRevision: bigint, listener: () => void): () => void
 }
 
 interface User {
@@ -58,6 +62,10 @@ class Etcd implements EtcdEngine {
   readonly #hosts: readonly string[]
   readonly #user: User | undefined
   readonly #gateway: EtcdGateway
+  readonly #watches = new Set<AbortController>()
+  /** The open watch streams, all of which lead to the current server. */
+  readonly #streams = new Set<AbortController>()
+  /** Counts the moves to the next server. */
   #at = 0
   /** What a server gave for the password. */
   #token: string | undefined
@@ -69,20 +77,29 @@ class Etcd implements EtcdEngine {
     this.#gateway = gateway
   }
 
-  async call<Reply>(path: string, request: object, options: EngineCallOptions = {}): Promise<Reply> {
-    const { timeoutMs = CALL_TIMEOUT_MS, signal } = options
-    const limit = AbortSignal.timeout(timeoutMs)
-    const answer = await this.#ask(path, request, signal ? AbortSignal.any([signal, limit]) : limit)
-    return (await this.#heard(readJson(answer))) as Reply
+  call<Reply>(path: string, request: object, options: EngineCallOptions = {}): Promise<Reply> {
+    return this.#withinTime(options, async (signal) => {
+      const reply = await this.#heard(readJson(await this.#ask(path, request, signal)))
+      // A streaming method, such as the renewal of a lease, reports its failure in the body.
+      const { error } = reply as { readonly error?: GatewayError }
+      if (error !== undefined) throw this.#unanswered(String(error.message))
+      return reply as Reply
+    })
   }
 
-  async *stream<Reply>(path: string, request: object, signal: AbortSignal): AsyncIterable<Reply> {
-    const answer = await this.#ask(path, request, signal)
-    let text = ''
-    for await (const chunk of answer.setEncoding('utf8')) {
-      const lines = (text + chunk).split('\n')
-      text = lines.pop()!
-      for (const line of lines) yield (JSON.parse(line) as { readonly result: Reply }).result
+  watch(keys: EtcdKeys, fromRevision: bigint, listener: () => void): () => void {
+    const watch = new AbortController()
+    this.#watches.add(watch)
+    void keepWatching(
+      (request, signal) => this.#stream(request, signal),
+      keys,
+      fromRevision,
+      listener,
+      watch.signal,
+    )
+    return () => {
+      this.#watches.delete(watch)
+      watch.abort()
     }
   }
 
@@ -106,11 +123,59 @@ class Etcd implements EtcdEngine {
   }
 
   async close(): Promise<void> {
+    for (const watch of this.#watches) watch.abort()
     this.#gateway.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  async *#stream(request: object, ended: AbortSignal): AsyncIterable<WatchReply> {
+    const [stream, at] = [new AbortController(), this.#at]
+    this.#streams.add(stream)
+    try {
+      const signal = AbortSignal.any([ended, stream.signal])
+      const answer = await this.#withinTime({ signal }, (limited) => this.#ask('watch', request, limited))
+      let text = ''
+      for await (const chunk of answer.setEncoding('utf8')) {
+        const lines = (text + chunk).split('\n')
+        text = lines.pop()!
+        for (const line of lines) {
+          const reply = JSON.parse(line) as WatchReply
+          if (reply.result === undefined) this.#moveOnFrom(at)
+          yield reply
+        }
+      }
+    } finally {
+      this.#streams.delete(stream)
+    }
+  }
+
+  /** Runs an exchange with the current server, and moves to the next one if it gets no answer. */
+  async #withinTime<Result>(
+    { timeoutMs = CALL_TIMEOUT_MS, signal }: EngineCallOptions,
+    exchange: (signal: AbortSignal) => Promise<Result>,
+  ): Promise<Result> {
+    const [limit, at] = [new AbortController(), this.#at]
+    const timer = setTimeout(() => limit.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs)
+    try {
+      return await exchange(signal ? AbortSignal.any([signal, limit.signal]) : limit.signal)
+    } catch (error) {
+      // A caller that gives up is no fault of the server.
+      if (isFenbuError(error, 'ENGINE_UNREACHABLE') && !signal?.aborted) this.#moveOnFrom(at)
+      throw error
+    } finally {
+      clearTimeout(timer)
+    }
+  }
+
+  /** Moves once, however many requests to a server fail together: otherwise they could lead back to it. */
+  #moveOnFrom(at: number): void {
+    if (at !== this.#at) return
+    this.#at++
+    this.#gateway.closeIdle()
+    for (const stream of this.#streams) stream.abort()
   }
 
   /** Once more with a new token if the one that was shown is none any more. */
@@ -161,7 +226,6 @@ class Etcd implements EtcdEngine {
   }
 
   #unanswered(why: string, cause?: unknown): Error {
-    this.#at++
     const details = { cause, outcome: 'unknown' } as const
     return engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${why}`, details)
   }

@@ -6,8 +6,9 @@ import { engineUrl } from './engine-url.ts'
 import { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
 import { openEtcd } from './etcd.ts'
 import type { Finding } from './finding.ts'
-import { openMysqlPool } from './mysql.ts'
+import { mysqlQuery, openMysqlPool } from './mysql.ts'
 import { mysqlFindings } from './mysql-findings.ts'
+import { mysqlRows } from './mysql-statements.ts'
 import { openCoordinationEngine, openMqEngine } from './open-engine.ts'
 import { openPostgres } from './postgres.ts'
 import { postgresFindings } from './postgres-findings.ts'
@@ -156,10 +157,11 @@ async function examinePostgres(url: string, options: ExaminationOptions): Promis
   }
 }
 
-async function examineMysql(url: string): Promise<Answer> {
+async function examineMysql(url: string, { timeoutMs = 5_000 }: ExaminationOptions): Promise<Answer> {
   const pool = await openMysqlPool(url)
   try {
-    const ask = async <Row>(text: string): Promise<readonly Row[]> => (await pool.query(text))[0] as Row[]
+    const ask = async <Row>(text: string): Promise<readonly Row[]> =>
+      mysqlRows<Row>((await pool.query(mysqlQuery(text, timeoutMs)))[0])
     const [{ version }] = (await ask<{ version: string }>('select version() as version')) as [
       { version: string },
     ]

@@ -20,7 +20,7 @@ export { type EtcdEngine, openEtcd } from './etcd.ts'
 export { type Examination, examine, isExaminable } from './examination.ts'
 export { type Finding, whyUnfit } from './finding.ts'
 export { parseHosts } from './hosts.ts'
-export { openMysqlPool } from './mysql.ts'
+export { mysqlQuery, openMysqlPool } from './mysql.ts'
 export { mysqlDiskFindings, mysqlFindings } from './mysql-findings.ts'
 export { mysqlErrnoOf, mysqlRows, mysqlStatement } from './mysql-statements.ts'
 export { openCoordinationEngine, openMqEngine } from './open-engine.ts'
@@ -33,7 +33,8 @@ export {
   type PostgresEngine,
 } from './postgres.ts'
 export { postgresFindings } from './postgres-findings.ts'
-export { openRedis, type RedisClient, type RedisEngine, type RedisScript, redisScript } from './redis.ts'
+export { openRedis, type RedisEngine, type RedisScript, redisScript } from './redis.ts'
+export type { RedisClient } from './redis-connection.ts'
 export { redisSetting } from './redis-findings.ts'
 export { canServeAs, type Scheme, schemeOf } from './schemes.ts'
 export {

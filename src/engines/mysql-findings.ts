@@ -1,10 +1,11 @@
 import { type Ask, type Finding, found } from './finding.ts'
 
+/** Numbers arrive as strings under the driver's option `bigNumberStrings`. */
 interface State {
   readonly version: string
-  readonly flush: number
-  readonly hasLog: number
-  readonly syncLog: number
+  readonly flush: number | string
+  readonly hasLog: number | string
+  readonly syncLog: number | string
   readonly readOnly: number | string
 }
 
@@ -42,13 +43,13 @@ export async function mysqlDiskFindings(ask: Ask): Promise<readonly Finding[]> {
   const { flush, hasLog, syncLog } = (await ask<State>(STATE))[0]!
   return found([
     {
-      is: flush !== 1,
+      is: Number(flush) !== 1,
       severity: 'unsafe',
       what: `innodb_flush_log_at_trx_commit is ${flush}: a power failure undoes the last commits, and what was promised`,
       todo: 'run "set global innodb_flush_log_at_trx_commit = 1", and write it into the configuration',
     },
     {
-      is: hasLog === 1 && syncLog !== 1,
+      is: Number(hasLog) === 1 && Number(syncLog) !== 1,
       severity: 'unsafe',
       what: `sync_binlog is ${syncLog}: after a power failure commits are undone that the binary log has lost`,
       todo: 'run "set global sync_binlog = 1", and write it into the configuration',

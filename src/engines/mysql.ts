@@ -10,7 +10,9 @@ interface MysqlPool {
     release(): void
     destroy(): void
   }>
-  query(text: string): Promise<readonly [rows: unknown, fields: unknown]>
+  query(
+    statement: string | { sql: string; timeout: number },
+  ): Promise<readonly [rows: unknown, fields: unknown]>
   end(): Promise<void>
 }
 
@@ -34,4 +36,10 @@ async function lacksTls(pool: MysqlPool): Promise<boolean> {
   } catch (error) {
     return (error as { readonly code?: unknown }).code === 'HANDSHAKE_NO_SSL_SUPPORT'
   }
+}
+
+/** Options of one query that override the row shape set in the URL: rows are flat objects. */
+export function mysqlQuery(sql: string, timeoutMs: number): { sql: string; timeout: number } {
+  const query = { sql, timeout: timeoutMs, rowsAsArray: false, nestTables: false }
+  return query
 }

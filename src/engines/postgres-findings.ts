@@ -1,36 +1,32 @@
 import { type Ask, type Finding, found } from './finding.ts'
 
-interface State {
-  readonly version: number
-  readonly prepared: number
-  readonly connections: number
-  readonly fsync: string
-  readonly commits: string
-  readonly replica: boolean
-  readonly forgotten: number
-}
+/** All columns are text, which the application's type parsers leave alone. */
+type State = Readonly<
+  Record<'version' | 'prepared' | 'connections' | 'fsync' | 'commits' | 'replica' | 'forgotten', string>
+>
 
 /** The oldest with all that fenbu asks for; 12 has no `gen_random_uuid`. */
 const VERSION_MIN = 13
 /** Whoever looks after a transaction ends it sooner. */
-const STATE = `select current_setting('server_version_num')::int / 10000 as version,
-  current_setting('max_prepared_transactions')::int as prepared, current_setting('max_connections')::int as connections,
-  current_setting('fsync') as fsync, current_setting('synchronous_commit') as commits, pg_is_in_recovery() as replica,
-  (select count(*)::int from pg_prepared_xacts
+const STATE = `select (current_setting('server_version_num')::int / 10000)::text as version,
+  current_setting('max_prepared_transactions') as prepared, current_setting('max_connections') as connections,
+  current_setting('fsync') as fsync, current_setting('synchronous_commit') as commits, pg_is_in_recovery()::text as replica,
+  (select count(*)::text from pg_prepared_xacts
     where database = current_database() and prepared < now() - interval '1 min') as forgotten`
 
 /** What a PostgreSQL is like for locks, ids and transactions. */
 export async function postgresFindings(ask: Ask): Promise<readonly Finding[]> {
-  const { version, prepared, connections, fsync, commits, replica, forgotten } = (await ask<State>(STATE))[0]!
+  const { version, fsync, commits, replica, forgotten, ...limits } = (await ask<State>(STATE))[0]!
+  const [prepared, connections] = [Number(limits.prepared), Number(limits.connections)]
   return found([
     {
-      is: version < VERSION_MIN,
+      is: Number(version) < VERSION_MIN,
       severity: 'unfit',
       what: `it is version ${version}; fenbu needs ${VERSION_MIN}`,
       todo: 'upgrade the server',
     },
     {
-      is: replica,
+      is: replica === 'true',
       severity: 'unfit',
       what: 'it is a replica, which takes no writes',
       todo: 'name the primary server',
@@ -60,7 +56,7 @@ export async function postgresFindings(ask: Ask): Promise<readonly Finding[]> {
       todo: 'run "alter system set synchronous_commit = on" and "select pg_reload_conf()"',
     },
     {
-      is: forgotten > 0,
+      is: Number(forgotten) > 0,
       severity: 'advice',
       what: `${forgotten} prepared transactions are older than a minute: they keep rows locked, and tables from being cleaned`,
       todo: 'see whose they are with fenbu tx list',

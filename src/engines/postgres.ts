@@ -1,3 +1,5 @@
+import { Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { shownError, withoutCredentials } from '../base/index.ts'
 import { loadDriver } from './driver.ts'
 import type { Engine, EngineCallOptions, EngineHealth } from './engine.ts'
@@ -7,6 +9,10 @@ import { Subscriptions } from './subscriptions.ts'
 import { withinTime } from './time-limit.ts'
 
 const CALL_TIMEOUT_MS = 5_000
+/** Time that the server gets to acknowledge the end of a connection, in ms. */
+const END_TIMEOUT_MS = 1_000
+/** Longest backoff before a statement is retried after a conflict, in ms. */
+const CONFLICT_BACKOFF_MS_MAX = 32
 const DRIVER = { scheme: 'postgres', name: 'postgres', driver: 'pg' }
 
 /** What is used of a connected `Client` of the package `pg`. A pool will not do: notifications belong to a connection. */
@@ -36,15 +42,22 @@ interface Named {
 }
 
 export interface PostgresEngine extends Engine {
-  /** Statements run one after the other. Fails with `ENGINE_UNREACHABLE` or `ENGINE_REFUSED`, with an honest outcome. */
-  query<Row>(text: string, values?: readonly unknown[]): Promise<readonly Row[]>
+  /**
+   * Runs statements one after the other, each as a transaction of its own; one that a stricter default isolation level aborts
+   * is retried. Columns pass through the application's type parsers, so a statement should return `text`. Fails with
+   * `ENGINE_UNREACHABLE` or `ENGINE_REFUSED`; the outcome says whether it may have run.
+   */
+  query<Row>(text: string, values?: readonly unknown[], options?: EngineCallOptions): Promise<readonly Row[]>
   /** The same for a statement that is asked often: the server reads and plans it once for each connection. */
   repeat<Row>(name: string, text: string, values: readonly unknown[]): Promise<readonly Row[]>
-  /** Calls the listener for notifications on a channel, from when this resolves; returns what ends it. */
+  /**
+   * Calls the listener for each notification, and after a reconnection; resolves with a function that unsubscribes. Behind a
+   * pooler in transaction mode no notification arrives.
+   */
   subscribe(channel: string, listener: () => void): Promise<() => void>
 }
 
-/** One connection to a PostgreSQL database, made anew when it is lost. A client that is handed in stays as it is. */
+/** One connection to a PostgreSQL database, replaced when it is lost, silent or read-only. A client that is handed in stays as it is. */
 export async function openPostgres(to: string | PostgresClient): Promise<PostgresEngine> {
   if (typeof to !== 'string') {
     // Without its `end`: whoever opened it closes it.
@@ -56,9 +69,20 @@ export async function openPostgres(to: string | PostgresClient): Promise<Postgre
   return new Postgres(
     withoutCredentials(to),
     async () => {
-      const client = new pg.Client(await postgresConfig(url, pg.Client))
+      const socket = new Socket()
+      // Every version of pg 8 takes a socket; its types name only the factory of later ones.
+      const stream = socket as unknown as () => Socket
+      const client = new pg.Client({ ...(await postgresConfig(url, pg.Client)), stream })
       await client.connect()
-      return client
+      return {
+        query: client.query.bind(client),
+        on: client.on.bind(client),
+        // The driver waits for the server to close the socket, which a silent one never does.
+        end: () =>
+          withinTime(client.end(), { timeoutMs: END_TIMEOUT_MS, signal: undefined }).catch(
+            () => void socket.destroy(),
+          ),
+      }
     },
     true,
   )
@@ -75,6 +99,10 @@ export async function openPostgresPool(url: string): Promise<PostgresPool> {
 
 /** There is no statement of that name, or there is already: somebody in between gives each one another connection. */
 const NAMES_LOST = /^(26000|42P05)$/
+/** `serialization_failure` and `deadlock_detected`: the transaction was rolled back and can be retried. */
+const CONFLICT = /^(40001|40P01)$/
+/** `read_only_sql_transaction`: the server is a standby, or a primary that was demoted. */
+const READ_ONLY = '25006'
 /** Ends of a connection, and of the server: the statement may have been committed before. */
 const BROKEN = /^(08|57P)/
 /** Every code of PostgreSQL has a digit; those of broken sockets, such as EPIPE, have none. */
@@ -95,10 +123,10 @@ class Postgres implements PostgresEngine {
   #keepsNames: boolean
   /** Settles after the statement that was asked for last. */
   #last: Promise<unknown> = Promise.resolve()
-  readonly #subscriptions = new Subscriptions(
-    async (channel) => void (await this.query(`listen "${channel}"`)),
-    async (channel) => void (await this.query(`unlisten "${channel}"`)),
-  )
+  readonly #subscriptions = new Subscriptions({
+    subscribe: (channel) => this.query(`listen "${channel}"`),
+    unsubscribe: async (channel) => this.#client && this.query(`unlisten "${channel}"`),
+  })
 
   constructor(url: string, open: () => Promise<PostgresClient & Partial<OwnClient>>, keepsNames: boolean) {
     this.url = url
@@ -121,10 +149,29 @@ class Postgres implements PostgresEngine {
     values: readonly unknown[] = [],
     options: EngineCallOptions = {},
   ): Promise<readonly Row[]> {
-    const ask = () => this.#query<Row>(text, values, options)
+    const ask = () => this.#queryWithRetries<Row>(text, values, options)
     const asked = this.#last.then(ask, ask)
     this.#last = asked
     return asked
+  }
+
+  async #queryWithRetries<Row>(
+    text: string | Named,
+    values: readonly unknown[],
+    options: EngineCallOptions,
+  ): Promise<readonly Row[]> {
+    const deadlineMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS)
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#query<Row>(text, values, options)
+      } catch (error) {
+        const code = String((error as { readonly cause?: { readonly code?: unknown } } | null)?.cause?.code)
+        // After a failover the address leads to the new primary.
+        if (code === READ_ONLY && attempt === 1 && this.#client === undefined) continue
+        if (!CONFLICT.test(code) || performance.now() >= deadlineMs) throw error
+        await sleep(Math.random() * Math.min(2 ** attempt, CONFLICT_BACKOFF_MS_MAX))
+      }
+    }
   }
 
   async #query<Row>(
@@ -141,13 +188,14 @@ class Postgres implements PostgresEngine {
     } catch (cause) {
       signal?.throwIfAborted()
       const { code, message } = cause as { readonly code?: string; readonly message: string }
-      if (isPostgresRefusal(cause))
-        throw engineError('ENGINE_REFUSED', `${this.url} refuses: ${message} (${code})`, { cause })
-      // It may hang for as long as the network does: what is asked next gets a new one.
-      if (client.end) {
+      const isRefusal = isPostgresRefusal(cause)
+      if (client.end && (!isRefusal || code === READ_ONLY)) {
         this.#client = undefined
-        void client.end().catch(() => {})
+        this.#subscriptions.lost()
+        void client.end()
       }
+      if (isRefusal)
+        throw engineError('ENGINE_REFUSED', `${this.url} refuses: ${message} (${code})`, { cause })
       const details = { cause, outcome: 'unknown' } as const
       throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${message}`, details)
     }
@@ -177,6 +225,7 @@ class Postgres implements PostgresEngine {
   }
 
   async close(): Promise<void> {
+    this.#subscriptions.close()
     const client = await this.#client?.catch(() => undefined)
     this.#client = undefined
     await client?.end?.()
@@ -200,11 +249,12 @@ class Postgres implements PostgresEngine {
   #connect(): Promise<PostgresClient & Partial<OwnClient>> {
     const opening = this.#open()
     const lost = (): void => {
-      if (this.#client === opening) this.#client = undefined
+      if (this.#client !== opening) return
+      this.#client = undefined
       this.#subscriptions.lost()
     }
     opening.then((client) => {
-      client.on('notification', (notification) => this.#subscriptions.heard(notification?.channel ?? ''))
+      client.on('notification', (notification) => this.#subscriptions.notify(notification?.channel ?? ''))
       client.on('error', lost)
       client.on('end', lost)
     }, lost)

@@ -1,28 +1,23 @@
 import { createHash } from 'node:crypto'
 import { withoutCredentials } from '../base/index.ts'
-import { loadDriver } from './driver.ts'
 import type { Engine, EngineCallOptions, EngineHealth } from './engine.ts'
 import { engineError } from './errors.ts'
+import {
+  clientsOfUrl,
+  duplicatesOf,
+  type RedisClient,
+  type RedisClientFactory,
+  RedisConnection,
+} from './redis-connection.ts'
+import { redisSetting } from './redis-findings.ts'
 import { Subscriptions } from './subscriptions.ts'
-import { withinTime } from './time-limit.ts'
+import { TimeLimitError, withinTime } from './time-limit.ts'
 
 const CALL_TIMEOUT_MS = 5_000
 
-/** What is used of a client of the package `ioredis`. */
-export interface RedisClient {
-  eval(script: string, keys: number, ...args: string[]): Promise<unknown>
-  evalsha(sha1: string, keys: number, ...args: string[]): Promise<unknown>
-  config(subcommand: 'GET', name: string): Promise<unknown>
-  ping(): Promise<unknown>
-  info(section: string): Promise<string>
-  /** Another connection with the same options: one that subscribes can do nothing else. */
-  duplicate(): RedisClient
-  subscribe(channel: string): Promise<unknown>
-  unsubscribe(channel: string): Promise<unknown>
-  on(event: 'message', listener: (channel: string, message: string) => void): unknown
-  on(event: 'error' | 'close', listener: () => void): unknown
-  disconnect(): void
-}
+/** Replies of a server that is not the primary, or not any more. The command did not run. */
+const NOT_PRIMARY = /\b(READONLY|MASTERDOWN)\b/
+const REDIRECTED = /^(MOVED|ASK) /
 
 /** A script in Lua, which the server runs as one step. */
 export interface RedisScript {
@@ -36,8 +31,16 @@ export function redisScript(text: string): RedisScript {
 
 export interface RedisEngine extends Engine {
   /** Fails with `ENGINE_UNREACHABLE` or `ENGINE_REFUSED`; the outcome says whether it may have run. */
-  run(script: RedisScript, keys: readonly string[], args: readonly string[]): Promise<unknown>
-  /** Calls the listener for what is published there, from when this resolves; returns what ends it. */
+  run(
+    script: RedisScript,
+    keys: readonly string[],
+    args: readonly string[],
+    options?: EngineCallOptions,
+  ): Promise<unknown>
+  /**
+   * Calls the listener for each message, and whenever one may have been missed; resolves with a function that unsubscribes.
+   * The channel gets the client's `keyPrefix`, as does one that a script derives from a key.
+   */
   subscribe(channel: string, listener: () => void): Promise<() => void>
   /** A setting that `info` does not show. */
   config(name: string): Promise<string | undefined>
@@ -45,74 +48,93 @@ export interface RedisEngine extends Engine {
   info(options?: EngineCallOptions): Promise<string>
 }
 
-/** One connection to a Redis, and a second one once something subscribes. A client that is handed in stays open. */
+/**
+ * One connection to Redis or Valkey, and a second one for subscriptions. A connection that does not answer, or that leads to a
+ * replica, is replaced. The application's client is used until that happens to it, and is never closed.
+ */
 export async function openRedis(to: string | RedisClient): Promise<RedisEngine> {
-  if (typeof to !== 'string') return new Redis(to, 'redis: a client that was handed in', false)
-  if (!URL.canParse(to))
-    throw engineError(
-      'ENGINE_URL_INVALID',
-      `${withoutCredentials(to)} cannot be understood; write redis://user:password@host:6379, with a / in the password as %2F`,
-    )
-  const driver = { scheme: 'redis', name: 'redis', driver: 'ioredis' }
-  const { Redis: Client } = await loadDriver(driver, () => import('ioredis'))
-  // A command whose connection ends is not sent again by the driver: whoever asked decides.
-  const client: RedisClient = new Client(to.replace(/^valkey/i, 'redis'), {
-    lazyConnect: true,
-    maxRetriesPerRequest: 0,
-    autoResendUnfulfilledCommands: false,
-  })
-  return new Redis(client, withoutCredentials(to), true)
+  if (typeof to !== 'string') return new Redis('redis: a client that was handed in', duplicatesOf(to), to)
+  return new Redis(withoutCredentials(to), await clientsOfUrl(to), undefined)
 }
 
 class Redis implements RedisEngine {
   readonly name = 'redis'
   readonly url: string
-  readonly #client: RedisClient
-  readonly #own: boolean
-  #subscriber: RedisClient | undefined
-  readonly #subscriptions = new Subscriptions(
-    async (channel) => void (await this.#asked(this.#subscribing().subscribe(channel))),
-    async (channel) => void (await this.#subscribing().unsubscribe(channel)),
-  )
+  readonly #keyPrefix: string
+  readonly #commands: RedisConnection
+  readonly #subscriber: RedisConnection
+  readonly #subscriptions = new Subscriptions({
+    subscribe: (channel) => this.#send(this.#subscriber, (client) => client.subscribe(channel)),
+    unsubscribe: async (channel) =>
+      this.#subscriber.isOpen && this.#send(this.#subscriber, (client) => client.unsubscribe(channel)),
+  })
+  #isClosed = false
 
-  constructor(client: RedisClient, url: string, own: boolean) {
+  constructor(url: string, create: RedisClientFactory, borrowed: RedisClient | undefined) {
     this.url = url
-    this.#client = client
-    this.#own = own
-    // Commands fail with what is wrong; without a listener the driver prints it, too.
-    if (own) client.on('error', () => {})
+    // The subscriber leads to the same server as the connection that was found to be bad.
+    this.#commands = new RedisConnection(create, () => this.#subscriber.discard(), borrowed)
+    this.#keyPrefix = this.#commands.client().options?.keyPrefix ?? ''
+    const createSubscriber = (): RedisClient => {
+      const client = create()
+      client.on('close', () => this.#subscriptions.lost())
+      client.on('message', (channel) => this.#subscriptions.notify(channel))
+      return client
+    }
+    this.#subscriber = new RedisConnection(createSubscriber, () => this.#subscriptions.lost())
   }
 
-  async run({ text, sha1 }: RedisScript, keys: readonly string[], args: readonly string[]): Promise<unknown> {
-    const given = [...keys, ...args]
+  async run(
+    { text, sha1 }: RedisScript,
+    keys: readonly string[],
+    args: readonly string[],
+    options?: EngineCallOptions,
+  ): Promise<unknown> {
+    const given = [keys.length, ...keys, ...args] as const
+    const evaluate = (client: RedisClient): Promise<unknown> =>
+      client.evalsha(sha1, ...given).catch((error: unknown) => {
+        if (!String(error).includes('NOSCRIPT')) throw error
+        return client.eval(text, ...given)
+      })
     try {
-      return await this.#asked(this.#client.evalsha(sha1, keys.length, ...given))
+      return await this.#send(this.#commands, evaluate, options)
     } catch (error) {
-      if (!String((error as Error).cause).includes('NOSCRIPT')) throw error
-      return await this.#asked(this.#client.eval(text, keys.length, ...given))
+      if (!isNotPrimary((error as Error | undefined)?.cause)) throw error
+      // After a failover the address leads to the new primary.
+      return await this.#send(this.#commands, evaluate, options)
     }
   }
 
   subscribe(channel: string, listener: () => void): Promise<() => void> {
-    return this.#subscriptions.add(channel, listener)
+    return this.#subscriptions.add(this.#keyPrefix + channel, listener)
   }
 
-  async ready(options: EngineCallOptions = {}): Promise<void> {
-    await this.#asked(this.#client.ping(), options)
+  async ready(options?: EngineCallOptions): Promise<void> {
+    await this.#send(this.#commands, (client) => client.ping(), options)
   }
 
-  async version(options: EngineCallOptions = {}): Promise<string> {
-    const [, version = 'of unknown version'] = /redis_version:(\S+)/.exec(await this.info(options)) ?? []
-    return `Redis ${version}`
+  async version(options?: EngineCallOptions): Promise<string> {
+    const info = await this.info(options)
+    // For compatibility, Valkey also reports the version of Redis that it was forked from.
+    const valkey = redisSetting(info, 'valkey_version')
+    return valkey
+      ? `Valkey ${valkey}`
+      : `Redis ${redisSetting(info, 'redis_version') || 'of unknown version'}`
   }
 
-  info(options: EngineCallOptions = {}): Promise<string> {
-    return this.#asked(this.#client.info('default'), options)
+  info(options?: EngineCallOptions): Promise<string> {
+    const ask = async (client: RedisClient): Promise<string> => {
+      const info = await client.info('default')
+      if (!client.isCluster && redisSetting(info, 'role') === 'slave') this.#commands.discard(client)
+      return info
+    }
+    return this.#send(this.#commands, ask, options)
   }
 
   async config(name: string): Promise<string | undefined> {
+    const reply = await this.#send(this.#commands, (client) => client.config('GET', name))
     // Name and value, as a list or as a map, by the version of the protocol.
-    return Object.values((await this.#asked(this.#client.config('GET', name))) as object).at(-1)
+    return Object.values(reply as object).at(-1)
   }
 
   async health(options: EngineCallOptions = {}): Promise<EngineHealth> {
@@ -126,34 +148,43 @@ class Redis implements RedisEngine {
   }
 
   async close(): Promise<void> {
-    this.#subscriber?.disconnect()
-    if (this.#own) this.#client.disconnect()
+    this.#isClosed = true
+    this.#subscriptions.close()
+    this.#subscriber.discard()
+    this.#commands.discard()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
 
-  #subscribing(): RedisClient {
-    if (this.#subscriber === undefined) {
-      this.#subscriber = this.#client.duplicate()
-      this.#subscriber.on('error', () => {})
-      this.#subscriber.on('close', () => this.#subscriptions.lost())
-      this.#subscriber.on('message', (channel) => this.#subscriptions.heard(channel))
-    }
-    return this.#subscriber
-  }
-
-  async #asked<Reply>(reply: Promise<Reply>, options: EngineCallOptions = {}): Promise<Reply> {
-    const { timeoutMs = CALL_TIMEOUT_MS, signal } = options
+  async #send<Reply>(
+    connection: RedisConnection,
+    command: (client: RedisClient) => Promise<Reply>,
+    { timeoutMs = CALL_TIMEOUT_MS, signal }: EngineCallOptions = {},
+  ): Promise<Reply> {
+    if (this.#isClosed) throw engineError('ENGINE_CLOSED', `the connection to ${this.url} was closed`)
+    const client = connection.client()
     try {
-      return await withinTime(reply, { timeoutMs, signal })
+      return await withinTime(command(client), { timeoutMs, signal })
     } catch (cause) {
       signal?.throwIfAborted()
-      if ((cause as Error).name === 'ReplyError')
-        throw engineError('ENGINE_REFUSED', `${this.url} refuses: ${(cause as Error).message}`, { cause })
+      const { name, message } = cause as Error
+      // The second kind of timeout is the `commandTimeout` of the application's client.
+      if (cause instanceof TimeLimitError || message === 'Command timed out' || isNotPrimary(cause))
+        connection.discard(client)
+      if (name === 'ReplyError') {
+        const remedy = REDIRECTED.test(message)
+          ? '; for Redis Cluster pass { redis: new Cluster(nodes) }'
+          : ''
+        throw engineError('ENGINE_REFUSED', `${this.url} refuses: ${message}${remedy}`, { cause })
+      }
       const details = { cause, outcome: 'unknown' } as const
       throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${String(cause)}`, details)
     }
   }
+}
+
+function isNotPrimary(error: unknown): boolean {
+  return error instanceof Error && error.name === 'ReplyError' && NOT_PRIMARY.test(error.message)
 }

@@ -13,7 +13,7 @@ export function withinTime<Value>(
       reject(error)
     }
     const onAbort = (): void => fail(signal?.reason)
-    const timer = setTimeout(() => fail(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs)
+    const timer = setTimeout(() => fail(new TimeLimitError(`no answer within ${timeoutMs} ms`)), timeoutMs)
     signal?.addEventListener('abort', onAbort)
     promise.then((value) => {
       end()
@@ -23,3 +23,6 @@ export function withinTime<Value>(
     if (signal?.aborted) queueMicrotask(onAbort)
   })
 }
+
+/** The error with which `withinTime` rejects when the time is over. */
+export class TimeLimitError extends Error {}

@@ -3,6 +3,7 @@ import { lockError, type Place, standing } from './core/index.ts'
 import type { KeptSession } from './kept-session.ts'
 import type { Entry } from './lock-session.ts'
 import type { Patience } from './patience.ts'
+import { Recheck } from './recheck.ts'
 import { type LockWorld, pause } from './world.ts'
 
 const RETRY_MS = 50
@@ -72,6 +73,7 @@ async function wait(
   const ended = new AbortController()
   const unsubscribe = session.onEnd((reason) => ended.abort(reason))
   const signal = AbortSignal.any([patience.limit.signal, ended.signal])
+  const recheck = new Recheck(session.engine, queue, world)
   let places = entered
   try {
     for (;;) {
@@ -89,12 +91,12 @@ async function wait(
         )
       }
       if (patience.timeoutMs === 0) throw lockError('LOCK_TIMEOUT', `${what} is held by somebody else`)
-      places = await untilAnswered(signal, world, async () => {
-        await session.engine.departed(queue, now.behind, now.until, signal)
-        return await patience.await(session.engine.look(queue))
-      })
+      const placesAhead = places.findIndex(({ id }) => id === place.id)
+      await recheck.due(now, placesAhead, signal)
+      places = await untilAnswered(signal, world, () => patience.await(session.engine.look(queue)))
     }
   } finally {
+    recheck.close()
     unsubscribe()
   }
 }
@@ -106,6 +108,7 @@ async function untilAnswered<Answer>(
   ask: () => Promise<Answer>,
 ): Promise<Answer> {
   for (;;) {
+    signal.throwIfAborted()
     try {
       return await ask()
     } catch {

@@ -23,7 +23,11 @@ export type LocksTarget =
   | string
   | URL
   | { readonly redis: RedisClient }
-  | { readonly postgres: PostgresClient }
+  | {
+      readonly postgres: PostgresClient
+      /** Schema of the lock tables. Needed only in a database that has them in several schemas. */
+      readonly schema?: string
+    }
 
 /** Targets whose locks have fencing tokens, as far as the type tells. */
 type Fencing =
@@ -66,7 +70,8 @@ function openEngine(to: Exclude<LocksTarget, URL>, tls: TlsOptions | undefined):
       'with zookeeper:, fenbu: and etcd:; other URLs say it themselves, as rediss:',
     )
   if (typeof to === 'object' && to !== null && 'redis' in to) return new RedisLocks(to.redis)
-  if (typeof to === 'object' && to !== null && 'postgres' in to) return new PostgresLocks(to.postgres)
+  if (typeof to === 'object' && to !== null && 'postgres' in to)
+    return new PostgresLocks(to.postgres, to.schema)
   const scheme: Scheme = schemeOf(to, 'lock')
   switch (scheme) {
     case 'zookeeper':

@@ -34,7 +34,7 @@ export interface LockSession {
   look(queue: string): Promise<readonly Place[]>
   /**
    * Resolves once one of the places, as this session listed them, has departed in that way, also where it had before;
-   * may resolve early. Rejects with the signal's reason.
+   * may resolve early, or never if the notification is lost. Rejects with the signal's reason.
    */
   departed(queue: string, places: readonly Place[], how: Departure, signal: AbortSignal): Promise<void>
   /** Tells whoever waits for this place that it has what it waited for. */

@@ -1,4 +1,4 @@
-import { invalidOption } from '../base/index.ts'
+import { invalidOption, isFenbuError } from '../base/index.ts'
 import { lockError } from './core/index.ts'
 import { KeptSession } from './kept-session.ts'
 import type { LockEngine, LockSession } from './lock-session.ts'
@@ -19,7 +19,7 @@ export class Sessions {
     this.#world = world
   }
 
-  /** One that was alive a moment ago. Fails with `LOCK_UNREACHABLE`. */
+  /** One that was alive a moment ago. Fails with `LOCK_UNREACHABLE` or `LOCK_TABLE_UNUSABLE`. */
   async get(ttlMs: number): Promise<KeptSession> {
     if (this.#closed) throw lockError('LOCK_CLOSED', 'the locks were closed')
     const known = this.#byTtl.get(ttlMs)
@@ -59,6 +59,7 @@ export class Sessions {
       return new KeptSession(session, sentAt, this.#world)
     } catch (cause) {
       await session?.close()
+      if (isFenbuError(cause, 'LOCK_TABLE_UNUSABLE')) throw cause
       throw lockError('LOCK_UNREACHABLE', `${this.#engine.url} opened no session`, { cause })
     }
   }

@@ -7,14 +7,14 @@ export type SqlDialect = 'postgres' | 'mysql' | 'sqlite'
 
 export interface SqlFenceOptions {
   readonly dialect: SqlDialect
-  /** Name of the table, letters, digits and `_`. Default `fenbu_fence`. */
+  /** Name of the table, in letters, digits and `_`; it may be qualified, as `shop.fenbu_fence`. Default `fenbu_fence`. */
   readonly table?: string
 }
 
 /** Runs a statement within the transaction that also has the effect; gives the number of rows that it changed. */
 export type ExecuteSql = (text: string, values: readonly string[]) => Promise<number | bigint>
 
-const NAME = /^[A-Za-z_]\w{0,60}$/
+const NAME = /^([A-Za-z_]\w{0,62}\.)?[A-Za-z_]\w{0,60}$/
 const DIALECTS: readonly SqlDialect[] = ['postgres', 'mysql', 'sqlite']
 
 /**
@@ -42,13 +42,20 @@ export class SqlFence {
     const dialect = oneOfOption<SqlDialect | ''>(where, 'dialect', options.dialect, '', DIALECTS)
     if (dialect === '') throw invalidOption(where, 'dialect', options.dialect, DIALECTS.join(', '))
     const table = stringOption(where, 'table', options.table, 'fenbu_fence')
-    if (!NAME.test(table)) throw invalidOption(where, 'table', table, 'up to 61 letters, digits and _')
-    this.createTable = `create table if not exists ${table} (
+    if (!NAME.test(table))
+      throw invalidOption(
+        where,
+        'table',
+        table,
+        'up to 61 letters, digits and _, optionally after a schema and a dot',
+      )
+    const create = `create table if not exists ${table} (
   resource varchar(250) not null primary key,
   domain varchar(100) not null,
   token bigint not null,
   checks bigint not null
 )${dialect === 'mysql' ? ' character set utf8mb4 collate utf8mb4_bin' : ''}`
+    this.createTable = dialect === 'postgres' && !table.includes('.') ? sharedByRoles(table, create) : create
     this.#accept = STATEMENTS[dialect](table)
   }
 
@@ -71,6 +78,23 @@ export class SqlFence {
       )
     if (Number(changed) !== 1) throw fencedOff(resource, token)
   }
+}
+
+/**
+ * PostgreSQL creates an unqualified table in the role's own schema if there is one. Two roles would then have a fence each,
+ * and neither would see the other's tokens. So an existing table is used if the role sees it, and reported if it does not.
+ */
+function sharedByRoles(table: string, create: string): string {
+  return `do $$ declare other text; begin
+select min(relnamespace::regnamespace::text) into other from pg_class
+where relname = lower('${table}') and relkind in ('r', 'p') and relpersistence <> 't';
+if other is null or current_schema() is distinct from current_user then
+  ${create};
+elsif to_regclass('${table}') is null then
+  raise exception 'The fence table exists in the schema %, where this role does not look. Give SqlFence the option table: "%.${table}", or "%.${table}" for a separate fence.',
+    other, other, current_user;
+end if;
+end $$`
 }
 
 interface Statement {

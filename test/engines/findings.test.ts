@@ -8,7 +8,7 @@ const POSTGRES = {
   connections: 100,
   fsync: 'on',
   commits: 'on',
-  replica: false,
+  replica: 'false',
   forgotten: 0,
 }
 const MARIADB = { version: '10.11.6-MariaDB-0+deb12u1', flush: 1, hasLog: 1, syncLog: 1, readOnly: 0 }
@@ -37,7 +37,7 @@ describe('what is said about an engine', () => {
 
   it.each([
     [ofPostgres, { version: 12 }, 'unfit', 'needs 13'],
-    [ofPostgres, { replica: true }, 'unfit', 'replica'],
+    [ofPostgres, { replica: 'true' }, 'unfit', 'replica'],
     [ofPostgres, { prepared: 0 }, 'unfit', 'max_prepared_transactions = 100'],
     [ofPostgres, { prepared: 10 }, 'advice', 'max_prepared_transactions = 100'],
     [ofPostgres, { fsync: 'off' }, 'unsafe', 'fsync = on'],

@@ -2,6 +2,7 @@ import { expect, it, vi } from 'vitest'
 import type { PostgresEngine, RedisEngine, ZooKeeperEngine } from '../../src/engines/index.ts'
 import { connect } from '../../src/lock/index.ts'
 import { PostgresLockSession } from '../../src/lock/postgres/postgres-session.ts'
+import { lockStatements } from '../../src/lock/postgres/statements.ts'
 import { RedisLockSession } from '../../src/lock/redis/redis-session.ts'
 import { ZooKeeperLockSession } from '../../src/lock/zookeeper/zookeeper-session.ts'
 
@@ -34,7 +35,17 @@ it('locks close without an error although their engine could not be opened', asy
 
 it.each([
   ['Redis', (engine: unknown) => new RedisLockSession(engine as RedisEngine, 1_000)],
-  ['PostgreSQL', (engine: unknown) => new PostgresLockSession(engine as PostgresEngine, 1_000, '')],
+  [
+    'PostgreSQL',
+    (engine: unknown) =>
+      new PostgresLockSession(
+        engine as PostgresEngine,
+        lockStatements('public'),
+        undefined as never,
+        1_000,
+        '',
+      ),
+  ],
 ])('whoever waits in %s and gets no answer leaves no subscription behind', async (_, open) => {
   const unsubscribe = vi.fn()
   const fail = (): Promise<never> => Promise.reject(new Error('no answer'))

@@ -1,8 +1,10 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { openPostgres, openRedis, redisScript } from '../../src/engines/index.ts'
 import type { LockSession } from '../../src/lock/lock-session.ts'
+import { lockSchemaOf } from '../../src/lock/postgres/lock-tables.ts'
 import { PostgresLockSession } from '../../src/lock/postgres/postgres-session.ts'
-import { SCHEMA } from '../../src/lock/postgres/statements.ts'
+import { lockStatements } from '../../src/lock/postgres/statements.ts'
+import { Sweeper } from '../../src/lock/postgres/sweeper.ts'
 import { RedisLockSession } from '../../src/lock/redis/redis-session.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
@@ -56,12 +58,12 @@ async function onPostgres(): Promise<Stage> {
   onTestFinished(() => server.stop())
   const engine = await openPostgres(server.url)
   onTestFinished(() => engine.close())
-  await engine.query(SCHEMA)
+  const statements = lockStatements(await lockSchemaOf(engine))
   const age = `update fenbu_lock set places = jsonb_set(places, '{0,ends}', to_jsonb((places->0->>'ends')::bigint - $1))`
   return staged(
     engine,
     'query',
-    (each) => new PostgresLockSession(each, TTL_MS, 'domain'),
+    (each) => new PostgresLockSession(each, statements, new Sweeper(engine, statements), TTL_MS, 'domain'),
     (ms) => engine.query(age, [ms]),
   )
 }

@@ -2,6 +2,7 @@ import { withoutCredentials } from '../../base/index.ts'
 import {
   mysqlDiskFindings,
   mysqlErrnoOf,
+  mysqlQuery,
   mysqlRows,
   mysqlStatement,
   openMysqlPool,
@@ -20,8 +21,8 @@ export async function openMysqlStore(url: string): Promise<Store> {
   const run = async (text: string, ...values: string[]): Promise<unknown> => {
     const connection = await pool.getConnection()
     try {
-      await connection.query({ sql: 'set autocommit = 1', timeout: CALL_MS })
-      const [result] = await connection.query({ sql: mysqlStatement(text, values), timeout: CALL_MS })
+      await connection.query(mysqlQuery('set autocommit = 1', CALL_MS))
+      const [result] = await connection.query(mysqlQuery(mysqlStatement(text, values), CALL_MS))
       connection.release()
       return result
     } catch (error) {

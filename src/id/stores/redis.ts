@@ -45,7 +45,7 @@ export async function openRedisStore(to: string | RedisClient): Promise<Store> {
       const checks = Object.entries(SETTINGS).map(checkSetting)
       const [info, found] = await Promise.all([engine.info(), engine.run(script, [HASH], values), ...checks])
       // It stays for a while when a replica has gone, and in a replica that was promoted.
-      if (redisSetting(info, 'repl_backlog_active') !== '0')
+      if (redisSetting(info, 'repl_backlog_active') !== '0' || redisSetting(info, 'role') !== 'master')
         throw unsafe('it replicates, and a fail-over loses writes; give the ids a Redis without replicas')
       if (!REWRITING.test(info)) return found
       await pause(NODE_WORLD, AGAIN_MS)

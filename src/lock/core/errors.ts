@@ -3,6 +3,7 @@ import { type ErrorDetails, type ErrorTable, errorFactory, type FenbuError } fro
 export type LockErrorCode =
   | 'LOCK_TIMEOUT'
   | 'LOCK_UNREACHABLE'
+  | 'LOCK_TABLE_UNUSABLE'
   | 'LOCK_LOST'
   | 'LOCK_RECORD_LOST'
   | 'LOCK_RELEASED'
@@ -23,6 +24,13 @@ export const LOCK_ERRORS: ErrorTable<LockErrorCode> = {
     outcome: 'not-executed',
     meaning: 'The engine that keeps the locks did not answer, or refused; the caller holds nothing.',
     remedy: 'The cause says more; check that the engine runs and what it allows.',
+  },
+  LOCK_TABLE_UNUSABLE: {
+    outcome: 'not-executed',
+    meaning:
+      'A PostgreSQL database has lock tables in several schemas, or this role may not use the ones that it has.',
+    remedy:
+      'Run the grants in the message. With several schemas, merge the tables or name one: see the lock guide.',
   },
   LOCK_LOST: {
     outcome: 'unknown',

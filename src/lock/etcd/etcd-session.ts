@@ -61,12 +61,9 @@ export class EtcdLockSession implements LockSession {
     how: Departure,
     signal: AbortSignal,
   ): Promise<void> {
-    const end = new AbortController()
-    const until = AbortSignal.any([signal, end.signal])
-    await firstOf(places as readonly KeptPlace[], signal, async (place, wake) => {
-      if (place.passed && how === 'passed') wake()
-      this.#watch(place, until).then(wake, wake)
-      return () => end.abort()
+    await firstOf(places as readonly KeptPlace[], signal, async ({ key, passed, listedAt }, wake) => {
+      if (passed && how === 'passed') wake()
+      return this.#engine.watch({ key: base64(key) }, listedAt + 1n, wake)
     })
   }
 
@@ -106,12 +103,5 @@ export class EtcdLockSession implements LockSession {
   /** Its keys go with the lease; if the server does not hear of it, they go when its time is over. */
   async close(): Promise<void> {
     await Promise.allSettled([this.#engine.call('lease/revoke', { ID: this.#lease })])
-  }
-
-  /** Ends with the first change of the key after it was listed. */
-  async #watch({ key, listedAt }: KeptPlace, signal: AbortSignal): Promise<void> {
-    const request = { create_request: { key: base64(key), start_revision: String(listedAt + 1n) } }
-    for await (const { events } of this.#engine.stream<{ events?: unknown[] }>('watch', request, signal))
-      if (events !== undefined && events.length > 0) return
   }
 }

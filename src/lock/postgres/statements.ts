@@ -1,30 +1,34 @@
 import { POSTGRES_ON_DISK } from '../../engines/index.ts'
 
 /**
- * One row for each queue, changed in one step by whoever comes, goes or lives on; a place is `{ id, kind, token, ends,
- * passed }`, its times by the clock of the server; that of a semaphore has `permits`, too. Tokens are microseconds since
- * 1970, or one more than the last: so they rise even where the row of a lock that nobody used for long was removed meanwhile.
+ * The statements on the lock tables of one schema. Each queue is one row, changed in one step; a place is `{ id, kind, token,
+ * ends, passed }`, its times by the clock of the server; that of a semaphore has `permits`, too. Tokens are microseconds since
+ * 1970, or one more than the last, so they rise even if the row of an unused lock was swept meanwhile. Every column that is
+ * read is text, which the application's type parsers leave alone.
  */
-export const SCHEMA = `begin;
-select pg_advisory_xact_lock(hashtext('fenbu_lock'));
-create table if not exists fenbu_lock (
-  queue text primary key,
-  token bigint not null,
-  places jsonb not null,
-  used_at timestamptz not null
-);
-create table if not exists fenbu_lock_record (
-  key text primary key,
-  text text not null,
-  version bigint not null
-);
-create table if not exists fenbu_lock_domain (domain text primary key);
-insert into fenbu_lock_domain select gen_random_uuid() where not exists (select from fenbu_lock_domain);
-commit`
-
-export const IS_THERE = `select to_regclass('fenbu_lock_domain') is not null as there`
-export const DOMAIN = 'select domain from fenbu_lock_domain'
-export const FORGET_UNUSED = `delete from fenbu_lock where places = '[]' and used_at < now() - interval '1 day'`
+export interface LockStatements {
+  readonly domain: string
+  /** Queue, id, kind, life in ms, permits or null. Returns the places; the own one is the last unless it was there. */
+  readonly enter: string
+  /** Queue. Returns the places and the time of the server. */
+  readonly look: string
+  /** Queue, id. */
+  readonly leave: string
+  /** Queue, id. */
+  readonly pass: string
+  /** Queues, ids, life in ms. Rows are locked in one order, so that two renewals cannot deadlock. */
+  readonly renew: string
+  /** Number of rows. Deletes up to that many unused rows, wherever they are. */
+  readonly sweep: string
+  /** Queue, number of rows. Deletes the unused ones of the rows after that queue; returns the last queue that it examined. */
+  readonly sweepAfter: string
+  /** Key. */
+  readonly loadRecord: string
+  /** Key, text. */
+  readonly makeRecord: string
+  /** Key, text, version. */
+  readonly storeRecord: string
+}
 
 /** One moment for all of a statement: a place that counts as ended does so everywhere in it. */
 const NOW_MS = '(extract(epoch from statement_timestamp()) * 1000)::bigint'
@@ -48,51 +52,54 @@ function newPlace(token: string): string {
 const NEXT_TOKEN = `greatest(queues.token + 1, ${NOW_US})`
 const IS_KNOWN = `${placesWith('place', "place->>'id' = $2")} <> '[]'`
 
-/** Queue, id, kind, life in ms, permits or null: the places with the own one, which is the last unless it was there. */
-export const ENTER: string = `insert into fenbu_lock as queues (queue, token, places, used_at)
+/** Nobody has entered or left for a day, and no place is alive. A holder that crashed leaves its place behind. */
+const IS_UNUSED = `used_at < now() - interval '1 day' and ${placesWith('place', 'true')} = '[]'`
+
+/** `schema` is a quoted identifier. */
+export function lockStatements(schema: string): LockStatements {
+  const [locks, records] = [`${schema}.fenbu_lock`, `${schema}.fenbu_lock_record`]
+  return {
+    domain: `select domain from ${schema}.fenbu_lock_domain`,
+    enter: `insert into ${locks} as queues (queue, token, places, used_at)
 values ($1, ${NOW_US}, ${newPlace(NOW_US)}, now())
 on conflict (queue) do update set
   token = case when ${IS_KNOWN} then queues.token else ${NEXT_TOKEN} end,
   places = ${placesWith('place', 'true')} || case when ${IS_KNOWN} then '[]' else ${newPlace(NEXT_TOKEN)} end,
   used_at = now()
-returning places`
-
-/** Queue. With the time of the server, which the ends of the places are told in. */
-export const LOOK: string = `select ${placesWith('place', 'true')} as places, ${NOW_MS} as now
-from fenbu_lock as queues where queue = $1`
-
-/** Queue, id. */
-export const LEAVE: string = `with changed as (
-  update fenbu_lock as queues set places = ${placesWith('place', `place->>'id' <> $2`)}, used_at = now()
+returning places::text`,
+    look: `select ${placesWith('place', 'true')}::text as places, ${NOW_MS}::text as now
+from ${locks} as queues where queue = $1`,
+    leave: `with changed as (
+  update ${locks} as queues set places = ${placesWith('place', `place->>'id' <> $2`)}, used_at = now()
   where queue = $1 returning places
 )
-select pg_notify('fenbu_lock_' || $2, '') from changed where places <> '[]'`
-
-/** Queue, id. */
-export const PASS: string = `with changed as (
-  update fenbu_lock as queues
+select pg_notify('fenbu_lock_' || $2, '') from changed where places <> '[]'`,
+    pass: `with changed as (
+  update ${locks} as queues
   set places = ${placesWith(`case when place->>'id' = $2 then place || '{"passed":true}' else place end`, 'true')}
   where queue = $1 returning places
 )
-select pg_notify('fenbu_lock_' || $2, '') from changed`
-
-/** Queues, ids, life in ms. Rows are locked in one order, so that two who renew never wait for each other. */
-export const RENEW: string = `update fenbu_lock as queues
+select pg_notify('fenbu_lock_' || $2, '') from changed`,
+    renew: `update ${locks} as queues
 set places = ${placesWith(
-  `case when place->>'id' = any($2) then place || jsonb_build_object('ends', ${CLOCK_MS} + $3::bigint) else place end`,
-  'true',
-)}
-where queue in (select queue from fenbu_lock where queue = any($1) order by queue for update)
-returning places`
-
-/** Key. Versions are 64-bit numbers, which the driver gives as text. */
-export const LOAD_RECORD = 'select text, version from fenbu_lock_record where key = $1'
-
-/** Key, text. */
-export const MAKE_RECORD: string = `insert into fenbu_lock_record values ($1, $2, 1) on conflict do nothing
-returning version, ${POSTGRES_ON_DISK}`
-
-/** Key, text, version. */
-export const STORE_RECORD: string = `update fenbu_lock_record set text = $2, version = version + 1
+      `case when place->>'id' = any($2) then place || jsonb_build_object('ends', ${CLOCK_MS} + $3::bigint) else place end`,
+      'true',
+    )}
+where queue in (select queue from ${locks} where queue = any($1) order by queue for update)
+returning places::text`,
+    sweep: `delete from ${locks} where queue = any(array(
+  select queue from ${locks} as queues where ${IS_UNUSED} limit $1 for update skip locked))`,
+    sweepAfter: `with batch as (select queue from ${locks} where queue > $1 order by queue limit $2),
+swept as (
+  delete from ${locks} where queue = any(array(
+    select queue from ${locks} as queues where queue in (select queue from batch) and ${IS_UNUSED} for update skip locked))
+)
+select max(queue) as last, count(*)::text as examined from batch`,
+    loadRecord: `select text, version::text from ${records} where key = $1`,
+    makeRecord: `insert into ${records} values ($1, $2, 1) on conflict do nothing
+returning version::text, ${POSTGRES_ON_DISK}`,
+    storeRecord: `update ${records} set text = $2, version = version + 1
 where key = $1 and version = $3::bigint
-returning version, ${POSTGRES_ON_DISK}`
+returning version::text, ${POSTGRES_ON_DISK}`,
+  }
+}

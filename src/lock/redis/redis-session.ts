@@ -2,6 +2,7 @@ import type { RedisEngine, RedisScript } from '../../engines/index.ts'
 import { type Departure, labelOf, lockError, type Place, placeOf } from '../core/index.ts'
 import { firstOf } from '../first-of.ts'
 import type { Entry, LockSession } from '../lock-session.ts'
+import { renewalLimit } from '../renewal-limit.ts'
 import { ENTER, LEAVE, LOOK, PASS, RENEW, STATE } from './scripts.ts'
 
 /**
@@ -75,7 +76,7 @@ export class RedisLockSession implements LockSession {
 
   async renew(): Promise<void> {
     const queues = [...this.#own].map(([queue, members]) => this.#renew(queue, members))
-    await Promise.all(queues.length > 0 ? queues : [this.#engine.ready()])
+    await Promise.all(queues.length > 0 ? queues : [this.#engine.ready(renewalLimit(this.ttlMs))])
   }
 
   onEnd(listener: (reason: Error) => void): void {
@@ -90,7 +91,13 @@ export class RedisLockSession implements LockSession {
   }
 
   async #renew(queue: string, members: ReadonlySet<string>): Promise<void> {
-    const gone = (await this.#run(RENEW, queue, [String(this.ttlMs), ...members])) as readonly string[]
+    const args = [String(this.ttlMs), ...members]
+    const gone = (await this.#engine.run(
+      RENEW,
+      keysOf(queue),
+      args,
+      renewalLimit(this.ttlMs),
+    )) as readonly string[]
     const lost = gone.find((member) => members.has(member) && !this.#entering.has(member))
     if (lost === undefined) return
     const reason = lockError(

@@ -3,7 +3,8 @@ import { type RedisScript, redisScript } from '../../engines/index.ts'
 /**
  * A queue is three keys: the places by number of arrival, the same by when they end (ms since 1970, by the clock of the
  * server), and those that have passed on. The keys go with the last place. Each script drops the places of the dead
- * first; a message on the channel of a place tells whoever waits for it.
+ * first; a message on the channel of a place notifies its waiters. The message is only a hint, so an ACL that forbids the
+ * channel does not fail the script.
  */
 const NOW = `
 local places, ends, passed = KEYS[1], KEYS[2], KEYS[3]
@@ -14,7 +15,7 @@ local function drop(place)
   redis.call('ZREM', places, place)
   redis.call('ZREM', ends, place)
   redis.call('SREM', passed, place)
-  redis.call('PUBLISH', places .. ':' .. place, 'left')
+  redis.pcall('PUBLISH', places .. ':' .. place, 'left')
 end
 local function keep()
   local last = redis.call('ZRANGE', ends, -1, -1, 'WITHSCORES')[2]
@@ -64,7 +65,7 @@ drop(ARGV[1])`)
 export const PASS: RedisScript = redisScript(`${BEGIN}
 if redis.call('ZSCORE', places, ARGV[1]) then
   redis.call('SADD', passed, ARGV[1])
-  redis.call('PUBLISH', places .. ':' .. ARGV[1], 'passed')
+  redis.pcall('PUBLISH', places .. ':' .. ARGV[1], 'passed')
   keep()
 end`)
 
