@@ -61,7 +61,7 @@ export function connect<const To extends LocksTarget>(
   ) as Locks<Lease> as Locks<LeaseOf<To>>
 }
 
-function openEngine(to: Exclude<LocksTarget, URL>, tls: TlsOptions | undefined): LockEngine {
+export function openEngine(to: Exclude<LocksTarget, URL>, tls: TlsOptions | undefined): LockEngine {
   if (tls !== undefined && !/^(?:zookeeper|fenbu|etcd):/i.test(String(to)))
     throw invalidOption(
       'lock',

@@ -4,7 +4,7 @@ import type { LockWorld } from './world.ts'
 
 /** Re-check interval for each waiter or holder ahead in the queue, in ms. Distant waiters poll less, so a long queue is cheap. */
 const RECHECK_MS_PER_PLACE = 250
-const RECHECK_MS_MAX = 5_000
+export const RECHECK_MS_MAX = 5_000
 /** The interval grows to this share of the time for which nothing has changed, so that a standby polls rarely. */
 const RECHECK_SHARE_OF_WAIT = 0.25
 

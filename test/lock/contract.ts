@@ -1,9 +1,14 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { FenbuError } from '../../src/base/index.ts'
 import { examine } from '../../src/engines/index.ts'
+import { openEngine } from '../../src/lock/connect.ts'
 import { connect, type FencedLease, type Lease, type Locks, type LocksOptions } from '../../src/lock/index.ts'
+import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
+import { QueueLocks } from '../../src/lock/queue-locks.ts'
+import { startRelay } from '../engines/relay.ts'
+import { redisClientOf } from './redis-client.mjs'
 
 /** A server of one engine, for what all engines promise of locks. */
 export interface LockServer {
@@ -12,18 +17,30 @@ export interface LockServer {
   readonly fences: boolean
   /** Whether requests that one process makes at a time arrive in their order. */
   readonly keepsOrder: boolean
+  /** Arguments of an ioredis client that is handed in instead of the URL; see `redisClientOf`. */
+  readonly client?: object
   stop(): Promise<void>
 }
 
-export function describeLocks(engineName: string, start: () => Promise<LockServer>): void {
+export function describeLocks(
+  engineName: string,
+  start: () => Promise<LockServer>,
+  { oneAddress = true } = {},
+): void {
   describe(`locks on ${engineName}`, () => {
     let server: LockServer
     const opened: Locks[] = []
     let names = 0
     const name = (): string => `sku/${names++} 键盘`
+    const clients = []
+    const target = () => {
+      if (server.client === undefined) return server.url
+      clients.push(redisClientOf(server.client))
+      return { redis: clients.at(-1) }
+    }
     /** The locks of another process, as far as the engine can tell. */
     const open = (options: LocksOptions = {}): Locks<Lease> => {
-      const locks = connect(server.url, options)
+      const locks = connect(target(), options)
       opened.push(locks)
       return locks
     }
@@ -34,6 +51,7 @@ export function describeLocks(engineName: string, start: () => Promise<LockServe
 
     afterAll(async () => {
       await Promise.all(opened.map((locks) => locks.close()))
+      for (const client of clients) client.disconnect()
       await server?.stop()
     })
 
@@ -273,12 +291,47 @@ export function describeLocks(engineName: string, start: () => Promise<LockServe
 
     it('goes to the next when its holder dies, after the time that the holder gave', async () => {
       const sku = name()
-      const holder = fork('test/lock/dying-process.mjs', [server.url, sku, '1000'])
+      const holder = fork('test/lock/dying-process.mjs', [
+        JSON.stringify(server.client ?? server.url),
+        sku,
+        '1000',
+      ])
       await once(holder, 'message')
       const waiting = open().lock(sku, { timeoutMs: 50_000, ttlMs: 100_000 })
       holder.kill('SIGKILL')
       await (await waiting).close()
     })
+
+    it('goes to a waiter whose notification is lost', async () => {
+      const sku = name()
+      const held = await open().lock(sku)
+      const engine = openEngine(target(), undefined)
+      const openSession = engine.open.bind(engine)
+      const departed = () => {
+        // The release comes after the waiter has read the queue.
+        void held.close()
+        return new Promise(() => {})
+      }
+      engine.open = async (ttlMs) => Object.assign(await openSession(ttlMs), { departed })
+      const waiter = new QueueLocks(engine, LOCK_DEFAULTS)
+      opened.push(waiter)
+      await (await waiter.lock(sku, { timeoutMs: 50_000 })).close()
+    })
+
+    if (oneAddress)
+      it('goes to a waiter whose connections have all fallen silent', async () => {
+        const sku = name()
+        const relay = await startRelay(server.url)
+        const waiter = connect(relay.url, { ttlMs: 3_000 })
+        onTestFinished(() => waiter.close().then(relay.close))
+        const held = await open().lock(sku)
+        await waiter.ready()
+        const leading = waiter.lead(sku, async () => 'elected')
+        await queued(() => waiter.lock(sku, { timeoutMs: 0 }))
+        relay.silenceConnections()
+        await held.close()
+        expect(await leading).toBe('elected')
+      })
 
     it('frees what it held when it is closed', async () => {
       const sku = name()

@@ -50,8 +50,28 @@ describe('a hand-over', () => {
     const before = engine.requests
     await passing(first.close())
     for (const next of waiting) await passing(next.then((lease) => lease.close()))
-    // One release, and one look at the queue.
-    expect(engine.requests - before).toBe(1 + 100 * 2)
+    // One release and one read of the queue each, and the few periodic re-checks that fall into this time.
+    expect(engine.requests - before).toBeLessThan(1 + 100 * 2 + 10)
+  })
+
+  it('happens without a notification, within a quarter of the time waited and at most 5 s', async () => {
+    const { engine, locks, passing } = simulated()
+    engine.watch = () => {}
+    const sleep = (ms) => passing(new Promise((resolve) => engine.time.after(ms, resolve)))
+    let lease = await passing(locks.lock('a'))
+    for (const [heldMs, delayMs, rechecksMax] of [
+      [100, 250, 2],
+      [4_000, 1_000, 15],
+      [300_000, 5_000, 80],
+    ]) {
+      const [waiting, before] = [locks.lock('a'), engine.requests]
+      await sleep(heldMs)
+      expect(engine.requests - before - 2).toBeLessThanOrEqual(rechecksMax)
+      await passing(lease.close())
+      const freeAtMs = engine.time.nowMs
+      lease = await passing(waiting)
+      expect(engine.time.nowMs - freeAtMs).toBeLessThanOrEqual(delayMs + 20)
+    }
   })
 
   it('takes one request for a lock that is free, and one to give it back', async () => {

@@ -3,6 +3,7 @@ import { engineError } from '../../src/engines/index.ts'
 import type { FencedLease } from '../../src/lock/index.ts'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
 import { QueueLocks } from '../../src/lock/queue-locks.ts'
+import { RECHECK_MS_MAX } from '../../src/lock/recheck.ts'
 import { seededRandom, VirtualTime } from '../../src/sim/index.ts'
 import { SimulatedEngine } from './simulated-engine.ts'
 import { SimulatedProcess } from './simulated-process.ts'
@@ -143,10 +144,11 @@ describe('a candidate', () => {
     const stage = new Stage()
     const options = { ttlMs: 2 ** 30 }
     const holder = await stage.settled(stage.join().locks.lock('office', options))
-    const leading = stage
-      .join()
-      .locks.lead('office', async () => 'elected', options)
-      .catch((error) => error)
+    const { process, locks } = stage.join()
+    // Fifty days of periodic re-checks would be too many events.
+    const after = process.timers.after.bind(process.timers)
+    process.timers.after = (ms, action) => after(ms === RECHECK_MS_MAX ? 2 ** 28 : ms, action)
+    const leading = locks.lead('office', async () => 'elected', options).catch((error) => error)
     await stage.run(2 ** 32)
     await stage.settled(holder.close())
     expect(await stage.settled(leading)).toBe('elected')

@@ -1,6 +1,7 @@
+import type { Cluster, Redis } from 'ioredis'
 import { expectTypeOf, it } from 'vitest'
 import type { App, connect as connectApp } from '../../src/index.ts'
-import type { connect, FencedLease, Lease, Locks } from '../../src/lock/index.ts'
+import type { connect, FencedLease, Lease, Locks, LocksTarget } from '../../src/lock/index.ts'
 
 type LeaseOf<Target extends Parameters<typeof connect>[0]> =
   ReturnType<typeof connect<Target>> extends Locks<infer Exclusive> ? Exclusive : never
@@ -21,4 +22,9 @@ it('an application has the same, and tokens where its locks are those of its coo
   expectTypeOf<AppLeaseOf<{ coordination: string; lock: 'redis://cache' }>>().toEqualTypeOf<Lease>()
   expectTypeOf<AppLeaseOf<{ coordination: string; lock: string }>>().toEqualTypeOf<Lease>()
   expectTypeOf<AppLeaseOf<{ coordination: string; lock?: string }>>().toEqualTypeOf<Lease>()
+})
+
+it('takes the Sentinel and Cluster clients of ioredis', () => {
+  expectTypeOf<{ redis: Redis }>().toExtend<LocksTarget>()
+  expectTypeOf<{ redis: Cluster }>().toExtend<LocksTarget>()
 })

@@ -24,9 +24,11 @@ export async function lockSchemaOf(engine: PostgresEngine, named?: string): Prom
   const find = (): Promise<readonly Tables[]> => engine.query<Tables>(findStatement(candidates))
   let found = await find()
   // A role that may not create tables can still use those that exist.
-  if (found.length === 0 || (found.length === 1 && found[0]!.complete !== 'true')) {
-    await engine.query(createStatement(candidates, named))
+  if (areMissing(found)) {
+    // This also fails if another role has just created them, in a schema that this one may not use.
+    const [creation] = await Promise.allSettled([engine.query(createStatement(candidates, named))])
     found = await find()
+    if (creation.status === 'rejected' && areMissing(found)) throw creation.reason
   }
   if (found.length > 1)
     throw lockError(
@@ -44,6 +46,10 @@ export async function lockSchemaOf(engine: PostgresEngine, named?: string): Prom
         `${schema}.fenbu_lock, ${schema}.fenbu_lock_record, ${schema}.fenbu_lock_domain to ${role}"`,
     )
   return schema
+}
+
+function areMissing([first, second]: readonly Tables[]): boolean {
+  return second === undefined && first?.complete !== 'true'
 }
 
 /** The `from` and `where` clauses that list the lock tables. Every role may read the catalog. */

@@ -1,0 +1,174 @@
+import pg from 'pg'
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { examine } from '../../src/engines/index.ts'
+import { connect, SqlFence } from '../../src/lock/index.ts'
+import { sharedPostgres } from '../interop/shared-engines.ts'
+import { failure } from './contract.ts'
+
+const NOW = { timeoutMs: 0 }
+
+function open(to) {
+  const locks = connect(to)
+  onTestFinished(() => locks.close())
+  return locks
+}
+
+async function clientOf(connectionString, options = {}) {
+  const client = new pg.Client({ connectionString, ...options })
+  await client.connect()
+  onTestFinished(() => client.end())
+  return client
+}
+
+/** A database with two roles, each of which has a schema of its own at the front of its `search_path`. */
+async function withRoles() {
+  const { url } = await sharedPostgres()
+  const admin = await clientOf(url)
+  const roles = ['web', 'worker'].map((role) => `${new URL(url).pathname.slice(1)}_${role}`)
+  for (const role of roles)
+    await admin.query(`create role ${role} login; create schema authorization ${role}`)
+  const [web, worker] = roles.map((username) => Object.assign(new URL(url), { username }).href)
+  const schemas = async (table = 'fenbu_lock') =>
+    (await admin.query('select schemaname from pg_tables where tablename = $1', [table])).rows.map(
+      (row) => row.schemaname,
+    )
+  return { url, admin, roles, web, worker, schemas }
+}
+
+describe('the lock tables of a database', () => {
+  it('are shared by its roles, once the grants that the error names have been run', async () => {
+    const { admin, roles, web, worker, schemas } = await withRoles()
+    await open(web).lock('sku')
+    const locks = open(worker)
+    const refusal = await failure(locks.lock('sku', NOW))
+    expect(refusal.code).toBe('LOCK_TABLE_UNUSABLE')
+    await admin.query(/"(grant .*)"/.exec(refusal.message)[1])
+    expect(await failure(locks.lock('sku', NOW))).toMatchObject({ code: 'LOCK_TIMEOUT' })
+    await locks.counter('orders').add(1)
+    expect(await schemas()).toEqual([roles[0]])
+  })
+
+  it('are created once by roles that start together, whatever their default isolation', async () => {
+    const { admin, web, worker, schemas } = await withRoles()
+    await admin.query(`select pg_advisory_lock(hashtext('fenbu_lock'))`)
+    const options = '?options=--default_transaction_isolation%3Dserializable'
+    const starts = Promise.allSettled([web, worker].map((url) => open(url + options).ready()))
+    const waiting = `select from pg_locks join pg_database on oid = database where not granted and datname = current_database()`
+    await expect.poll(async () => (await admin.query(waiting)).rowCount).toBe(2)
+    await admin.query('select pg_advisory_unlock_all()')
+    expect((await starts).map(({ reason }) => reason?.code).sort()).toEqual([
+      'LOCK_TABLE_UNUSABLE',
+      undefined,
+    ])
+    expect(await schemas()).toHaveLength(1)
+  })
+
+  it('are refused if there are several, unless the schema is named', async () => {
+    const { url, admin, roles } = await withRoles()
+    await open(`${url}?fenbu_schema=${roles[0]}`).lock('sku')
+    await open({ postgres: admin, schema: roles[1] }).lock('sku', NOW)
+    expect(await failure(open(url).lock('sku'))).toMatchObject({
+      code: 'LOCK_TABLE_UNUSABLE',
+      message: expect.stringMatching(`${roles.join(', ')}.*fenbu_schema`),
+    })
+    expect(() => connect(`${url}?fenbu_schema=a'b`)).toThrow(
+      expect.objectContaining({ code: 'OPTION_INVALID' }),
+    )
+  })
+
+  it('stay where they are when the search_path changes, also in a schema whose name needs quotes', async () => {
+    const { url } = await sharedPostgres()
+    const client = await clientOf(url)
+    await client.query(`create schema "My ""Shop"; set search_path = "My ""Shop"`)
+    const locks = open({ postgres: client })
+    await locks.lock('sku')
+    await client.query(`set search_path = ''`)
+    for (const each of [locks, open(url)])
+      expect(await failure(each.lock('sku', NOW))).toMatchObject({ code: 'LOCK_TIMEOUT' })
+  })
+
+  it('lose the rows that were unused for a day while a session lasts, and keep those that are held', async () => {
+    const { url } = await sharedPostgres()
+    const [admin, locks] = [await clientOf(url), open(`${url}?options=--synchronous_commit%3Doff`)]
+    const held = await locks.lock('held')
+    await admin.query(`update fenbu_lock set used_at = now() - interval '3 days';
+      insert into fenbu_lock select 'a recent ' || n, 1, '[]', now() from generate_series(1, 1200) n;
+      insert into fenbu_lock values ('released', 1, '[]', now() - interval '3 days'),
+        ('crashed', 1, '[{"id": "a", "ends": 1}]', now() - interval '3 days')`)
+    for (let n = 0; n < 200; n++) await (await locks.lock('busy')).close()
+    const { rows } = await admin.query(
+      `select queue from fenbu_lock where queue not like 'a recent%' order by 1`,
+    )
+    expect(rows.map(({ queue }) => queue)).toEqual(['lock:busy', 'lock:held'])
+    expect((await admin.query('select from fenbu_lock')).rowCount).toBe(1202)
+    expect(held.isHeld()).toBe(true)
+  })
+})
+
+describe('the fence table of a database', () => {
+  it('is not created a second time in the schema of another role', async () => {
+    const { admin, roles, web, worker, schemas } = await withRoles()
+    const [first, second] = [await clientOf(web), await clientOf(worker)]
+    const { createTable } = new SqlFence({ dialect: 'postgres' })
+    for (const _ of [1, 2]) await first.query(createTable)
+    await expect(second.query(createTable)).rejects.toThrow(`"${roles[0]}.fenbu_fence"`)
+    await admin.query(
+      `grant usage on schema ${roles[0]} to public; grant all on ${roles[0]}.fenbu_fence to public`,
+    )
+    const fence = new SqlFence({ dialect: 'postgres', table: `${roles[0]}.fenbu_fence` })
+    const check = (client, value) =>
+      fence.check(async (text, values) => (await client.query(text, values)).rowCount, 'sku', {
+        domain: 'a',
+        value,
+      })
+    await check(first, 2n)
+    await expect(check(second, 1n)).rejects.toMatchObject({ code: 'LOCK_FENCED_OFF' })
+    await admin.query(`alter table ${roles[0]}.fenbu_fence set schema public`)
+    await second.query(createTable)
+    expect(await schemas('fenbu_fence')).toEqual(['public'])
+  })
+})
+
+describe('locks and counters', () => {
+  it.each(['repeatable\\ read', 'serializable'])(
+    'work under contention with the default isolation %s',
+    async (level) => {
+      const url = new URL((await sharedPostgres()).url)
+      url.searchParams.set('options', `--default_transaction_isolation=${level} --synchronous_commit=off`)
+      let holders = 0
+      const counted = []
+      const work = async (locks) => {
+        for (let n = 0; n < 8; n++) {
+          const lease = await locks.lock('busy', { timeoutMs: 50_000 })
+          expect(++holders).toBe(1)
+          await new Promise(setImmediate)
+          holders--
+          await lease.close()
+          counted.push(await locks.counter('orders').add(1))
+        }
+      }
+      await Promise.all([1, 2, 3, 4].map(() => work(open(url.href))))
+      expect(new Set(counted).size).toBe(32)
+    },
+  )
+
+  it('work, as does doctor, with global type parsers for everything but text', async () => {
+    const { url } = await sharedPostgres()
+    const expected = await examine(url)
+    const { BOOL, INT2, INT4, INT8, JSON: JSON_, JSONB, NUMERIC, TIMESTAMPTZ } = pg.types.builtins
+    for (const type of [BOOL, INT2, INT4, INT8, JSON_, JSONB, NUMERIC, TIMESTAMPTZ]) {
+      const parser = pg.types.getTypeParser(type)
+      onTestFinished(() => pg.types.setTypeParser(type, parser))
+      pg.types.setTypeParser(type, (text) => ({ text }))
+    }
+    expect((await examine(url)).findings).toEqual(expected.findings)
+    for (const locks of [open(url), open({ postgres: await clientOf(url) })]) {
+      const [first, second] = [await locks.lock('sku'), locks.lock('sku')]
+      expect(await failure(locks.lock('sku', NOW))).toMatchObject({ code: 'LOCK_TIMEOUT' })
+      await first.close()
+      expect((await second).token.value).toBeGreaterThan(first.token.value)
+      await (await second).close()
+      expect(await locks.counter('orders').add(1)).not.toEqual(await locks.counter('orders').add(1))
+    }
+  })
+})

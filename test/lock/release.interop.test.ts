@@ -1,0 +1,59 @@
+import pg from 'pg'
+import { expect, it, onTestFinished } from 'vitest'
+import { connect, type FencingToken } from '../../src/lock/index.ts'
+import { startEmbedded } from '../coordination/embedded-engine.ts'
+import { sharedEtcd, sharedPostgres, sharedRedis, sharedZooKeeper } from '../interop/shared-engines.ts'
+import { buildRelease, importFrom } from '../release/released-build.js'
+import { failure } from './contract.ts'
+import { redisClientOf } from './redis-client.mjs'
+
+const released = await importFrom(await buildRelease(), 'fenbu/lock')
+
+const onUrl = (start) => async () => {
+  const { url, stop } = await start()
+  onTestFinished(stop)
+  return [url, url]
+}
+
+/** The released process has its tables in a schema that is not on the `search_path` of the new one. */
+async function onOwnSchema() {
+  const { url } = await sharedPostgres()
+  const admin = new pg.Client(url)
+  await admin.connect()
+  await admin.query('create schema shop').finally(() => admin.end())
+  return [`${url}?options=--search_path%3Dshop`, url]
+}
+
+async function onPrefixedClient() {
+  const { port, pathname } = new URL((await sharedRedis()).url)
+  const redis = redisClientOf({ host: '127.0.0.1', port, db: Number(pathname.slice(1)), keyPrefix: 'shop:' })
+  onTestFinished(() => redis.disconnect())
+  return [{ redis }, { redis }]
+}
+
+it.each([
+  ['a fenbu server', onUrl(startEmbedded), 'released'],
+  ['ZooKeeper', onUrl(sharedZooKeeper), 'released'],
+  ['etcd', onUrl(sharedEtcd), 'released'],
+  ['Redis', onUrl(sharedRedis), 'released'],
+  ['Redis with a keyPrefix', onPrefixedClient, 'released'],
+  ['PostgreSQL with the tables of the release', onOwnSchema, 'released'],
+  ['PostgreSQL with the tables of this version', onUrl(sharedPostgres), 'current'],
+])('a released and a current process exclude each other on %s', async (_, start, first) => {
+  const [releasedTarget, currentTarget] = await start()
+  const both = [released.connect(releasedTarget), connect(currentTarget)]
+  for (const locks of both) onTestFinished(() => locks.close())
+  if (first === 'current') both.reverse()
+  const name = crypto.randomUUID()
+  let before: FencingToken | undefined
+  for (const [holder, other] of [both, both.toReversed(), both]) {
+    const lease = await holder.lock(name)
+    expect(await failure(other.lock(name, { timeoutMs: 0 }))).toMatchObject({ code: 'LOCK_TIMEOUT' })
+    await lease.close()
+    if (before !== undefined) {
+      expect(lease.token.domain).toBe(before.domain)
+      expect(lease.token.value).toBeGreaterThan(before.value)
+    }
+    before = lease.token
+  }
+})

@@ -1,0 +1,95 @@
+import { describe, expect, it, onTestFinished } from 'vitest'
+import { examine } from '../../src/engines/index.ts'
+import { connect as connectIds } from '../../src/id/index.ts'
+import { connect } from '../../src/lock/index.ts'
+import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
+import { startRealRedis } from '../interop/real-redis.ts'
+import { command, startRealRedisCluster, startRealSentinel } from '../interop/real-redis-topologies.ts'
+import { sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
+import { describeLocks, failure } from './contract.ts'
+import { redisClientOf } from './redis-client.mjs'
+
+const POSTGRES = { fences: true, keepsOrder: true }
+const REDIS = { fences: false, keepsOrder: true }
+const BY_CLIENT = { oneAddress: false }
+
+describeLocks('PgBouncer in transaction mode', async () => ({
+  ...POSTGRES,
+  ...(await startRealPgBouncer((await sharedPostgres()).url)),
+}))
+
+describeLocks('PostgreSQL with serializable as its default', async () => {
+  const { url, stop } = await sharedPostgres()
+  return { ...POSTGRES, url: `${url}?options=--default_transaction_isolation%3Dserializable`, stop }
+})
+
+describeLocks('Valkey', async () => {
+  const { url, stop } = await sharedRedis('conda')
+  return { ...REDIS, url: url.replace('redis:', 'valkey:'), stop }
+})
+
+describeLocks('Redis Sentinel', async () => ({ ...REDIS, ...(await startRealSentinel()) }), BY_CLIENT)
+
+describeLocks(
+  'Redis Cluster, with a keyPrefix and stringNumbers',
+  async () => {
+    const { client, ...cluster } = await startRealRedisCluster()
+    return {
+      ...REDIS,
+      ...cluster,
+      client: { ...client, redisOptions: { keyPrefix: 'shop:', stringNumbers: true } },
+    }
+  },
+  BY_CLIENT,
+)
+
+describe.each([
+  ['Redis Sentinel', startRealSentinel],
+  ['Redis Cluster', () => startRealRedisCluster({ replicas: true })],
+])('%s', (_, start) => {
+  it.each(['SIGKILL', 'SIGSTOP'])(
+    'hands a lock to its waiter after the primary got %s',
+    { timeout: 120_000 },
+    async (signal) => {
+      const servers = await start()
+      onTestFinished(() => servers.stop())
+      const open = () => {
+        const redis = redisClientOf(servers.client)
+        const locks = connect({ redis })
+        onTestFinished(() => locks.close().then(() => redis.disconnect()))
+        return locks
+      }
+      const [holder, waiter] = [open(), open()]
+      const held = await holder.lock('job')
+      const leading = waiter.lead('job', async () => 'elected')
+      expect(await failure(waiter.lock('job', { timeoutMs: 0 }))).toMatchObject({ code: 'LOCK_TIMEOUT' })
+      const { port } = await servers.primaryOf('{lock:job}')
+      process.kill(Number(/process_id:(\d+)/.exec(await command(port, 'info', 'server'))[1]), signal)
+      await held.close()
+      expect(await leading).toBe('elected')
+      expect(await holder.lead('job', async () => 'again')).toBe('again')
+    },
+  )
+})
+
+it('a URL of a Redis Cluster node is refused with the remedy, and a Cluster gives no ids', async () => {
+  const cluster = await startRealRedisCluster()
+  onTestFinished(() => cluster.stop())
+  const redis = redisClientOf(cluster.client)
+  const [locks, sources] = [connect(cluster.url), connectIds({ redis })]
+  onTestFinished(() => Promise.all([locks.close(), sources.close()]).then(() => redis.disconnect()))
+  const { cause } = await failure(locks.lockAll(['a', 'b', 'c', 'd', 'e']))
+  expect(cause.message).toContain('new Cluster(')
+  await expect(sources.strict('order').take()).rejects.toMatchObject({ code: 'ID_SOURCE_UNSAFE' })
+})
+
+it('a valkey: URL gives ids, and doctor names the server', async () => {
+  const server = await startRealRedis(['--appendonly', 'yes', '--appendfsync', 'always'], 'conda')
+  onTestFinished(() => server.stop())
+  await command(server.port, 'hset', 'fenbu:id', 'format', '1')
+  const url = server.url.replace('redis:', 'valkey:')
+  const sources = connectIds(url)
+  onTestFinished(() => sources.close())
+  expect(await sources.strict('order').take()).toBe(1n)
+  expect(await examine(url)).toMatchObject({ version: expect.stringMatching(/^Valkey 9\./), findings: [] })
+})
