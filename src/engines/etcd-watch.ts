@@ -1,4 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { sleep } from '../base/index.ts'
+import { nodeTimers } from '../host/index.ts'
 
 /** Time without a reply after which a watch is re-created, in ms: a dead connection looks like a quiet key. */
 const IDLE_TIMEOUT_MS = 10_000
@@ -62,6 +63,6 @@ export async function keepWatching(
       signal.removeEventListener('abort', abort)
       abort()
     }
-    if (!signal.aborted) await sleep(RETRY_DELAY_MS, undefined, { ref: false })
+    if (!signal.aborted) await sleep(nodeTimers, RETRY_DELAY_MS)
   }
 }

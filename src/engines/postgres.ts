@@ -1,6 +1,6 @@
 import { Socket } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
-import { shownError, withoutCredentials } from '../base/index.ts'
+import { shownError, sleep, withoutCredentials } from '../base/index.ts'
+import { nodeTimers } from '../host/index.ts'
 import { loadDriver } from './driver.ts'
 import type { Engine, EngineCallOptions, EngineHealth } from './engine.ts'
 import { engineError } from './errors.ts'
@@ -169,7 +169,7 @@ class Postgres implements PostgresEngine {
         // After a failover the address leads to the new primary.
         if (code === READ_ONLY && attempt === 1 && this.#client === undefined) continue
         if (!CONFLICT.test(code) || performance.now() >= deadlineMs) throw error
-        await sleep(Math.random() * Math.min(2 ** attempt, CONFLICT_BACKOFF_MS_MAX))
+        await sleep(nodeTimers, Math.random() * Math.min(2 ** attempt, CONFLICT_BACKOFF_MS_MAX))
       }
     }
   }

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
 import { withoutCredentials } from '../base/index.ts'
+import { keepAlive } from '../host/index.ts'
 import type { Engine, EngineCallOptions, EngineHealth } from './engine.ts'
 import { engineError } from './errors.ts'
 import {
@@ -69,11 +70,17 @@ class Redis implements RedisEngine {
       this.#subscriber.isOpen && this.#send(this.#subscriber, (client) => client.unsubscribe(channel)),
   })
   #isClosed = false
+  /** An open engine keeps the process alive, also while it has no connection. */
+  #letGo: (() => void) | undefined
 
   constructor(url: string, create: RedisClientFactory, borrowed: RedisClient | undefined) {
     this.url = url
-    // The subscriber leads to the same server as the connection that was found to be bad.
-    this.#commands = new RedisConnection(create, () => this.#subscriber.discard(), borrowed)
+    const onDiscard = (): void => {
+      this.#letGo ??= keepAlive()
+      // The subscriber leads to the same server as the connection that was found to be bad.
+      this.#subscriber.discard()
+    }
+    this.#commands = new RedisConnection(create, onDiscard, borrowed)
     this.#keyPrefix = this.#commands.client().options?.keyPrefix ?? ''
     const createSubscriber = (): RedisClient => {
       const client = create()
@@ -152,6 +159,8 @@ class Redis implements RedisEngine {
     this.#subscriptions.close()
     this.#subscriber.discard()
     this.#commands.discard()
+    this.#letGo?.()
+    this.#letGo = undefined
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -74,6 +74,8 @@ async function wait(
   const unsubscribe = session.onEnd((reason) => ended.abort(reason))
   const signal = AbortSignal.any([patience.limit.signal, ended.signal])
   const recheck = new Recheck(session.engine, queue, world)
+  // Between two connections no socket would keep the process alive.
+  const letGo = world.keepAlive()
   let places = entered
   try {
     for (;;) {
@@ -96,6 +98,7 @@ async function wait(
       places = await untilAnswered(signal, world, () => patience.await(session.engine.look(queue)))
     }
   } finally {
+    letGo()
     recheck.close()
     unsubscribe()
   }

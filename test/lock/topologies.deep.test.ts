@@ -1,11 +1,14 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { examine } from '../../src/engines/index.ts'
 import { connect as connectIds } from '../../src/id/index.ts'
 import { connect } from '../../src/lock/index.ts'
+import { startRelay } from '../engines/relay.ts'
 import { startRealPgBouncer } from '../interop/real-pgbouncer.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
 import { command, startRealRedisCluster, startRealSentinel } from '../interop/real-redis-topologies.ts'
-import { sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
+import { sharedEtcd, sharedMariaDb, sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
 import { describeLocks, failure } from './contract.ts'
 import { redisClientOf } from './redis-client.mjs'
 
@@ -92,4 +95,49 @@ it('a valkey: URL gives ids, and doctor names the server', async () => {
   onTestFinished(() => sources.close())
   expect(await sources.strict('order').take()).toBe(1n)
   expect(await examine(url)).toMatchObject({ version: expect.stringMatching(/^Valkey 9\./), findings: [] })
+})
+
+it.each([
+  ['MariaDB', sharedMariaDb],
+  ['PostgreSQL', sharedPostgres],
+  ['etcd', sharedEtcd],
+])('ids on %s come back after their connections fell silent', async (_, start) => {
+  const relay = await startRelay((await start()).url)
+  const sources = connectIds(relay.url)
+  onTestFinished(() => sources.close().then(relay.close))
+  const ids = sources.strict(crypto.randomUUID())
+  const first = await ids.take()
+  relay.silenceConnections()
+  const take = () => ids.take({ timeoutMs: 30_000 })
+  expect(await take().catch(take)).toBeGreaterThan(first)
+})
+
+it.each([
+  ['PostgreSQL', sharedPostgres],
+  ['Redis', sharedRedis],
+  ['etcd', sharedEtcd],
+])('a process that only waits for a lock on %s stays alive while it reconnects', async (_, start) => {
+  const { url } = await start()
+  const [relay, locks, name] = [await startRelay(url), connect(url), crypto.randomUUID()]
+  onTestFinished(() => locks.close().then(relay.close))
+  const held = await locks.lockShared(name)
+  const program = `const { connect } = await import('fenbu/lock')
+    const locks = connect(process.argv[1])
+    await locks.lock(process.argv[2], { timeoutMs: 50_000 })
+    await locks.close()`
+  const waiter = spawn(process.execPath, ['--input-type=module', '-e', program, relay.url, name], {
+    stdio: 'inherit',
+  })
+  onTestFinished(() => waiter.kill())
+  const exit = once(waiter, 'exit')
+  // A reader is refused once the writer is in the queue.
+  const isQueued = () =>
+    locks.lockShared(name, { timeoutMs: 0 }).then(
+      (lease) => lease.close().then(() => false),
+      () => true,
+    )
+  await expect.poll(isQueued, { timeout: 30_000 }).toBe(true)
+  relay.silenceConnections()
+  await held.close()
+  expect(await exit).toEqual([0, null])
 })

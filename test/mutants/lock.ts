@@ -4,6 +4,15 @@ const SIMULATION = ['test/lock/recipes.sim.test.ts']
 
 export const LOCK_MUTANTS: readonly Mutant[] = [
   {
+    id: 'lock waits for a notification alone',
+    file: 'src/lock/recheck.ts',
+    find: 'this.#world.timers.after(ms, wake)',
+    replace: 'this.#world.timers.after(ms, () => {})',
+    why: 'A waiter whose notification was lost would keep a free lock from everybody behind it.',
+    tests: ['test/lock/hand-over.test.ts'],
+    title: 'happens without a notification',
+  },
+  {
     id: 'lock lets any token pass',
     file: 'src/lock/core/token.ts',
     find: 'seen.value <= token.value',
