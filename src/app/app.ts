@@ -92,8 +92,9 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
    */
   metrics(): string
   /**
-   * Drains: consumers are sent elsewhere, calls and messages under way finish, registrations and sessions end, connections
-   * close. Idempotent.
+   * Shuts down in three steps. Intake stops: consumers, calls from other processes, saga recovery and outbox polling.
+   * Work in flight finishes, and can still use services, the broker, locks, ids and transactions. Then registrations,
+   * sessions and connections close. Idempotent.
    */
   close(): Promise<void>
 }

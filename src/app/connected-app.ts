@@ -222,13 +222,22 @@ export class ConnectedApp implements App {
     }
   }
 
-  /** From the outside in: who calls us is sent away first, what our handlers need goes last. */
+  /** Stops every source of new work at once, and resolves when the work in flight has finished or timed out. */
+  async #drain(): Promise<void> {
+    const { mq, transactions, options } = this.#parts
+    const ownWork = Promise.all([mq?.client.stopConsuming(), transactions?.client.stopRecovery()])
+    // A client that was told not to use this server directly reaches it only while it is open to all.
+    if (options.consume.server !== undefined) await ownWork
+    const server = await this.#server?.catch(() => undefined)
+    await Promise.all([ownWork, server?.drain({ ownWork })])
+  }
+
+  /** Closes nothing that work in flight may need (services, broker, locks, ids, transactions) before the drain ends. */
   async #close(): Promise<void> {
     const { embedded, transactions } = this.#parts
     const failures = await closeAll([
-      async () => (await this.#server?.catch(() => undefined))?.close(),
+      () => this.#drain(),
       async () => transactions?.client.flush(),
-      // Handlers of messages may call services, and those of calls have sent their messages.
       async () => this.#parts.mq?.close(),
       async () => transactions?.client.close(),
       () => this.#client.close(),

@@ -17,10 +17,15 @@ import { clientTlsMaterial, type TlsMaterial, type TlsOptions } from './tls.ts'
 import { Watchdog } from './watchdog.ts'
 import { type DialWorld, nodeDialWorld } from './world.ts'
 
+/** Checks of the server's certificate: chain of trust and host name, only the chain (no SNI is sent), or none. */
+export type TlsVerification = 'full' | 'chain' | 'none'
+
 export interface DialOptions {
   /** Time for the name look-up and the TCP and TLS handshakes, ms. Default 5 000. */
   readonly connectTimeoutMs?: number
   readonly tls?: TlsOptions
+  /** Default `full`. */
+  readonly verification?: TlsVerification
   /** Aborting closes the socket and rejects with the signal's reason. */
   readonly signal?: AbortSignal
   readonly connection?: ConnectionOptions
@@ -29,7 +34,13 @@ export interface DialOptions {
 export const CONNECT_TIMEOUT_MS_DEFAULT = 5_000
 
 const WHERE = 'dial'
-const NAMES: readonly (keyof DialOptions)[] = ['connectTimeoutMs', 'tls', 'signal', 'connection']
+const NAMES: readonly (keyof DialOptions)[] = [
+  'connectTimeoutMs',
+  'tls',
+  'verification',
+  'signal',
+  'connection',
+]
 
 /**
  * Opens a client connection. The caller calls `start` on it: until then nothing is read. Rejects with
@@ -43,7 +54,7 @@ export async function dial(
   world: DialWorld = nodeDialWorld,
 ): Promise<Connection> {
   checkKnownOptions(WHERE, options, NAMES)
-  const { connectTimeoutMs, tls, signal } = options
+  const { connectTimeoutMs, tls, verification = 'full', signal } = options
   const limitMs = wholeNumberOption(
     WHERE,
     'connectTimeoutMs',
@@ -55,7 +66,8 @@ export async function dial(
   if (!isDialable(address))
     throw hostError('HOST_ADDRESS_INVALID', `${WHERE}: host ${shown(address.host)}, port ${address.port}`)
   signal?.throwIfAborted()
-  const socket = tls === undefined ? world.connect(address) : openTls(address, tls, clientTlsMaterial(tls))
+  const socket =
+    tls === undefined ? world.connect(address) : openTls(address, tls, clientTlsMaterial(tls), verification)
   const advice = silentEndAdvice(protocol, tls === undefined)
   return connected(socket, {
     world,
@@ -123,13 +135,20 @@ function isOwnPeer({ localPort, remotePort, localAddress, remoteAddress }: ByteS
   return localPort !== undefined && localPort === remotePort && localAddress === remoteAddress
 }
 
-function openTls({ host, port }: Address, tls: TlsOptions, material: TlsMaterial): Socket {
+function openTls(
+  { host, port }: Address,
+  tls: TlsOptions,
+  material: TlsMaterial,
+  verification: TlsVerification,
+): Socket {
   // An IP address is no server name (RFC 6066 §3); the certificate is checked against it all the same.
-  const serverName = tls.serverName ?? (isIP(host) ? undefined : host)
+  const serverName = tls.serverName ?? (isIP(host) || verification === 'chain' ? undefined : host)
   return connectTls({
     ...material,
     host,
     port,
     ...(serverName !== undefined && { servername: serverName }),
+    ...(verification === 'chain' && { checkServerIdentity: () => undefined }),
+    ...(verification === 'none' && { rejectUnauthorized: false }),
   })
 }

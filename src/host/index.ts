@@ -7,7 +7,7 @@ export {
   type ResolvedConnectionOptions,
 } from './connection-options.ts'
 export type { ConnectionStatistics } from './connection-statistics.ts'
-export { CONNECT_TIMEOUT_MS_DEFAULT, type DialOptions, dial } from './dial.ts'
+export { CONNECT_TIMEOUT_MS_DEFAULT, type DialOptions, dial, type TlsVerification } from './dial.ts'
 export { HOST_ERRORS, type HostErrorCode, hostError } from './errors.ts'
 export { HostRotation } from './host-rotation.ts'
 export { HttpListener, type HttpListenerOptions } from './http-listener.ts'
@@ -18,6 +18,7 @@ export type { PeerCertificate } from './peer-certificate.ts'
 export { type PrefacedProtocol, prefacedProtocol } from './prefaced-protocol.ts'
 export type { ConnectionHandler, Protocol, Service } from './protocol.ts'
 export type { ListenerStatistics } from './reception.ts'
+export { IN_PROCESS } from './socket-pair.ts'
 export { hasSolePeer } from './sole-peer.ts'
 export { checkClientTls, type TlsOptions } from './tls.ts'
 export {

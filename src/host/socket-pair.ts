@@ -3,7 +3,7 @@ import { EventEmitter } from 'node:events'
 import { assert, type ByteStream } from '../base/index.ts'
 
 /** Shown as the host of the peer; pairs are told from each other by numbers in place of ports. */
-const IN_PROCESS = 'in-process'
+export const IN_PROCESS = 'in-process'
 let pairs = 0
 
 /**

@@ -8,4 +8,6 @@ export type ConnectInProcess = (options: ConnectionOptions) => Connection
 export interface LocalServer {
   /** How the instance is reached if it is this server, by its address and what is provided; undefined if it is not. */
   inProcess(instance: Instance): ConnectInProcess | undefined
+  /** True if the instance is this server, and it still accepts this process's calls although it is draining. */
+  acceptsOwnCalls?(instance: Instance): boolean
 }

@@ -46,6 +46,8 @@ export const SETTLE_MS = 2_000
 /** How often events are looked for that other processes have left, ms. */
 const POLL_MS = 1_000
 const BARRIER_ATTEMPTS_MAX = 5
+/** Longest wait of `stopRecovery`, ms: a transaction may be waiting for the shutdown to cancel its call. */
+const STOP_RECOVERY_MS = 10_000
 
 type Work<Result> = (tx: Transaction) => Promise<Result>
 
@@ -300,6 +302,17 @@ export class Transactions implements AsyncClosable {
   service<Service extends Participant>(name: string, client: Client<Service>): ParticipatingService<Service> {
     const participant = client as unknown as Client<Participant>
     return new RemoteService<Service>(name, participant, this.#steps, this.#options, this.#world)
+  }
+
+  /**
+   * Stops taking over the sagas and outbox events of other processes, as the first step of a shutdown. Transactions can
+   * still be run, and their own steps and events are completed. Resolves when those that are running now have ended, or
+   * after 10 s.
+   */
+  async stopRecovery(): Promise<void> {
+    this.#poll?.cancel()
+    const running = Promise.allSettled([this.#steps.close(), ...this.#running.values()])
+    await within<unknown>(this.#world, STOP_RECOVERY_MS, running, () => {})
   }
 
   /** Waits for the transactions that are running, and for a moment for their events to leave: before a broker is closed. */

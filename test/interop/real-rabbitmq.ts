@@ -19,6 +19,8 @@ export interface RealRabbitMq {
   readonly managementPort: number
   /** Puts queues, exchanges and bindings on its disk: it has been seen to lose a confirmed binding to a kill. */
   syncDefinitions(): Promise<void>
+  /** Sets `consumer_timeout` for channels that are opened later, until the next start. */
+  setConsumerTimeout(ms: number): Promise<void>
   kill(): Promise<void>
   start(): Promise<void>
   stop(): Promise<void>
@@ -63,6 +65,10 @@ export async function startRealRabbitMq(
     managementPort,
     async syncDefinitions() {
       await promisify(execFile)(join(scripts, 'rabbitmqctl'), ['eval', 'ok = mnesia:sync_log().'], { env })
+    },
+    async setConsumerTimeout(ms) {
+      const settings = `application:set_env([{rabbit, [{consumer_timeout, ${ms}}, {channel_tick_interval, 100}]}]).`
+      await promisify(execFile)(join(scripts, 'rabbitmqctl'), ['eval', settings], { env })
     },
     kill: () => end(running),
     async start() {

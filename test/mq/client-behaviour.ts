@@ -1,24 +1,31 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { z } from 'zod'
+import { getMessages } from '../../src/cli/verbs/mq-get.ts'
 import {
   type ConsumeOptions,
   connect,
   type MessageContext,
+  type MessageHandler,
   type MqClient,
   type MqClientOptions,
   type Queue,
+  type QueueOptions,
 } from '../../src/mq/index.ts'
 import { gate } from '../rpc/fixture.ts'
-import type { TestBroker } from './embedded-broker.ts'
+import { startCrashableClient } from './crashing-consumer.ts'
+import type { ConfigurableBroker } from './embedded-broker.ts'
 
 /** Soon, so that no test waits for it. */
 const AT_ONCE: ConsumeOptions = { retryDelaysMs: [10] }
 
+const QUORUM = { 'x-queue-type': 'quorum' }
+const FULL = { 'x-max-length': 0, 'x-overflow': 'reject-publish' }
+
 const RESTART_MS_MAX = 180_000
 
 /** What the client does for applications on any broker that speaks AMQP 0-9-1 as RabbitMQ does. */
-export function describeClientBehaviour(name: string, startBroker: () => Promise<TestBroker>): void {
-  let broker: TestBroker
+export function describeClientBehaviour(name: string, startBroker: () => Promise<ConfigurableBroker>): void {
+  let broker: ConfigurableBroker
   let names = 0
 
   beforeAll(async () => {
@@ -238,6 +245,207 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
     })
   })
 
+  describe(`${name}: a consumer that crashes`, () => {
+    it.each([
+      ['classic', {}, { concurrency: 1, prefetch: 10 }],
+      ['classic', {}, { concurrency: 4 }],
+      ['quorum', QUORUM, { concurrency: 4 }],
+    ])(
+      'dead-letters the message that causes it, and charges no other (%s, %j, %j)',
+      async (_type, args, limits) => {
+        const queue = open().queue<string>(fresh(), { arguments: args })
+        for (const body of ['before', 'poison', 'after-1', 'after-2']) await queue.send(body)
+        const [poisonAttempts, otherAttempts, handled] = [
+          [] as number[],
+          new Set<number>(),
+          new Set<string>(),
+        ]
+        const dead: unknown[] = []
+        let isDone = false
+        while (!isDone) {
+          const client = await startCrashableClient(broker.port)
+          const done = gate()
+          const check = (): void => void (dead.length > 0 && handled.size === 3 && done.open())
+          const handle: MessageHandler<string> = async (body, { attempt, signal }) => {
+            if (body === 'poison') {
+              poisonAttempts.push(attempt)
+              await client.crash()
+            }
+            otherAttempts.add(attempt)
+            // A round trip, so that concurrent handlers are still running at the crash.
+            await client.mq.queue(`${queue.name}.log`).send(body, { signal })
+            handled.add(body)
+            check()
+          }
+          const onDead = (error: unknown): void => {
+            dead.push(error)
+            check()
+          }
+          const options = { ...limits, retryDelaysMs: [10, 10, 10], onDead }
+          client.mq
+            .queue<string>(queue.name, { arguments: args })
+            .consume(handle, options)
+            .catch(() => {})
+          isDone = await Promise.race([client.crashed.then(() => false), done.opened.then(() => true)])
+          await client.close()
+          expect(poisonAttempts.length).toBeLessThan(8)
+        }
+        expect(poisonAttempts.slice(-3)).toEqual([1, 3, 4])
+        expect([...otherAttempts]).toEqual([1])
+        expect(dead).toMatchObject([{ code: 'MQ_CONSUMER_CRASHED' }])
+        expect(await take(open().queue(`${queue.name}.dead`), 1)).toEqual(['poison'])
+      },
+    )
+
+    it('keeps the order and the attempts of messages when the cause lies elsewhere', async () => {
+      const queue = open().queue<number>(fresh())
+      for (const n of [0, 1, 2, 3]) await queue.send(n)
+      for (let crashes = 0; crashes < 2; crashes++) {
+        const { mq, crash, crashed } = await startCrashableClient(broker.port)
+        mq.queue(queue.name)
+          .consume(crash, { prefetch: 3 })
+          .catch(() => {})
+        await crashed
+        await expect.poll(() => count(queue.name)).toBe(4)
+      }
+      expect(await take(queue, 4, { retryDelaysMs: [] })).toEqual([0, 1, 2, 3])
+    })
+  })
+
+  describe(`${name}: a delivery limit`, () => {
+    const limits = [
+      ['of RabbitMQ 4', QUORUM, 23],
+      ['of the queue', { ...QUORUM, 'x-delivery-limit': 2 }, 5],
+    ] as const
+
+    it.each(limits)(
+      '%s drops nothing, and no attempt is used, when consumers restart',
+      async (_what, args, restarts) => {
+        const options: QueueOptions<string> = { arguments: args }
+        const queue = open().queue(fresh(), options)
+        for (const body of ['a', 'b', 'c']) await queue.send(body)
+        for (let round = 0; round < restarts; round++) {
+          const mq = open({ drainTimeoutMs: 0 })
+          const begun = gate()
+          const untilAborted: MessageHandler<string> = (_, { signal }) => {
+            begun.open()
+            return new Promise((_resolve, reject) =>
+              signal.addEventListener('abort', () => reject(signal.reason)),
+            )
+          }
+          await mq.queue(queue.name, options).consume(untilAborted, { prefetch: 10, retryDelaysMs: [] })
+          await begun.opened
+          await mq.close()
+        }
+        expect((await take(queue, 3)).sort()).toEqual(['a', 'b', 'c'])
+      },
+    )
+
+    it.each(limits)('%s drops nothing that `fenbu mq get` reads', async (_what, args, reads) => {
+      const mq = open()
+      const queue = mq.queue<string>(fresh(), { arguments: args })
+      await queue.send('precious')
+      const shown: string[] = []
+      const show = (body: Uint8Array): void => void shown.push(Buffer.from(body).toString())
+      for (let read = 0; read < reads; read++) {
+        await expect.poll(() => count(queue.name), { interval: 5 }).toBe(1)
+        await getMessages(mq, queue.name, { count: 1, remove: false }, show)
+      }
+      expect(shown).toEqual(Array(reads).fill('"precious"'))
+      expect(await take(queue, 1)).toEqual(['precious'])
+    })
+  })
+
+  describe(`${name}: a failed message`, () => {
+    const failBad = (seen: string[]) => (body: string) => {
+      seen.push(body)
+      if (body.startsWith('bad')) throw new Error('no such customer')
+    }
+
+    it('is dead-lettered if the broker refuses its retry', async () => {
+      const mq = open()
+      const queue = mq.queue<string>(fresh())
+      await mq.queue(`${queue.name}.retry.10`).send('makes a queue with other arguments')
+      const seen: string[] = []
+      await queue.consume(failBad(seen), { ...AT_ONCE, onDead() {} })
+      for (const body of ['bad', 'good']) await queue.send(body)
+      expect(await take(mq.queue(`${queue.name}.dead`), 1)).toEqual(['bad'])
+      await expect.poll(() => seen).toEqual(['bad', 'good'])
+    })
+
+    it.each([{}, QUORUM])(
+      'is kept and reported, and blocks no other, while its dead letter is refused (%j)',
+      async (args) => {
+        const mq = open()
+        const queue = mq.queue<string>(fresh(), { arguments: args })
+        const channel = await mq.channel()
+        const deadName = `${queue.name}.dead`
+        await channel.call('queue.declare', {
+          queue: deadName,
+          durable: true,
+          arguments: new Map(Object.entries(FULL)),
+        })
+        const seen: string[] = []
+        await queue.consume(failBad(seen), { retryDelaysMs: [], onDead() {} })
+        for (const body of ['bad-1', 'bad-2', 'good']) await queue.send(body)
+        await expect.poll(() => seen).toEqual(['bad-1', 'bad-2', 'good'])
+        expect(mq.status.consumers[0]!.problem).toMatch(/^2 failed message/)
+        await channel.call('queue.delete', { queue: deadName })
+        await expect.poll(() => mq.status.consumers[0]).toMatchObject({ dead: 2, problem: undefined })
+        expect((await take(mq.queue(deadName), 2)).sort()).toEqual(['bad-1', 'bad-2'])
+        expect(seen.length).toBe(3)
+      },
+    )
+
+    it('is retried although its retry queue was deleted', async () => {
+      const mq = open()
+      const queue = mq.queue<string>(fresh())
+      const handled: string[] = []
+      await queue.consume((body, { attempt }) => {
+        if (attempt === 1) throw new Error('not yet')
+        handled.push(body)
+      }, AT_ONCE)
+      await queue.send('x')
+      await expect.poll(() => handled).toEqual(['x'])
+      await (await mq.channel()).call('queue.delete', { queue: `${queue.name}.retry.10` })
+      await queue.send('y')
+      await expect.poll(() => handled).toContain('y')
+    })
+
+    it('is dead-lettered if its headers leave no room for more', async () => {
+      const mq = open({}, `amqp://127.0.0.1:${broker.port}?frame_max=8192`)
+      const queue = mq.queue<string>(fresh())
+      const fail = (): never => {
+        throw new Error('x'.repeat(1_000))
+      }
+      await queue.consume(fail, { ...AT_ONCE, onDead() {} })
+      await queue.send('x', { headers: { large: 'x'.repeat(7_500) } })
+      expect(await take(mq.queue(`${queue.name}.dead`), 1)).toEqual(['x'])
+    })
+
+    it('is dead-lettered at once if it would expire before its retry, whichever client sent it', async () => {
+      const mq = open()
+      const queue = mq.queue<string>(fresh())
+      await queue.consume(failBad([]), { retryDelaysMs: [10, 600_000], onDead() {} })
+      await queue.send('bad-1', { expiresMs: 300_000 })
+      const channel = await mq.channel()
+      channel.publish({ exchange: '', routingKey: queue.name }, Buffer.from('"bad-2"'), {
+        expiration: '300000',
+      })
+      await expect.poll(() => mq.status.consumers[0]).toMatchObject({ retried: 2, dead: 2 })
+      expect((await take(mq.queue(`${queue.name}.dead`), 2)).sort()).toEqual(['bad-1', 'bad-2'])
+    })
+
+    it('is not handled if it expired while its retry waited in the queue', async () => {
+      const queue = open().queue<string>(fresh())
+      await queue.send('x', { headers: { 'fenbu-attempt': 2, 'fenbu-expires-at': Date.now() - 1 } })
+      const [seen, dead] = [[] as string[], [] as unknown[]]
+      await queue.consume(failBad(seen), { onDead: (error) => void dead.push(error) })
+      await expect.poll(() => dead.length + seen.length).toBe(1)
+      expect(dead).toMatchObject([{ code: 'MQ_MESSAGE_EXPIRED' }])
+    })
+  })
+
   describe(`${name}: a topic`, () => {
     it('gives a copy to each subscriber, also to one that comes later and to one that is away', async () => {
       const topic = open().topic<string>(`order.${fresh()}`)
@@ -380,6 +588,34 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       expect((await takeAll(queue, 3)).sort()).toEqual([1, 10, 2])
     })
 
+    it('starts no handler after stopConsuming, and still sends and makes requests', async () => {
+      const prices = open().queue<string, number>(fresh())
+      await prices.consume(() => 7)
+      const mq = open()
+      const queue = mq.queue<number>(fresh())
+      await Promise.all([0, 1, 2].map((n) => queue.send(n)))
+      const [hold, seen] = [gate(), [] as number[]]
+      await queue.consume((n) => hold.opened.then(() => seen.push(n)), { prefetch: 3 })
+      await expect.poll(() => mq.status.consumers[0]!.running).toBe(1)
+      const stopped = mq.stopConsuming()
+      hold.open()
+      await stopped
+      expect(seen).toEqual([0])
+      await expect(queue.consume(() => {})).rejects.toMatchObject({ code: 'MQ_CLOSED' })
+      expect(await mq.queue(prices.name).request('x')).toBe(7)
+    })
+
+    it.each([
+      '?heartbeat=30',
+      '/%2F?heartbeat=0&connection_timeout=10000&channel_max=8&frame_max=8192',
+      '?auth_mechanism=external&auth_mechanism=amqplain',
+    ])('connects with the URL parameters %s', async (query) => {
+      const queue = open({}, `amqp://guest:guest@127.0.0.1:${broker.port}${query}`).queue<string>(fresh())
+      const body = 'x'.repeat(20_000)
+      await queue.send(body)
+      expect(await take(queue, 1)).toEqual([body])
+    })
+
     it('tells at once that its password is wrong', async () => {
       const wrong = open({}, `amqp://guest:wrong@127.0.0.1:${broker.port}`)
       await expect(wrong.ready()).rejects.toMatchObject({ code: 'MQ_ACCESS_REFUSED' })
@@ -411,9 +647,38 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
     )
   })
 
+  // Last, because the short timeout stays in force.
+  describe(`${name}: a consumer timeout`, () => {
+    beforeAll(() => broker.setConsumerTimeout(1_000), RESTART_MS_MAX)
+
+    it.each([
+      ['heeds its signal', [10], ['long#1', 'long#2', 'short#1']],
+      ['never returns', [], ['long#1', 'short#1']],
+    ])('counts as an attempt of a handler that %s', async (how, retryDelaysMs, expected) => {
+      const queue = open({ drainTimeoutMs: 0 }).queue<string>(fresh())
+      for (const body of ['long', 'short']) await queue.send(body)
+      const [begun, dead] = [new Set<string>(), [] as unknown[]]
+      let longRuns = 0
+      const handle: MessageHandler<string> = async (body, { attempt, signal }) => {
+        begun.add(`${body}#${attempt}`)
+        if (body === 'short') return
+        longRuns++
+        await new Promise((_resolve, reject) => {
+          if (how === 'heeds its signal') signal.addEventListener('abort', () => reject(signal.reason))
+        })
+      }
+      await queue.consume(handle, { prefetch: 2, retryDelaysMs, onDead: (error) => void dead.push(error) })
+      await expect.poll(() => dead).toMatchObject([{ code: 'MQ_CONSUMER_TIMEOUT' }])
+      await expect.poll(() => [...begun].sort()).toEqual(expected)
+      expect(longRuns).toBe(retryDelaysMs.length + 1)
+    })
+  })
+
   const count = async (queue: string): Promise<number> => {
-    const channel = await open().channel()
-    return (await channel.call('queue.declare', { queue, passive: true })).messageCount
+    const mq = open()
+    const { messageCount } = await (await mq.channel()).call('queue.declare', { queue, passive: true })
+    await mq.close()
+    return messageCount
   }
 }
 

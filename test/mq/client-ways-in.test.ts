@@ -1,4 +1,8 @@
+import { createPrivateKey } from 'node:crypto'
 import { readFileSync } from 'node:fs'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect, type MqClientOptions } from '../../src/mq/index.ts'
 import type { UserDefinition } from '../../src/mq/server/index.ts'
@@ -56,6 +60,39 @@ describe('a client of message queues enters', () => {
     )
   })
 
+  it('by TLS, with the files and checks that its URL names', async () => {
+    const users: UserDefinition[] = [{ name: 'client', permissions: { '/': everything } }]
+    const port = await portOf({
+      mq: { users },
+      listener: { tls: { ...SERVER, requireClientCertificate: true } },
+    })
+    const folder = await mkdtemp(join(tmpdir(), 'fenbu-url+'))
+    onTestFinished(() => rm(folder, { recursive: true }))
+    const key = createPrivateKey(CLIENT.key).export({
+      type: 'pkcs8',
+      format: 'pem',
+      cipher: 'aes-256-cbc',
+      passphrase: 'secret',
+    })
+    for (const [name, text] of Object.entries({ ...CLIENT, key })) await writeFile(join(folder, name), text)
+    const url = `amqps://127.0.0.1:${port}?certfile=${folder}/cert&keyfile=${folder}/key&password=secret&auth_mechanism=external`
+    const trusting = `${url}&cacertfile=${folder}/ca`
+    await send(`${trusting}&verify=verify_peer&depth=2`)
+    await send(`${trusting}&server_name_indication=disable`)
+    await send(`${url}&verify=verify_none`)
+    for (const untrusted of [
+      url,
+      `${url}&server_name_indication=disable`,
+      `${trusting}&server_name_indication=other`,
+    ]) {
+      const mq = connect(untrusted, { drainTimeoutMs: 0 })
+      onTestFinished(() => mq.close())
+      mq.ready().catch(() => {})
+      await expect.poll(() => mq.status.problem).toMatch(/certificate/i)
+    }
+    expect(() => connect(url.replace('secret', 'wrong'))).toThrow(/keyfile cannot be decrypted/)
+  })
+
   it('at whichever of its hosts answers', async () => {
     await send(`amqp://127.0.0.1:1,127.0.0.1:${await portOf()},127.0.0.1:2`)
   })
@@ -73,7 +110,13 @@ describe('a client of message queues enters', () => {
     ['http://rabbit', 'OPTION_INVALID'],
     ['amqp://', 'OPTION_INVALID'],
     ['amqp://user:sec%ret@rabbit', 'OPTION_INVALID'],
-    ['amqp://user:secret@rabbit/shop?heartbeat=5', 'OPTION_INVALID'],
+    ['amqp://user:secret@rabbit/shop?heartbeat=soon', 'OPTION_INVALID'],
+    ['amqp://user:secret@rabbit/shop?haertbeat=5', 'OPTION_INVALID'],
+    ['amqp://user:secret@rabbit?frame_max=8', 'OPTION_INVALID'],
+    ['amqp://user:secret@rabbit?auth_mechanism=crdemo', 'OPTION_INVALID'],
+    ['amqp://user:123?secret@rabbit', 'OPTION_INVALID'],
+    ['amqp://rabbit?verify=verify_peer&password=secret', 'OPTION_INVALID'],
+    ['amqps://rabbit?cacertfile=/no/such/file&password=secret', 'OPTION_INVALID'],
     ['amqp://rabbit:99999', 'HOST_ADDRESS_INVALID'],
   ])('not by %s, and no password is shown', (url, code) => {
     expect(() => connect(url)).toThrow(expect.objectContaining({ code }))

@@ -252,9 +252,12 @@ describe('messages that come from the broker', () => {
     expect(stage.said).toEqual(['basic.publish', 'basic.ack'])
   })
 
-  it('stay where they are if no copy can be made, and do not come again at once', async () => {
+  it('stay unacknowledged while no copy can be published, which is tried again with backoff', async () => {
     const stage: Stage = new Stage({
-      'basic.consume': deliver,
+      'basic.consume': (peer, channel) => {
+        if (stage.published.length === 0) deliver(peer, channel)
+        else peer.send(channel, 'basic.consume-ok', { consumerTag: 'fenbu-1' })
+      },
       'basic.publish': () => stage.confirm(stage.published.length - 1, false),
     })
     await stage.broker.until(
@@ -262,10 +265,54 @@ describe('messages that come from the broker', () => {
         throw new Error('not yet')
       }),
     )
-    await stage.until(() => stage.published.length === 1)
     await stage.pass(500)
-    expect(stage.said).toEqual(['basic.publish'])
-    await stage.until(() => stage.said.at(-1) === 'basic.nack')
+    expect(stage.said, 'the retry, then the dead letter').toEqual(['basic.publish', 'basic.publish'])
+    await stage.pass(10_000)
+    expect(stage.said, 'again after 1, 3 and 7 s').toEqual(Array(8).fill('basic.publish'))
+    expect(stage.mq.status.consumers[0]!.problem).toContain('cannot be retried or dead-lettered')
+  })
+
+  it('are dead-lettered if their properties cannot be decoded, and the connection stays', async () => {
+    const stage = new Stage({
+      'basic.consume': (peer, channel) => {
+        peer.send(channel, 'basic.consume-ok', { consumerTag: 'fenbu' })
+        const fields = {
+          consumerTag: 'fenbu',
+          exchange: '',
+          routingKey: 'q',
+          deliveryTag: 1,
+          redelivered: false,
+        }
+        peer.send(channel, 'basic.deliver', fields)
+        // A content header whose correlation id is the byte 0xff.
+        peer.raw(2, 0, channel, 0, 0, 0, 16, 0, 60, 0, 0, ...Array(8).fill(0), 0x04, 0, 1, 0xff, 0xce)
+      },
+      'basic.publish': () => stage.confirm(0),
+    })
+    const dead: unknown[] = []
+    await stage.broker.until(
+      stage.mq.queue('q').consume(() => {}, { onDead: (error) => void dead.push(error) }),
+    )
+    await stage.pass(100)
+    expect(dead).toMatchObject([{ code: 'MQ_MESSAGE_REFUSED' }])
+    expect(stage.said).toEqual(['basic.publish', 'basic.ack'])
+    expect([...(stage.published[0]!.properties.headers!.get('fenbu-properties') as Uint8Array)]).toEqual([
+      4, 0, 1, 0xff,
+    ])
+  })
+
+  it('get few crash markers when a restarted broker flags its whole backlog as redelivered', async () => {
+    const stage: Stage = new Stage({
+      'basic.consume': (peer, channel) => {
+        peer.send(channel, 'basic.consume-ok', { consumerTag: 'fenbu' })
+        for (let deliveryTag = 1; deliveryTag <= 200; deliveryTag++)
+          peer.deliver(channel, { deliveryTag, messageId: `m-${deliveryTag}`, redelivered: true })
+      },
+      'basic.publish': () => stage.confirm(stage.published.length - 1),
+    })
+    await stage.broker.until(stage.mq.queue('q').consume(() => {}, { prefetch: 200 }))
+    await stage.until(() => stage.mq.status.consumers[0]!.handled === 200)
+    expect(stage.published.length).toBe(17)
   })
 
   it('are not handled again if only their acknowledgement was lost', async () => {
@@ -285,5 +332,31 @@ describe('messages that come from the broker', () => {
     )
     await stage.until(() => stage.said.includes('basic.ack'))
     expect([handled, consumers]).toEqual([1, 2])
+  })
+})
+
+describe('the parameters of a URL', () => {
+  it.each([
+    ['', {}, { heartbeat: 10, channelMax: 2047, frameMax: 131_072 }],
+    ['?heartbeat=30&channel_max=9&frame_max=8192', {}, { heartbeat: 30, channelMax: 9, frameMax: 8192 }],
+    ['/?channelMax=9&frameMax=0x2000&locale=en_US', {}, { channelMax: 9, frameMax: 8192 }],
+    ['?heartbeat=30', { heartbeatSeconds: 5 }, { heartbeat: 5 }],
+  ])('%j with the options %j are negotiated', async (query, options, expected) => {
+    const broker = new VirtualBroker('url')
+    const tuned: unknown[] = []
+    broker.listen(
+      scriptedBroker({ 'connection.tune-ok': (_peer, _channel, { fields }) => void tuned.push(fields) }),
+    )
+    await broker.until(broker.client(options, query).ready())
+    expect(tuned).toMatchObject([expected])
+  })
+
+  it('limit the time to connect', async () => {
+    const broker = new VirtualBroker('url')
+    broker.listen(scriptedBroker({ hello: () => {} }))
+    const ready = broker.client({}, '?connection_timeout=200').ready({ timeoutMs: 1_000 })
+    await expect(broker.until(ready)).rejects.toMatchObject({
+      cause: { message: expect.stringContaining('200 ms') },
+    })
   })
 })

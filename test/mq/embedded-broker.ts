@@ -17,7 +17,12 @@ export interface TestBroker {
   stop(): Promise<void>
 }
 
-export interface EmbeddedBroker extends TestBroker {
+export interface ConfigurableBroker extends TestBroker {
+  /** Sets the acknowledgement timeout of channels that are opened later. May restart the broker. */
+  setConsumerTimeout(ms: number): Promise<void>
+}
+
+export interface EmbeddedBroker extends ConfigurableBroker {
   readonly listener: Listener
 }
 
@@ -48,6 +53,10 @@ export async function startEmbeddedBroker(options: EmbeddedOptions = {}): Promis
     kill: () => close(running),
     async start() {
       running = await open(root, port, options)
+    },
+    async setConsumerTimeout(consumerTimeoutMs) {
+      await close(running)
+      running = await open(root, port, { ...options, mq: { ...options.mq, consumerTimeoutMs } })
     },
     async stop() {
       await close(running)

@@ -75,6 +75,8 @@ const HONEST: Script = {
   'confirm.select': (peer, channel) => peer.send(channel, 'confirm.select-ok', {}),
   'queue.declare': (peer, channel) =>
     peer.send(channel, 'queue.declare-ok', { queue: 'q', messageCount: 0, consumerCount: 0 }),
+  'queue.delete': (peer, channel) => peer.send(channel, 'queue.delete-ok', { messageCount: 0 }),
+  'basic.get': (peer, channel) => peer.send(channel, 'basic.get-empty', { clusterId: '' }),
   'basic.qos': (peer, channel) => peer.send(channel, 'basic.qos-ok', {}),
   'basic.consume': (peer, channel) => peer.send(channel, 'basic.consume-ok', { consumerTag: 'fenbu' }),
   'basic.cancel': (peer, channel) => peer.send(channel, 'basic.cancel-ok', { consumerTag: 'fenbu' }),

@@ -55,11 +55,11 @@ export class VirtualBroker {
     this.server[how]()
   }
 
-  client(options: MqClientOptions = {}): MqClient {
+  client(options: MqClientOptions = {}, query = ''): MqClient {
     const random = seededRandom(`client ${this.#seed} ${this.#clients++}`)
     const world = { ...this.#world, timers: this.server.time.timers, random }
     const connect = this.network.connect.bind(this.network)
-    return connectIn({ ...world, connect }, `amqp://${HOST}`, options)
+    return connectIn({ ...world, connect }, `amqp://${HOST}${query}`, options)
   }
 
   /** Lets virtual time pass until the work is done. */

@@ -66,8 +66,8 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   {
     id: 'certificates not asked for in process',
     file: 'src/rpc/server/rpc-server.ts',
-    find: 'this.#options.tls?.ca !== undefined || host',
-    replace: 'host',
+    find: 'this.#needsSocket || !this.#isSelf',
+    replace: '!this.#isSelf',
     why: 'A server that knows its callers by certificate would let some in without one.',
     tests: ['test/rpc/in-process.test.ts'],
     title: 'crosses a socket to a server that asks',
@@ -110,7 +110,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   {
     id: 'server that drains cuts its connections',
     file: 'src/rpc/server/rpc-server.ts',
-    find: 'this.#listener.close({ drainTimeoutMs: timeoutMs })',
+    find: 'this.#listener.close({ drainTimeoutMs: leftMs })',
     replace: 'this.#listener.close({ drainTimeoutMs: 0 })',
     why: 'Every restart of a provider would fail the calls that it has under way.',
     tests: ['test/rpc/drain.test.ts'],

@@ -80,8 +80,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'transaction is joined by a handler of messages',
     file: 'src/mq/client/consumption.ts',
-    find: 'HANDLERS.runInAsyncScope(this.#take, this, delivery)',
-    replace: 'this.#take(delivery)',
+    find: 'HANDLERS.runInAsyncScope(this.#processor.process, this.#processor, delivery)',
+    replace: 'this.#processor.process(delivery)',
     why: 'The message would be acknowledged, and its work rolled back with that of another.',
     tests: ['test/transaction/app.test.ts'],
     title: 'are not joined by handlers of calls and',

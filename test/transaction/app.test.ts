@@ -49,6 +49,40 @@ describe('the transactions of an application', () => {
     expect(() => other.transaction).toThrow(expect.objectContaining({ code: 'APP_NOT_CONNECTED' }))
   })
 
+  it('can be run, with steps and events, by a message handler while it is closed', async () => {
+    const { app, url, left, balances } = await openApp()
+    const other = await connect(url)
+    onTestFinished(() => other.close())
+    const done: unknown[] = []
+    await other.topic('moved').subscribe('audit', (event) => void done.push(event))
+    await app.provide('stock', { confirm: () => void done.push('confirmed') })
+    const confirm = (): Promise<void> => app.service<{ confirm(): void }>('stock').confirm()
+    const reserve = app.transactions.step('reserve', {
+      action: async (_: number) => {},
+      confirm,
+      cancel: async () => {},
+    })
+    const [begun, hold] = [gate(), gate()]
+    const orders = app.queue<number>('orders')
+    await orders.consume(async (amount) => {
+      begun.open()
+      await hold.opened
+      await app.transaction(async (tx) => {
+        await add(tx, left, -amount)
+        await tx.call(reserve, amount)
+        await tx.publish(app.topic<number>('moved'), amount)
+      })
+    })
+    await orders.send(10)
+    await begun.opened
+    const closed = app.close()
+    for await (const list of app.registry.watch('stock')) if (list.instances[0]?.state === 'draining') break
+    hold.open()
+    await closed
+    expect(await balances()).toEqual([90, 100])
+    await expect.poll(() => done.toSorted()).toEqual([10, 'confirmed'])
+  })
+
   it('say what to do with an id that is a bigint, in an event or for a step', async () => {
     const { app } = await openApp()
     const order = { id: (await app.ids('order')).next() }

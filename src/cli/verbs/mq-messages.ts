@@ -2,7 +2,8 @@ import { Command } from 'commander'
 import { mqError } from '../../mq/core/index.ts'
 import { connect, type MqClient } from '../../mq/index.ts'
 import { wholeNumber } from '../numbers.ts'
-import { print, printData } from '../output.ts'
+import { print, printData, printMessage } from '../output.ts'
+import { getMessages } from './mq-get.ts'
 
 const PERSISTENT = 2
 
@@ -21,7 +22,9 @@ export function mqMessageCommands(): readonly Command[] {
       .option('--exchange <name>', 'publish there', '')
       .action(publish),
     ofMessages('get')
-      .description('Show the next messages of a queue, one a line; they stay where they are.')
+      .description(
+        'Print the next messages of a queue, one per line, and put them back. Near the delivery limit of a quorum queue they move to its tail.',
+      )
       .argument('<queue>')
       .option('--count <n>', 'how many at most', wholeNumber(1, 10_000), 1)
       .option('--remove', 'take them out of the queue')
@@ -71,15 +74,10 @@ async function get(
   { count, remove, ...flags }: MessageFlags & { readonly count: number; readonly remove?: true },
 ): Promise<void> {
   await withClient(flags, async (client) => {
-    const channel = await client.channel()
-    for (let left = count; left > 0; left--) {
-      const message = await channel.get(queue)
-      if (message === undefined) break
-      printData(`${Buffer.from(message.body).toString()}\n`)
-      // What is not acknowledged goes back when the channel ends.
-      if (remove) channel.send('basic.ack', { deliveryTag: message.method.fields.deliveryTag })
-    }
-    await channel.close()
+    const show = (body: Uint8Array): void => printData(`${Buffer.from(body).toString()}\n`)
+    const moved = await getMessages(client, queue, { count, remove: remove === true }, show)
+    if (moved > 0)
+      printMessage(`Moved ${moved} message(s) to the tail of the queue to reset their delivery count.`)
   })
 }
 

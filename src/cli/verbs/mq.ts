@@ -8,7 +8,7 @@ Examples:
   fenbu mq queues                                       its queues: messages, consumers
   fenbu mq queues --management http://me:secret@rabbit:15672   those of a RabbitMQ with its management plugin
   fenbu mq publish orders 'HHKB键盘' --url amqp://rabbit
-  fenbu mq get orders --count 10                        the next messages; they stay there
+  fenbu mq get orders --count 10                        print the next messages and put them back
   fenbu mq purge orders`
 
 export function mqCommand(): Command {

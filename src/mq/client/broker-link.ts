@@ -167,7 +167,7 @@ export class BrokerLink implements ConnectionHandler {
       this.#send('connection.start-ok', introduce(fields, introduction))
       this.#expected = 'connection.tune'
     } else if (name === 'connection.tune') {
-      const agreed = tuned(fields, introduction.heartbeatSeconds)
+      const agreed = tuned(fields, introduction)
       this.frameBytesMax = agreed.frameMax
       this.#channelsMax = agreed.channelMax
       this.#send('connection.tune-ok', agreed)

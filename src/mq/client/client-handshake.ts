@@ -1,3 +1,4 @@
+import { ByteWriter } from '../../bytes/index.ts'
 import {
   EMPTY_TABLE,
   type FieldTable,
@@ -6,7 +7,9 @@ import {
   FRAME_BYTES_MIN,
   type MethodFields,
   mqError,
+  writeTable,
 } from '../core/index.ts'
+import type { AuthMechanism } from './url-parameters.ts'
 
 /** Who a client is, and what it would like. */
 export interface Introduction {
@@ -16,7 +19,12 @@ export interface Introduction {
   readonly user: string | undefined
   readonly password: string
   readonly hasCertificate: boolean
+  /** Acceptable SASL mechanisms in order of preference; empty to choose by the credentials. */
+  readonly mechanisms: readonly AuthMechanism[]
   readonly heartbeatSeconds: number
+  /** Limits to negotiate; 0 for the client's own. */
+  readonly channelMax: number
+  readonly frameMax: number
 }
 
 const utf8 = new TextEncoder()
@@ -41,11 +49,13 @@ export function introduce(
   if (versionMajor !== 0 || versionMinor !== 9)
     throw mqError('MQ_NOT_IMPLEMENTED', `the broker speaks AMQP ${versionMajor}-${versionMinor}, not 0-9-1`)
   const offered = text.decode(mechanisms).split(' ')
-  const isByCertificate = who.user === undefined && who.hasCertificate && offered.includes('EXTERNAL')
-  if (!isByCertificate && !offered.includes('PLAIN'))
-    throw mqError('MQ_ACCESS_REFUSED', `the broker takes no password; it offers ${offered.join(', ')}`)
-  const { user = 'guest', password } = who
-  const secret = who.user === undefined ? 'guest' : password
+  const acceptable = acceptableMechanisms(who)
+  const mechanism = acceptable.find((one) => offered.includes(one))
+  if (mechanism === undefined)
+    throw mqError(
+      'MQ_ACCESS_REFUSED',
+      `the broker offers the SASL mechanisms ${offered.join(', ')}, but the client needs ${acceptable.join(' or ')}`,
+    )
   const properties: [string, FieldValue][] = [
     ['product', 'fenbu'],
     ['platform', 'Node.js'],
@@ -54,8 +64,8 @@ export function introduce(
   if (who.name !== undefined) properties.push(['connection_name', who.name])
   return {
     clientProperties: new Map(properties),
-    mechanism: isByCertificate ? 'EXTERNAL' : 'PLAIN',
-    response: utf8.encode(isByCertificate ? '' : `\0${user}\0${secret}`),
+    mechanism,
+    response: saslResponse(mechanism, who),
     locale: 'en_US',
   }
 }
@@ -63,15 +73,15 @@ export function introduce(
 /** Answers `connection.tune`: the smaller of what each side wants, where 0 is no limit (AMQP 0-9-1 §4.2.3). */
 export function tuned(
   { channelMax, frameMax, heartbeat }: MethodFields<'connection.tune'>,
-  heartbeatSeconds: number,
+  wanted: Introduction,
 ): MethodFields<'connection.tune-ok'> {
-  const frameBytesMax = smaller(frameMax, FRAME_BYTES_MAX)
+  const frameBytesMax = smaller(smaller(frameMax, wanted.frameMax), FRAME_BYTES_MAX)
   if (frameBytesMax < FRAME_BYTES_MIN)
     throw mqError('MQ_SYNTAX_ERROR', `the broker wants frames of ${frameMax} bytes`)
   return {
-    channelMax: smaller(channelMax, CHANNELS_MAX),
+    channelMax: smaller(channelMax, wanted.channelMax || CHANNELS_MAX),
     frameMax: frameBytesMax,
-    heartbeat: smaller(heartbeat, heartbeatSeconds),
+    heartbeat: smaller(heartbeat, wanted.heartbeatSeconds),
   }
 }
 
@@ -84,6 +94,21 @@ export function productOf(properties: FieldTable = EMPTY_TABLE): string {
 }
 
 const CHANNELS_MAX = 2047
+
+function acceptableMechanisms({ mechanisms, user, hasCertificate }: Introduction): readonly AuthMechanism[] {
+  if (mechanisms.length > 0) return mechanisms
+  return user === undefined && hasCertificate ? ['EXTERNAL', 'PLAIN', 'AMQPLAIN'] : ['PLAIN', 'AMQPLAIN']
+}
+
+function saslResponse(mechanism: AuthMechanism, who: Introduction): Uint8Array {
+  if (mechanism === 'EXTERNAL') return new Uint8Array(0)
+  const [user, password] = who.user === undefined ? ['guest', 'guest'] : [who.user, who.password]
+  if (mechanism === 'PLAIN') return utf8.encode(`\0${user}\0${password}`)
+  const writer = new ByteWriter()
+  writeTable(writer, new Map(Object.entries({ LOGIN: user, PASSWORD: password })))
+  // AMQPLAIN is a field table without its length prefix.
+  return writer.take().subarray(4)
+}
 
 function smaller(a: number, b: number): number {
   return a === 0 || b === 0 ? Math.max(a, b) : Math.min(a, b)

@@ -70,6 +70,11 @@ export interface MqClient extends AsyncClosable {
   readonly status: MqClientStatus
   /** Resolves once the broker has let the client in. Rejects with what it refuses it with, or `MQ_UNREACHABLE`. */
   ready(options?: WaitOptions): Promise<void>
+  /**
+   * Closes every consumer and refuses new ones with `MQ_CLOSED`, as the first step of a shutdown. Resolves when running
+   * handlers have finished, or after `drainTimeoutMs`. Sending and requests keep working until `close`.
+   */
+  stopConsuming(): Promise<void>
   /** Handlers under way finish, messages that were sent become safe, then the connections end. Closing twice is fine. */
   close(): Promise<void>
 }

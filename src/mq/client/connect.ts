@@ -1,4 +1,4 @@
-import { checkKnownOptions, checkWaitOptions, invalidOption, urlOption } from '../../base/index.ts'
+import { checkKnownOptions, checkWaitOptions, optionError, urlOption } from '../../base/index.ts'
 import type { Channel, ChannelHandlers } from './channel.ts'
 import type { MqClient, MqClientStatus, WaitOptions } from './client.ts'
 import { type MqClientOptions, resolveMqClientOptions } from './options.ts'
@@ -28,9 +28,12 @@ export function connect(url: string | URL, options: MqClientOptions = {}): MqCli
 /** The same in another world: simulations. */
 export function connectIn(world: MqClientWorld, url: string, options: MqClientOptions = {}): MqClient {
   const parsed = parseMqUrl(url)
-  const resolved = resolveMqClientOptions(options)
+  const resolved = resolveMqClientOptions(options, parsed.parameters)
   if (resolved.tls && /^amqp:/i.test(url))
-    throw invalidOption('mq', 'tls', resolved.tls, 'none with amqp:, which is plain; write amqps:')
+    throw optionError(
+      'OPTION_INVALID',
+      'mq: TLS options or parameters were given, but amqp: is unencrypted; use amqps:',
+    )
   return new Client(parsed, new Post(parsed, resolved, world))
 }
 
@@ -80,6 +83,10 @@ class Client implements MqClient {
 
   async ready(options: WaitOptions = {}): Promise<void> {
     await this.#post.publishing.whenOpen(this.#limits(options))
+  }
+
+  stopConsuming(): Promise<void> {
+    return this.#post.stopConsuming()
   }
 
   async close(): Promise<void> {

@@ -1,119 +1,105 @@
 import { AsyncResource } from 'node:async_hooks'
-import { type FenbuError, isFenbuError, shownError, type Timer } from '../../base/index.ts'
-import { mqError } from '../core/index.ts'
+import { setMaxListeners } from 'node:events'
+import type { FenbuError, Timer } from '../../base/index.ts'
+import { type FieldTable, mqError } from '../core/index.ts'
 import type { BrokerLink } from './broker-link.ts'
 import type { Channel } from './channel.ts'
-import { Delivery } from './delivery.ts'
+import { Delivery, type DeliverySource } from './delivery.ts'
+import {
+  type ConsumerDependencies,
+  type ConsumptionCounters,
+  DeliveryProcessor,
+  type ProcessorSetup,
+} from './delivery-processor.ts'
 import { mqClientError } from './errors.ts'
 import { closedError, type Line, type Tenant } from './line.ts'
-import type { Outbox } from './outbox.ts'
-import { SecondChances } from './second-chance.ts'
 import type { Declaration } from './topology.ts'
 import type { MqClientWorld } from './world.ts'
 
-/** What a consumption is made of. */
-export interface ConsumptionSetup {
-  readonly queue: string
-  /** What must be there. */
+export interface ConsumptionSetup extends ProcessorSetup {
+  /** The queue, exchange and binding to declare before consuming. */
   readonly declaration: Declaration
-  /** Handlers that run at the same time. */
-  readonly concurrency: number
-  /** Messages that the broker gives before earlier ones are settled. */
+  /** Arguments that the application declares the queue with, if any. */
+  readonly queueArguments?: FieldTable
+  /** Maximum number of unacknowledged deliveries (`basic.qos`). */
   readonly prefetch: number
-  readonly retryDelaysMs: readonly number[]
-  /** Resolves when the message is done with; rejects if it is to be tried again. */
-  readonly handle: (delivery: Delivery) => Promise<unknown>
-  /** Told when there will be no other attempt. */
-  readonly gaveUp: (delivery: Delivery, error: unknown) => void
 }
 
-/** What became of messages since the start. */
-export interface ConsumptionCounters {
-  handled: number
-  /** Attempts that failed and are followed by another one. */
-  retried: number
-  dead: number
-}
-
-/** Pause after the broker refused a consumer that it had let in before, or a copy of a message; ms. */
-const TROUBLE_DELAY_MS = 1_000
-/** At least so many attempts are remembered after they ended: their acknowledgement may not have arrived. */
-const REMEMBERED_MIN = 5_000
-/** A handler works for its message, not for the call or transaction in which its connection happened to be made. */
+/** Delay before consuming again after the broker closed the channel or refused the consumer, in ms. */
+const RESUBSCRIBE_DELAY_MS = 1_000
+/** Time that `close` allows for copies and markers after the handlers have finished or were abandoned, in ms. */
+const SETTLE_TIMEOUT_MS = 2_000
+/** Number of held messages from which the consumer asks for no more. */
+const HELD_MAX = 1_000
+/** Default `x-delivery-limit` of quorum queues since RabbitMQ 4.0. */
+const DELIVERY_LIMIT_DEFAULT = 20
+/** Handlers run outside the async context (call, transaction) in which the connection happened to be opened. */
 const HANDLERS = new AsyncResource('FenbuHandlers')
 
-/** Takes messages out of a queue for as long as it is not closed, over however many connections. */
+/**
+ * The subscription to one queue. It consumes again after every reconnect, buffers prefetched deliveries and limits
+ * concurrency; `DeliveryProcessor` decides the fate of each delivery.
+ */
 export class Consumption implements Tenant {
-  readonly counters: ConsumptionCounters = { handled: 0, retried: 0, dead: 0 }
   readonly queue: string
-  readonly #setup: ConsumptionSetup
-  readonly #line: Line
-  readonly #outbox: Outbox
-  readonly #world: MqClientWorld
-  readonly #chances: SecondChances
-  /** Given by the broker and not begun. */
-  #ready: Delivery[] = []
-  #running = 0
-  /** Attempts under way, so that one whose connection broke is not begun again beside itself. */
-  readonly #underWay = new Map<string, Promise<void>>()
-  /** The last attempts that came to an end, whatever end: nobody has to make them again. */
-  #ended = new Set<string>()
-  /** Those before them. */
-  #endedBefore: ReadonlySet<string> = this.#ended
-  #channel: Channel | undefined
-  /** Aborts what belongs to the present connection. */
-  #connected = new AbortController()
-  #problem: FenbuError | undefined
-  /** Until the next attempt to consume on the connection that is there. */
-  #pause: Timer | undefined
-  #isClosing = false
-  #idle: (() => void) | undefined
-  #started!: (error?: unknown) => void
   /** Settles with the first attempt to consume. */
   readonly started: Promise<void>
+  readonly #setup: ConsumptionSetup
+  readonly #line: Line
+  readonly #world: MqClientWorld
+  readonly #processor: DeliveryProcessor
+  /** Prefetched deliveries that wait for a free slot. */
+  #ready: Delivery[] = []
+  #running = 0
+  #requeueing = 0
+  #channel: Channel | undefined
+  #tag = 'fenbu'
+  #renewals = 0
+  /** Aborts the handlers of the current channel. */
+  #handlers = new AbortController()
+  #problem: FenbuError | undefined
+  #resubscribeTimer: Timer | undefined
+  #closing: Promise<void> | undefined
+  #idle: (() => void) | undefined
+  #started!: (error?: unknown) => void
 
-  constructor(setup: ConsumptionSetup, line: Line, outbox: Outbox, world: MqClientWorld) {
+  constructor(setup: ConsumptionSetup, dependencies: ConsumerDependencies) {
     this.queue = setup.queue
     this.#setup = setup
-    this.#line = line
-    this.#outbox = outbox
-    this.#world = world
-    this.#chances = new SecondChances(setup.queue, setup.retryDelaysMs)
+    this.#line = dependencies.line
+    this.#world = dependencies.world
+    this.#processor = new DeliveryProcessor(setup, dependencies, () => this.#renewCredit())
     this.started = new Promise((resolve, reject) => {
       this.#started = (error) => (error === undefined ? resolve() : reject(error))
     })
     this.started.catch(() => undefined)
   }
 
+  get counters(): ConsumptionCounters {
+    return this.#processor.counters
+  }
+
   get running(): number {
     return this.#running
   }
 
-  /** Why no messages come; undefined while they may. */
+  /** The reason why messages are not received or not settled; undefined if there is none. */
   get problem(): string | undefined {
-    return this.#problem?.message ?? (this.#channel?.isOpen ? undefined : 'not connected')
+    if (this.#problem) return this.#problem.message
+    if (this.#channel?.isOpen) return this.#processor.problem
+    return this.#line.problem ? `not connected: ${this.#line.problem}` : 'not connected'
   }
 
-  /** Handlers under way finish and are acknowledged; after `timeoutMs` they are told to stop. Closing twice is fine. */
-  async close(timeoutMs: number): Promise<void> {
-    this.#isClosing = true
-    this.#line.leave(this)
-    this.#pause?.cancel()
-    this.#started(closedError())
-    const channel = this.#channel
-    // No more come; what waits here goes to others at once.
-    if (channel?.isOpen) await channel.call('basic.cancel', { consumerTag: TAG }).catch(() => undefined)
-    for (const delivery of this.#ready.splice(0)) delivery.giveBack()
-    if (this.#running > 0) await this.#drain(timeoutMs)
-    await channel?.close()
+  /** Starts no more handlers and waits for the running ones; after `timeoutMs` their signal aborts. Idempotent. */
+  close(timeoutMs: number): Promise<void> {
+    this.#closing ??= this.#close(timeoutMs)
+    return this.#closing
   }
-
-  // What the line says.
 
   opened(link: BrokerLink): void {
-    this.#settleIn(link).then(
+    this.#subscribe(link).then(
       () => this.#started(),
-      (error: FenbuError) => this.#turnedAway(link, error),
+      (error: FenbuError) => this.#resubscribeLater(link, error),
     )
   }
 
@@ -122,157 +108,140 @@ export class Consumption implements Tenant {
     this.#started(reason)
   }
 
-  async #settleIn(link: BrokerLink): Promise<void> {
-    // Its queue may have been deleted since it was last declared.
+  async #close(timeoutMs: number): Promise<void> {
+    this.#processor.stop()
+    this.#line.leave(this)
+    this.#resubscribeTimer?.cancel()
+    this.#started(closedError())
+    const channel = this.#channel
+    // Cancel first, or the broker would deliver the requeued messages here again.
+    if (channel?.isOpen) await channel.call('basic.cancel', { consumerTag: this.#tag }).catch(() => undefined)
+    for (const delivery of this.#ready.splice(0)) delivery.giveBack()
+    await this.#drain(timeoutMs)
+    this.#processor.abandonAll()
+    if (this.#running > 0) this.#handlers.abort(closedError())
+    await this.#drain(SETTLE_TIMEOUT_MS)
+    await channel?.close()
+  }
+
+  async #subscribe(link: BrokerLink): Promise<void> {
+    // The queue may have been deleted since it was last declared.
     link.topology.forget(this.#setup.declaration)
     await link.topology.declare(this.#setup.declaration)
-    const connected = new AbortController()
+    const [handlers, closed] = [new AbortController(), new AbortController()]
+    // Every delivery of the channel may listen.
+    setMaxListeners(0, handlers.signal, closed.signal)
     const channel: Channel = await link.channel({
-      message: (message) => this.#arrived(new Delivery(message, channel, connected.signal)),
+      message: (message) => this.#received(new Delivery(message, source, this.#world.clock.monotonicMs())),
       cancelled: () => {
-        // Its queue was deleted, or moved to another server.
+        // The queue was deleted or moved to another node.
         link.topology.forget(this.#setup.declaration)
         void channel.close()
       },
       closed: (reason) => {
-        connected.abort(mqClientError('MQ_CONNECTION_LOST', `${this.queue}: the message is given to others`))
+        this.#processor.channelClosed(handlers.signal, reason)
+        const what = `${this.queue}: the channel closed, and the broker redelivers the message: ${reason.message}`
+        for (const one of [handlers, closed]) one.abort(mqClientError('MQ_CONNECTION_LOST', what))
         this.#ready = this.#ready.filter((delivery) => delivery.isOurs)
-        this.#turnedAway(link, reason)
+        this.#resubscribeLater(link, reason)
       },
     })
+    const source: DeliverySource = { channel, signal: handlers.signal, channelClosed: closed.signal }
     this.#channel = channel
-    this.#connected = connected
+    this.#handlers = handlers
     await channel.call('basic.qos', { prefetchCount: this.#setup.prefetch })
-    await channel.call('basic.consume', { queue: this.queue, consumerTag: TAG })
+    await channel.call('basic.consume', { queue: this.queue, consumerTag: this.#tag })
     this.#problem = undefined
-    if (this.#isClosing) await channel.close()
+    if (this.#closing) await channel.close()
   }
 
-  /** The connection is there, and the broker does not let it consume (any more). */
-  #turnedAway(link: BrokerLink, reason: FenbuError): void {
-    if (link.isOver || this.#isClosing) return
+  /** The connection is open, but the broker closed the channel or refused the consumer. */
+  #resubscribeLater(link: BrokerLink, reason: FenbuError): void {
+    if (link.isOver || this.#closing) return
     this.#problem = reason
     this.#started(reason)
-    this.#pause ??= this.#world.timers.after(TROUBLE_DELAY_MS, () => {
-      this.#pause = undefined
-      if (!link.isOver && !this.#isClosing) this.opened(link)
+    this.#resubscribeTimer ??= this.#world.timers.after(RESUBSCRIBE_DELAY_MS, () => {
+      this.#resubscribeTimer = undefined
+      if (!link.isOver && !this.#closing) this.opened(link)
     })
   }
 
-  // Messages.
+  /**
+   * Held messages count against the prefetch limit. When they fill it, a new consumer on the same channel gets a new
+   * allowance, while the held messages stay unacknowledged.
+   */
+  #renewCredit(): void {
+    const channel = this.#channel
+    const { held } = this.#processor
+    const blocking = held.filter((one) => one.isOurs && one.message.method.fields.consumerTag === this.#tag)
+    if (this.#closing || blocking.length < this.#setup.prefetch || held.length >= HELD_MAX) return
+    // A failure closes the channel, which is handled there.
+    channel?.call('basic.cancel', { consumerTag: this.#tag }).catch(() => undefined)
+    this.#tag = `fenbu-${++this.#renewals}`
+    channel?.call('basic.consume', { queue: this.queue, consumerTag: this.#tag }).catch(() => undefined)
+  }
 
-  #arrived(delivery: Delivery): void {
-    if (this.#isClosing) {
-      delivery.giveBack()
-      return
-    }
-    const { prefetch } = this.#setup
+  #received(delivery: Delivery): void {
+    const { prefetch, queueArguments } = this.#setup
     if (this.#ready.length >= prefetch)
       throw mqError(
         'MQ_UNEXPECTED_FRAME',
-        `queue "${this.queue}": more messages than the ${prefetch} asked for`,
+        `queue "${this.queue}": the broker delivered more messages than the prefetch limit of ${prefetch}`,
       )
-    this.#ready.push(delivery)
-    this.#next()
+    if (!this.#closing && isNearDeliveryLimit(delivery, queueArguments)) void this.#requeue(delivery)
+    else this.#enqueue(delivery)
   }
 
-  #next(): void {
-    while (this.#running < this.#setup.concurrency) {
+  /** Replaces the message with a fresh copy before the broker's delivery limit drops it. */
+  async #requeue(delivery: Delivery): Promise<void> {
+    this.#requeueing++
+    if (!(await this.#processor.requeue(delivery)) && delivery.isOurs) this.#enqueue(delivery)
+    this.#requeueing--
+    this.#idle?.()
+  }
+
+  #enqueue(delivery: Delivery): void {
+    if (this.#closing) delivery.giveBack()
+    else {
+      this.#ready.push(delivery)
+      this.#dispatch()
+    }
+  }
+
+  #dispatch(): void {
+    while (!this.#closing && this.#running < this.#setup.concurrency) {
       const delivery = this.#ready.shift()
       if (delivery === undefined) return
       this.#running++
-      void HANDLERS.runInAsyncScope(this.#take, this, delivery).finally(() => {
+      void HANDLERS.runInAsyncScope(this.#processor.process, this.#processor, delivery).finally(() => {
         this.#running--
-        if (this.#running === 0) this.#idle?.()
-        this.#next()
+        this.#idle?.()
+        this.#dispatch()
       })
     }
   }
 
-  async #take(delivery: Delivery): Promise<void> {
-    const { attemptId } = delivery
-    if (attemptId === undefined) return await this.#handle(delivery)
-    if (delivery.mayBeRepeated) {
-      await this.#underWay.get(attemptId)
-      if (this.#ended.has(attemptId) || this.#endedBefore.has(attemptId)) {
-        delivery.accept()
-        return
+  /** Resolves when no delivery is being processed, or after `timeoutMs`. */
+  #drain(timeoutMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = this.#world.timers.after(timeoutMs, resolve)
+      this.#idle = () => {
+        if (this.#running + this.#requeueing > 0) return
+        timer.cancel()
+        resolve()
       }
-    }
-    const work = this.#handle(delivery)
-    this.#underWay.set(attemptId, work)
-    await work
-    if (this.#underWay.get(attemptId) === work) this.#underWay.delete(attemptId)
-  }
-
-  /** Never rejects. */
-  async #handle(delivery: Delivery): Promise<void> {
-    try {
-      await this.#setup.handle(delivery)
-    } catch (error) {
-      await this.#failed(delivery, error)
-      return
-    }
-    this.counters.handled++
-    this.#end(delivery)
-  }
-
-  #end(delivery: Delivery): void {
-    delivery.accept()
-    if (delivery.attemptId === undefined) return
-    this.#ended.add(delivery.attemptId)
-    if (this.#ended.size < REMEMBERED_MIN) return
-    this.#endedBefore = this.#ended
-    this.#ended = new Set()
-  }
-
-  /** A message that is not ours any more is another's attempt. */
-  async #failed(delivery: Delivery, error: unknown): Promise<void> {
-    if (!delivery.isOurs) return
-    const { destination, properties, isLast } = this.#chances.after(delivery, error)
-    try {
-      const { body } = delivery.message
-      await this.#outbox.send({
-        destination,
-        properties,
-        body,
-        timeoutMs: COPY_TIMEOUT_MS,
-        signal: delivery.signal,
-      })
-    } catch (trouble) {
-      await this.#postpone(delivery, trouble)
-      return
-    }
-    if (isLast) {
-      this.counters.dead++
-      this.#setup.gaveUp(delivery, error)
-    } else this.counters.retried++
-    this.#problem = undefined
-    this.#end(delivery)
-  }
-
-  /** No copy can be made: the message stays where it is, and comes again, but not at once. */
-  async #postpone(delivery: Delivery, trouble: unknown): Promise<void> {
-    if (!delivery.isOurs) return
-    this.#problem = isFenbuError(trouble) ? trouble : mqClientError('MQ_NOT_TAKEN', shownError(trouble))
-    await new Promise<void>((resolve) => this.#world.timers.after(TROUBLE_DELAY_MS, resolve))
-    delivery.giveBack()
-  }
-
-  async #drain(timeoutMs: number): Promise<void> {
-    const isIdle = new Promise<void>((resolve) => {
-      this.#idle = resolve
+      this.#idle()
     })
-    const isOver = closedError()
-    const timer = this.#world.timers.after(timeoutMs, () => {
-      this.#connected.abort(isOver)
-      this.#idle!()
-    })
-    await isIdle
-    timer.cancel()
   }
 }
 
-/** One consumer on each channel. */
-const TAG = 'fenbu'
-const COPY_TIMEOUT_MS = 30_000
+/** True if the message has used half of its queue's delivery limit; the other half allows for failed republishing. */
+function isNearDeliveryLimit({ message }: Delivery, queueArguments: FieldTable | undefined): boolean {
+  if (!message.method.fields.redelivered || message.undecodable) return false
+  const declared = queueArguments?.get('x-delivery-limit')
+  const count = message.properties.headers?.get('x-delivery-count')
+  if (typeof declared !== 'number') return typeof count === 'number' && count >= DELIVERY_LIMIT_DEFAULT / 2
+  // A negative limit is none; with a dead-letter exchange the application has told the broker where the message goes.
+  if (declared < 0 || queueArguments?.has('x-dead-letter-exchange')) return false
+  return typeof count !== 'number' || count >= Math.floor(declared / 2)
+}

@@ -20,6 +20,8 @@ export interface ReceivedMessage<Name extends ContentMethod = ContentMethod> {
   readonly method: Method<Name>
   readonly properties: MessageProperties
   readonly body: Uint8Array
+  /** Present if the properties could not be decoded, such as text that is not UTF-8; `properties` is then empty. */
+  readonly undecodable?: { readonly bytes: Uint8Array; readonly error: unknown }
 }
 
 const BASIC_CLASS = 60
@@ -67,6 +69,7 @@ export function writeBody(
 export class IncomingContent {
   readonly #method: ReceivedMessage['method']
   #properties: MessageProperties | undefined
+  #undecodable: ReceivedMessage['undecodable']
   #pieces: Uint8Array[] = []
   #missing = 0
 
@@ -81,7 +84,8 @@ export class IncomingContent {
     else if (type === FRAME_TYPE.BODY && this.#properties !== undefined) this.#piece(bytes, from, to)
     else throw mqError('MQ_UNEXPECTED_FRAME', `a frame of type ${type} in the middle of a message`)
     if (this.#missing > 0) return undefined
-    return { method: this.#method, properties: this.#properties!, body: joined(this.#pieces) }
+    const message = { method: this.#method, properties: this.#properties!, body: joined(this.#pieces) }
+    return this.#undecodable ? { ...message, undecodable: this.#undecodable } : message
   }
 
   #header(bytes: Uint8Array, from: number, to: number): void {
@@ -90,7 +94,13 @@ export class IncomingContent {
     this.#missing = reader.counter()
     if (this.#missing > BODY_BYTES_MAX)
       throw mqError('MQ_CONTENT_TOO_LARGE', `a message of ${this.#missing} bytes; at most ${BODY_BYTES_MAX}`)
-    this.#properties = readProperties(bytes, reader.offset, to)
+    try {
+      this.#properties = readProperties(bytes, reader.offset, to)
+    } catch (error) {
+      // The publisher chose these bytes. Dropping the connection would only bring the same message again.
+      this.#properties = {}
+      this.#undecodable = { bytes: Uint8Array.from(bytes.subarray(reader.offset, to)), error }
+    }
   }
 
   #piece(bytes: Uint8Array, from: number, to: number): void {

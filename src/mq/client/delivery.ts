@@ -27,18 +27,32 @@ export interface MessageContext {
   readonly headers: Readonly<Record<string, FieldValue>>
 }
 
+/** The channel that a delivery arrived on. */
+export interface DeliverySource {
+  readonly channel: Channel
+  /** The handlers' signal. */
+  readonly signal: AbortSignal
+  /** Aborts only when the channel closes, and so outlasts `signal` during a shutdown. */
+  readonly channelClosed: AbortSignal
+}
+
 /** A message that the broker gave to this client, until it is settled. */
 export class Delivery implements MessageContext {
   readonly message: ReceivedMessage<'basic.deliver'>
   readonly signal: AbortSignal
   /** The same for every copy of this attempt; undefined where the sender gave no message id. */
   readonly attemptId: string | undefined
+  readonly channelClosed: AbortSignal
+  /** Monotonic time of arrival. */
+  readonly receivedMs: number
   readonly #channel: Channel
 
-  constructor(message: ReceivedMessage<'basic.deliver'>, channel: Channel, signal: AbortSignal) {
+  constructor(message: ReceivedMessage<'basic.deliver'>, source: DeliverySource, receivedMs: number) {
     this.message = message
-    this.#channel = channel
-    this.signal = signal
+    this.#channel = source.channel
+    this.signal = source.signal
+    this.channelClosed = source.channelClosed
+    this.receivedMs = receivedMs
     // Not by the id alone: senders give one id to several messages, such as all events of an order.
     const { messageId, attempt, routingKey, type } = this
     this.attemptId =
@@ -58,8 +72,22 @@ export class Delivery implements MessageContext {
 
   /** This very attempt may have come before. */
   get mayBeRepeated(): boolean {
-    const { properties, method } = this.message
-    return method.fields.redelivered || properties.headers?.get(HEADER.RESENT) === true
+    return this.wasDelivered || this.#hasFlag(HEADER.RESENT)
+  }
+
+  /** True if a consumer may have received this attempt before without settling it. */
+  get wasDelivered(): boolean {
+    return this.message.method.fields.redelivered || this.#hasFlag(HEADER.REQUEUED)
+  }
+
+  /** True if the previous attempt crashed its consumer. */
+  get hasCrashed(): boolean {
+    return this.#hasFlag(HEADER.CRASHED)
+  }
+
+  /** True if a consumer, and not the original sender, published this message. */
+  get isCopy(): boolean {
+    return this.attempt > 1 || this.#hasFlag(HEADER.REQUEUED)
   }
 
   get attempt(): number {
@@ -101,6 +129,10 @@ export class Delivery implements MessageContext {
   /** Somebody else is to handle it, or this client again. */
   giveBack(): void {
     if (this.isOurs) this.#channel.send('basic.nack', { deliveryTag: this.#tag, requeue: true })
+  }
+
+  #hasFlag(header: string): boolean {
+    return this.message.properties.headers?.get(header) === true
   }
 
   get #tag(): number {

@@ -9,6 +9,9 @@ export type MqClientErrorCode =
   | 'MQ_TOO_MUCH_WAITING'
   | 'MQ_BODY_INVALID'
   | 'MQ_MESSAGE_REFUSED'
+  | 'MQ_MESSAGE_EXPIRED'
+  | 'MQ_CONSUMER_CRASHED'
+  | 'MQ_CONSUMER_TIMEOUT'
   | 'MQ_REPLY_TIMEOUT'
   | 'MQ_REQUEST_FAILED'
 
@@ -56,6 +59,22 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
     meaning:
       'A consumer cannot use a message, and trying again would not help. It is in the queue of dead letters.',
     remedy: 'Look at it there; its headers say why. Correct what sent it.',
+  },
+  MQ_MESSAGE_EXPIRED: {
+    outcome: 'not-executed',
+    meaning: 'A message expired while it waited for its next attempt, and was dead-lettered.',
+    remedy: 'Raise `expiresMs`, shorten `retryDelaysMs`, or add consumers.',
+  },
+  MQ_CONSUMER_CRASHED: {
+    outcome: 'unknown',
+    meaning:
+      'A consumer crashed or lost its connection while it handled only this message. This counts as a failed attempt.',
+    remedy: 'Find out why the message ends the process, for example by exhausting its memory.',
+  },
+  MQ_CONSUMER_TIMEOUT: {
+    outcome: 'unknown',
+    meaning: "A handler ran for longer than the broker's consumer timeout. This counts as a failed attempt.",
+    remedy: "Split the work into shorter messages, or raise the timeout (RabbitMQ's `consumer_timeout`).",
   },
   MQ_REPLY_TIMEOUT: {
     outcome: 'unknown',

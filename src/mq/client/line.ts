@@ -155,11 +155,19 @@ export class Line {
     const attempt = new AbortController()
     this.#attempt = attempt
     const { tls, maxUnsentBytes } = this.#setup
+    const { connectTimeoutMs, tls: urlTls } = this.#setup.url.parameters
     const options = {
       signal: attempt.signal,
       ...(tls && { tls }),
+      ...(urlTls && { verification: urlTls.verification }),
+      ...(connectTimeoutMs !== undefined && { connectTimeoutMs }),
       // A broker that takes nothing for now is not dead: heartbeats tell. What it sends is read meanwhile.
-      connection: { maxUnsentBytes, pauseReadingBytes: maxUnsentBytes, unsentTimeoutMs: 0 },
+      connection: {
+        maxUnsentBytes,
+        pauseReadingBytes: maxUnsentBytes,
+        unsentTimeoutMs: 0,
+        ...(connectTimeoutMs !== undefined && { handshakeTimeoutMs: connectTimeoutMs }),
+      },
     }
     dial(this.#hosts.next(), protocol, options, this.#world).then(
       (connection) => {

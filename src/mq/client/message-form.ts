@@ -2,6 +2,7 @@ import { type SchemaIssue, shownError } from '../../base/index.ts'
 import type { MessageProperties } from '../core/index.ts'
 import type { Delivery } from './delivery.ts'
 import { type MqClientErrorCode, mqClientError } from './errors.ts'
+import { HEADER, withHeaders } from './message-headers.ts'
 import { chosenProperties, type ResolvedMessageOptions, type SendOptions } from './message-options.ts'
 
 /** What this client writes on every message. */
@@ -52,10 +53,12 @@ export class MessageForm {
   /** Those of one more message. Throws `OPTION_…`. */
   properties(options: SendOptions, more?: MessageProperties): MessageProperties {
     const messageId = options.messageId ?? this.#stamp.nextMessageId()
-    const properties = { ...this.#common, messageId, timestamp: Math.floor(this.#stamp.wallMs() / 1_000) }
-    return options === NO_OPTIONS
-      ? properties
-      : { ...properties, ...chosenProperties(this.#where, options), ...more }
+    const nowMs = Math.floor(this.#stamp.wallMs())
+    const properties = { ...this.#common, messageId, timestamp: Math.floor(nowMs / 1_000) }
+    if (options === NO_OPTIONS) return properties
+    const all = { ...properties, ...chosenProperties(this.#where, options), ...more }
+    const { expiresMs } = options
+    return expiresMs === undefined ? all : withHeaders(all, [[HEADER.EXPIRES_AT, nowMs + expiresMs]])
   }
 
   /** Nothing is written as nothing. Throws `MQ_BODY_INVALID`. */

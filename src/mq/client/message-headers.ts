@@ -13,6 +13,14 @@ export const HEADER = {
   QUEUE: 'fenbu-queue',
   /** Of a dead letter and of a reply that is a failure: what the handler failed with. */
   ERROR: 'fenbu-error',
+  /** The message was republished to the tail of its queue to reset the broker's delivery count. */
+  REQUEUED: 'fenbu-requeued',
+  /** The previous attempt crashed its consumer, so this one runs isolated. */
+  CRASHED: 'fenbu-crashed',
+  /** Expiry in ms since 1970. AMQP's `expiration` is relative, and the broker removes it when it dead-letters a retry. */
+  EXPIRES_AT: 'fenbu-expires-at',
+  /** On a dead letter whose properties could not be decoded: their original bytes. */
+  PROPERTIES: 'fenbu-properties',
 } as const
 
 /** Characters of an error that a message carries: all its headers have to fit into one frame. */

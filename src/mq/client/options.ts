@@ -1,5 +1,6 @@
 import { checkKnownOptions, invalidOption, stringOption, wholeNumberOption } from '../../base/index.ts'
 import { checkClientTls, type TlsOptions } from '../../host/index.ts'
+import { loadUrlTls, type UrlParameters } from './url-parameters.ts'
 
 export interface MqClientOptions {
   /** Name of the application: stamped on its messages, and shown by the tools of the broker. */
@@ -22,7 +23,7 @@ export interface MqClientOptions {
   readonly drainTimeoutMs?: number
   /**
    * After twice this time without a sign of life the broker counts as dead, s; the broker may want it shorter. Default
-   * 10; 0 never. Too small takes a busy broker for a dead one.
+   * 10; 0 accepts the broker's value. Too small takes a busy broker for a dead one.
    */
   readonly heartbeatSeconds?: number
   /** Longest pause between two attempts to connect, ms. Default 2 000. */
@@ -56,15 +57,24 @@ export const DURATION_MS_MAX: number = 2 ** 31 - 1
 /** Of a short string. */
 const NAME_BYTES_MAX = 255
 
-export function resolveMqClientOptions(options: MqClientOptions = {}): ResolvedMqClientOptions {
-  const d = MQ_CLIENT_DEFAULTS
+/** An option takes precedence over the URL parameter for the same setting. */
+export function resolveMqClientOptions(
+  options: MqClientOptions,
+  url: UrlParameters,
+): ResolvedMqClientOptions {
+  const d = {
+    ...MQ_CLIENT_DEFAULTS,
+    heartbeatSeconds: url.heartbeatSeconds ?? MQ_CLIENT_DEFAULTS.heartbeatSeconds,
+  }
   checkKnownOptions(WHERE, options, Object.keys(d))
   const number = (name: Exclude<keyof MqClientOptions, 'name' | 'tls'>, min: number, max?: number): number =>
     wholeNumberOption(WHERE, name, options[name], d[name], min, max)
   if (options.tls !== undefined) checkClientTls(options.tls)
+  const tls = url.tls ? { ...loadUrlTls(url.tls), ...options.tls } : options.tls
+  if (url.tls) checkClientTls(tls!)
   return {
     name: options.name === undefined ? undefined : shortText('name', options.name),
-    tls: options.tls,
+    tls,
     sendTimeoutMs: number('sendTimeoutMs', 1, DURATION_MS_MAX),
     maxUnconfirmedBytes: number('maxUnconfirmedBytes', 1),
     maxWaitingBytes: number('maxWaitingBytes', 1),

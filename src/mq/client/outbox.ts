@@ -65,6 +65,11 @@ export class Outbox implements Tenant {
     return this.#messages
   }
 
+  /** True while the broker has blocked publishers (`connection.blocked`). */
+  get isBlocked(): boolean {
+    return this.#line.state === 'blocked'
+  }
+
   get waitingBytes(): number {
     return this.#bytes
   }

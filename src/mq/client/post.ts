@@ -1,7 +1,8 @@
 import { checkOptions, shownError, wholeNumberOption } from '../../base/index.ts'
-import type { MessageProperties } from '../core/index.ts'
+import type { FieldTable, MessageProperties } from '../core/index.ts'
 import { Consumption } from './consumption.ts'
 import type { Delivery, MessageContext } from './delivery.ts'
+import { IsolationMutex } from './isolation.ts'
 import { closedError, Line, type LineSetup } from './line.ts'
 import { type MessageForm, NO_OPTIONS, type Stamp } from './message-form.ts'
 import {
@@ -33,6 +34,7 @@ export interface Consumer {
 export interface ConsumerSetup {
   readonly queue: string
   readonly declaration: Declaration
+  readonly queueArguments?: FieldTable
   readonly handle: (delivery: Delivery) => Promise<unknown>
   /** Told before the application when there will be no other attempt. */
   readonly gaveUp?: (delivery: Delivery, error: unknown) => void
@@ -59,7 +61,10 @@ export class Post {
   readonly #options: ResolvedMqClientOptions
   readonly #spans: MessageSpans | undefined = messageSpans()
   readonly #last = new Set<Consumption>()
+  readonly #isolation = new IsolationMutex()
+  #stopping: Promise<void> | undefined
   #closing: Promise<void> | undefined
+  #takesReplies = true
 
   constructor(url: MqUrl, options: ResolvedMqClientOptions, world: MqClientWorld) {
     this.#options = options
@@ -77,10 +82,6 @@ export class Post {
       nextMessageId: () => `${this.id}-${++messages}`,
       wallMs: () => world.clock.wallMs(),
     }
-  }
-
-  get isClosed(): boolean {
-    return this.#closing !== undefined
   }
 
   /** Rejects as `Outbox.send`, and with `MQ_BODY_INVALID` and `OPTION_…`. */
@@ -113,7 +114,8 @@ export class Post {
     const resolved = resolveConsumeOptions(where, options)
     const { signal } = options
     signal?.throwIfAborted()
-    if (this.isClosed) throw closedError()
+    // A handler that is still running may make the client's first request.
+    if (setup.closesLast ? !this.#takesReplies : this.#stopping) throw closedError()
     const consumption = this.#consumption(setup, resolved, options.onDead ?? warnOfDead(setup.queue))
     const onAbort = (): void => consumption.refused(signal?.reason)
     const late = (): void => consumption.refused(this.consuming.unreachable(timeoutMs))
@@ -131,6 +133,14 @@ export class Post {
     }
     const close = (): Promise<void> => this.#end(consumption)
     return { queue: setup.queue, close, [Symbol.asyncDispose]: close }
+  }
+
+  /** Closes the application's consumers. Publishing and replies to requests keep working. */
+  stopConsuming(): Promise<void> {
+    this.#stopping ??= this.#endAll(
+      [...this.consumptions].filter((consumption) => !this.#last.has(consumption)),
+    )
+    return this.#stopping
   }
 
   /** From the outside in: no more messages come, handlers finish and may still send, what was sent becomes safe. */
@@ -152,8 +162,19 @@ export class Post {
         process.emitWarning(`onDead failed: ${shownError(failure)}`, { type: 'FenbuDeadLetter' })
       }
     }
-    const all = { ...setup, ...options, gaveUp, handle: this.#recorded(setup) }
-    const consumption = new Consumption(all, this.consuming, this.outbox, this.world)
+    const all = {
+      ...setup,
+      ...options,
+      gaveUp,
+      handle: this.#recorded(setup),
+      countsCrashes: !setup.closesLast,
+    }
+    const consumption = new Consumption(all, {
+      line: this.consuming,
+      outbox: this.outbox,
+      isolation: this.#isolation,
+      world: this.world,
+    })
     this.consumptions.add(consumption)
     if (setup.closesLast) this.#last.add(consumption)
     this.consuming.join(consumption)
@@ -173,11 +194,14 @@ export class Post {
     this.#last.delete(consumption)
   }
 
+  async #endAll(consumptions: Iterable<Consumption>): Promise<void> {
+    await Promise.all([...consumptions].map((consumption) => this.#end(consumption)))
+  }
+
   async #close(): Promise<void> {
-    const endAll = (consumptions: Iterable<Consumption>): Promise<unknown> =>
-      Promise.all([...consumptions].map((consumption) => this.#end(consumption)))
-    await endAll([...this.consumptions].filter((consumption) => !this.#last.has(consumption)))
-    await endAll(this.#last)
+    await this.stopConsuming()
+    this.#takesReplies = false
+    await this.#endAll(this.#last)
     await this.outbox.close(this.#options.drainTimeoutMs)
     await Promise.all([this.publishing, this.consuming, this.raw].map((line) => line.close()))
   }
@@ -186,9 +210,19 @@ export class Post {
 function lineSetup(url: MqUrl, options: ResolvedMqClientOptions): LineSetup {
   const { name, tls, heartbeatSeconds, reconnectDelayMsMax, maxUnconfirmedBytes, maxWaitingBytes } = options
   const { user, password, isSecure } = url
+  const { mechanisms, channelMax = 0, frameMax = 0 } = url.parameters
   return {
     url,
-    introduction: { name, user, password, hasCertificate: tls?.cert !== undefined, heartbeatSeconds },
+    introduction: {
+      name,
+      user,
+      password,
+      hasCertificate: tls?.cert !== undefined,
+      mechanisms,
+      heartbeatSeconds,
+      channelMax,
+      frameMax,
+    },
     tls: isSecure ? (tls ?? {}) : tls,
     reconnectDelayMsMax,
     // One message may be larger than the window, and each has frames around it.
@@ -197,8 +231,8 @@ function lineSetup(url: MqUrl, options: ResolvedMqClientOptions): LineSetup {
 }
 
 function warnOfDead(queue: string): (error: unknown, message: MessageContext) => void {
-  return (error, { messageId = '(without id)', attempt }) =>
-    process.emitWarning(`message ${messageId} failed ${attempt} times and is in queue "${queue}.dead"`, {
+  return (error, { messageId = '(without id)' }) =>
+    process.emitWarning(`message ${messageId} failed and was moved to queue "${queue}.dead"`, {
       type: 'FenbuDeadLetter',
       detail: shownError(error),
     })

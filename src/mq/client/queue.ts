@@ -1,5 +1,5 @@
 import { booleanOption, checkFunction, checkKnownOptions, checkRecord } from '../../base/index.ts'
-import type { FieldValue } from '../core/index.ts'
+import type { FieldTable, FieldValue } from '../core/index.ts'
 import type { MessageContext } from './delivery.ts'
 import { MessageForm } from './message-form.ts'
 import {
@@ -61,6 +61,7 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
   readonly #requests: Requests
   readonly #form: MessageForm
   readonly #destination: Destination
+  readonly #arguments: FieldTable
 
   constructor(post: Post, requests: Requests, name: string, options: QueueOptions<Body>) {
     const where = `queue ${JSON.stringify(name)}`
@@ -73,6 +74,7 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
     const { arguments: own = {} } = options
     checkRecord(where, 'arguments', own, "an object such as { 'x-max-length': 1000 }")
     const args = new Map(Object.entries(own))
+    this.#arguments = args
     const existing: Step = { name: 'queue.declare', fields: { queue: name, passive: true } }
     this.#destination = {
       name: where,
@@ -97,6 +99,7 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
       {
         queue: this.name,
         declaration: this.#destination,
+        queueArguments: this.#arguments,
         handle: async (delivery) => {
           const value = await handler((await this.#form.read(delivery)) as Body, delivery)
           await reply(this.#post, this.#form, delivery, { value })

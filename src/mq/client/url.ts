@@ -1,5 +1,6 @@
 import { FENBU_PORT_DEFAULT, invalidOption, withoutCredentials } from '../../base/index.ts'
 import { type Address, formatAddress, parseAddress } from '../../host/index.ts'
+import { parseUrlParameters, type UrlParameters } from './url-parameters.ts'
 
 /** Where `amqps://user:password@h1:5671,h2/vhost` points, and as whom. */
 export interface MqUrl {
@@ -9,11 +10,12 @@ export interface MqUrl {
   readonly user: string | undefined
   readonly password: string
   readonly isSecure: boolean
+  readonly parameters: UrlParameters
   /** Complete, and without user and password. */
   readonly shown: string
 }
 
-const FORM = /^(amqps?|fenbu):\/\/(?:([^/?#@:]*)(?::([^/?#@]*))?@)?([^/?#@]+)(?:\/([^?#]*))?$/i
+const FORM = /^(amqps?|fenbu):\/\/(?:([^/?#@:]*)(?::([^/?#@]*))?@)?([^/?#@]+)(?:\/([^?#]*))?(?:\?([^#@]*))?$/i
 const ALLOWED = 'amqp://user:password@host:port,host:port/virtual-host, amqps://… or fenbu://host:port'
 
 /** The port of a host that names none, by the scheme of the URL. */
@@ -41,6 +43,7 @@ export function parseMqUrl(url: string): MqUrl {
     user: match[2] === undefined ? undefined : decoded(match[2]),
     password: decoded(match[3] ?? ''),
     isSecure: scheme === 'amqps',
+    parameters: parseUrlParameters(queryPairs(match[6] ?? '')),
     shown: `${scheme}://${hosts.map(formatAddress).join(',')}${path === '' ? '' : `/${path}`}`,
   }
 }
@@ -52,6 +55,15 @@ function addressOf(host: string, defaultPort: number | undefined, url: string): 
   } catch (error) {
     throw url.includes('@') ? invalidOption('mq', 'url', withoutCredentials(url), ALLOWED) : error
   }
+}
+
+/** Not `URLSearchParams`, which would turn a `+` in a path or password into a space. */
+function queryPairs(query: string): readonly (readonly [string, string])[] {
+  const pairs = query.split('&').filter((pair) => pair !== '')
+  return pairs.map((pair) => {
+    const [name = '', ...value] = pair.split('=')
+    return [decoded(name), decoded(value.join('='))]
+  })
 }
 
 function decoded(text: string): string {

@@ -16,7 +16,13 @@ export {
   resolveBrokerOptions,
 } from './options.ts'
 export type { Permissions, User, UserDefinition } from './users.ts'
-export { EMPTY_TABLE, type FieldTable, type FieldValue, type Timestamp } from './wire/field-table.ts'
+export {
+  EMPTY_TABLE,
+  type FieldTable,
+  type FieldValue,
+  type Timestamp,
+  writeTable,
+} from './wire/field-table.ts'
 export {
   channelOf,
   FRAME_BYTES_MAX,

@@ -50,6 +50,11 @@ export class Channels {
     }))
   }
 
+  /** True if the instance is up, or is this process's own server finishing the work in flight. */
+  acceptsCalls(instance: Instance): boolean {
+    return instance.state === 'up' || this.#world.options.server()?.acceptsOwnCalls?.(instance) === true
+  }
+
   /** To an instance. */
   to(instance: Instance): Channel {
     const address = formatAddress(instance)

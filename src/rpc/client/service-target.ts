@@ -185,7 +185,8 @@ export class ServiceTarget {
 
   #update(list: InstanceList): void {
     const fitting = list.instances.filter(
-      (one) => one.state === 'up' && one.group === this.group && this.range.includes(one.version),
+      (one) =>
+        this.#channels.acceptsCalls(one) && one.group === this.group && this.range.includes(one.version),
     )
     const previous = this.#instances
     this.#instances = new Map(fitting.map((one) => [one.id, this.#instance(one, previous.get(one.id))]))

@@ -48,6 +48,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
   readonly #clock: Clock
   readonly #limits: ResolvedServerLimits
   readonly #invoker: Invoker
+  readonly #state: ProviderState
   readonly #answers: Answers
   readonly #calls: ServerCalls<ConnectionCall>
   readonly #definitions: Definitions
@@ -73,6 +74,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     this.#line = line
     this.#clock = state.world.clock
     this.#limits = state.limits
+    this.#state = state
     this.#invoker = state.invoker
     this.#answers = new Answers(connection, line, state.invoker)
     this.#calls = new ServerCalls(state.limits.maxInFlight)
@@ -112,7 +114,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     const admission = this.#calls.admit(view.callId)
     try {
       if (admission !== 'accepted') throw this.#refusal(admission)
-      this.#invoker.admit()
+      this.#invoker.admit(this.#state.isExempt?.(this.#connection))
       this.#checkFlags(view.flags)
       const call = this.#readHead(bytes)
       this.#invoker.begin(call)

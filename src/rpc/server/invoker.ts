@@ -29,6 +29,7 @@ export class Invoker {
   #streams = 0
   #argumentBytes = 0
   #draining = false
+  #onIdle: (() => void) | undefined
 
   constructor(
     world: RpcWorld,
@@ -64,9 +65,17 @@ export class Invoker {
     this.#draining = true
   }
 
+  /** Resolves when no call is in flight. Supports one waiter. */
+  idle(): Promise<void> {
+    return new Promise((resolve) => {
+      if (this.#inFlight === 0) resolve()
+      else this.#onIdle = resolve
+    })
+  }
+
   /** What can be said before a call is looked at. Throws `RPC_DRAINING`, `RPC_OVERLOADED`. */
-  admit(): void {
-    if (this.#draining) throw rpcError('RPC_DRAINING', 'this server is about to stop')
+  admit(isExemptFromDrain = false): void {
+    if (this.#draining && !isExemptFromDrain) throw rpcError('RPC_DRAINING', 'this server is about to stop')
     const { maxInFlightTotal } = this.#limits
     if (this.#inFlight >= maxInFlightTotal)
       throw rpcError(
@@ -162,7 +171,7 @@ export class Invoker {
   /** What the call held is there for others. True if someone waits for its answer. */
   #free(call: ServerCall, nowMs: number): boolean {
     call.ended = true
-    this.#inFlight--
+    if (--this.#inFlight === 0) this.#onIdle?.()
     if (call.streaming) this.#streams--
     this.#argumentBytes -= call.argumentBytes
     this.#deadlines.remove(call)

@@ -1,4 +1,4 @@
-import type { MemoryBudget } from '../../host/index.ts'
+import type { Connection, MemoryBudget } from '../../host/index.ts'
 import type { ResolvedCompressionOptions } from '../compression-options.ts'
 import type { Hello, Metrics, ServiceTable } from '../core/index.ts'
 import type { LineLoad } from '../load.ts'
@@ -13,6 +13,7 @@ export interface ProviderConnection {
   /** What it holds now. */
   readonly load: LineLoad
   /** Its client is told to go elsewhere. */
+  readonly isExempt: boolean
   drain(): void
 }
 
@@ -40,4 +41,6 @@ export interface ProviderState {
   /** What this process measures; who governs calls adds its own. */
   readonly metrics: Metrics
   drainMs: number
+  /** Selects the connections that may still call during the first phase of a drain. */
+  isExempt: ((connection: Connection) => boolean) | undefined
 }

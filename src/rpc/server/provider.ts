@@ -96,6 +96,7 @@ export class Provider {
         outgoing: new MemoryBudget(options.limits.maxMessageBytesTotal),
       },
       drainMs: 0,
+      isExempt: undefined,
       life: options.life ?? LIFE_LIMITS,
       authenticate: options.authenticate,
       principalOf: options.principalOf ?? defaultPrincipal,
@@ -179,12 +180,21 @@ export class Provider {
     this.#serving.drain()
   }
 
-  /** Tells every client to go elsewhere; connections end when their calls have. New connections are told at once. */
-  drain(drainMs: number): void {
+  /**
+   * Tells every client to go elsewhere; connections end when their calls have. New connections are told at once.
+   * Connections that `isExempt` selects keep working until the next call of this method.
+   */
+  drain(drainMs: number, isExempt?: (connection: Connection) => boolean): void {
     this.announceDrain()
     this.#state.invoker.drain()
     this.#state.drainMs = drainMs
-    for (const connection of this.#state.connections) connection.drain()
+    this.#state.isExempt = isExempt
+    for (const connection of this.#state.connections) if (!connection.isExempt) connection.drain()
+  }
+
+  /** Resolves when no call is in flight. */
+  idle(): Promise<void> {
+    return this.#state.invoker.idle()
   }
 
   #connections(): Readonly<Record<string, number>> {

@@ -5,7 +5,7 @@ import {
   stringOption,
   wholeNumberOption,
 } from '../../base/index.ts'
-import { type Address, Listener, nodeTimers } from '../../host/index.ts'
+import { type Address, IN_PROCESS, Listener, nodeTimers } from '../../host/index.ts'
 import type { Instance, WaitOptions } from '../../registry/index.ts'
 import {
   type AnyServiceDefinition,
@@ -19,6 +19,7 @@ import { DELAY_MS_MAX } from '../delay.ts'
 import type { HttpDoor } from '../http/index.ts'
 import type { ConnectInProcess, LocalServer } from '../in-process.ts'
 import { rpcProtocol } from '../protocol.ts'
+import { nodeRpcWorld } from '../world.ts'
 import { Announcer } from './announcer.ts'
 import { listenerLimits } from './connection-limits.ts'
 import { type DefinedProvideOptions, shownService } from './defined-service.ts'
@@ -37,9 +38,18 @@ const PROVIDE_TIMEOUT_MS_DEFAULT = 10_000
 /** Time that the registry gets to tell consumers that this server drains, and later to forget it, ms. */
 const ANNOUNCE_MS_MAX = 1_000
 
+/** Minimum time for the last answers to be sent after `ownWork`, ms. */
+const LAST_ANSWERS_MS = 1_000
+
 export interface DrainOptions {
   /** Calls that take longer are cut off, ms. Default 10 000. */
   readonly timeoutMs?: number
+  /**
+   * Other work of this process that may call its own services, such as message handlers. Until it has settled and the
+   * calls in flight have ended, calls from this process are still accepted; other callers are refused from the start.
+   * `timeoutMs` does not limit the wait for it.
+   */
+  readonly ownWork?: Promise<unknown>
 }
 
 /** Listens for calls of the services that it provides. */
@@ -115,6 +125,7 @@ class ListeningServer implements RpcServer {
   /** Undefined without a registry. */
   readonly #announcer: Announcer | undefined
   #closing: Promise<void> | undefined
+  #awaitsOwnWork = false
 
   constructor(provider: Provider, listener: Listener, http: HttpDoor | undefined, options: RpcServerOptions) {
     this.#provider = provider
@@ -150,13 +161,14 @@ class ListeningServer implements RpcServer {
   }
 
   /** Who dials the address that this server is known by reaches it, or another that is known by the same. */
-  inProcess({ service, group, version, host, port }: Instance): ConnectInProcess | undefined {
-    if (this.#closing) return undefined
-    const known = this.#knownAs
-    // Only a TLS handshake proves a certificate, and with it who calls.
-    if (this.#options.tls?.ca !== undefined || host !== known.host || port !== known.port) return undefined
-    if (!this.#provider.provides(service, group, version)) return undefined
+  inProcess(instance: Instance): ConnectInProcess | undefined {
+    if (this.#closing && !this.#awaitsOwnWork) return undefined
+    if (this.#needsSocket || !this.#isSelf(instance)) return undefined
     return (options) => this.#listener.connectInProcess(rpcProtocol, options)
+  }
+
+  acceptsOwnCalls(instance: Instance): boolean {
+    return this.#awaitsOwnWork && this.#isSelf(instance)
   }
 
   async provide(
@@ -182,7 +194,7 @@ class ListeningServer implements RpcServer {
   }
 
   drain(options: DrainOptions = {}): Promise<void> {
-    checkKnownOptions('drain', options, ['timeoutMs'])
+    checkKnownOptions('drain', options, ['timeoutMs', 'ownWork'])
     const timeoutMs = wholeNumberOption(
       'drain',
       'timeoutMs',
@@ -191,7 +203,7 @@ class ListeningServer implements RpcServer {
       0,
       DELAY_MS_MAX,
     )
-    this.#closing ??= this.#drain(timeoutMs)
+    this.#closing ??= this.#drain(timeoutMs, options.ownWork)
     return this.#closing
   }
 
@@ -203,7 +215,9 @@ class ListeningServer implements RpcServer {
     return this.close()
   }
 
-  async #drain(timeoutMs: number): Promise<void> {
+  async #drain(timeoutMs: number, ownWork: Promise<unknown> | undefined): Promise<void> {
+    this.#awaitsOwnWork = ownWork !== undefined
+    const workDone = ownWork && Promise.allSettled([ownWork])
     this.#stop.abort(closed())
     this.#provider.announceDrain()
     const provisions = [...this.#provisions]
@@ -212,12 +226,36 @@ class ListeningServer implements RpcServer {
       ANNOUNCE_MS_MAX,
       provisions.map((provision) => provision.registration?.update({ state: 'draining' })),
     )
-    this.#provider.drain(timeoutMs)
-    await Promise.all([this.#listener.close({ drainTimeoutMs: timeoutMs }), this.#http?.close(timeoutMs)])
+    const leftMs = workDone ? await this.#serveOwnWork(workDone, timeoutMs) : timeoutMs
+    this.#provider.drain(leftMs)
+    await Promise.all([this.#listener.close({ drainTimeoutMs: leftMs }), this.#http?.close(leftMs)])
     await settledWithin(ANNOUNCE_MS_MAX, [
       ...provisions.map((provision) => provision.withdraw()),
       ...(this.#announcer?.announcing ?? []),
     ])
+  }
+
+  /** First phase of a drain: only this process may call. Returns the time that is left for the second, ms. */
+  async #serveOwnWork(workDone: Promise<unknown>, timeoutMs: number): Promise<number> {
+    const { clock } = nodeRpcWorld
+    const dueMs = clock.monotonicMs() + timeoutMs
+    const leftMs = (): number => Math.max(Math.ceil(dueMs - clock.monotonicMs()), 0)
+    // Over sockets, own calls look like any other; then only the registry sends other callers away.
+    this.#provider.drain(timeoutMs, ({ remoteHost }) => this.#needsSocket || remoteHost === IN_PROCESS)
+    await workDone
+    await settledWithin(leftMs(), [this.#provider.idle()])
+    this.#awaitsOwnWork = false
+    return Math.max(leftMs(), Math.min(timeoutMs, LAST_ANSWERS_MS))
+  }
+
+  /** Only a TLS handshake proves a client certificate, and with it the caller. */
+  get #needsSocket(): boolean {
+    return this.#options.tls?.ca !== undefined
+  }
+
+  #isSelf({ service, group, version, host, port }: Instance): boolean {
+    const known = this.#knownAs
+    return host === known.host && port === known.port && this.#provider.provides(service, group, version)
   }
 
   #waitOptions(where: string, options: WaitOptions): Required<WaitOptions> {

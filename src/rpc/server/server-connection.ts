@@ -59,6 +59,10 @@ export class ServerConnection implements ConnectionHandler {
     return this.#session?.line.load ?? NO_LOAD
   }
 
+  get isExempt(): boolean {
+    return this.#state.isExempt?.(this.#connection) === true
+  }
+
   frame(bytes: Uint8Array, start: number, end: number): void {
     if (!this.#prefaceSeen) this.#preface(bytes, start, end)
     else if (this.#calls !== undefined && frameType(bytes, start) === FRAMES.CALL.type)
@@ -219,7 +223,7 @@ export class ServerConnection implements ConnectionHandler {
     this.#connection.established()
     const { world, life } = this.#state
     this.#upkeep = new Upkeep(world, this.#connection, life, () => this.#retire('it is old'))
-    if (this.#state.invoker.draining) this.drain()
+    if (this.#state.invoker.draining && !this.isExempt) this.drain()
   }
 
   /** Takes no more calls on this connection; its client makes another. */

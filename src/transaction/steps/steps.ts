@@ -102,6 +102,7 @@ export class Steps {
     return this.#telling.get(gid)
   }
 
+  /** Stops recovering steps and waits briefly for those in progress. Transactions of this process still settle theirs. */
   async close(): Promise<void> {
     this.#isClosed = true
     this.#timer?.cancel()

@@ -1,0 +1,324 @@
+import { type Clock, type FenbuError, isFenbuError, shownError } from '../../base/index.ts'
+import { CrashMarker, type RunKind } from './crash-marker.ts'
+import type { Delivery } from './delivery.ts'
+import { mqClientError } from './errors.ts'
+import { FailedMessages } from './failed-messages.ts'
+import { Isolation, type IsolationMutex } from './isolation.ts'
+import type { Line } from './line.ts'
+import type { Outbox } from './outbox.ts'
+import { type Failure, SecondChances } from './second-chance.ts'
+import type { MqClientWorld } from './world.ts'
+
+export interface ProcessorSetup {
+  readonly queue: string
+  /** Maximum number of handlers that run at the same time. */
+  readonly concurrency: number
+  readonly retryDelaysMs: readonly number[]
+  /** False where no application code handles the messages, so that none can crash the process. */
+  readonly countsCrashes: boolean
+  /** Resolves when the message is handled; rejects if the attempt failed. */
+  readonly handle: (delivery: Delivery) => Promise<unknown>
+  /** Called after the message was dead-lettered. */
+  readonly gaveUp: (delivery: Delivery, error: unknown) => void
+}
+
+/** The parts of a client that its consumers share. */
+export interface ConsumerDependencies {
+  readonly line: Line
+  readonly outbox: Outbox
+  readonly isolation: IsolationMutex
+  readonly world: MqClientWorld
+}
+
+/** Outcomes of deliveries since the consumer started. */
+export interface ConsumptionCounters {
+  handled: number
+  /** Failed attempts that are followed by another one. */
+  retried: number
+  dead: number
+}
+
+/** One delivery on its way through the processor. */
+interface Run {
+  readonly delivery: Delivery
+  marker: CrashMarker | undefined
+  /** Monotonic time at which the handler started. */
+  startedMs: number
+  /** Stops waiting for the handler; defined while the handler runs. */
+  abandon: (() => void) | undefined
+  /** Defined if the run exceeded the consumer timeout; resolves when the marker says so. */
+  timeoutRecorded: Promise<void> | undefined
+}
+
+/** `interrupted`: the handler was not started, or was abandoned. */
+type Outcome = 'handled' | 'interrupted' | Failure
+
+/** Minimum number of finished attempts that are remembered, in case their acknowledgement was lost. */
+const REMEMBERED_MIN = 5_000
+/**
+ * A restarted broker flags its whole backlog as redelivered, and a marker for each message would slow the consumer down.
+ * A message that crashed a consumer is among the first that the next one receives, so only those are marked: one for each
+ * concurrent handler, up to the maximum, and a few more for lost acknowledgements.
+ */
+const MARKED_CONCURRENCY_MAX = 256
+const MARKED_EXTRA = 16
+/** Share of the consumer timeout that a handler must have run for to be charged with it. */
+const TIMEOUT_SHARE = 0.9
+
+/**
+ * Runs the handler for each delivery of one consumer, and settles the delivery: ack, retry or dead letter.
+ *
+ * A failure that closes the channel or ends the process cannot be counted when it happens. A `CrashMarker` carries it to
+ * the next delivery: a redelivered message first runs as usual, then isolated, and only if that run does not finish
+ * either are the two counted as attempts. Prefetched and concurrent messages therefore lose none.
+ */
+export class DeliveryProcessor {
+  readonly counters: ConsumptionCounters = { handled: 0, retried: 0, dead: 0 }
+  readonly #setup: ProcessorSetup
+  readonly #dependencies: ConsumerDependencies
+  readonly #clock: Clock
+  readonly #policy: SecondChances
+  readonly #failed: FailedMessages
+  readonly #isolation: Isolation
+  readonly #onHeld: () => void
+  /** Runs whose handler is executing, oldest first. */
+  readonly #executing = new Set<Run>()
+  /** By attempt id, so that a redelivery waits for the run that lost its channel. */
+  readonly #inFlight = new Map<string, Promise<void>>()
+  /** Ids of recently finished attempts, in two generations. */
+  #finished = new Set<string>()
+  #finishedBefore: ReadonlySet<string> = this.#finished
+  /** Consecutive redelivered messages that turned out to have no marker. */
+  #unsuspected = 0
+  #markerProblem: string | undefined
+  #hasWarnedOfMarkers = false
+  #isStopped = false
+
+  /** `onHeld` is called when a failed message has to stay unacknowledged. */
+  constructor(setup: ProcessorSetup, dependencies: ConsumerDependencies, onHeld: () => void) {
+    const { outbox, isolation, world } = dependencies
+    this.#setup = setup
+    this.#dependencies = dependencies
+    this.#clock = world.clock
+    this.#policy = new SecondChances(setup.queue, setup.retryDelaysMs, world.clock)
+    this.#failed = new FailedMessages(this.#policy, outbox, world.timers, (problem) => this.#warn(problem))
+    this.#isolation = new Isolation(isolation)
+    this.#onHeld = onHeld
+  }
+
+  get problem(): string | undefined {
+    return this.#failed.problem ?? this.#markerProblem
+  }
+
+  /** Failed messages that stay unacknowledged because no copy can be published. */
+  get held(): readonly Delivery[] {
+    return [...this.#failed.held.keys()]
+  }
+
+  /** Resolves when the delivery is settled, held, or lost with its channel. Never rejects. */
+  async process(delivery: Delivery): Promise<void> {
+    const { attemptId } = delivery
+    if (attemptId === undefined) return await this.#process(delivery)
+    if (delivery.mayBeRepeated) {
+      await this.#inFlight.get(attemptId)
+      if (this.#finished.has(attemptId) || this.#finishedBefore.has(attemptId)) return delivery.accept()
+    }
+    const work = this.#process(delivery)
+    this.#inFlight.set(attemptId, work)
+    await work
+    if (this.#inFlight.get(attemptId) === work) this.#inFlight.delete(attemptId)
+  }
+
+  /** Moves a message to the tail of its queue without using an attempt. Resolves with false if that failed. */
+  requeue(delivery: Delivery): Promise<boolean> {
+    return this.#failed.requeue(delivery).then(
+      () => true,
+      (error) => {
+        if (delivery.isOurs)
+          this.#warn(`a message near the delivery limit cannot be republished: ${shownError(error)}`)
+        return false
+      },
+    )
+  }
+
+  /** Called before the handlers' signal aborts. `signal` is the one of the deliveries of that channel. */
+  channelClosed(signal: AbortSignal, reason: FenbuError): void {
+    this.#unsuspected = 0
+    // The only precondition that fails on a consumer's channel is the acknowledgement timeout.
+    if (reason.code !== 'MQ_PRECONDITION_FAILED') return
+    const nowMs = this.#clock.monotonicMs()
+    const unsettled = [...[...this.#executing].map((run) => run.delivery), ...this.held]
+    const timeoutMs = unsettled.reduce(
+      (longest, one) => (one.signal === signal ? Math.max(longest, nowMs - one.receivedMs) : longest),
+      0,
+    )
+    for (const run of this.#executing) {
+      const isStale = run.delivery.signal !== signal
+      if (isStale || nowMs - run.startedMs >= TIMEOUT_SHARE * timeoutMs)
+        run.timeoutRecorded ??= this.#recordTimeout(run)
+      // It has ignored its signal for a whole timeout, and would occupy its slot for ever.
+      if (isStale) run.abandon?.()
+    }
+  }
+
+  /** Starts no more handlers; deliveries that have not reached theirs are requeued. */
+  stop(): void {
+    this.#isStopped = true
+  }
+
+  /** Stops waiting for running handlers. Their messages lose no attempt: this is an orderly shutdown. */
+  abandonAll(): void {
+    for (const run of this.#executing) run.abandon?.()
+  }
+
+  #process(delivery: Delivery): Promise<void> {
+    const run: Run = {
+      delivery,
+      marker: undefined,
+      startedMs: 0,
+      abandon: undefined,
+      timeoutRecorded: undefined,
+    }
+    if (delivery.message.undecodable) {
+      const { error: cause } = delivery.message.undecodable
+      const what = `${this.#where}: the message properties cannot be decoded: ${shownError(cause)}`
+      return this.#settle(run, { error: mqClientError('MQ_MESSAGE_REFUSED', what, { cause }), attempts: 1 })
+    }
+    return this.#needsMarker(delivery)
+      ? this.#processMarked(run)
+      : this.#isolation.shared(() => this.#attempt(run))
+  }
+
+  #needsMarker(delivery: Delivery): boolean {
+    const { countsCrashes, concurrency } = this.#setup
+    if (delivery.hasCrashed) return countsCrashes
+    if (!delivery.wasDelivered) {
+      this.#unsuspected = 0
+      return false
+    }
+    return countsCrashes && this.#unsuspected++ < Math.min(concurrency, MARKED_CONCURRENCY_MAX) + MARKED_EXTRA
+  }
+
+  async #processMarked(run: Run): Promise<void> {
+    const earlier = await this.#withMarker(run, (marker) => marker.read())
+    if (earlier?.length) this.#unsuspected = 0
+    const failure = earlier && this.#failureOf(earlier)
+    if (failure) return await this.#settle(run, failure)
+    const kind: RunKind = earlier?.length || run.delivery.hasCrashed ? 'isolated' : 'shared'
+    await this.#isolation[kind](async () => {
+      if (earlier && this.#mayStart(run)) await this.#withMarker(run, (marker) => marker.add(kind))
+      await this.#attempt(run)
+    })
+  }
+
+  /** The failure that earlier runs prove, if any. */
+  #failureOf(earlier: readonly string[]): Failure | undefined {
+    if (earlier.includes('timeout')) {
+      const what = `${this.#where}: the handler exceeded the broker's consumer timeout`
+      return { error: mqClientError('MQ_CONSUMER_TIMEOUT', what), attempts: 1 }
+    }
+    if (!earlier.includes('isolated')) return undefined
+    const what = `${this.#where}: the consumer crashed or lost its connection while it handled only this message`
+    return { error: mqClientError('MQ_CONSUMER_CRASHED', what), attempts: earlier.length, isCrash: true }
+  }
+
+  #mayStart({ delivery }: Run): boolean {
+    return !this.#isStopped && delivery.isOurs
+  }
+
+  async #attempt(run: Run): Promise<void> {
+    const { delivery } = run
+    if (!this.#mayStart(run)) {
+      await run.marker?.release()
+      return delivery.giveBack()
+    }
+    if (this.#policy.isExpired(delivery)) {
+      const what = `${this.#where}: the message expired before attempt ${delivery.attempt}`
+      return await this.#settle(run, { error: mqClientError('MQ_MESSAGE_EXPIRED', what), attempts: 1 })
+    }
+    this.#executing.add(run)
+    run.startedMs = this.#clock.monotonicMs()
+    const outcome = await new Promise<Outcome>((resolve) => {
+      run.abandon = () => resolve('interrupted')
+      this.#setup.handle(delivery).then(
+        () => resolve('handled'),
+        (error) => resolve({ error, attempts: 1 }),
+      )
+    })
+    this.#executing.delete(run)
+    if (run.timeoutRecorded) await run.timeoutRecorded
+    if (outcome === 'handled') {
+      this.counters.handled++
+      this.#finish(delivery)
+      // Without an id the redelivery cannot be recognised as handled, and only the marker ends the repetition.
+      if (run.marker)
+        await (delivery.isOurs || delivery.attemptId ? run.marker.remove() : run.marker.release())
+    } else if (outcome !== 'interrupted') await this.#settle(run, outcome)
+    else await (delivery.isOurs ? run.marker?.remove() : run.marker?.release())
+  }
+
+  /** Resolves when the message is copied and acknowledged, or held: a held message must not occupy a handler's slot. */
+  #settle({ delivery, marker }: Run, failure: Failure): Promise<void> {
+    return new Promise((resolve) => {
+      const onHeld = (): void => {
+        this.#onHeld()
+        resolve()
+      }
+      void this.#failed.dispose(delivery, failure, onHeld).then(async (disposition) => {
+        if (disposition === undefined) return resolve(marker?.release())
+        this.counters[disposition]++
+        if (disposition === 'dead') this.#setup.gaveUp(delivery, failure.error)
+        this.#finish(delivery)
+        resolve(marker?.remove())
+      })
+    })
+  }
+
+  #finish(delivery: Delivery): void {
+    delivery.accept()
+    if (delivery.attemptId === undefined) return
+    this.#finished.add(delivery.attemptId)
+    if (this.#finished.size < REMEMBERED_MIN) return
+    this.#finishedBefore = this.#finished
+    this.#finished = new Set()
+  }
+
+  async #recordTimeout(run: Run): Promise<void> {
+    await this.#withMarker(run, async (marker) => {
+      await marker.release()
+      await marker.read()
+      await marker.add('timeout')
+    })
+    await run.marker?.release()
+  }
+
+  /** A marker that cannot be read or written is reported, and the message is handled without it. */
+  async #withMarker<Result>(
+    run: Run,
+    use: (marker: CrashMarker) => Promise<Result>,
+  ): Promise<Result | undefined> {
+    const { line, outbox } = this.#dependencies
+    run.marker ??= new CrashMarker(this.#setup.queue, run.delivery, line, outbox)
+    try {
+      const result = await use(run.marker)
+      this.#markerProblem = undefined
+      return result
+    } catch (error) {
+      if (line.link === undefined || this.#isStopped) return undefined
+      const problem = `crashes and timeouts of handlers cannot be counted: ${shownError(error)}`
+      // Only a refusal lasts; anything else is over by the next message.
+      if (isFenbuError(error, 'MQ_ACCESS_REFUSED')) this.#markerProblem = problem
+      if (!this.#hasWarnedOfMarkers) this.#warn(problem)
+      this.#hasWarnedOfMarkers = true
+      return undefined
+    }
+  }
+
+  #warn(problem: string): void {
+    process.emitWarning(`${this.#where}: ${problem}`, { type: 'FenbuConsumer' })
+  }
+
+  get #where(): string {
+    return `queue ${JSON.stringify(this.#setup.queue)}`
+  }
+}

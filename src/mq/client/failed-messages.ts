@@ -1,0 +1,129 @@
+import { isFenbuError, shownError, type Timers } from '../../base/index.ts'
+import type { Delivery } from './delivery.ts'
+import { HEADER, withHeaders } from './message-headers.ts'
+import type { Outbox } from './outbox.ts'
+import type { Failure, MessageCopy, SecondChances } from './second-chance.ts'
+
+/** The place that a failed message was copied to. */
+export type Disposition = 'retried' | 'dead'
+
+const PUBLISH_TIMEOUT_MS = 30_000
+const BACKOFF_MS_MIN = 1_000
+const BACKOFF_MS_MAX = 30_000
+/** Failures that concern the broker as a whole: the dead-letter queue would fare no better than the retry queue. */
+const TRANSIENT_CODES = ['MQ_UNCONFIRMED', 'MQ_TOO_MUCH_WAITING', 'MQ_CLOSED']
+
+/**
+ * Publishes the copies of one consumer's failed messages. A retry that the broker refuses becomes a dead letter. If that
+ * is refused too, the message is held unacknowledged and the publish is repeated: a requeue would run the handler again
+ * without counting the attempt, and would use up the delivery limit of a quorum queue.
+ */
+export class FailedMessages {
+  readonly #policy: SecondChances
+  readonly #outbox: Outbox
+  readonly #timers: Timers
+  readonly #warn: (problem: string) => void
+  /** The last publish error of each held message. */
+  readonly #held = new Map<Delivery, unknown>()
+
+  constructor(policy: SecondChances, outbox: Outbox, timers: Timers, warn: (problem: string) => void) {
+    this.#policy = policy
+    this.#outbox = outbox
+    this.#timers = timers
+    this.#warn = warn
+  }
+
+  get held(): ReadonlyMap<Delivery, unknown> {
+    return this.#held
+  }
+
+  get problem(): string | undefined {
+    const [error] = this.#held.values()
+    if (this.#held.size === 0) return undefined
+    return `${this.#held.size} failed message(s) cannot be retried or dead-lettered and stay unacknowledged: ${shownError(error)}`
+  }
+
+  /**
+   * Resolves when a copy is confirmed, or with undefined when the delivery's channel closes first. Calls `onHeld` once if
+   * the first publish fails.
+   */
+  async dispose(delivery: Delivery, failure: Failure, onHeld: () => void): Promise<Disposition | undefined> {
+    try {
+      for (
+        let backoffMs = BACKOFF_MS_MIN;
+        delivery.isOurs;
+        backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)
+      ) {
+        try {
+          return await this.#publishFailure(delivery, failure)
+        } catch (error) {
+          if (!delivery.isOurs) break
+          const isFirst = !this.#held.has(delivery)
+          this.#held.set(delivery, error)
+          if (isFirst && this.#held.size === 1) this.#warn(this.problem!)
+          if (isFirst) onHeld()
+          await this.#sleep(backoffMs, delivery.channelClosed)
+        }
+      }
+      return undefined
+    } finally {
+      this.#held.delete(delivery)
+    }
+  }
+
+  /** Moves a message to the tail of its queue. Rejects as `Outbox.send` does. */
+  async requeue(delivery: Delivery): Promise<void> {
+    await this.#publish(delivery, this.#policy.requeued(delivery))
+    delivery.accept()
+  }
+
+  async #publishFailure(delivery: Delivery, failure: Failure): Promise<Disposition> {
+    const retry = this.#policy.retry(delivery, failure)
+    let refusal: unknown
+    try {
+      if (retry) return await this.#publish(delivery, retry).then(() => 'retried' as const)
+    } catch (error) {
+      if (!delivery.isOurs || TRANSIENT_CODES.some((code) => isFenbuError(error, code))) throw error
+      refusal = error
+    }
+    try {
+      await this.#publish(delivery, this.#policy.deadLetter(delivery, failure.error))
+    } catch (error) {
+      if (!isFenbuError(error, 'MQ_BODY_INVALID')) throw error
+      await this.#publish(delivery, this.#policy.bareDeadLetter(delivery))
+    }
+    if (refusal)
+      this.#warn(`a message was dead-lettered because its retry was refused: ${shownError(refusal)}`)
+    return 'dead'
+  }
+
+  async #publish(delivery: Delivery, copy: MessageCopy): Promise<void> {
+    const mayBeDuplicate = isFenbuError(this.#held.get(delivery), 'MQ_UNCONFIRMED')
+    const message = {
+      destination: copy.destination,
+      properties: mayBeDuplicate ? withHeaders(copy.properties, [[HEADER.RESENT, true]]) : copy.properties,
+      body: delivery.message.body,
+      timeoutMs: PUBLISH_TIMEOUT_MS,
+      signal: delivery.channelClosed,
+    }
+    try {
+      await this.#outbox.send(message)
+    } catch (error) {
+      if (!isFenbuError(error, 'MQ_NO_ROUTE')) throw error
+      // The target queue was deleted; the next publish declares it again.
+      await this.#outbox.send(message)
+    }
+  }
+
+  #sleep(ms: number, signal: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        timer.cancel()
+        signal.removeEventListener('abort', wake)
+        resolve()
+      }
+      const timer = this.#timers.after(ms, wake)
+      signal.addEventListener('abort', wake)
+    })
+  }
+}
