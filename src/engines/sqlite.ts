@@ -57,15 +57,18 @@ export class SqliteConnection {
     this.exec('pragma busy_timeout = 0')
   }
 
-  /** One statement; `$1` stands for the first value, `?` for the next one. */
-  query<Row>(text: string, values: readonly unknown[] = []): SqliteResult<Row> {
-    return this.run(text.includes('?') ? numbered(text) : text, values.map(bindable))
+  /**
+   * One statement; `$1` stands for the first value, `?` for the next one. `hasFixedColumns`: no schema change can alter the
+   * columns of its result, so the prepared statement may be cached.
+   */
+  query<Row>(text: string, values: readonly unknown[] = [], hasFixedColumns = false): SqliteResult<Row> {
+    return this.run(text.includes('?') ? numbered(text) : text, values.map(bindable), hasFixedColumns)
   }
 
   /** The same with values as drivers take them: numbers are fractions, also whole ones; others are of type `bigint`. */
-  run<Row>(text: string, values: readonly unknown[]): SqliteResult<Row> {
+  run<Row>(text: string, values: readonly unknown[], hasFixedColumns = false): SqliteResult<Row> {
     checkStatement(text, values.length)
-    const statement = this.#statements.get(text) ?? this.#prepared(text)
+    const statement = this.#statements.get(text) ?? this.#prepared(text, hasFixedColumns)
     // An object, since the drivers count places in different ways.
     const bound = values.length === 0 ? [] : [Object.fromEntries(values.map((each, i) => [i + 1, each]))]
     if (!givesRows(statement)) return { rows: [], rowCount: Number(statement.run(...bound).changes) }
@@ -98,10 +101,10 @@ export class SqliteConnection {
     return inTransaction ?? isTransaction!
   }
 
-  #prepared(text: string): Statement {
+  #prepared(text: string, hasFixedColumns: boolean): Statement {
     const statement = this.#connection.prepare(text)
     // Of those that give rows, drivers remember the columns, also when the table gets others.
-    if (givesRows(statement)) return statement
+    if (!hasFixedColumns && givesRows(statement)) return statement
     if (this.#statements.size >= STATEMENTS_MAX) this.#statements.clear()
     this.#statements.set(text, statement)
     return statement

@@ -1,3 +1,4 @@
+import { existsSync, realpathSync } from 'node:fs'
 import { invalidOption } from '../base/index.ts'
 import { sqlitePathOf } from '../engines/index.ts'
 import type { Database } from './database.ts'
@@ -87,6 +88,10 @@ function checkThatLogIsApart({ log, databases }: ResolvedTransactionsOptions): v
   const path = typeof log === 'object' && 'path' in log ? log.path : undefined
   const file = typeof log === 'string' && log.startsWith('sqlite:') ? sqlitePathOf(log) : path
   const files = Object.values(databases).flatMap((handle) => ('path' in handle ? [handle.path] : []))
-  if (file !== undefined && files.includes(file))
+  if (file !== undefined && files.map(resolvedPath).includes(resolvedPath(file)))
     throw invalidOption('transaction connect', 'log', file, 'an SQLite file that is none of the databases')
+}
+
+function resolvedPath(path: string): string {
+  return existsSync(path) ? realpathSync(path) : path
 }

@@ -1,6 +1,9 @@
 import { randomUUID } from 'node:crypto'
 import { type SqliteConnection, type SqliteResult, sqliteObstacles } from '../../engines/index.ts'
-import { quoted, record, type Shape } from './redo.ts'
+import { type ForeignKey, foreignKeysOf } from './foreign-keys.ts'
+import { record } from './recording.ts'
+import { type Shape, shapeOf, TRACKER_PREFIX, trackers, trackTables } from './shape.ts'
+import { quoted } from './values.ts'
 
 /** Milliseconds since 1970. */
 export const NOW_MS: string = `cast((julianday('now') - 2440587.5) * 86400000 as integer)`
@@ -29,7 +32,7 @@ export function heldError(): Error {
 
 /** Whether the file has promised nothing. */
 export function isFree(connection: SqliteConnection): boolean {
-  return connection.query('select 1 from fenbu_prepared').rowCount === 0
+  return connection.query('select 1 from fenbu_prepared', [], true).rowCount === 0
 }
 
 /** Changes of rows, which the guards see, and further tables of ours. */
@@ -52,41 +55,33 @@ export function keepingTables<Row>(
 export interface Schema {
   readonly version: number
   readonly shapes: readonly Shape[]
+  /** SQLite's own writable tables, keyed by their first column, which is the name of a table. */
+  readonly internal: readonly Shape[]
+  /** The names of the tables that may have an AUTOINCREMENT counter. */
+  readonly counted: ReadonlySet<string>
+  readonly foreignKeys: readonly ForeignKey[]
   /** What the file has that cannot be written down and done again; empty in most. */
   readonly obstacles: readonly string[]
   /** Whether foreign keys may be checked only at the commit. */
   readonly defersKeys: boolean
+  /** The names of the files that the application has attached to the connection. */
+  attached: readonly string[]
 }
 
-interface TableRow {
-  readonly name: string
-  /** 1: its rows have no numbers. */
-  readonly wr: number
-}
+const TABLES = `select name from pragma_table_list
+where schema = 'main' and type = 'table' and name not in ('sqlite_schema', 'fenbu_prepared')`
 
-interface ColumnRow {
-  readonly name: string
-  /** Its place in the primary key; 0: none. */
-  readonly pk: number
-}
-
-const TABLES = `select name, wr from pragma_table_list
-where schema = 'main' and type = 'table' and name not like 'sqlite\\_%' escape '\\' and name <> 'fenbu_prepared'`
-
-/** Without those that SQLite computes. */
-const COLUMNS = 'select name, pk from pragma_table_xinfo($1) where hidden = 0'
+const COUNTED = `select name from sqlite_schema where type = 'table' and sql like '%autoincrement%'`
 
 const DEFERS = `select count(*) as n from sqlite_schema where sql like '%initially%deferred%'`
 
-const UNGUARDED = `select name from pragma_table_list as t
-where schema = 'main' and type = 'table' and name not like 'sqlite\\_%' escape '\\' and name not like 'fenbu\\_%' escape '\\'
-  and not exists (select 1 from sqlite_schema as s where s.type = 'trigger' and s.tbl_name = t.name and s.name like 'fenbu_guard_%')`
-
-const ROW_NUMBERS = ['rowid', '_rowid_', 'oid']
+const GUARDED = `select tbl_name as name from sqlite_schema
+where type = 'trigger' and name glob 'fenbu_guard_*' and name not glob '${TRACKER_PREFIX}*'`
 
 /** Changes with every change of a table. */
 export function versionOf(connection: SqliteConnection): number {
-  return connection.query<{ schema_version: number }>('pragma schema_version').rows[0]!.schema_version
+  return connection.query<{ schema_version: number }>('pragma schema_version', [], true).rows[0]!
+    .schema_version
 }
 
 /**
@@ -94,10 +89,13 @@ export function versionOf(connection: SqliteConnection): number {
  * for everybody. To be called in a transaction.
  */
 export function guardTables(connection: SqliteConnection): void {
+  const tables = namesOf(connection, TABLES).filter((name) => !/^(sqlite|fenbu)_/i.test(name))
+  const guarded = new Set(namesOf(connection, GUARDED))
+  trackTables(connection, tables)
   // A table may have had another name when it got its guards.
-  for (const { name } of connection.query<{ name: string }>(UNGUARDED).rows)
+  for (const name of tables.filter((table) => !guarded.has(table)))
     for (const change of ['insert', 'update', 'delete'])
-      connection.exec(`create trigger "fenbu_guard_${randomUUID()}" before ${change} on ${quoted(name)}
+      connection.exec(`create trigger main."fenbu_guard_${randomUUID()}" before ${change} on ${quoted(name)}
 when exists (select 1 from fenbu_prepared) begin select raise(abort, '${HELD}'); end`)
 }
 
@@ -105,20 +103,33 @@ when exists (select 1 from fenbu_prepared) begin select raise(abort, '${HELD}');
 export function recordChanges(connection: SqliteConnection): Schema {
   const version = versionOf(connection)
   const obstacles = sqliteObstacles(connection)
-  const mayCount = connection.query(`select 1 from sqlite_schema where name = 'sqlite_sequence'`).rowCount > 0
-  const shapes = connection.query<TableRow>(TABLES).rows.map(({ name, wr }): Shape => {
-    const columns = connection.query<ColumnRow>(COLUMNS, [name]).rows
-    return { name, columns: columns.map((column) => column.name), key: keyOf(columns, wr), mayCount }
-  })
+  const trackerOf = new Map([...trackers(connection)].map(([name, { table }]) => [table, name]))
+  const all = namesOf(connection, TABLES).map((name) => ({
+    ...shapeOf(connection, name),
+    tracker: trackerOf.get(name),
+  }))
+  const shapes = all.filter(({ name }) => !name.startsWith('sqlite_'))
+  const internal = all
+    .filter(({ name }) => name.startsWith('sqlite_'))
+    .map((shape) => ({ ...shape, key: shape.columns.slice(0, 1), hasHiddenKey: false }))
   record(connection, shapes)
   // Otherwise what `or replace` removes is removed in silence. It would let triggers of the application call themselves.
   connection.exec(`pragma recursive_triggers = ${obstacles.length === 0}`)
   const { n } = connection.query<{ n: number }>(DEFERS).rows[0]!
-  return { version, shapes, obstacles, defersKeys: n > 0 }
+  const counted = new Set(namesOf(connection, COUNTED))
+  const foreignKeys = shapes.flatMap(({ name }) => foreignKeysOf(connection, name))
+  return {
+    version,
+    shapes,
+    internal,
+    counted,
+    foreignKeys,
+    obstacles,
+    defersKeys: n > 0,
+    attached: [],
+  }
 }
 
-function keyOf(columns: readonly ColumnRow[], wr: number): readonly string[] {
-  if (wr === 1) return columns.filter(({ pk }) => pk > 0).map(({ name }) => name)
-  const names = columns.map(({ name }) => name.toLowerCase())
-  return ROW_NUMBERS.filter((name) => !names.includes(name)).slice(0, 1)
+function namesOf(connection: SqliteConnection, text: string): readonly string[] {
+  return connection.query<{ name: string }>(text).rows.map(({ name }) => name)
 }

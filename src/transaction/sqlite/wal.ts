@@ -1,4 +1,4 @@
-import { statSync } from 'node:fs'
+import { realpathSync, statSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { shownError } from '../../base/index.ts'
 import { GroupSync } from '../core/index.ts'
@@ -22,7 +22,8 @@ export class Wal {
   /** Of a database that is open, and stays so until this is closed: otherwise the file is removed. */
   constructor(database: string) {
     this.#database = database
-    this.#path = `${database}-wal`
+    // SQLite follows symbolic links, and puts the file beside their target.
+    this.#path = `${realpathSync(database)}-wal`
     this.#inode = inodeOf(database)
   }
 

@@ -2,8 +2,14 @@ import type { SqliteConnection, SqliteResult } from '../../engines/index.ts'
 import { type FileWriter, Taken } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import { onDisk } from './disk.ts'
-import { readRedo } from './redo.ts'
+import { danglingValues, type ForeignKey, hasNewValue } from './foreign-keys.ts'
+import { readNewRows, readOldRows, readTouched } from './recording.ts'
+import { encodeRedo, type TableChanges } from './redo-record.ts'
 import { guardTables, heldError, isFree, recordChanges, type Schema, versionOf } from './schema.ts'
+import type { Shape } from './shape.ts'
+import { SideEffects } from './side-effects.ts'
+
+const ANY_RECORDED = 'select 1 from fenbu_redo limit 1'
 
 /**
  * The connection with which this process writes to a file in transactions; one of them has it at a time. What a transaction
@@ -17,6 +23,7 @@ export class SqliteWriter implements FileWriter<string> {
   /** The error with which SQLite has rolled back the whole transaction by itself, as it may when the disk is full. */
   #failure: unknown
   #changesBefore = 0
+  #sideEffects: SideEffects | undefined
 
   constructor(path: string, connect: () => SqliteConnection) {
     this.#path = path
@@ -40,13 +47,16 @@ export class SqliteWriter implements FileWriter<string> {
       if (this.#schema?.version === versionOf(connection)) {
         // Both are gone if somebody ends the transaction within it.
         connection.exec('delete from fenbu_redo; savepoint fenbu_work; savepoint fenbu_look')
+        this.#sideEffects = new SideEffects(connection, this.#schema)
         this.#changesBefore = this.#changes
         return true
       }
       guardTables(connection)
+      // In the same transaction, so that no table is recorded without being guarded.
+      const schema = this.#schema ? undefined : recordChanges(connection)
       connection.exec('commit')
-      if (this.#schema) this.close()
-      else this.#schema = recordChanges(connection)
+      if (schema) this.#schema = schema
+      else this.close()
       return false
     } catch (error) {
       this.close()
@@ -59,7 +69,7 @@ export class SqliteWriter implements FileWriter<string> {
     // It would be committed at once.
     if (!connection.isAtWork) throw this.#whyEnded()
     try {
-      return onDisk(this.#path, () => connection.query(text, values))
+      return onDisk(this.#path, () => this.#sideEffects!.watch(text, () => connection.query(text, values)))
     } catch (error) {
       if (!connection.isAtWork) this.#failure = error
       throw error
@@ -74,16 +84,35 @@ export class SqliteWriter implements FileWriter<string> {
       throw this.#whyEnded(cause)
     }
     if (this.#hasNewTables || this.#changes !== this.#changesBefore) return true
-    return this.query('select 1 from fenbu_redo limit 1').rowCount > 0
+    return this.#connection!.query(ANY_RECORDED, [], true).rowCount > 0 || this.#sideEffects!.exist
   }
 
   takeBack(): string {
     const connection = this.#connection!
     this.#checkThatItCan()
+    const { shapes, version } = this.#schema!
     return onDisk(this.#path, () => {
-      const redo = readRedo(connection, this.#schema!.shapes)
+      const touched = [...readTouched(connection, shapes)].map(([number, keys]) => {
+        const shape = this.#withKey(shapes[number]!)
+        return { shape, keys, inserted: readNewRows(connection, shape, number) }
+      })
+      const names = touched.map(({ shape }) => shape.name)
+      const internal = this.#sideEffects!.changes(names)
+      const { pragmas } = this.#sideEffects!
+      const dangling = this.#deferredKeysOf(names).map((key) => ({
+        key,
+        after: danglingValues(connection, key),
+      }))
       connection.exec('rollback to fenbu_work')
-      return redo
+      // A commit would check deferred keys, and this one comes after the vote. Only violations that are new count.
+      for (const { key, after } of dangling)
+        if (after.length > 0 && hasNewValue(danglingValues(connection, key), after))
+          throw txError('TX_ABORTED', `a foreign key of ${key.child} in ${this.#path} refers to nothing`)
+      const rows = touched.map(({ shape, keys, inserted }) => {
+        return { shape, deleted: readOldRows(connection, shape, keys), inserted }
+      })
+      const tables = [...rows, ...this.#mentionedIn(internal, names), ...internal]
+      return encodeRedo({ schemaVersion: version, tables, pragmas })
     })
   }
 
@@ -121,18 +150,48 @@ export class SqliteWriter implements FileWriter<string> {
   }
 
   #checkThatItCan(): void {
-    const { obstacles, defersKeys } = this.#schema!
+    const { obstacles } = this.#schema!
     if (obstacles.length > 0)
       throw txError('TX_PREPARE_DISABLED', `${this.#path} has ${obstacles.join(', ')}`)
     if (this.#hasNewTables) {
       const text = `tables of ${this.#path} were changed: do that in a transaction that has no other database`
       throw txError('TX_PREPARE_DISABLED', text)
     }
-    const [pragma] = this.query<{ defer_foreign_keys: number }>('pragma defer_foreign_keys').rows
-    if (!defersKeys && pragma!.defer_foreign_keys === 0) return
-    // A commit would check them, and this one comes when there is no way back.
-    const [broken] = this.query<{ table: string }>('pragma foreign_key_check').rows
-    if (broken)
-      throw txError('TX_ABORTED', `a foreign key of ${broken.table} in ${this.#path} refers to nothing`)
+    const { unrecordable } = this.#sideEffects!
+    if (unrecordable === undefined) return
+    const text = `the transaction in ${this.#path} changed ${unrecordable}: do that in a transaction that has no other database`
+    throw txError('TX_PREPARE_DISABLED', text)
+  }
+
+  #withKey(shape: Shape): Shape {
+    if (shape.key.length > 0) return shape
+    const text = `the columns rowid, _rowid_ and oid of ${shape.name} in ${this.#path} hide its rowid: rename one, or add an INTEGER PRIMARY KEY`
+    throw txError('TX_PREPARE_DISABLED', text)
+  }
+
+  /** The foreign keys from and to the tables, if any key may have been left unchecked. */
+  #deferredKeysOf(tables: readonly string[]): readonly ForeignKey[] {
+    const { foreignKeys, defersKeys } = this.#schema!
+    if (!defersKeys && !this.#defersAllKeys) return []
+    const names = new Set(tables.map((name) => name.toLowerCase()))
+    return foreignKeys.filter(
+      ({ child, parent }) => names.has(child.toLowerCase()) || names.has(parent.toLowerCase()),
+    )
+  }
+
+  get #defersAllKeys(): boolean {
+    if (!this.#sideEffects!.hasUnusualStatement) return false
+    return (
+      this.query<{ defer_foreign_keys: number }>('pragma defer_foreign_keys').rows[0]!.defer_foreign_keys ===
+      1
+    )
+  }
+
+  /** Tables of which only the counter or the statistics changed. The record needs their shapes to follow a rename. */
+  #mentionedIn(internal: readonly TableChanges[], touched: readonly string[]): readonly TableChanges[] {
+    const keys = new Set(internal.flatMap(({ deleted }) => deleted.flat()))
+    if (keys.size === 0) return []
+    const shapes = this.#schema!.shapes.filter(({ name }) => keys.has(`t${name}`) && !touched.includes(name))
+    return shapes.map((shape) => ({ shape, deleted: [], inserted: [] }))
   }
 }

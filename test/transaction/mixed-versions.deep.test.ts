@@ -1,0 +1,71 @@
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
+import { buildRelease, CURRENT, importFrom } from '../release/released-build.js'
+import { type BankServer, startBankServer } from './bank.ts'
+import { openFileBank } from './file-bank.ts'
+import { openMixedBank } from './mixed-bank.ts'
+
+let server: BankServer
+let mariadb: RealMariaDb
+const builds = { current: CURRENT, released: '' }
+beforeAll(async () => {
+  ;[server, mariadb, builds.released] = await Promise.all([
+    startBankServer(),
+    startRealMariaDb(),
+    buildRelease(),
+  ])
+}, 600_000)
+afterAll(() => Promise.all([server?.stop(), mariadb?.stop()]))
+
+const COMMITTED = { dies: '^xa commit', when: 'before' }
+const UNDECIDED = { dies: '^xa prepare', when: 'after', holds: 'insert into fenbu_decision' }
+
+it.each([
+  ['current', 'commits', 'released', COMMITTED, [90, 110]],
+  ['current', 'rolls back', 'released', UNDECIDED, [100, 100]],
+  ['released', 'commits', 'current', COMMITTED, [90, 110]],
+  ['released', 'rolls back', 'current', UNDECIDED, [100, 100]],
+] as const)(
+  'a %s process %s the MariaDB branch that a %s process has left, after a restart of the server',
+  async (survivor, _, crashed, plan, expected) => {
+    const { urls, left, right, balances, prepared } = await openMixedBank(server, mariadb.url)
+    const program = `${builds[crashed]}/test/transaction/dying-coordinator.mjs`
+    const [, signal] = await once(fork(program, [urls.left, urls.right, JSON.stringify(plan)]), 'exit')
+    expect(signal).toBe('SIGKILL')
+    await mariadb.restart()
+    await expect.poll(async () => (await right.query('xa recover'))[0]).toHaveLength(1)
+    await left.query(`update fenbu_coordinator set lease_ends = now() - interval '1 s'`)
+    const { connect } = await importFrom(builds[survivor], 'fenbu/transaction')
+    const transactions = await connect({ log: urls.left, databases: { left, right }, leaseMs: 1_000 })
+    onTestFinished(() => transactions.close())
+    await expect.poll(prepared, { timeout: 30_000 }).toBe(0)
+    expect(await balances()).toEqual(expected)
+  },
+  120_000,
+)
+
+it.each([
+  ['current', 'released'],
+  ['released', 'current'],
+] as const)(
+  'a %s process commits the SQLite branches that a %s process has left',
+  async (survivor, crashed) => {
+    const { folder, log, balances, prepared } = await openFileBank()
+    const program = `${builds[crashed]}/test/transaction/dying-file-coordinator.mjs`
+    const plan = { dies: '(left|right): delete from fenbu_prepared' }
+    const [, signal] = await once(fork(program, [folder, JSON.stringify(plan)]), 'exit')
+    expect([signal, await prepared()]).toEqual(['SIGKILL', 2])
+    const { connect, openSqlite } = await importFrom(builds[survivor], 'fenbu/transaction')
+    const files = await Promise.all(
+      ['left', 'right', 'log'].map((name) => openSqlite(`sqlite:${folder}/${name}.db`)),
+    )
+    for (const file of files) onTestFinished(() => file.close())
+    await files[2].query('update fenbu_coordinator set lease_ends_ms = 0')
+    const transactions = await connect({ log, databases: { left: files[0], right: files[1] } })
+    onTestFinished(() => transactions.close())
+    expect([await prepared(), await balances()]).toEqual([0, [90, 110]])
+  },
+  120_000,
+)
