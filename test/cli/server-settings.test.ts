@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/coordination/index.ts'
 import { connect as connectMq } from '../../src/mq/index.ts'
+import { Client } from '../mq/client.ts'
 import { EXIT, fenbu } from './command-line.ts'
 
 async function settingsFile(settings: unknown): Promise<{ readonly folder: string; readonly file: string }> {
@@ -47,6 +48,7 @@ describe('a server takes its options', () => {
     const { folder, file } = await settingsFile({
       'amqp-users': users.file,
       'amqp-memory-bytes': 2 ** 20,
+      'amqp-strict': true,
       'max-tree-bytes': 100_000,
       'super-digest': `root:${createHash('sha1').update('root:secret').digest('base64')}`,
     })
@@ -65,6 +67,8 @@ describe('a server takes its options', () => {
     const mq = connectMq(`amqp://clerk:secret@${address}/shop`)
     onTestFinished(() => mq.close())
     await mq.ready(patient)
+    const login = { user: 'clerk', password: 'secret', virtualHost: 'shop', channelMax: 0 }
+    await expect(Client.open(Number(new URL(url).port), login)).rejects.toMatchObject({ replyCode: 530 })
 
     const client = connect(url, { sessionTimeoutMs: 40_000 })
     onTestFinished(() => client.close())

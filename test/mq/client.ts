@@ -69,6 +69,7 @@ export interface ClientOptions {
   readonly tls?: ConnectionOptions
   /** What the client says that it takes. */
   readonly frameBytesMax?: number
+  readonly clientProperties?: Readonly<Record<string, FieldValue>>
   /** Default: the broker's limit. */
   readonly channelMax?: number
   /** Default none. */
@@ -108,7 +109,7 @@ export class Client {
       'connection.blocked': true,
     })
     control.send('connection.start-ok', {
-      clientProperties: table({ capabilities }),
+      clientProperties: table({ ...options.clientProperties, capabilities }),
       mechanism,
       response: mechanism === 'AMQPLAIN' ? bareTable(user, password) : text.encode(`\0${user}\0${password}`),
       locale: 'en_US',

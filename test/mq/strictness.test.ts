@@ -14,6 +14,15 @@ describe('strict mode', () => {
 
   describeRefusals('fenbu', scene)
 
+  it('refuses client properties larger than 8 KiB', async () => {
+    const options = { clientProperties: { padding: 'x'.repeat(8192) } }
+    await new MemoryBroker().connect(undefined, options)
+    const broker = new MemoryBroker({ strict: true })
+    const link = broker.link()
+    const connected = broker.connect(link, options).then(() => 'connected')
+    expect(await Promise.race([connected, link.gone.then(() => 'closed')])).toBe('closed')
+  })
+
   it('opens stored queues that it would not create, under their stored names', async () => {
     const before = new MemoryBroker()
     const declaring = await (await before.connect()).channel()

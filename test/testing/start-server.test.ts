@@ -1,6 +1,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { type CoordinationClient, connect } from '../../src/coordination/client/index.ts'
 import { startServer, type TestServer, type TestServerOptions } from '../../src/testing/index.ts'
+import { Client } from '../mq/client.ts'
 
 describe('a server for tests', () => {
   it('is alone, whatever else runs', async () => {
@@ -65,6 +66,13 @@ describe('a server for tests', () => {
     server.faults.resume()
     await holder.ready()
     expect(await observer.exists('/held')).toBeUndefined()
+  })
+
+  it('passes strict mode on to its broker', async () => {
+    const client = await Client.open((await start({ only: ['mq'], strict: true })).port)
+    onTestFinished(() => client.close())
+    const deleted = (await client.channel()).call('exchange.delete', { exchange: 'amq.missing' })
+    await expect(deleted).rejects.toMatchObject({ replyCode: 403 })
   })
 
   it('says plainly what it cannot be asked for', async () => {

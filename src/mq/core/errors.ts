@@ -123,7 +123,7 @@ export const MQ_ERRORS: ErrorTable<MqErrorCode> = {
   },
   MQ_DATA_DAMAGED: {
     outcome: 'unknown',
-    meaning: 'The disk gave back other bytes of a queue than were written.',
+    meaning: 'A page file with queued messages is missing, truncated or corrupt.',
     remedy: 'Check the disk and restore the data folder from a backup.',
   },
 }

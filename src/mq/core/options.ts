@@ -41,7 +41,7 @@ export interface BrokerOptionsInput {
   readonly heartbeatSeconds?: number
   /**
    * Refuses the requests that RabbitMQ 4.2 refuses and this broker could serve, such as `x-max-priority` on a quorum queue.
-   * Default false: they are accepted, with one warning per kind. docs/compatibility.md lists them.
+   * Default false: they are accepted, with one warning per kind. docs/reference/compatibility.md lists them.
    */
   readonly strict?: boolean
 }

@@ -50,22 +50,12 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
   },
   'a whole TTL that is encoded as a double': {
     replyCode: 406,
-    run(scene, channel, client) {
-      const writer = new ByteWriter()
-      const flags = { passive: false, durable: false, exclusive: true, autoDelete: false, noWait: false }
-      const args = table({ 'x-message-ttl': 0.5 })
-      writeMethod(writer, channel.number, 'queue.declare', {
-        ticket: 0,
-        queue: scene.fresh(),
-        ...flags,
-        arguments: args,
-      })
-      // The encoder writes whole numbers as integers, so the value before the frame end is replaced.
-      const frame = Buffer.from(writer.take())
-      frame.writeDoubleBE(1000, frame.length - 9)
-      client.write(frame)
-      return channel.next('queue.declare-ok')
-    },
+    run: (scene, channel, client) => declareWithDoubleTtl(client, channel, scene.fresh()),
+  },
+  'a redeclaration with the same TTL as a double': {
+    replyCode: 406,
+    run: async (scene, channel, client) =>
+      declareWithDoubleTtl(client, channel, await scene.queueOf(channel, { 'x-message-ttl': 1000 })),
   },
   'a redeclaration with another x-queue-version': {
     replyCode: 406,
@@ -133,6 +123,18 @@ export const REFUSALS: Readonly<Record<string, Refusal>> = {
       return channel.call('basic.qos')
     },
   },
+}
+
+function declareWithDoubleTtl(client: Client, channel: Channel, queue: string): Promise<unknown> {
+  const writer = new ByteWriter()
+  const flags = { passive: false, durable: false, exclusive: false, autoDelete: false, noWait: false }
+  const args = table({ 'x-message-ttl': 0.5 })
+  writeMethod(writer, channel.number, 'queue.declare', { ticket: 0, queue, ...flags, arguments: args })
+  // The encoder writes whole numbers as integers, so the value before the frame end is replaced.
+  const frame = Buffer.from(writer.take())
+  frame.writeDoubleBE(1000, frame.length - 9)
+  client.write(frame)
+  return channel.next('queue.declare-ok')
 }
 
 export async function attempt(scene: Scene, { run }: Refusal): Promise<unknown> {

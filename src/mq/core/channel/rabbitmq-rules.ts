@@ -16,6 +16,8 @@ interface ArgumentRule {
   readonly isInteger?: true
 }
 
+const NOT_AN_INTEGER = 'expected an integer, got a floating-point number'
+
 const atLeast = (min: number): ArgumentRule => ({
   isInteger: true,
   accepts: (value) => (typeof value === 'number' || typeof value === 'bigint') && value >= min,
@@ -62,17 +64,21 @@ export function checkNewQueue(
     const invalid = `invalid arg '${key}' for ${type} queue '${name}'`
     if (only !== type) strictness.violated(`${key} queue type`, `${invalid}: only ${only} queues take it`)
     else if (isInteger && isFloatField(args, key))
-      strictness.violated(`${key} value`, `${invalid}: expected an integer, got a floating-point number`)
+      strictness.violated(`${key} value`, `${invalid}: ${NOT_AN_INTEGER}`)
     else if (accepts?.(value) === false) strictness.violated(`${key} value`, `${invalid}: unsupported value`)
   }
 }
 
-/** Checks a redeclaration for the arguments that RabbitMQ compares and that have no effect here. */
+/** Checks a redeclaration for differences that matter only to RabbitMQ: field types, and arguments that have no effect here. */
 export function checkRedeclaredQueue(strictness: Strictness, queue: Queue, args: FieldTable): void {
   const { type } = queue.settings
-  for (const [key, { only = type }] of ARGUMENT_RULES)
-    if (only === type && !isSameValue(args.get(key), queue.args.get(key)))
+  for (const [key, { only = type, isInteger }] of ARGUMENT_RULES) {
+    if (only !== type) continue
+    if (isInteger && isFloatField(args, key))
+      strictness.violated(`${key} value`, `invalid arg '${key}' for queue '${queue.name}': ${NOT_AN_INTEGER}`)
+    else if (!isSameValue(args.get(key), queue.args.get(key)))
       strictness.violated(`${key} equivalence`, `inequivalent arg '${key}' for queue '${queue.name}'`)
+  }
 }
 
 /** Checks `basic.consume`. */

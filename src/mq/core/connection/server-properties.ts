@@ -13,7 +13,7 @@ const CAPABILITIES: readonly string[] = [
   'direct_reply_to',
 ]
 
-/** Whose protocol, extensions and semantics these are: clients decide by it (docs/internals/adr/0093-says-rabbitmq.md). */
+/** Product and version that the broker reports: clients choose features by them (docs/internals/adr/0093-says-rabbitmq.md). */
 const SPOKEN = { product: 'RabbitMQ', version: '3.10.8' } as const
 
 /** What `connection.start` says of this broker. */
