@@ -64,6 +64,8 @@ export async function startRealRabbitMq(
     port,
     managementPort,
     async syncDefinitions() {
+      // RabbitMQ 4.2 keeps definitions in Khepri, which syncs before it answers, and does not run Mnesia.
+      if (build === 'conda') return
       await promisify(execFile)(join(scripts, 'rabbitmqctl'), ['eval', 'ok = mnesia:sync_log().'], { env })
     },
     async setConsumerTimeout(ms) {

@@ -94,8 +94,9 @@ export class Client {
 
   static async open(port: number, options: ClientOptions = {}): Promise<Client> {
     const client = new Client(await socketTo(port, options.tls))
-    await client.handshake(options)
-    return client
+    const handshake = client.handshake(options).then(() => true)
+    if (await Promise.race([handshake, client.gone.then(() => false)])) return client
+    throw new Error('the broker closed the socket during the handshake')
   }
 
   async handshake(options: ClientOptions = {}): Promise<void> {

@@ -62,28 +62,31 @@ export function describeDeadLetters(name: string, scene: Scene): void {
 
     it('is dead-lettered when it is rejected or when its queue is too long, and deaths are counted', async () => {
       const channel = await open()
-      const dead = await queueOf(channel)
+      const queue = fresh()
+      const dead = await queueOf(channel, {
+        'x-dead-letter-exchange': '',
+        'x-dead-letter-routing-key': queue,
+      })
       const args = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': dead, 'x-max-length': 1 }
-      const queue = await queueOf(channel, args)
-      const deaths = async (): Promise<unknown[]> => {
-        let letter = await channel.get(dead)
-        while (letter === undefined) letter = await channel.get(dead)
-        const list = letter.properties.headers?.get('x-death') as ReadonlyMap<string, unknown>[]
-        channel.publish('', queue, letter.body, letter.properties)
-        return list.map((death) => [death.get('reason'), death.get('count')])
+      await channel.call('queue.declare', { queue, arguments: table(args) })
+      /** Rejects the next message of `from`, and returns its deaths in `queue`. */
+      const reject = async (from: string): Promise<unknown[]> => {
+        let got = await channel.get(from, false)
+        while (got === undefined) got = await channel.get(from, false)
+        channel.send('basic.reject', { deliveryTag: got.fields['deliveryTag'] as number })
+        const deaths = (got.properties.headers?.get('x-death') ?? []) as ReadonlyMap<string, unknown>[]
+        return deaths
+          .filter((death) => death.get('queue') === queue)
+          .map((death) => [death.get('reason'), death.get('count')])
       }
       channel.publish('', queue, 'x')
-      const reject = async (): Promise<void> => {
-        let got = await channel.get(queue, false)
-        while (got === undefined) got = await channel.get(queue, false)
-        channel.send('basic.reject', { deliveryTag: got.fields['deliveryTag'] as number })
+      for (const count of [1, 2]) {
+        await reject(queue)
+        expect(await reject(dead)).toEqual([['rejected', count]])
       }
-      await reject()
-      expect(await deaths()).toEqual([['rejected', 1]])
-      await reject()
-      expect(await deaths()).toEqual([['rejected', 2]])
+      await expect.poll(() => channel.count(queue)).toBe(1)
       channel.publish('', queue, 'pushes the other out')
-      expect(await deaths()).toEqual([
+      expect(await reject(dead)).toEqual([
         ['maxlen', 1],
         ['rejected', 2],
       ])

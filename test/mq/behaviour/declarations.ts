@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { table } from '../client.ts'
-import type { Scene } from './scene.ts'
+import { consume, type Scene } from './scene.ts'
 
 const TEN_YEARS_MS = 315_360_000_000
 
@@ -54,7 +54,15 @@ export function describeDeclarations(name: string, scene: Scene): void {
         messageCount: 0,
         consumerCount: 1,
       })
-      await expect(channel.call('queue.declare', { queue: `${queue}.gone` })).rejects.toMatchObject({
+      const requests = await queueOf(channel)
+      await consume(channel, requests, { noAck: true })
+      await consume(channel, queue, { noAck: true, consumerTag: 'replies' })
+      channel.publish('', requests, 'request', { replyTo: queue })
+      const { replyTo = '' } = (await channel.message()).properties
+      const responder = await open()
+      expect(await responder.call('queue.declare', { queue: replyTo })).toMatchObject({ consumerCount: 1 })
+      await channel.call('basic.cancel', { consumerTag: 'replies' })
+      await expect(responder.call('queue.declare', { queue: replyTo })).rejects.toMatchObject({
         replyCode: 404,
       })
     })

@@ -91,10 +91,10 @@ export function describeQueues(name: string, scene: Scene): void {
         replyCode: 405,
       })
       await owner.close()
-      const later = await open()
+      // A declaration that comes too early closes its channel, so each attempt opens one.
       await expect
-        .poll(() =>
-          later.call('queue.declare', { queue }).then(
+        .poll(async () =>
+          (await open()).call('queue.declare', { queue }).then(
             ({ queue }) => queue,
             () => undefined,
           ),

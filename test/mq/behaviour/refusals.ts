@@ -6,7 +6,8 @@ import { consume, type Scene } from './scene.ts'
 
 /** A request that RabbitMQ refuses, and that fenbu refuses only in strict mode. */
 interface Refusal {
-  readonly replyCode: number
+  /** Undefined for a refusal during the handshake, where RabbitMQ closes the socket without a reply code. */
+  readonly replyCode?: number
   /** RabbitMQ 3.10 accepts it, or answers with another code. */
   readonly isNewIn4?: true
   run(scene: Scene, channel: Channel, client: Client): Promise<unknown>
@@ -26,7 +27,6 @@ const consuming = (args: Record<string, FieldValue>): Refusal => ({
 })
 
 const connecting = (options: Parameters<typeof Client.open>[1]): Refusal => ({
-  replyCode: 530,
   run: async (scene) => (await Client.open(scene.broker.port, options)).close(),
 })
 
@@ -148,7 +148,12 @@ export function describeRefusals(name: string, scene: Scene): void {
     const refusals = Object.entries(REFUSALS).filter(([, { isNewIn4 }]) => !(isNewIn4 && scene.isRabbitMq3))
 
     it.each(refusals)('refuses %s', async (_what, refusal) => {
-      await expect(attempt(scene, refusal)).rejects.toMatchObject({ replyCode: refusal.replyCode })
+      const { replyCode } = refusal
+      await expect(attempt(scene, refusal)).rejects.toMatchObject(
+        replyCode === undefined
+          ? { message: expect.stringMatching(/^530 |closed the socket/) }
+          : { replyCode },
+      )
     })
 
     it('removes line breaks from names in declarations, bindings and deletions', async () => {
