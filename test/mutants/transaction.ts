@@ -9,8 +9,33 @@ const SAGA_LOG = { tests: ['test/transaction/saga-log.test.ts'] }
 const SAGAS = { tests: ['test/transaction/cores.sim.test.ts'], title: 'steps' }
 const FORGETTING = { tests: ['test/transaction/sqlite-losses.test.ts'], title: 'tells ' }
 const CORE = 'src/transaction/core'
+const GUARD = { file: 'src/transaction/lent/statement-guard.ts', tests: ['test/transaction/lent.test.ts'] }
 
 export const TRANSACTION_MUTANTS: readonly Mutant[] = [
+  {
+    id: 'inner commit reaches the database',
+    find: 'await send(translation?.text ?? text)',
+    replace: 'await send(text)',
+    why: 'An ORM would commit half of a transaction.',
+    ...GUARD,
+    title: 'commits an inner transaction',
+  },
+  {
+    id: 'overlapping inner transactions commit',
+    find: 'throw this.#refuseAndRollBack(OVERLAP)',
+    replace: 'throw refused(OVERLAP)',
+    why: 'The ROLLBACK of the refused caller would undo the work of the other one.',
+    ...GUARD,
+    title: 'overlap',
+  },
+  {
+    id: 'statements that were not awaited miss the commit',
+    find: 'if (this.#pending > 0) await this.#last',
+    replace: '',
+    why: 'Only some of the accepted statements would commit.',
+    ...GUARD,
+    title: 'did not await',
+  },
   {
     id: 'transaction tells a decision before it is written',
     file: 'src/transaction/office.ts',

@@ -145,8 +145,15 @@ export function itNestsInnerTransactions(open: () => Promise<unknown>, enders: r
   })
 }
 
-/** The same for servers, which take several statements in one text. `quoted` are expressions that contain `; commit`. */
-export function itTranslatesWholeTexts(open: () => Promise<unknown>, quoted: readonly string[]): void {
+/**
+ * The same for servers, which take several statements in one text. `victimCode` is the error of a function that swallows a
+ * deadlock; `quoted` are expressions that contain `; commit;`.
+ */
+export function itTranslatesWholeTexts(
+  open: () => Promise<unknown>,
+  victimCode: string,
+  quoted: readonly string[],
+): void {
   it('translates each statement of a text, and nothing within strings or comments', async () => {
     const { run, committed } = await openItems(await open())
     const failing = run(async (client) => {
@@ -207,8 +214,30 @@ export function itTranslatesWholeTexts(open: () => Promise<unknown>, quoted: rea
     const ends = await Promise.allSettled([cross(0), cross(1)])
     const winner = ends.findIndex(({ status }) => status === 'fulfilled')
     expect(ends[1 - winner]).toMatchObject({
-      reason: { code: expect.stringMatching(/^TX_(CONFLICT|ABORTED)$/) },
+      reason: { code: victimCode },
     })
     expect((await committed()).ids).toEqual([1, 2, 10 + winner])
+  })
+
+  it('reports a deadlock within an inner transaction as a conflict, after the ROLLBACK that an ORM sends', async () => {
+    const database = await open()
+    const { transactions } = await openItems(database, { lockTimeoutMs: 60_000 })
+    await sendAll(database, insert(0), insert(1))
+    const locked = [gate(), gate()]
+    const cross = (side: number) =>
+      transactions.run(async (tx) => {
+        const client = await tx.use(database)
+        await sendAll(client, 'begin', `select id from item where id = ${side} for update`)
+        locked[side].open()
+        await locked[1 - side].opened
+        try {
+          await sendAll(client, `select id from item where id = ${1 - side} for update`, 'commit')
+        } catch (error) {
+          await client.query('rollback').catch(() => Promise.reject(new Error('the ROLLBACK failed')))
+          throw error
+        }
+      })
+    const ends = await Promise.allSettled([cross(0), cross(1)])
+    expect(ends.map((end) => end.reason?.code ?? end.status).sort()).toEqual(['TX_CONFLICT', 'fulfilled'])
   })
 }

@@ -38,7 +38,7 @@ describe('a lent client of pg', () => {
     'select 1; abort and chain',
   ]
   itNestsInnerTransactions(openPgPool, enders)
-  itTranslatesWholeTexts(openPgPool, [
+  itTranslatesWholeTexts(openPgPool, 'TX_ABORTED', [
     `'it''s; commit; \\'`,
     `E'\\'; commit;'`,
     `E'a'\n'\\'; commit;'`,
@@ -109,7 +109,7 @@ describe('a lent connection of mysql2', () => {
     'start transaction read only',
     'begin not atomic do 1; commit; end',
   ])
-  itTranslatesWholeTexts(open, [
+  itTranslatesWholeTexts(open, 'TX_CONFLICT', [
     `'\\'; commit;'`,
     `"'; commit;"`,
     `# ' \n '; commit;'`,
@@ -142,12 +142,7 @@ describe('a lent connection of mysql2', () => {
   it('refuses the methods that would end the transaction, and streams rows', async () => {
     const { run, committed } = await openItems(await open())
     const kept = await run(async (client) => {
-      await sendAll(
-        client,
-        insert(1),
-        'create temporary table scratch (id int)',
-        'drop temporary table scratch',
-      )
+      await client.query(insert(1))
       for (const method of ['changeUser', 'reset', 'end']) {
         await expect(client[method]({})).rejects.toMatchObject(REFUSED)
         await expect(promisify(client.connection[method])()).rejects.toMatchObject(REFUSED)

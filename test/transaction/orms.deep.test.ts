@@ -49,7 +49,10 @@ async function knex(lent, syntax) {
 async function typeorm(lent, syntax) {
   const { DataSource, EntitySchema } = await load('typeorm')
   const Item = new EntitySchema({ name: 'item', columns: { id: { type: 'int', primary: true } } })
-  const createPool = () => poolOf(lent)
+  // TypeORM calls it with `new` for PostgreSQL.
+  function createPool() {
+    return poolOf(lent)
+  }
   const source = await new DataSource({
     type: syntax === 'pg' ? 'postgres' : 'mysql',
     driver: { Pool: createPool, createPool },

@@ -11,7 +11,7 @@ export interface GuardedConnection {
   isolation(): Promise<string>
   /** Quote characters within which a backslash escapes, under the current session settings. */
   backslashQuotes(): Promise<string>
-  /** Whether the server rolled back the whole transaction with this error. Needed if it still runs statements then. */
+  /** Whether the server rolled back the whole transaction with this error. Needed if its savepoints are gone then. */
   wasRolledBack?(error: unknown): Promise<boolean>
 }
 
@@ -23,7 +23,7 @@ const NO_OP = { postgres: 'select where false', mysql: 'do 0', sqlite: 'select 1
 /**
  * Keeps the statements of the application inside the distributed transaction (ADR 141). BEGIN, COMMIT and ROLLBACK become
  * savepoint statements, and everything else that would end the transaction is refused. Statements are sent one at a time:
- * one that waited in the driver's queue would commit by itself after MySQL has rolled back a deadlock victim.
+ * the translation of each depends on the outcome of the one before.
  */
 export class StatementGuard {
   /** Set when the connection is lent. */

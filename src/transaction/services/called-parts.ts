@@ -110,7 +110,7 @@ export class CalledParts {
     } catch (error) {
       transaction.cutOff()
       await branch.abort()
-      throw error
+      throw transaction.endedWithin ?? error
     }
     if ((await branch.prepare()) !== 'yes') {
       // If it has promised all the same, the caller rolls that back.
