@@ -75,7 +75,8 @@ export async function openPostgres(to: string | PostgresClient): Promise<Postgre
       const client = new pg.Client({ ...(await postgresConfig(url, pg.Client)), stream })
       await client.connect()
       return {
-        query: client.query.bind(client),
+        // Looked up on each call: instrumentation may wrap the driver after the connection was made.
+        query: (text, values) => client.query(text, values),
         on: client.on.bind(client),
         // The driver waits for the server to close the socket, which a silent one never does.
         end: () =>

@@ -61,7 +61,7 @@ export const postgresDialect: Dialect = {
   queuesStatements: true,
   isRefusal: isPostgresRefusal,
 
-  whyNot: async (session) => whyUnfit(await postgresFindings((text) => selectJson(session, text))),
+  whyNot: async (session) => whyUnfit(await postgresFindings((text) => session.query(text))),
 
   identity: async (session) => (await session.query<{ id: string }>(IDENTITY))[0]!.id,
 
