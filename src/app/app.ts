@@ -7,88 +7,91 @@ import type { Registry, RegistryStatus } from '../registry/index.ts'
 import type { MethodGovernance, ProvidedMethodStatus, RpcClient, RpcServer } from '../rpc/index.ts'
 import type { Transactions } from '../transaction/index.ts'
 
-/** How the engines of an application are, at one moment. */
+/** Snapshot of an application's state and of its engines. */
 export interface AppStatus {
   readonly name: string | undefined
-  /** Undefined where there is none. */
+  /** Undefined if the application has no coordination engine. */
   readonly coordination:
     | { readonly url: string; readonly state: 'connected' | 'suspended' | 'down' }
     | undefined
   readonly registry: RegistryStatus
-  /** Of queues and topics; undefined where there are none. */
+  /** State of the message client; undefined if the application has no broker. */
   readonly mq: MqClientStatus | undefined
-  /** Where services are provided; undefined before the first `provide`. */
+  /** The RPC server; undefined before the first `provide`. */
   readonly provider:
     | {
         readonly address: string
-        /** Of the HTTP-JSON door, where there is one. */
+        /** Address of the HTTP-JSON endpoint, if there is one. */
         readonly http: string | undefined
         readonly inFlight: number
       }
     | undefined
   readonly governance: {
-    /** Rules in force; undefined where there is no source, or it gave none yet. */
+    /** Rules in force; undefined if there is no rule source or it has not delivered any yet. */
     readonly rules: { readonly source: string; readonly version: number } | undefined
-    /** Methods that this application called: breakers, who is avoided, budgets, places. */
+    /**
+     * Methods that this application has called: circuit breakers, avoided instances, retry budgets and bulkhead
+     * permits.
+     */
     readonly called: readonly MethodGovernance[]
-    /** Methods of this application that others called. */
+    /** Methods of this application that have been called. */
     readonly provided: readonly ProvidedMethodStatus[]
   }
-  /** What is not as it should be, for people: `registry: starting on the cached list`. Empty when all is well. */
+  /** Human-readable problems, such as `registry: starting on the cached list`. Empty if there are none. */
   readonly notes: readonly string[]
 }
 
 /**
- * An application that is connected: the objects of the areas, and shortcuts that are their own functions. Making a
- * handle does no I/O. `Exclusive` is what `lock` gives: a `Lease` without a fencing token where the engine has none.
+ * A connected application: the client of each module, and shortcuts to their most common methods. Creating a handle
+ * does no I/O. `Exclusive` is the type that `lock` returns: a `Lease` without a fencing token if the engine has none.
  */
 export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosable {
-  /** Makes a service callable and announces it. The first one opens the RPC server. */
+  /** Makes a service callable and registers it. The first call opens the RPC server. */
   readonly provide: RpcServer['provide']
-  /** A typed proxy of a service, wherever its instances are. */
+  /** Returns a typed proxy that calls a service on any of its instances. */
   readonly service: RpcClient['service']
-  /** Calls a method by its name, without a proxy. */
+  /** Calls a method by name, without a proxy. */
   readonly invoke: RpcClient['invoke']
-  /** Calls a method at every instance of a service. */
+  /** Calls a method on every instance of a service. */
   readonly broadcast: RpcClient['broadcast']
-  /** Point to point: each message is handled by one of those who consume. Fails as `mq` where there is no broker. */
+  /** Returns a point-to-point queue: one consumer handles each message. Throws `APP_NOT_CONNECTED` without a broker. */
   readonly queue: MqClient['queue']
-  /** Publish/subscribe: each subscriber gets a copy of each message. Fails as `mq` where there is no broker. */
+  /** Returns a publish/subscribe topic: each subscriber gets a copy. Throws `APP_NOT_CONNECTED` without a broker. */
   readonly topic: MqClient['topic']
   /**
-   * The tree of the coordination service. Using it fails with `APP_NOT_CONNECTED` if connect() was given none.
-   * Closing it ends this handle only: the registry and other applications on the same connection go on, and what was
-   * made in the session stays until its last user closes.
+   * Client of the coordination service. Throws `APP_NOT_CONNECTED` if connect() was given none. Closing it closes only
+   * this handle: the registry and other applications on the same connection keep working, and the session's ephemeral
+   * nodes stay until its last user closes.
    */
   readonly coordination: CoordinationClient
   /**
-   * Locks that every application on the same engine sees. Using them fails with `APP_NOT_CONNECTED` if connect() was
-   * given neither coordination nor `lock`.
+   * Distributed locks, shared by all applications on the same engine. Throws `APP_NOT_CONNECTED` if connect() was given
+   * neither `coordination` nor `lock`.
    */
   readonly locks: Locks<Exclusive>
-  /** A mutex: held by one application at a time, with a fencing token. */
+  /** Acquires a distributed mutex, with a fencing token. */
   readonly lock: Locks<Exclusive>['lock']
-  /** Ids that never repeat, by the same engine as the locks. They end with the application. */
+  /** Generators of unique ids, on the same engine as the locks. They close with the application. */
   readonly idSources: IdSources
-  /** Snowflakes: they grow with time, and are made without asking anybody. */
+  /** Returns a snowflake generator: its ids grow with time and need no round trip. */
   readonly ids: IdSources['snowflakes']
   /**
-   * Transactions over several databases, their steps and idempotent handlers. Using them fails with `APP_NOT_CONNECTED` if
-   * connect() was not given the option `transactions`. They end with the application.
+   * Distributed transactions, saga and TCC steps, and idempotent handlers. Throws `APP_NOT_CONNECTED` if connect() was
+   * not given the option `transactions`. They close with the application.
    */
   readonly transactions: Transactions
-  /** All that the function does, or none of it; under a key, once. */
+  /** Runs a function as one atomic transaction; with an idempotency key, at most once. */
   readonly transaction: Transactions['run']
   readonly registry: Registry
   /**
-   * The client of the message broker, for what `queue` and `topic` do not cover. Using it fails with `APP_NOT_CONNECTED`
-   * if connect() was given none. It ends with the application.
+   * The message client, for what `queue` and `topic` do not cover. Throws `APP_NOT_CONNECTED` if connect() was given no
+   * broker. It closes with the application.
    */
   readonly mq: MqClient
   readonly status: AppStatus
   /**
-   * What this application measures of its calls and messages, in the text format of Prometheus 0.0.4: for processes
-   * that answer `/metrics` themselves. With `provide.http` the door does, and shows the same.
+   * Returns the metrics of calls, ids and messages in the Prometheus text format 0.0.4, for processes that serve
+   * `/metrics` themselves. With `provide.http`, the HTTP endpoint serves the same text.
    */
   metrics(): string
   /**

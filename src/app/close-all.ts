@@ -1,4 +1,4 @@
-/** Closes one after the other, also where one fails. Returns what they failed with. */
+/** Runs each closing step in turn, even after one has failed. Returns the errors. */
 export async function closeAll(closings: readonly (() => Promise<unknown>)[]): Promise<readonly unknown[]> {
   const failures: unknown[] = []
   for (const close of closings) {

@@ -20,11 +20,12 @@ import { openTransactions } from './transactions.ts'
 import { whyUnreachable } from './why-unreachable.ts'
 
 /**
- * Connects an application to its engines: one URL for all, or one for each capability. Resolves when every engine
- * has answered. Where the registry does not and its cache file has the lists of an earlier run, the application
- * starts on those, and `status.notes` says so.
+ * Connects an application to its engines: one URL for all capabilities, or one for each. Resolves when every engine has
+ * answered. If the registry does not answer but its cache file holds instance lists from an earlier run, the
+ * application starts on those, and `status.notes` says so.
  *
- * Fails with `APP_ENGINE_UNREACHABLE`, naming the engine; `ENGINE_…` for a URL; `SERVER_…` for `embedded:`.
+ * Rejects with `APP_ENGINE_UNREACHABLE` naming the engine, `ENGINE_…` for an invalid URL, or `SERVER_…` for
+ * `embedded:`.
  *
  * ```ts
  * const app = await connect('fenbu://localhost', { name: 'shop' })
@@ -42,10 +43,10 @@ export async function connect<const To extends string | URL | ConnectTargets>(
   const resolved = resolveConnectOptions(options)
   const opened: (() => Promise<void>)[] = []
   try {
-    // What the engine of the locks cannot give is not in the type.
+    // The result type omits the fencing token if the lock engine has none.
     return (await open(targets, resolved, opened)) as App<Lease> as App<LockLeaseOf<To>>
   } catch (error) {
-    // Why it could not be opened is the news, not what closing the rest says.
+    // Report the original error, not those of the cleanup.
     await closeAll(opened.toReversed())
     throw error
   }
@@ -59,17 +60,17 @@ async function open(
   const embedded = new EmbeddedServers()
   opened.push(() => embedded.close())
 
-  const coordinationUrl = targets.coordination && (await embedded.reach(targets.coordination))
+  const coordinationUrl = targets.coordination && (await embedded.resolve(targets.coordination))
   const coordination = coordinationUrl
     ? await openCoordinationEngine(coordinationUrl, connectionOptions(targets.coordination, options))
     : undefined
   if (coordination) opened.push(() => coordination.close())
 
-  // One URL has one connection and one session, and each of its users a handle of its own.
-  const registry = await openRegistry(await embedded.reach(targets.registry), {
+  // Clients of the same URL share one connection and session, each through its own handle.
+  const registry = await openRegistry(await embedded.resolve(targets.registry), {
     ...connectionOptions(targets.registry, options),
     ...(options.name !== undefined && { app: options.name }),
-    // The lists of an embedded server end with it.
+    // Instance lists of an embedded server do not outlive it, so they are not cached.
     ...(embedded.any && { cacheFolder: false as const }),
     ...options.registry,
   })
@@ -79,7 +80,7 @@ async function open(
   if (locks) opened.push(() => locks.close())
 
   const mq =
-    targets.mq && (await openMqEngine(await embedded.reach(targets.mq), mqOptions(targets.mq, options)))
+    targets.mq && (await openMqEngine(await embedded.resolve(targets.mq), mqOptions(targets.mq, options)))
   if (mq) opened.push(() => mq.close())
 
   const engines = {
@@ -96,13 +97,13 @@ async function open(
   return new ConnectedApp({ options, embedded, transactions, ...engines })
 }
 
-/** `amqp:` is plain, whatever the others speak. */
+/** The `tls` option does not apply to `amqp:`, which is always unencrypted. */
 function mqOptions(url: string, { name, tls, mq }: ResolvedConnectOptions): MqClientOptions {
   const isSecure = /^(?:fenbu|amqps):/i.test(url)
   return { ...mq, ...(name !== undefined && { name }), ...(tls && isSecure && { tls }) }
 }
 
-/** With the timeout of the coordination, so that its session is that of the locks, too. */
+/** Uses the coordination session's timeout, so that the locks share that session. */
 async function openLocks(
   target: LocksTarget,
   embedded: EmbeddedServers,
@@ -110,11 +111,11 @@ async function openLocks(
 ): Promise<Locks<FencedLease>> {
   const url = typeof target === 'string' ? target : ''
   const { tls, sessionTimeoutMs: ttlMs } = connectionOptions(url, options)
-  const to = typeof target === 'string' ? await embedded.reach(target) : target
+  const to = typeof target === 'string' ? await embedded.resolve(target) : target
   return connectLocks(to, { ttlMs, ...(tls && { tls }) }) as Locks<FencedLease>
 }
 
-/** Only those servers take them here; an embedded one listens on loopback, without TLS. */
+/** The `tls` option applies only to these schemes; an embedded server listens on loopback without TLS. */
 function connectionOptions(
   url: string | undefined,
   { sessionTimeoutMs, tls }: ResolvedConnectOptions,
@@ -127,7 +128,7 @@ function urlOf(target: LocksTarget): string {
   return typeof target === 'string' ? withoutCredentials(target) : 'that was handed in'
 }
 
-/** All are asked at once; the first that fails is named. */
+/** Waits for all engines concurrently; the error names the first that fails. */
 async function waitForAll(
   targets: ResolvedTargets,
   { coordination, registry, locks, mq }: Engines,
@@ -135,23 +136,23 @@ async function waitForAll(
 ): Promise<void> {
   const { timeoutMs, signal } = options
   const limits = { timeoutMs, ...(signal && { signal }) }
-  const waits = [named('registry', targets.registry, registryUsable(registry, options), options)]
+  const waits = [waitForEngine('registry', targets.registry, registryUsable(registry, options), options)]
   if (coordination && !targets.shared)
-    waits.push(named('coordination', coordination.url, coordination.ready(limits), options))
+    waits.push(waitForEngine('coordination', coordination.url, coordination.ready(limits), options))
   if (locks && targets.lock !== targets.coordination)
-    waits.push(named('lock', urlOf(targets.lock!), locks.ready(limits), options))
-  if (mq && targets.awaitsMq) waits.push(named('mq', mq.url, mq.ready(limits), options))
+    waits.push(waitForEngine('lock', urlOf(targets.lock!), locks.ready(limits), options))
+  if (mq && targets.awaitsMq) waits.push(waitForEngine('mq', mq.url, mq.ready(limits), options))
   await Promise.all(waits)
 }
 
-/** It answered, or its patience ran out and there are lists of an earlier run. */
+/** Resolves when the registry has answered, or when `cachePatienceMs` has passed and cached lists are available. */
 async function registryUsable(registry: Registry, options: ResolvedConnectOptions): Promise<void> {
   const { signal, timeoutMs, registry: own } = options
   const startable = registry.status().cache === 'filled'
-  const patienceMs = own.cachePatienceMs ?? REGISTRY_DEFAULTS.cachePatienceMs
+  const cacheTimeoutMs = own.cachePatienceMs ?? REGISTRY_DEFAULTS.cachePatienceMs
   try {
     await registry.ready({
-      timeoutMs: startable ? Math.max(1, patienceMs) : timeoutMs,
+      timeoutMs: startable ? Math.max(1, cacheTimeoutMs) : timeoutMs,
       ...(signal && { signal }),
     })
   } catch (error) {
@@ -159,7 +160,7 @@ async function registryUsable(registry: Registry, options: ResolvedConnectOption
   }
 }
 
-async function named(
+async function waitForEngine(
   engine: string,
   url: string,
   answer: Promise<void>,

@@ -25,7 +25,7 @@ import type { ResolvedConnectOptions } from './options.ts'
 import { coordinationStatus, notesOn, notesOnMq, notesOnRules } from './status.ts'
 import type { AppTransactions } from './transactions.ts'
 
-/** Those that connect() was given. */
+/** The engines that connect() opened. */
 export interface Engines {
   readonly coordination: ZooKeeperEngine | undefined
   readonly registry: Registry
@@ -34,13 +34,14 @@ export interface Engines {
   readonly mq: BrokerEngine | undefined
 }
 
-/** What an application is made of. */
+/** Everything that connect() passes to the application. */
 export interface AppParts extends Engines {
   readonly options: ResolvedConnectOptions
   readonly embedded: EmbeddedServers
   readonly transactions: AppTransactions | undefined
 }
 
+/** Implements `App`: wires the modules' clients together, opens the RPC server on demand and orders the shutdown. */
 export class ConnectedApp implements App {
   readonly registry: Registry
   readonly provide: RpcServer['provide']
@@ -50,7 +51,7 @@ export class ConnectedApp implements App {
   readonly queue: MqClient['queue']
   readonly topic: MqClient['topic']
   readonly #parts: AppParts
-  /** What handlers ask of it ends with the call that they handle. */
+  /** Scoped to the current RPC call: a handler's requests share its deadline and are cancelled with it. */
   readonly #coordination: CoordinationClient | undefined
   readonly #client: RpcClient
   readonly #rules: RuleSource | undefined
@@ -177,7 +178,7 @@ export class ConnectedApp implements App {
 
   metrics(): string {
     const server = this.#openServer
-    return prometheusText(...this.#measured, ...(server ? [server.metrics] : []))
+    return prometheusText(...this.#metricSources, ...(server ? [server.metrics] : []))
   }
 
   close(): Promise<void> {
@@ -189,8 +190,8 @@ export class ConnectedApp implements App {
     return this.close()
   }
 
-  /** What is measured whether or not anything is provided. */
-  get #measured(): readonly MetricSource[] {
+  /** Metric sources that exist with or without an RPC server. */
+  get #metricSources(): readonly MetricSource[] {
     const { mq } = this.#parts
     return [
       this.#client.metrics,
@@ -201,7 +202,7 @@ export class ConnectedApp implements App {
 
   async #provider(): Promise<RpcServer> {
     if (this.#closing)
-      throw appError('APP_CLOSED', 'this application was closed and provides nothing any more')
+      throw appError('APP_CLOSED', 'this application was closed and cannot provide a service')
     this.#server ??= this.#open()
     return this.#server
   }
@@ -211,12 +212,12 @@ export class ConnectedApp implements App {
       this.#openServer = await createRpcServer({
         ...(this.#rules && { rules: this.#rules }),
         ...this.#parts.options.provide,
-        metrics: [...this.#measured, ...(this.#parts.options.provide?.metrics ?? [])],
+        metrics: [...this.#metricSources, ...(this.#parts.options.provide?.metrics ?? [])],
         registry: this.registry,
       })
       return this.#openServer
     } catch (error) {
-      // A port that is taken now may be free at the next attempt.
+      // Allow another attempt: a port that is in use now may be free later.
       this.#server = undefined
       throw error
     }
@@ -226,7 +227,7 @@ export class ConnectedApp implements App {
   async #drain(): Promise<void> {
     const { mq, transactions, options } = this.#parts
     const ownWork = Promise.all([mq?.client.stopConsuming(), transactions?.client.stopRecovery()])
-    // A client that was told not to use this server directly reaches it only while it is open to all.
+    // With a custom `consume.server`, own calls may use a socket and would be refused like any other.
     if (options.consume.server !== undefined) await ownWork
     const server = await this.#server?.catch(() => undefined)
     await Promise.all([ownWork, server?.drain({ ownWork })])

@@ -1,4 +1,4 @@
-/** The servers that an application runs beside itself: one for each `embedded:` URL that it names. */
+/** The servers that run inside the application's process: one for each distinct `embedded:` URL. */
 export class EmbeddedServers {
   readonly #running = new Map<string, { readonly url: string; close(): Promise<void> }>()
   readonly #notes: string[] = []
@@ -7,13 +7,13 @@ export class EmbeddedServers {
     return this.#running.size > 0
   }
 
-  /** What happened to them that nobody asked for. */
+  /** Unexpected failures of these servers. */
   get notes(): readonly string[] {
     return this.#notes
   }
 
-  /** The URL to connect to: itself, or that of the server that was started for it. Fails with `SERVER_…`. */
-  async reach(url: string): Promise<string> {
+  /** Returns the URL to connect to, after starting a server if `url` is `embedded:`. Rejects with `SERVER_…`. */
+  async resolve(url: string): Promise<string> {
     if (!/^embedded:/i.test(url)) return url
     const known = this.#running.get(url)
     if (known) return known.url

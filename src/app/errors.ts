@@ -2,23 +2,23 @@ import { type ErrorDetails, type ErrorTable, errorFactory, type FenbuError } fro
 
 export type AppErrorCode = 'APP_ENGINE_UNREACHABLE' | 'APP_NOT_CONNECTED' | 'APP_CLOSED'
 
-/** Errors of an application as a whole. */
+/** Error codes of `connect()` and of the application object. */
 export const APP_ERRORS: ErrorTable<AppErrorCode> = {
   APP_ENGINE_UNREACHABLE: {
     outcome: 'not-executed',
-    meaning: 'connect() gave up because an engine that it was given did not answer.',
+    meaning: 'An engine did not answer connect() within the time limit.',
     remedy:
-      'The message names the engine; check that it runs, that its URL is right, and whether it wants TLS (tls) with a certificate; or raise timeoutMs.',
+      'The message names the engine. Check that it is running, that its URL is correct, and whether it requires TLS or a client certificate (tls); or raise timeoutMs.',
   },
   APP_NOT_CONNECTED: {
     outcome: 'not-executed',
-    meaning: 'Something was used that connect() was given no engine for.',
+    meaning: 'A capability was used for which connect() was given no engine.',
     remedy: 'Name the engine in connect(), such as { coordination: "zookeeper://zk1:2181" }.',
   },
   APP_CLOSED: {
     outcome: 'not-executed',
     meaning: 'An application was used after close().',
-    remedy: 'Close it later, or connect anew.',
+    remedy: 'Close it later, or connect again.',
   },
 }
 

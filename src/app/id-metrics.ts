@@ -1,25 +1,25 @@
 import type { NamedIdsStatus } from '../id/index.ts'
 import type { MetricFamily, MetricSample } from '../rpc/index.ts'
 
-/** For how long there are ids if nothing that gives out their numbers answers any more, for `/metrics`. */
+/** Gauges of how long id generators can continue if their engine becomes unreachable. */
 export function idMetrics(statuses: readonly NamedIdsStatus[]): readonly MetricFamily[] {
   return [
     {
       name: 'fenbu_id_left_seconds',
-      help: 'How long snowflakes go on if no worker number can be extended any more, by their name.',
+      help: 'Time for which snowflake ids can still be generated if the worker id lease is not renewed, by name.',
       type: 'gauge',
       samples: least(statuses, ({ leftMs }) => leftMs && leftMs / 1_000),
     },
     {
       name: 'fenbu_id_left_ids',
-      help: 'Ids of ranges that are there if no further range comes, by their name.',
+      help: 'Ids left in the ranges that are already allocated, by name.',
       type: 'gauge',
       samples: least(statuses, ({ leftIds }) => leftIds),
     },
   ]
 }
 
-/** Where ids of one name are made in several places, the first to run out of them counts. */
+/** Of several generators with the same name, reports the one that would run out first. */
 function least(
   statuses: readonly NamedIdsStatus[],
   leftOf: (status: NamedIdsStatus) => number | undefined,

@@ -7,41 +7,41 @@ import type { CompressionOptions, RpcClientOptions, RpcServerOptions } from '../
 import type { AppTransactionsOptions } from './transactions.ts'
 
 export interface ConnectOptions {
-  /** Name of the application; it names the registry's cache file, and without one there is none. */
+  /** Name of the application. It also names the registry's cache file; without a name there is no cache. */
   readonly name?: string
-  /** How long the engines have to answer, ms. Default 10 000. */
+  /** Time limit for the engines to answer, in ms. Default 10 000. */
   readonly timeoutMs?: number
-  /** Gives up earlier, with the signal's reason. */
+  /** Aborts connecting, with the signal's reason. */
   readonly signal?: AbortSignal
-  /** How long what this process holds outlives it, ms. Default 10 000. */
+  /** Time for which this process's registrations and locks outlive it, in ms. Default 10 000. */
   readonly sessionTimeoutMs?: number
   /**
-   * Speaks TLS with the servers of `zookeeper:`, `fenbu:`, `etcd:` and `amqps:` URLs: `ca` to check them, `cert` and `key` to
-   * be known by. Calls between services have their own, in `provide.tls` and `consume.tls`.
+   * TLS for `zookeeper:`, `fenbu:`, `etcd:` and `amqps:` URLs: `ca` verifies the server, `cert` and `key` identify the
+   * client. Calls between services use `provide.tls` and `consume.tls` instead.
    */
   readonly tls?: TlsOptions
-  /** Where services are provided; opened by the first `provide`. Default: a free port of 127.0.0.1. */
+  /** Options of the RPC server, which the first `provide` opens. Default: a free port on 127.0.0.1. */
   readonly provide?: Omit<RpcServerOptions, 'registry'>
-  /** How services are called. */
+  /** Options of the RPC client. */
   readonly consume?: Omit<RpcClientOptions, 'registry'>
   /**
-   * Compresses what crosses between services, in both directions, where the other side asks for it too; `provide` and
-   * `consume` may say otherwise. Default off: see the risk in docs/internals/rpc.md.
+   * Compresses RPC bodies in both directions if the peer enables it too; `provide` and `consume` can override it.
+   * Default off: see the risk in docs/internals/rpc.md.
    */
   readonly compression?: CompressionOptions
-  /** Rules that govern calls, on both sides, applied as they change. */
+  /** Governance rules for outgoing and incoming calls. Changes apply at run time. */
   readonly governance?: {
     /**
-     * Where they come from. Default `tree`: the coordination tree, where `fenbu rules set` puts them; none without
-     * coordination. `none` turns them off. A source that is handed in is not closed.
+     * Source of the rules. Default `tree`: the coordination tree, where `fenbu rules set` stores them (no rules without
+     * coordination). `none` turns them off. A source that you pass in is not closed with the application.
      */
     readonly rules?: RuleSource | 'tree' | 'none'
   }
-  /** Of queues and topics: how long sends wait, how much may wait. */
+  /** Options of the message client: timeouts and buffer limits. */
   readonly mq?: Omit<MqClientOptions, 'name' | 'tls'>
-  /** The log and the databases of `app.transaction`. The databases stay open when the application is closed. */
+  /** The decision log and the databases of `app.transaction`. The databases stay open when the application closes. */
   readonly transactions?: AppTransactionsOptions
-  /** Of the registry: its cache file, its times. */
+  /** Options of the registry: cache file and timeouts. */
   readonly registry?: Omit<RegistryOptions, 'app' | 'coordination' | 'sessionTimeoutMs'>
 }
 
@@ -89,7 +89,7 @@ export function resolveConnectOptions(options: ConnectOptions = {}): ResolvedCon
     signal: options.signal,
     sessionTimeoutMs: duration('sessionTimeoutMs'),
     tls: options.tls,
-    provide: reachable({ ...compression, ...objectOption('provide', options.provide) }),
+    provide: checkAdvertisedHost({ ...compression, ...objectOption('provide', options.provide) }),
     consume: { ...compression, ...objectOption('consume', options.consume) },
     rules: rulesOption(options.governance),
     mq: objectOption('mq', options.mq),
@@ -114,23 +114,25 @@ function rulesOption(governance: ConnectOptions['governance']): ResolvedConnectO
   return rules
 }
 
-/** Hosts to listen on that nobody can call. */
+/** Wildcard listen addresses, which callers cannot dial. */
 const WILDCARDS: readonly unknown[] = ['0.0.0.0', '::']
 
-/** Found at the start, not by the first `provide`. */
-function reachable(provide: ConnectOptions['provide'] & object): ConnectOptions['provide'] & object {
+/** Checked in connect(), so that the mistake shows at start-up and not at the first `provide`. */
+function checkAdvertisedHost(
+  provide: ConnectOptions['provide'] & object,
+): ConnectOptions['provide'] & object {
   const { host, advertiseHost } = provide
   if (advertiseHost === undefined && WILDCARDS.includes(host))
     throw invalidOption(
       'connect',
       'provide.advertiseHost',
       advertiseHost,
-      `a host that consumers can call, which ${host} is not`,
+      `an address that callers can reach, because ${host} is a wildcard`,
     )
   return provide
 }
 
-/** What is inside is checked by the area that takes it. */
+/** Checks only the type; the module that takes the object validates its fields. */
 function objectOption<Options extends object>(name: string, value: Options | undefined): Options {
   if (value === undefined) return {} as Options
   if (typeof value !== 'object' || value === null) throw invalidOption('connect', name, value, 'an object')

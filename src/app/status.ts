@@ -9,7 +9,7 @@ export function coordinationStatus(url: string, client: CoordinationClient): App
   return { url, state: state === 'connected' || state === 'suspended' ? state : 'down' }
 }
 
-/** One line for each thing that a person should know. */
+/** Describes each problem of the coordination engine and the registry in one line. */
 export function notesOn(
   coordination: AppStatus['coordination'],
   registry: RegistryStatus,
@@ -18,11 +18,11 @@ export function notesOn(
   if (coordination !== undefined && coordination.state !== 'connected')
     notes.push(`coordination: ${coordination.url} is ${coordination.state}`)
   if (registry.state !== 'connected')
-    notes.push(`registry: ${registry.url} is ${registry.state}; ${goingOnWith(registry)}`)
+    notes.push(`registry: ${registry.url} is ${registry.state}; ${fallbackOf(registry)}`)
   const kept = Object.keys(registry.doubtful).filter((service) => registry.doubtful[service] === 'kept')
   if (registry.state === 'connected' && kept.length > 0)
     notes.push(
-      `registry: most instances of ${kept.join(', ')} are gone at once; keeping the last list for a while`,
+      `registry: most instances of ${kept.join(', ')} disappeared at once; keeping the last list for now`,
     )
   const unverified = registry.registrations.total - registry.registrations.verified
   if (unverified > 0) notes.push(`registry: ${unverified} registration(s) not confirmed`)
@@ -33,7 +33,7 @@ export function notesOn(
   return notes
 }
 
-/** Rules that are not in force, while there is nothing else that explains it. */
+/** Reports a problem of the rule source, unless the coordination engine's outage already explains it. */
 export function notesOnRules(
   coordination: AppStatus['coordination'],
   rules: RuleSource | undefined,
@@ -43,17 +43,17 @@ export function notesOnRules(
   return [`governance: ${rules.problem.message}`]
 }
 
-/** A broker that nobody has needed yet is no news. */
+/** Reports problems of the message client. A broker that has not been used yet is not one. */
 export function notesOnMq(mq: MqClientStatus | undefined): readonly string[] {
   if (mq === undefined) return []
   const consumers = mq.consumers.flatMap(({ queue, problem }) =>
-    problem === undefined ? [] : [`mq: no messages come from queue "${queue}": ${problem}`],
+    problem === undefined ? [] : [`mq: consumer of queue "${queue}": ${problem}`],
   )
   return mq.problem === undefined ? consumers : [`mq: ${mq.url}: ${mq.problem}`, ...consumers]
 }
 
-function goingOnWith({ doubtful, cache }: RegistryStatus): string {
+function fallbackOf({ doubtful, cache }: RegistryStatus): string {
   const sources = Object.values(doubtful)
-  if (sources.includes('kept')) return 'going on with the last list'
-  return cache === 'filled' ? 'starting on the cached list' : 'there is no list to go on with'
+  if (sources.includes('kept')) return 'using the last known list'
+  return cache === 'filled' ? 'starting on the cached list' : 'no instance list is available'
 }

@@ -2,15 +2,18 @@ import { checkKnownOptions, invalidOption, normalizeUrl, optionError } from '../
 import { canServeAs, engineError, schemeOf } from '../engines/index.ts'
 import type { FencedLease, Lease, LeaseOf, LocksTarget } from '../lock/index.ts'
 
-/** Which engine stands behind what. One URL stands behind everything it can. */
+/** The engine of each capability. A single URL instead serves every capability that its engine supports. */
 export interface ConnectTargets {
   /** `zookeeper://zk1,zk2/path`, `fenbu://host`, `embedded:` or `embedded:./data`. */
   readonly coordination?: string | URL
-  /** The same, or `static:service=host:port,host:port`. Default: the engine of `coordination`, or no addresses. */
+  /**
+   * As `coordination`, or `static:service=host:port,host:port`. Default: the engine of `coordination`, or an empty
+   * registry.
+   */
   readonly registry?: string | URL
   /**
-   * What keeps the locks: the same, `etcd://host`, `postgres://host/database`, `redis://host`, or a client that you have,
-   * such as `{ redis: client }`. Default: the engine of `coordination`.
+   * The lock engine: as `coordination`, `etcd://host`, `postgres://host/database`, `redis://host`, or an existing
+   * client such as `{ redis: client }`. Default: the engine of `coordination`.
    */
   readonly lock?: LocksTarget
   /** A message broker: `amqp://user:password@rabbit/shop`, `amqps://…`, `fenbu://host`, `embedded:`. */
@@ -18,8 +21,8 @@ export interface ConnectTargets {
 }
 
 /**
- * What `app.lock` gives: a lease with a fencing token, unless `lock` names an engine that has none, or one that is known
- * only at run time.
+ * Result type of `app.lock`: a lease with a fencing token, unless `lock` names an engine that has none or is known only
+ * at run time.
  */
 export type LockLeaseOf<To> = To extends { readonly lock?: infer Url }
   ? undefined extends Url
@@ -31,24 +34,26 @@ export interface ResolvedTargets {
   readonly coordination: string | undefined
   readonly registry: string
   readonly lock: LocksTarget | undefined
-  /** Both are one engine: one connection and one session serve them. */
+  /** True if the registry and coordination use the same engine, and so one connection and session. */
   readonly shared: boolean
   readonly mq: string | undefined
-  /** The broker was named, and has to answer. One that comes with another engine may be there or not. */
+  /**
+   * True if the broker was named explicitly and must answer. A broker implied by a single URL connects on first use.
+   */
   readonly awaitsMq: boolean
 }
 
-/** What connect() takes in later versions; naming it now deserves a better answer than "unknown option". */
-const LATER: ReadonlySet<string> = new Set(['kv', 'session'])
+/** Capabilities that connect() does not support yet; they get a clearer error than "unknown option". */
+const PLANNED: ReadonlySet<string> = new Set(['kv', 'session'])
 
-/** What an application has, though not by a URL in this place. */
-const ELSEWHERE: readonly (readonly [name: RegExp, where: string])[] = [
-  [/^ids?$/, 'app.ids uses the engine of lock, and connect() of fenbu/id takes any other'],
+/** Capabilities that are configured elsewhere, each with its advice. */
+const MISPLACED: readonly (readonly [name: RegExp, where: string])[] = [
+  [/^ids?$/, 'app.ids uses the engine of lock, and connect() of fenbu/id accepts other engines'],
   [/^transactions?$/, 'write connect(URL, { transactions: { log, databases } })'],
 ]
 
 export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTargets {
-  if (typeof given === 'string' || given instanceof URL) return standingBehindAll(normalizeUrl(given))
+  if (typeof given === 'string' || given instanceof URL) return targetsOfSingleUrl(normalizeUrl(given))
   if (typeof given !== 'object' || given === null)
     throw invalidOption(
       'connect',
@@ -56,13 +61,13 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
       given,
       'a URL, or an object such as { coordination: URL }',
     )
-  refuseLater(given)
+  refusePlanned(given)
   refuseMisplaced(given)
   checkKnownOptions('connect', given, ['coordination', 'registry', 'lock', 'mq'])
   const coordination = normalizeUrl<undefined>(given.coordination)
   const lock = given.lock === undefined ? coordination : normalizeUrl<LocksTarget>(given.lock)
   const mq = normalizeUrl<undefined>(given.mq)
-  const registry = normalizeUrl<undefined>(given.registry) ?? coordination ?? (mq && NOWHERE)
+  const registry = normalizeUrl<undefined>(given.registry) ?? coordination ?? (mq && EMPTY_REGISTRY)
   if (registry === undefined)
     throw invalidOption(
       'connect',
@@ -84,11 +89,11 @@ export function resolveTargets(given: string | URL | ConnectTargets): ResolvedTa
   }
 }
 
-/** A registry that lists nothing. */
-const NOWHERE = 'static:'
+/** A static registry without addresses. */
+const EMPTY_REGISTRY = 'static:'
 
-/** One URL stands behind everything it can. */
-function standingBehindAll(url: string): ResolvedTargets {
+/** Uses one URL for every capability that its engine supports. */
+function targetsOfSingleUrl(url: string): ResolvedTargets {
   if (/^amqps?:/i.test(url)) return resolveTargets({ mq: url })
   const scheme = schemeOf(url, 'registry')
   const isCoordinator = canServeAs(scheme, 'coordination')
@@ -102,8 +107,8 @@ function standingBehindAll(url: string): ResolvedTargets {
   }
 }
 
-function refuseLater(given: object): void {
-  const later = Object.keys(given).find((key) => LATER.has(key))
+function refusePlanned(given: object): void {
+  const later = Object.keys(given).find((key) => PLANNED.has(key))
   if (later !== undefined)
     throw engineError(
       'ENGINE_NOT_AVAILABLE',
@@ -113,7 +118,6 @@ function refuseLater(given: object): void {
 
 function refuseMisplaced(given: object): void {
   for (const key of Object.keys(given))
-    for (const [name, where] of ELSEWHERE)
-      if (name.test(key))
-        throw optionError('OPTION_UNKNOWN', `connect: ${key} is not among the URLs; ${where}`)
+    for (const [name, where] of MISPLACED)
+      if (name.test(key)) throw optionError('OPTION_UNKNOWN', `connect: ${key} is not a URL option; ${where}`)
 }

@@ -3,9 +3,11 @@ import type { MqClient, Topic, TopicOptions } from '../mq/client/index.ts'
 import type { Transactions, TransactionsOptions } from '../transaction/index.ts'
 import { appError } from './errors.ts'
 
-/** What `connect` of `fenbu/transaction` takes, but for the topics: there are no handles of them yet. */
+/**
+ * The options of `connect` in `fenbu/transaction`, with topics given by name because their handles do not exist yet.
+ */
 export interface AppTransactionsOptions extends Omit<TransactionsOptions, 'topics'> {
-  /** Those that `tx.publish` can be given, by name or with their options. `app.topic(name)` gives their handles. */
+  /** Topics that `tx.publish` accepts, by name or with their options. `app.topic(name)` returns their handles. */
   readonly topics?: readonly (string | ({ readonly name: string } & TopicOptions))[]
 }
 
@@ -14,7 +16,7 @@ export interface AppTransactions {
   readonly topics: readonly Topic<unknown>[]
 }
 
-/** Loads the area only now: most applications have no use for it. */
+/** Imports the transaction module lazily, since most applications do not use it. */
 export async function openTransactions(
   { topics: wanted = [], ...options }: AppTransactionsOptions,
   mq: MqClient | undefined,

@@ -1,18 +1,18 @@
 import { isFenbuError } from '../base/index.ts'
 
-/** What an engine failed with, why that was in the end, and what to do where nothing listens. */
+/** Describes a failure to connect: the error, its root cause, and advice if no fenbu server is listening. */
 export function whyUnreachable(url: string, failure: unknown): string {
   const chain = causesOf(failure)
-  const told = chain.filter((cause) => isFenbuError(cause)).map(({ message }) => message)
-  const what = told.length > 1 ? `${told[0]}: ${told.at(-1)}` : String(told[0] ?? failure)
+  const messages = chain.filter((cause) => isFenbuError(cause)).map(({ message }) => message)
+  const what = messages.length > 1 ? `${messages[0]}: ${messages.at(-1)}` : String(messages[0] ?? failure)
   const refused = chain.some((cause) => (cause as { readonly code?: unknown }).code === 'ECONNREFUSED')
-  return refused && /^fenbu:/i.test(url) ? `${what}. ${START_ONE}` : what
+  return refused && /^fenbu:/i.test(url) ? `${what}. ${START_SERVER_ADVICE}` : what
 }
 
-const START_ONE =
-  "Start one with `npx fenbu server`, or connect to 'embedded:' for one that lives with this process"
+const START_SERVER_ADVICE =
+  "Start one with `npx fenbu server`, or connect to 'embedded:' to run one inside this process"
 
-/** The error itself first, the innermost cause last. */
+/** The chain of causes, outermost first. */
 function causesOf(error: unknown): readonly Error[] {
   return error instanceof Error ? [error, ...causesOf(error.cause)] : []
 }

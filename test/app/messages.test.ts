@@ -57,7 +57,7 @@ describe('the messages of an application', () => {
       .poll(() => app.status.notes)
       .toEqual([
         expect.stringMatching(/^mq: amqp:.*: /),
-        expect.stringMatching(/^mq: no messages come from queue "deliveries": /),
+        expect.stringMatching(/^mq: consumer of queue "deliveries": /),
       ])
     server.faults.acceptConnections()
     await expect.poll(() => app.status.notes).toEqual([])
