@@ -15,15 +15,15 @@ import { gate } from '../rpc/fixture.ts'
 import { startCrashableClient } from './crashing-consumer.ts'
 import type { ConfigurableBroker } from './embedded-broker.ts'
 
-/** Soon, so that no test waits for it. */
-const AT_ONCE: ConsumeOptions = { retryDelaysMs: [10] }
+/** One retry with a short delay. */
+const QUICK_RETRY: ConsumeOptions = { retryDelaysMs: [10] }
 
 const QUORUM = { 'x-queue-type': 'quorum' }
 const FULL = { 'x-max-length': 0, 'x-overflow': 'reject-publish' }
 
 const RESTART_MS_MAX = 180_000
 
-/** What the client does for applications on any broker that speaks AMQP 0-9-1 as RabbitMQ does. */
+/** The client's contract, which every RabbitMQ-compatible broker must satisfy. */
 export function describeClientBehaviour(name: string, startBroker: () => Promise<ConfigurableBroker>): void {
   let broker: ConfigurableBroker
   let names = 0
@@ -41,20 +41,20 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
   const fresh = (): string => `c${++names}-${Math.random().toString(36).slice(2)}`
 
   describe(`${name}: a queue`, () => {
-    it('keeps messages until somebody consumes, and gives them in their order', async () => {
+    it('keeps messages until a consumer starts, and delivers them in order', async () => {
       const queue = open().queue<number>(fresh())
       for (let i = 0; i < 5; i++) await queue.send(i)
       expect(await take(queue, 5)).toEqual([0, 1, 2, 3, 4])
     })
 
-    it('keeps the order of messages that are sent without waiting for each other', async () => {
+    it('keeps the order of messages that are sent concurrently', async () => {
       const queue = open().queue<number>(fresh())
       const numbers = Array.from({ length: 500 }, (_, at) => at)
       await Promise.all(numbers.map((at) => queue.send(at)))
       expect(await take(queue, 500, { prefetch: 100 })).toEqual(numbers)
     })
 
-    it('gives each message to one of those who consume', async () => {
+    it('delivers each message to one consumer', async () => {
       const [one, two] = [open(), open()]
       const name = fresh()
       const seen: string[] = []
@@ -67,7 +67,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       expect(new Set(seen.map((line) => line.split(' ')[0])).size).toBe(2)
     })
 
-    it('tells the handler where a message comes from', async () => {
+    it('passes the metadata of a message to the handler', async () => {
       const queue = open({ name: 'shop' }).queue<string>(fresh(), { type: 'delivery' })
       const beforeMs = Date.now()
       await queue.send('x', { headers: { tries: 3 }, messageId: 'm-1' })
@@ -88,7 +88,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       expect(contexts[1]!.messageId).toMatch(/./)
     })
 
-    it('tries each message again that failed, also where they have one id', async () => {
+    it('retries each failed message, also when several share an id', async () => {
       const queue = open().queue<string>(fresh())
       const handled: string[] = []
       const handle = (event: string, { attempt }: MessageContext): void => {
@@ -100,14 +100,14 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       await expect.poll(() => handled.toSorted()).toEqual(['created', 'paid', 'paid'])
     })
 
-    it('takes a message that comes again for none with the same id and another body', async () => {
+    it('drops a duplicate, but not a message with the same id and another body', async () => {
       const queue = open().queue<string>(fresh())
       for (const event of ['created', 'created', 'paid'])
         await queue.send(event, { messageId: 'order-1', headers: { 'fenbu-resent': true } })
       expect(await take(queue, 2)).toEqual(['created', 'paid'])
     })
 
-    it('runs as many handlers at a time as it may', async () => {
+    it('runs at most `concurrency` handlers at a time', async () => {
       const queue = open().queue<number>(fresh())
       const hold = gate()
       let [running, most] = [0, 0]
@@ -127,7 +127,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       expect(most).toBe(3)
     })
 
-    it('carries what its schema lets through, and refuses the rest before it is sent', async () => {
+    it('sends bodies that match its schema, and refuses others before sending', async () => {
       const queue = open().queue(fresh(), { schema: z.object({ orderId: z.string() }) })
       await expect(queue.send({ orderId: 7 } as never)).rejects.toMatchObject({
         code: 'MQ_BODY_INVALID',
@@ -138,7 +138,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       expect(await take(queue, 1)).toEqual([{ orderId: 'order-1' }])
     })
 
-    it('that is declared otherwise is refused, and disturbs nobody', async () => {
+    it('that is redeclared with other arguments fails without affecting other queues', async () => {
       const mq = open()
       const [plain, other] = [mq.queue<string>(fresh()), mq.queue<string>(fresh())]
       await plain.send('first')
@@ -150,21 +150,21 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       expect(await take(plain, 2)).toEqual(['first', 'second'])
     })
 
-    it('that must be there and is not is an error', async () => {
+    it('that does not exist is an error with `declare: false`', async () => {
       const queue = open().queue<string>(fresh(), { declare: false })
       const missing = { code: 'MQ_NOT_FOUND', outcome: 'not-executed' }
       await expect(queue.send('x')).rejects.toMatchObject(missing)
       await expect(queue.consume(() => {})).rejects.toMatchObject(missing)
     })
 
-    it('that is full says that it did not keep the message', async () => {
+    it('that is full rejects the message', async () => {
       const args = { 'x-max-length': 1, 'x-overflow': 'reject-publish' }
       const queue = open().queue<string>(fresh(), { arguments: args })
       await queue.send('x')
       await expect(queue.send('y')).rejects.toMatchObject({ code: 'MQ_NOT_TAKEN', outcome: 'not-executed' })
     })
 
-    it('that was deleted is an error once, and is made anew', async () => {
+    it('that was deleted fails one send, and is declared again', async () => {
       const mq = open()
       const queue = mq.queue<string>(fresh())
       await queue.send('x')
@@ -176,7 +176,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
   })
 
   describe(`${name}: a handler that fails`, () => {
-    it('gets the message again after a while, and is told that it was there before', async () => {
+    it('gets the message again after the delay, flagged as redelivered', async () => {
       const queue = open().queue<string>(fresh())
       const attempts: unknown[] = []
       const consumer = await queue.consume(
@@ -193,7 +193,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       expect(await count(queue.name)).toBe(0)
     })
 
-    it('gets the next attempt for nobody else, whoever had a copy of the first', async () => {
+    it('is retried without another copy for the CC queues', async () => {
       const mq = open()
       const [queue, other] = [mq.queue<string>(fresh()), mq.queue<string>(fresh())]
       await other.send('first')
@@ -201,13 +201,13 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       await queue.consume((_, { attempt }) => {
         attempts.push(attempt)
         if (attempt === 1) throw new Error('not yet')
-      }, AT_ONCE)
+      }, QUICK_RETRY)
       await queue.send('x', { headers: { CC: [other.name] } })
       await expect.poll(() => attempts).toEqual([1, 2])
       expect(await count(other.name)).toBe(2)
     })
 
-    it('finds it among the dead letters in the end, with what went wrong', async () => {
+    it('dead-deadLetters the message after the last attempt, with the error', async () => {
       const mq = open()
       const queue = mq.queue<string>(fresh())
       const dead: unknown[] = []
@@ -216,20 +216,20 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       }
       const onDead = (error: unknown, { messageId }: MessageContext): void =>
         void dead.push([error, messageId])
-      await queue.consume(fail, { ...AT_ONCE, onDead })
+      await queue.consume(fail, { ...QUICK_RETRY, onDead })
       await queue.send('x', { messageId: 'm-1' })
       await expect.poll(() => dead).toEqual([[new Error('no such customer'), 'm-1']])
-      const letters: unknown[] = []
-      const morgue = mq.queue<string>(`${queue.name}.dead`)
-      await morgue.consume(
-        (body, { headers, messageId, attempt }) => void letters.push([body, messageId, attempt, headers]),
+      const deadLetters: unknown[] = []
+      const deadQueue = mq.queue<string>(`${queue.name}.dead`)
+      await deadQueue.consume(
+        (body, { headers, messageId, attempt }) => void deadLetters.push([body, messageId, attempt, headers]),
       )
-      await expect.poll(() => letters.length).toBe(1)
+      await expect.poll(() => deadLetters.length).toBe(1)
       const headers = { 'fenbu-error': 'Error: no such customer', 'fenbu-queue': queue.name }
-      expect(letters).toMatchObject([['x', 'm-1', 1, headers]])
+      expect(deadLetters).toMatchObject([['x', 'm-1', 1, headers]])
     })
 
-    it('is not asked about what it cannot read', async () => {
+    it('is not called for an undecodable or invalid body', async () => {
       const mq = open()
       const queue = mq.queue(fresh(), { schema: z.object({ orderId: z.string() }) })
       const handled: unknown[] = []
@@ -251,7 +251,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       ['classic', {}, { concurrency: 4 }],
       ['quorum', QUORUM, { concurrency: 4 }],
     ])(
-      'dead-letters the message that causes it, and charges no other (%s, %j, %j)',
+      'dead-deadLetters the message that causes it, and charges no other (%s, %j, %j)',
       async (_type, args, limits) => {
         const queue = open().queue<string>(fresh(), { arguments: args })
         for (const body of ['before', 'poison', 'after-1', 'after-2']) await queue.send(body)
@@ -367,7 +367,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       const queue = mq.queue<string>(fresh())
       await mq.queue(`${queue.name}.retry.10`).send('makes a queue with other arguments')
       const seen: string[] = []
-      await queue.consume(failBad(seen), { ...AT_ONCE, onDead() {} })
+      await queue.consume(failBad(seen), { ...QUICK_RETRY, onDead() {} })
       for (const body of ['bad', 'good']) await queue.send(body)
       expect(await take(mq.queue(`${queue.name}.dead`), 1)).toEqual(['bad'])
       await expect.poll(() => seen).toEqual(['bad', 'good'])
@@ -404,7 +404,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       await queue.consume((body, { attempt }) => {
         if (attempt === 1) throw new Error('not yet')
         handled.push(body)
-      }, AT_ONCE)
+      }, QUICK_RETRY)
       await queue.send('x')
       await expect.poll(() => handled).toEqual(['x'])
       await (await mq.channel()).call('queue.delete', { queue: `${queue.name}.retry.10` })
@@ -418,7 +418,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       const fail = (): never => {
         throw new Error('x'.repeat(1_000))
       }
-      await queue.consume(fail, { ...AT_ONCE, onDead() {} })
+      await queue.consume(fail, { ...QUICK_RETRY, onDead() {} })
       await queue.send('x', { headers: { large: 'x'.repeat(7_500) } })
       expect(await take(mq.queue(`${queue.name}.dead`), 1)).toEqual(['x'])
     })
@@ -447,39 +447,39 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
   })
 
   describe(`${name}: a topic`, () => {
-    it('gives a copy to each subscriber, also to one that comes later and to one that is away', async () => {
+    it('delivers a copy to each subscriber, including late and offline ones', async () => {
       const topic = open().topic<string>(`order.${fresh()}`)
-      const heard: string[] = []
-      const hear = (who: string) => (event: string) => void heard.push(`${who} ${event}`)
-      const mailer = await topic.subscribe('mailer', hear('mailer'))
+      const received: string[] = []
+      const record = (subscriber: string) => (event: string) => void received.push(`${subscriber} ${event}`)
+      const mailer = await topic.subscribe('mailer', record('mailer'))
       await topic.publish('1')
-      await topic.subscribe('audit', hear('audit'))
-      await expect.poll(() => heard).toEqual(['mailer 1'])
+      await topic.subscribe('audit', record('audit'))
+      await expect.poll(() => received).toEqual(['mailer 1'])
       await mailer.close()
       await topic.publish('2')
-      await expect.poll(() => heard).toEqual(['mailer 1', 'audit 2'])
-      await topic.subscribe('mailer', hear('mailer'))
-      await expect.poll(() => heard).toEqual(['mailer 1', 'audit 2', 'mailer 2'])
+      await expect.poll(() => received).toEqual(['mailer 1', 'audit 2'])
+      await topic.subscribe('mailer', record('mailer'))
+      await expect.poll(() => received).toEqual(['mailer 1', 'audit 2', 'mailer 2'])
     })
 
-    it('is heard by those who subscribed to its pattern, who learn its name', async () => {
+    it('reaches subscribers of a matching pattern, with its routing key', async () => {
       const mq = open()
       const area = fresh()
-      const heard: string[] = []
-      const hear = (event: string, { routingKey }: MessageContext): void =>
-        void heard.push(`${routingKey} ${event}`)
-      await mq.topic<string>(`${area}.*.paid`).subscribe('books', hear)
+      const received: string[] = []
+      const record = (event: string, { routingKey }: MessageContext): void =>
+        void received.push(`${routingKey} ${event}`)
+      await mq.topic<string>(`${area}.*.paid`).subscribe('books', record)
       await expect(mq.topic<string>(`${area}.x.sent`).publish('no')).rejects.toMatchObject({
         code: 'MQ_NO_ROUTE',
       })
       await mq.topic<string>(`${area}.x.paid`).publish('yes')
-      await expect.poll(() => heard).toEqual([`${area}.x.paid yes`])
+      await expect.poll(() => received).toEqual([`${area}.x.paid yes`])
       await expect(mq.topic<string>(`${area}.#`).publish('no')).rejects.toMatchObject({
         code: 'OPTION_INVALID',
       })
     })
 
-    it('that nobody subscribes to is an error, unless that is fine', async () => {
+    it('without subscribers is an error, unless `reliable` is false', async () => {
       const mq = open()
       const topic = `order.${fresh()}`
       await expect(mq.topic(topic).publish('x')).rejects.toMatchObject({
@@ -489,22 +489,22 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       await mq.topic(topic, { reliable: false }).publish('x')
     })
 
-    it('forgets a subscriber that asked for it, when it has been away for long enough', async () => {
+    it('deletes a subscription that has been unused for `expiresMs`', async () => {
       const topic = open().topic<string>(`order.${fresh()}`)
-      const heard: string[] = []
-      const consumer = await topic.subscribe('page', (event) => void heard.push(event), { expiresMs: 200 })
+      const received: string[] = []
+      const consumer = await topic.subscribe('page', (event) => void received.push(event), { expiresMs: 200 })
       await topic.publish('x')
-      await expect.poll(() => heard).toEqual(['x'])
+      await expect.poll(() => received).toEqual(['x'])
       await consumer.close()
       await expect.poll(() => topic.publish('y').catch(({ code }) => code)).toBe('MQ_NO_ROUTE')
     })
 
     it('can have an exchange of its own', async () => {
       const topic = open().topic<string>('order.created', { exchange: fresh() })
-      const heard: string[] = []
-      await topic.subscribe(fresh(), (event) => void heard.push(event))
+      const received: string[] = []
+      await topic.subscribe(fresh(), (event) => void received.push(event))
       await topic.publish('x')
-      await expect.poll(() => heard).toEqual(['x'])
+      await expect.poll(() => received).toEqual(['x'])
     })
   })
 
@@ -518,7 +518,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       expect(await Promise.all([1, 2, 3].map((n) => queue.request(n)))).toEqual([2, 4, 6])
     })
 
-    it('rejects with what the handler failed with, or when no reply comes', async () => {
+    it('rejects with the error of the handler, or when no reply arrives', async () => {
       const queue = open().queue<number, number>(fresh())
       await expect(queue.request(1, { timeoutMs: 100 })).rejects.toMatchObject({
         code: 'MQ_REPLY_TIMEOUT',
@@ -537,7 +537,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
   })
 
   describe(`${name}: a client`, () => {
-    it('gets the replies that its handlers wait for until they are done', async () => {
+    it('still receives replies for running handlers while it closes', async () => {
       const prices = open().queue<string, number>(fresh())
       const hold = gate()
       await prices.consume(async () => {
@@ -561,7 +561,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       expect(asked).toEqual([7])
     })
 
-    it('finishes what its handlers do before it is closed, and leaves the rest to others', async () => {
+    it('waits for running handlers when it closes, and requeues prefetched messages', async () => {
       const queue = open().queue<number>(fresh())
       await Promise.all([0, 1, 2].map((n) => queue.send(n)))
       const leaving = open()
@@ -585,7 +585,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       await closed
       expect(done).toEqual([0])
       await expect(take.send(1)).rejects.toMatchObject({ code: 'MQ_CLOSED', outcome: 'not-executed' })
-      expect((await takeAll(queue, 3)).sort()).toEqual([1, 10, 2])
+      expect((await take(queue, 3)).sort()).toEqual([1, 10, 2])
     })
 
     it('starts no handler after stopConsuming, and still sends and makes requests', async () => {
@@ -616,7 +616,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       expect(await take(queue, 1)).toEqual([body])
     })
 
-    it('tells at once that its password is wrong', async () => {
+    it('fails at once with a wrong password', async () => {
       const wrong = open({}, `amqp://guest:wrong@127.0.0.1:${broker.port}`)
       await expect(wrong.ready()).rejects.toMatchObject({ code: 'MQ_ACCESS_REFUSED' })
       await expect(wrong.queue(fresh()).send('x')).rejects.toMatchObject({ code: 'MQ_ACCESS_REFUSED' })
@@ -626,7 +626,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
     })
 
     it(
-      'goes on after the broker was away: messages, queues and consumers',
+      'recovers messages, queues and consumers after a broker restart',
       async () => {
         const mq = open()
         const queue = mq.queue<number>(fresh())
@@ -634,7 +634,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
         await queue.consume((n) => void seen.push(n))
         await queue.send(1)
         await broker.kill()
-        // RabbitMQ takes its time to start.
+        // RabbitMQ starts slowly.
         const sent = queue.send(2, { timeoutMs: RESTART_MS_MAX })
         await expect.poll(() => mq.status.state).toBe('connecting')
         expect(mq.status).toMatchObject({ sending: { messages: 1 }, problem: expect.any(String) })
@@ -682,7 +682,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
   }
 }
 
-/** The next messages, and no more. */
+/** Consumes exactly `count` messages. */
 async function take<Body>(queue: Queue<Body>, count: number, options?: ConsumeOptions): Promise<Body[]> {
   const bodies: Body[] = []
   const consumer = await queue.consume((body) => void bodies.push(body), options)
@@ -690,5 +690,3 @@ async function take<Body>(queue: Queue<Body>, count: number, options?: ConsumeOp
   await consumer.close()
   return bodies
 }
-
-const takeAll = take

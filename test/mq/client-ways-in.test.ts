@@ -27,8 +27,8 @@ async function send(url: string, options?: MqClientOptions): Promise<void> {
   await mq.queue('q').send('x')
 }
 
-describe('a client of message queues enters', () => {
-  it('as the user of its URL, the virtual host that it names', async () => {
+describe('a message client connects', () => {
+  it('as the user and to the virtual host of its URL', async () => {
     const users: UserDefinition[] = [
       { name: 'a@shop', password: 'p:/%', permissions: { 'shop/eu': everything } },
     ]
@@ -93,11 +93,11 @@ describe('a client of message queues enters', () => {
     expect(() => connect(url.replace('secret', 'wrong'))).toThrow(/keyfile cannot be decrypted/)
   })
 
-  it('at whichever of its hosts answers', async () => {
+  it('to whichever of its hosts answers', async () => {
     await send(`amqp://127.0.0.1:1,127.0.0.1:${await portOf()},127.0.0.1:2`)
   })
 
-  it('and is told at once that a handler is missing', async () => {
+  it('only after checking that a handler was given', async () => {
     const mq = connect('amqp://nowhere')
     const missing = { code: 'OPTION_INVALID', message: expect.stringContaining('handler') }
     const noHandler = undefined as never
@@ -118,7 +118,7 @@ describe('a client of message queues enters', () => {
     ['amqp://rabbit?verify=verify_peer&password=secret', 'OPTION_INVALID'],
     ['amqps://rabbit?cacertfile=/no/such/file&password=secret', 'OPTION_INVALID'],
     ['amqp://rabbit:99999', 'HOST_ADDRESS_INVALID'],
-  ])('not by %s, and no password is shown', (url, code) => {
+  ])('not to %s, and the error hides the password', (url, code) => {
     expect(() => connect(url)).toThrow(expect.objectContaining({ code }))
     expect(() => connect(url)).not.toThrow(/sec%?ret/)
   })

@@ -12,7 +12,7 @@ const DELIVER: MethodFields<'basic.deliver'> = {
   exchange: '',
   routingKey: 'q',
 }
-/** The header frame of a message of so many bytes. */
+/** A content header frame; `length` is the body size as big-endian bytes. */
 const header = (channel: number, ...length: number[]): number[] => [
   ...[FRAME_TYPE.HEADER, 0, channel, 0, 0, 0, 14, 0, 60, 0, 0],
   ...[...Array(8 - length.length).fill(0), ...length, 0, 0, FRAME_END],
@@ -22,7 +22,7 @@ const deliver = (peer: ScriptedPeer, channel: number): void => {
   peer.raw(...header(channel))
 }
 
-describe('a broker that lies', () => {
+describe('a misbehaving broker', () => {
   it.each<[string, Script, RegExp]>([
     [
       'speaks another protocol',
@@ -34,7 +34,7 @@ describe('a broker that lies', () => {
       { hello: (peer) => peer.raw(...Buffer.from('AMQP\0\x01\0\0')) },
       /another version/,
     ],
-    ['says nothing', { hello: () => {} }, /within/],
+    ['never answers', { hello: () => {} }, /within/],
     [
       'wants tiny frames',
       {
@@ -44,12 +44,12 @@ describe('a broker that lies', () => {
       /frames of 8 bytes/,
     ],
     [
-      'answers what nobody asked',
+      'sends an unexpected method',
       {
         'connection.open': (peer) =>
           peer.send(0, 'connection.tune', { channelMax: 0, frameMax: 0, heartbeat: 0 }),
       },
-      /where connection\.open-ok is due/,
+      /expected connection\.open-ok/,
     ],
     [
       'confirms what was never sent',
@@ -69,7 +69,7 @@ describe('a broker that lies', () => {
       { 'basic.publish': (peer) => peer.raw(FRAME_TYPE.HEARTBEAT, 0, 0, 0, 0, 0, 0, 0) },
       /does not end/,
     ],
-  ])('that %s loses the connection, and the sender learns why', async (_what, script, why) => {
+  ])('that %s loses the connection, and the sender gets the cause', async (_what, script, why) => {
     const broker = new VirtualBroker('hostile')
     broker.listen(scriptedBroker(script))
     const mq = broker.client({ ...SOON, sendTimeoutMs: 8_000 })
@@ -92,13 +92,13 @@ describe('a broker that lies', () => {
       },
     ],
     [
-      'sends more messages than were asked for',
+      'exceeds the prefetch limit',
       (peer, channel) => {
         for (let i = 0; i < 5; i++) deliver(peer, channel)
       },
     ],
     [
-      'sends a body that is longer than it said',
+      'sends a body that is longer than announced',
       (peer, channel) => {
         peer.send(channel, 'basic.deliver', DELIVER)
         peer.raw(...header(channel, 1))
@@ -112,7 +112,7 @@ describe('a broker that lies', () => {
         peer.send(channel, 'basic.qos-ok', {})
       },
     ],
-  ])('that %s loses the connection, and the consumer comes back', async (_what, attack) => {
+  ])('that %s loses the connection, and the consumer recovers', async (_what, attack) => {
     let consumers = 0
     const broker = new VirtualBroker('hostile')
     const script: Script = {

@@ -4,15 +4,15 @@ import { below, chance, type LinkWatcher, pick, seededRandom, type VirtualLink }
 import { drawn, effort } from '../effort.ts'
 import { VirtualBroker } from './virtual-broker.ts'
 
-/** What happened at least once, so that nothing is proven by nothing. */
+/** Counts of events that must occur at least once, or the tests would pass vacuously. */
 const seen = { resent: 0, redelivered: 0, retried: 0 }
 
-/** What an application did with a queue, and what it was told. */
-class Account {
+/** The sends and deliveries that an application observed on one queue. */
+class History {
   readonly confirmed = new Set<string>()
-  /** By message: for each time that a handler got it, whether it was told that it may have been there before. */
+  /** By message: the `redelivered` flag of each delivery. */
   readonly handled = new Map<string, boolean[]>()
-  /** Those whose handler came to a good end. */
+  /** Messages whose handler returned. */
   readonly done = new Set<string>()
 
   async send(mq: MqClient, name: string): Promise<void> {
@@ -38,29 +38,29 @@ class Account {
       `${label}: lost`,
     ).toEqual([])
     const twiceNew = [...this.handled].filter(([, marks]) => marks.filter((isMarked) => !isMarked).length > 1)
-    expect(twiceNew, `${label}: came twice without a mark`).toEqual([])
+    expect(twiceNew, `${label}: delivered twice without the flag`).toEqual([])
     for (const marks of this.handled.values()) seen.redelivered += marks.length - 1
   }
 }
 
 describe('a connection that is lost at any moment', () => {
-  it('costs no message that was confirmed, and whatever comes twice says so', async () => {
-    const moments = await storyWith(0, 'sent')
+  it('loses no confirmed message, and every duplicate is flagged', async () => {
+    const moments = await runWithBreakAt(0, 'sent')
     expect(moments).toBeGreaterThan(30)
     for (const moment of drawn(Array.from({ length: moments }, (_, at) => at + 1)))
-      for (const how of ['sent', 'arrived'] as const) await storyWith(moment, how)
+      for (const how of ['sent', 'arrived'] as const) await runWithBreakAt(moment, how)
   }, 300_000)
 })
 
 /**
- * Messages are sent, handled, tried again and acknowledged; the connection breaks once, with the piece of that number:
- * before it is on its way (`sent`), or when it has come (`arrived`). Returns how many pieces there were.
+ * Sends, handles, retries and acknowledges messages. The connection breaks once, at the network chunk with that number:
+ * when the chunk is written (`sent`) or received (`arrived`). Returns the number of chunks.
  */
-async function storyWith(moment: number, how: 'sent' | 'arrived'): Promise<number> {
-  let pieces = 0
+async function runWithBreakAt(moment: number, how: 'sent' | 'arrived'): Promise<number> {
+  let chunks = 0
   const watch = (link: VirtualLink): LinkWatcher => {
     const count = (): void => {
-      if (++pieces === moment) link.reset()
+      if (++chunks === moment) link.reset()
     }
     const watcher = { sent: () => {}, arrived: () => {}, [how]: count }
     return { toServer: watcher, toClient: watcher }
@@ -68,30 +68,30 @@ async function storyWith(moment: number, how: 'sent' | 'arrived'): Promise<numbe
   const broker = new VirtualBroker('every moment', { watch })
   await broker.start()
   const mq = broker.client()
-  const account = new Account()
+  const history = new History()
   await broker.until(
     (async () => {
-      await account.send(mq, 'early')
+      await history.send(mq, 'early')
       await mq.queue<string>('work').consume(
         async (name, { redelivered, attempt }) => {
-          account.begun(name, redelivered)
+          history.begun(name, redelivered)
           await broker.pause(5)
           if (name === 'odd' && attempt === 1) throw new Error('not yet')
-          account.done.add(name)
+          history.done.add(name)
         },
         { concurrency: 2, retryDelaysMs: [10] },
       )
-      await Promise.all(['a', 'b', 'odd'].map((name) => account.send(mq, name)))
-      await account.send(mq, 'late')
-      while (!account.isComplete) await broker.pause(10)
-      // Whatever is there twice comes now.
+      await Promise.all(['a', 'b', 'odd'].map((name) => history.send(mq, name)))
+      await history.send(mq, 'late')
+      while (!history.isComplete) await broker.pause(10)
+      // Lets duplicates arrive.
       await broker.pause(100)
       note(mq)
       await mq.close()
     })(),
   )
-  account.check(`the connection broke when piece ${moment} ${how}`)
-  return pieces
+  history.check(`the connection broke when chunk ${moment} ${how}`)
+  return chunks
 }
 
 const FIRST_SEED = Number(process.env['FENBU_SEED'] ?? 1)
@@ -104,7 +104,7 @@ describe('clients of a broker that loses connections, processes and power', () =
   })
 
   it.each(Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at))(
-    'handle all that was confirmed, and whatever comes twice says so (FENBU_SEED=%i)',
+    'handle every confirmed message, and every duplicate is flagged (FENBU_SEED=%i)',
     async (seed) => {
       const random = seededRandom(`mq client ${seed}`)
       const broker = new VirtualBroker(String(seed), {
@@ -117,18 +117,18 @@ describe('clients of a broker that loses connections, processes and power', () =
       await broker.start()
       const options = { heartbeatSeconds: 1, sendTimeoutMs: 20_000 }
       const clients = [broker.client(options), broker.client(options)]
-      const account = new Account()
+      const history = new History()
       const consume = (mq: MqClient): Promise<unknown> =>
         mq.queue<string>('work').consume(
           async (name, { redelivered }) => {
-            account.begun(name, redelivered)
+            history.begun(name, redelivered)
             await broker.pause(below(random, 50))
             if (chance(random, 0.1)) throw new Error('not yet')
-            account.done.add(name)
+            history.done.add(name)
           },
           { concurrency: 1 + below(random, 4), prefetch: 8, retryDelaysMs: Array(10).fill(20) },
         )
-      const trouble = async (): Promise<void> => {
+      const injectFaults = async (): Promise<void> => {
         for (let fault = 0; fault < 6; fault++) {
           await broker.pause(below(random, 600))
           const link = pick(random, broker.network.links)
@@ -144,19 +144,19 @@ describe('clients of a broker that loses connections, processes and power', () =
       const names = Array.from({ length: MESSAGES }, (_, at) => `${at}`)
       const work = names.map(async (name) => {
         await broker.pause(below(random, 2_000))
-        await account.send(pick(random, clients), name)
+        await history.send(pick(random, clients), name)
       })
-      await broker.until(Promise.all([...clients.map(consume), trouble(), ...work]))
+      await broker.until(Promise.all([...clients.map(consume), injectFaults(), ...work]))
       await broker.until(
         (async () => {
-          while (!account.isComplete) await broker.pause(100)
+          while (!history.isComplete) await broker.pause(100)
           await broker.pause(3_000)
           for (const mq of clients) note(mq)
           await Promise.all(clients.map((mq) => mq.close()))
         })(),
       )
-      account.check(`seed ${seed}`)
-      expect(account.confirmed.size).toBeGreaterThan(MESSAGES / 2)
+      history.check(`seed ${seed}`)
+      expect(history.confirmed.size).toBeGreaterThan(MESSAGES / 2)
     },
   )
 })

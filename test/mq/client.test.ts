@@ -18,18 +18,18 @@ interface Published {
   readonly properties: MessageProperties
 }
 
-/** A broker of the test's making, a client of it, and what the client said. */
-class Stage {
-  readonly broker = new VirtualBroker('stage')
-  readonly said: string[] = []
+/** A scripted broker, a client of it, and the methods that the client sent. */
+class Fixture {
+  readonly broker = new VirtualBroker('fixture')
+  readonly sentMethods: string[] = []
   readonly mq
-  /** Of each message, in the order in which they came. */
+  /** Published messages, in order of arrival. */
   readonly published: Published[] = []
 
   constructor(script: Script, options: MqClientOptions = {}) {
-    const heard = (name: MethodName): Script => ({
+    const received = (name: MethodName): Script => ({
       [name]: (peer: ScriptedPeer, channel: number, method: never) => {
-        this.said.push(name)
+        this.sentMethods.push(name)
         script[name]?.(peer, channel, method, {})
       },
     })
@@ -37,10 +37,10 @@ class Stage {
     this.broker.listen(
       scriptedBroker({
         ...script,
-        ...heard('basic.ack'),
-        ...heard('basic.nack'),
+        ...received('basic.ack'),
+        ...received('basic.nack'),
         'basic.publish': (peer, channel, method, properties) => {
-          this.said.push('basic.publish')
+          this.sentMethods.push('basic.publish')
           const key = `${this.broker.network.links.length} ${channel}`
           const tag = (tags.get(key) ?? 0) + 1
           tags.set(key, tag)
@@ -52,17 +52,17 @@ class Stage {
     this.mq = this.broker.client({ ...OPTIONS, ...options })
   }
 
-  confirm(at: number, isTaken = true): void {
+  confirm(at: number, isAck = true): void {
     const { peer, channel, tag: deliveryTag } = this.published[at]!
-    if (isTaken) peer.send(channel, 'basic.ack', { deliveryTag, multiple: false })
+    if (isAck) peer.send(channel, 'basic.ack', { deliveryTag, multiple: false })
     else peer.send(channel, 'basic.nack', { deliveryTag, multiple: false, requeue: false })
   }
 
-  /** Lets time pass until it is so. */
-  async until(isSo: () => boolean): Promise<void> {
+  /** Advances virtual time until the condition holds. */
+  async until(condition: () => boolean): Promise<void> {
     await this.broker.until(
       (async () => {
-        while (!isSo()) await this.broker.pause(1)
+        while (!condition()) await this.broker.pause(1)
       })(),
     )
   }
@@ -72,84 +72,84 @@ class Stage {
   }
 }
 
-describe('messages on their way to the broker', () => {
+describe('published messages', () => {
   it('declare their queue once, through however many handles they are sent', async () => {
     let declared = 0
-    const stage = new Stage({
+    const fixture = new Fixture({
       'queue.declare': (peer, channel) => {
         declared++
         peer.send(channel, 'queue.declare-ok', { queue: 'q', messageCount: 0, consumerCount: 0 })
       },
     })
     const sent = [5, 5, 5, 6].map((limit) =>
-      stage.mq.queue('q', { arguments: { 'x-max-length': limit } }).send('x'),
+      fixture.mq.queue('q', { arguments: { 'x-max-length': limit } }).send('x'),
     )
-    await stage.until(() => stage.published.length === sent.length)
-    for (const at of sent.keys()) stage.confirm(at)
-    await stage.broker.until(Promise.all(sent))
+    await fixture.until(() => fixture.published.length === sent.length)
+    for (const at of sent.keys()) fixture.confirm(at)
+    await fixture.broker.until(Promise.all(sent))
     expect(declared, 'and once with other arguments').toBe(2)
   })
 
-  it('wait while the broker takes none', async () => {
+  it('wait while the broker has blocked publishers', async () => {
     let control: ScriptedPeer | undefined
-    const stage = new Stage({
+    const fixture = new Fixture({
       'confirm.select': (peer, channel) => {
         control = peer
         peer.send(0, 'connection.blocked', { reason: 'low on memory' })
         peer.send(channel, 'confirm.select-ok', {})
       },
     })
-    const sent = stage.mq.queue('q').send('x')
-    await stage.pass(1_000)
-    expect(stage.said).toEqual([])
-    expect(stage.mq.status).toMatchObject({
+    const sent = fixture.mq.queue('q').send('x')
+    await fixture.pass(1_000)
+    expect(fixture.sentMethods).toEqual([])
+    expect(fixture.mq.status).toMatchObject({
       state: 'blocked',
       problem: expect.stringContaining('low on memory'),
     })
     control!.send(0, 'connection.unblocked', {})
-    await stage.until(() => stage.published.length === 1)
-    stage.confirm(0)
-    await stage.broker.until(sent)
+    await fixture.until(() => fixture.published.length === 1)
+    fixture.confirm(0)
+    await fixture.broker.until(sent)
   })
 
-  it('are no more than may be unconfirmed; the others wait, and one too many is refused', async () => {
-    const stage = new Stage({}, { maxUnconfirmedBytes: 3_000, maxWaitingBytes: 6_000 })
-    const queue = stage.mq.queue<string>('q')
+  it('are limited by maxUnconfirmedBytes in flight and by maxWaitingBytes in total', async () => {
+    const fixture = new Fixture({}, { maxUnconfirmedBytes: 3_000, maxWaitingBytes: 6_000 })
+    const queue = fixture.mq.queue<string>('q')
     const body = 'x'.repeat(400)
     const sends = Array.from({ length: 6 }, () => queue.send(body))
     await expect(queue.send(body)).rejects.toMatchObject({
       code: 'MQ_TOO_MUCH_WAITING',
       outcome: 'not-executed',
     })
-    await stage.pass(100)
-    expect(stage.published.length).toBe(3)
-    stage.confirm(1)
-    await stage.until(() => stage.published.length === 4)
-    for (const at of [0, 2, 3]) stage.confirm(at)
-    await stage.until(() => stage.published.length === 6)
-    for (const at of [4, 5]) stage.confirm(at)
-    await stage.broker.until(Promise.all(sends))
-    expect(stage.mq.status.sending).toMatchObject({ messages: 0, bytes: 0, confirmed: 6 })
+    await fixture.pass(100)
+    expect(fixture.published.length).toBe(3)
+    fixture.confirm(1)
+    await fixture.until(() => fixture.published.length === 4)
+    for (const at of [0, 2, 3]) fixture.confirm(at)
+    await fixture.until(() => fixture.published.length === 6)
+    for (const at of [4, 5]) fixture.confirm(at)
+    await fixture.broker.until(Promise.all(sends))
+    expect(fixture.mq.status.sending).toMatchObject({ messages: 0, bytes: 0, confirmed: 6 })
   })
 
-  it('are given up when their time is over, and it is said whether they left', async () => {
-    const stage = new Stage({}, { maxUnconfirmedBytes: 1 })
-    const queue = stage.mq.queue<string>('q')
+  it('time out with an outcome that says whether they were sent', async () => {
+    const fixture = new Fixture({}, { maxUnconfirmedBytes: 1 })
+    const queue = fixture.mq.queue<string>('q')
     const [gone, here] = [queue.send('x', { timeoutMs: 300 }), queue.send('y', { timeoutMs: 200 })]
     const abort = new AbortController()
     const unwanted = queue.send('z', { signal: abort.signal })
-    await stage.pass(100)
+    await fixture.pass(100)
     abort.abort(new Error('changed my mind'))
     await expect(unwanted).rejects.toThrow('changed my mind')
-    const outcomes = stage.broker.until(Promise.allSettled([gone, here]))
+    const outcomes = fixture.broker.until(Promise.allSettled([gone, here]))
     expect(await outcomes).toMatchObject([
       { reason: { code: 'MQ_UNCONFIRMED', outcome: 'unknown' } },
       { reason: { code: 'MQ_UNCONFIRMED', outcome: 'not-executed' } },
     ])
-    expect(stage.broker.server.time.nowMs).toBeLessThan(400)
+    expect(fixture.broker.server.time.nowMs).toBeLessThan(400)
   })
 
-  it('are let go when their time is over, while the broker is away', async () => {
+  it('are released from memory when they time out while the broker is unreachable', async () => {
     const broker = new VirtualBroker('away')
     const mq = broker.client({ sendTimeoutMs: 100 })
     const bodies: WeakRef<Uint8Array>[] = []
@@ -171,44 +171,44 @@ describe('messages on their way to the broker', () => {
     await broker.until(mq.close())
   })
 
-  it('are given up by a client that is closed and has waited long enough', async () => {
-    const stage = new Stage({})
-    const sent = stage.mq.queue('q').send('x')
-    await stage.until(() => stage.published.length === 1)
-    const closed = stage.mq.close()
-    await expect(stage.broker.until(sent)).rejects.toMatchObject({ code: 'MQ_CLOSED', outcome: 'unknown' })
-    await stage.broker.until(closed)
-    expect(stage.broker.server.time.nowMs).toBeLessThan(1_500)
+  it('fail when close() reaches the drain timeout', async () => {
+    const fixture = new Fixture({})
+    const sent = fixture.mq.queue('q').send('x')
+    await fixture.until(() => fixture.published.length === 1)
+    const closed = fixture.mq.close()
+    await expect(fixture.broker.until(sent)).rejects.toMatchObject({ code: 'MQ_CLOSED', outcome: 'unknown' })
+    await fixture.broker.until(closed)
+    expect(fixture.broker.server.time.nowMs).toBeLessThan(1_500)
   })
 
-  it('are sent again when their connection broke, and the copy says so', async () => {
-    const stage: Stage = new Stage({
+  it('are resent and flagged after a lost connection', async () => {
+    const fixture: Fixture = new Fixture({
       'basic.publish': ({ connection }) => {
-        if (stage.published.length === 1) connection.destroy()
-        else stage.confirm(1)
+        if (fixture.published.length === 1) connection.destroy()
+        else fixture.confirm(1)
       },
     })
-    await stage.broker.until(stage.mq.queue('q').send('x', { messageId: 'm-1' }))
-    const marks = stage.published.map(({ properties }) => properties.headers?.get('fenbu-resent'))
+    await fixture.broker.until(fixture.mq.queue('q').send('x', { messageId: 'm-1' }))
+    const marks = fixture.published.map(({ properties }) => properties.headers?.get('fenbu-resent'))
     expect(marks).toEqual([undefined, true])
-    expect(stage.published.map(({ properties }) => properties.messageId)).toEqual(['m-1', 'm-1'])
+    expect(fixture.published.map(({ properties }) => properties.messageId)).toEqual(['m-1', 'm-1'])
   })
 
   it.each(['channel', 'connection'] as const)(
-    'that the broker closes the %s for are found, and the others arrive',
+    'that make the broker close the %s are identified, and the others arrive',
     async (what) => {
       const refusal = { replyCode: 502, replyText: 'unreadable', classId: 60, methodId: 40 }
       const names: string[] = []
-      const stage: Stage = new Stage({
+      const fixture: Fixture = new Fixture({
         'basic.publish': (peer, channel, { fields }) => {
           const { routingKey } = fields as { routingKey: string }
           names.push(routingKey)
           if (routingKey === 'poison') peer.send(what === 'channel' ? channel : 0, `${what}.close`, refusal)
-          else if (names.includes('poison')) stage.confirm(stage.published.length - 1)
+          else if (names.includes('poison')) fixture.confirm(fixture.published.length - 1)
         },
       })
-      const sends = ['a', 'b', 'poison', 'c'].map((name) => stage.mq.queue<string>(name).send(name))
-      const outcomes = await stage.broker.until(Promise.allSettled(sends))
+      const sends = ['a', 'b', 'poison', 'c'].map((name) => fixture.mq.queue<string>(name).send(name))
+      const outcomes = await fixture.broker.until(Promise.allSettled(sends))
       expect(outcomes.map(({ status }) => status)).toEqual([
         'fulfilled',
         'fulfilled',
@@ -220,60 +220,60 @@ describe('messages on their way to the broker', () => {
     },
   )
 
-  it('whose headers fit into no frame are refused before they leave', async () => {
-    const stage = new Stage({ 'basic.publish': () => stage.confirm(0) })
-    const queue = stage.mq.queue('q')
+  it('whose headers exceed a frame are refused before sending', async () => {
+    const fixture = new Fixture({ 'basic.publish': () => fixture.confirm(0) })
+    const queue = fixture.mq.queue('q')
     const sends = [queue.send('x', { headers: { long: 'x'.repeat(200_000) } }), queue.send('y')]
-    expect(await stage.broker.until(Promise.allSettled(sends))).toMatchObject([
+    expect(await fixture.broker.until(Promise.allSettled(sends))).toMatchObject([
       { reason: { code: 'MQ_BODY_INVALID', outcome: 'not-executed' } },
       { status: 'fulfilled' },
     ])
   })
 })
 
-describe('messages that come from the broker', () => {
+describe('delivered messages', () => {
   const deliver = (peer: ScriptedPeer, channel: number): void => {
     peer.send(channel, 'basic.consume-ok', { consumerTag: 'fenbu' })
     peer.deliver(channel, { deliveryTag: 1, messageId: 'm-1' })
   }
 
-  it('are acknowledged when the copy for their next attempt is safe, not before', async () => {
-    const stage = new Stage({ 'basic.consume': deliver })
-    await stage.broker.until(
-      stage.mq.queue('q').consume(() => {
+  it('are acknowledged when their retry copy is confirmed, not before', async () => {
+    const fixture = new Fixture({ 'basic.consume': deliver })
+    await fixture.broker.until(
+      fixture.mq.queue('q').consume(() => {
         throw new Error('not yet')
       }),
     )
-    await stage.until(() => stage.published.length === 1)
-    await stage.pass(1_000)
-    expect(stage.said).toEqual(['basic.publish'])
-    stage.confirm(0)
-    await stage.until(() => stage.said.length === 2)
-    expect(stage.said).toEqual(['basic.publish', 'basic.ack'])
+    await fixture.until(() => fixture.published.length === 1)
+    await fixture.pass(1_000)
+    expect(fixture.sentMethods).toEqual(['basic.publish'])
+    fixture.confirm(0)
+    await fixture.until(() => fixture.sentMethods.length === 2)
+    expect(fixture.sentMethods).toEqual(['basic.publish', 'basic.ack'])
   })
 
   it('stay unacknowledged while no copy can be published, which is tried again with backoff', async () => {
-    const stage: Stage = new Stage({
+    const fixture: Fixture = new Fixture({
       'basic.consume': (peer, channel) => {
-        if (stage.published.length === 0) deliver(peer, channel)
+        if (fixture.published.length === 0) deliver(peer, channel)
         else peer.send(channel, 'basic.consume-ok', { consumerTag: 'fenbu-1' })
       },
-      'basic.publish': () => stage.confirm(stage.published.length - 1, false),
+      'basic.publish': () => fixture.confirm(fixture.published.length - 1, false),
     })
-    await stage.broker.until(
-      stage.mq.queue('q').consume(() => {
+    await fixture.broker.until(
+      fixture.mq.queue('q').consume(() => {
         throw new Error('not yet')
       }),
     )
-    await stage.pass(500)
-    expect(stage.said, 'the retry, then the dead letter').toEqual(['basic.publish', 'basic.publish'])
-    await stage.pass(10_000)
-    expect(stage.said, 'again after 1, 3 and 7 s').toEqual(Array(8).fill('basic.publish'))
-    expect(stage.mq.status.consumers[0]!.problem).toContain('cannot be retried or dead-lettered')
+    await fixture.pass(500)
+    expect(fixture.sentMethods, 'the retry, then the dead letter').toEqual(['basic.publish', 'basic.publish'])
+    await fixture.pass(10_000)
+    expect(fixture.sentMethods, 'again after 1, 3 and 7 s').toEqual(Array(8).fill('basic.publish'))
+    expect(fixture.mq.status.consumers[0]!.problem).toContain('cannot be retried or dead-lettered')
   })
 
   it('are dead-lettered if their properties cannot be decoded, and the connection stays', async () => {
-    const stage = new Stage({
+    const fixture = new Fixture({
       'basic.consume': (peer, channel) => {
         peer.send(channel, 'basic.consume-ok', { consumerTag: 'fenbu' })
         const fields = {
@@ -287,50 +287,50 @@ describe('messages that come from the broker', () => {
         // A content header whose correlation id is the byte 0xff.
         peer.raw(2, 0, channel, 0, 0, 0, 16, 0, 60, 0, 0, ...Array(8).fill(0), 0x04, 0, 1, 0xff, 0xce)
       },
-      'basic.publish': () => stage.confirm(0),
+      'basic.publish': () => fixture.confirm(0),
     })
     const dead: unknown[] = []
-    await stage.broker.until(
-      stage.mq.queue('q').consume(() => {}, { onDead: (error) => void dead.push(error) }),
+    await fixture.broker.until(
+      fixture.mq.queue('q').consume(() => {}, { onDead: (error) => void dead.push(error) }),
     )
-    await stage.pass(100)
+    await fixture.pass(100)
     expect(dead).toMatchObject([{ code: 'MQ_MESSAGE_REFUSED' }])
-    expect(stage.said).toEqual(['basic.publish', 'basic.ack'])
-    expect([...(stage.published[0]!.properties.headers!.get('fenbu-properties') as Uint8Array)]).toEqual([
+    expect(fixture.sentMethods).toEqual(['basic.publish', 'basic.ack'])
+    expect([...(fixture.published[0]!.properties.headers!.get('fenbu-properties') as Uint8Array)]).toEqual([
       4, 0, 1, 0xff,
     ])
   })
 
   it('get few crash markers when a restarted broker flags its whole backlog as redelivered', async () => {
-    const stage: Stage = new Stage({
+    const fixture: Fixture = new Fixture({
       'basic.consume': (peer, channel) => {
         peer.send(channel, 'basic.consume-ok', { consumerTag: 'fenbu' })
         for (let deliveryTag = 1; deliveryTag <= 200; deliveryTag++)
           peer.deliver(channel, { deliveryTag, messageId: `m-${deliveryTag}`, redelivered: true })
       },
-      'basic.publish': () => stage.confirm(stage.published.length - 1),
+      'basic.publish': () => fixture.confirm(fixture.published.length - 1),
     })
-    await stage.broker.until(stage.mq.queue('q').consume(() => {}, { prefetch: 200 }))
-    await stage.until(() => stage.mq.status.consumers[0]!.handled === 200)
-    expect(stage.published.length).toBe(17)
+    await fixture.broker.until(fixture.mq.queue('q').consume(() => {}, { prefetch: 200 }))
+    await fixture.until(() => fixture.mq.status.consumers[0]!.handled === 200)
+    expect(fixture.published.length).toBe(17)
   })
 
   it('are not handled again if only their acknowledgement was lost', async () => {
     let [handled, consumers] = [0, 0]
-    const stage: Stage = new Stage({
+    const fixture: Fixture = new Fixture({
       'basic.consume': (peer, channel) => {
         peer.send(channel, 'basic.consume-ok', { consumerTag: 'fenbu' })
         peer.deliver(channel, { deliveryTag: 1, messageId: 'm-1', redelivered: ++consumers > 1 })
       },
     })
-    await stage.broker.until(
-      stage.mq.queue('q').consume(async () => {
-        stage.broker.network.links.at(-1)!.reset()
-        await stage.broker.pause(300)
+    await fixture.broker.until(
+      fixture.mq.queue('q').consume(async () => {
+        fixture.broker.network.links.at(-1)!.reset()
+        await fixture.broker.pause(300)
         handled++
       }),
     )
-    await stage.until(() => stage.said.includes('basic.ack'))
+    await fixture.until(() => fixture.sentMethods.includes('basic.ack'))
     expect([handled, consumers]).toEqual([1, 2])
   })
 })

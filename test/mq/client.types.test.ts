@@ -22,7 +22,7 @@ describe('the types of queues and topics', () => {
     expectTypeOf(orders).toEqualTypeOf<Queue<{ id: string }>>()
   })
 
-  it('let a handler return what it likes where nobody asks for it', () => {
+  it('let a handler return anything if no reply type is given', () => {
     const seen: Order[] = []
     expectTypeOf((order: Order) => seen.push(order)).toExtend<Parameters<Queue<Order>['consume']>[0]>()
   })

@@ -16,7 +16,7 @@ import {
   writeMethod,
 } from '../../src/mq/core/index.ts'
 
-/** One client as a scripted broker sees it. */
+/** The scripted broker's end of one connection. */
 export class ScriptedPeer {
   readonly connection: Connection
 
@@ -43,15 +43,15 @@ export class ScriptedPeer {
 
 type Answer = (peer: ScriptedPeer, channel: number, method: AnyMethod, properties: MessageProperties) => void
 
-/** What is said to each method of a client; `hello` to its first bytes. */
+/** The response to each method of a client; `hello` responds to the protocol header. */
 export type Script = { readonly [Name in MethodName | 'hello']?: Answer }
 
 const text = new TextEncoder()
 /** In a header frame: behind its head, the class and the length of the body. */
 const PROPERTIES_AT = 19
 
-/** As a broker answers that has nothing and takes everything. */
-const HONEST: Script = {
+/** Responses of an empty broker that accepts everything. */
+const DEFAULT_SCRIPT: Script = {
   hello: (peer) =>
     peer.send(0, 'connection.start', {
       versionMajor: 0,
@@ -82,9 +82,9 @@ const HONEST: Script = {
   'basic.cancel': (peer, channel) => peer.send(channel, 'basic.cancel-ok', { consumerTag: 'fenbu' }),
 }
 
-/** A broker that does what the test says, and is honest about the rest. */
+/** A broker that follows the script, and uses the default responses otherwise. */
 export function scriptedBroker(script: Script): Service {
-  const answers: Script = { ...HONEST, ...script }
+  const answers: Script = { ...DEFAULT_SCRIPT, ...script }
   return {
     protocol: { name: 'scripted amqp', frameLength: frameBytes },
     accept: (connection) => {

@@ -38,17 +38,17 @@ export class VirtualBroker {
     this.listen(this.server.service)
   }
 
-  /** Something else takes the connections. */
+  /** Serves connections with the given service, such as a scripted broker. */
   listen(service: Service): void {
     this.network.listen(HOST, PORT, (stream) => {
-      // As near as `guest` has to be.
+      // `guest` may log in only from loopback.
       Object.assign(stream, { remoteAddress: '127.0.0.1' })
       const connection = new Connection(stream, service.protocol, {}, undefined, this.#world)
       connection.start(service.accept(connection))
     })
   }
 
-  /** The process ends, and maybe its machine; clients notice. */
+  /** Kills the broker or cuts its power, and resets all connections. */
   crash(how: 'kill' | 'powerCut'): void {
     this.network.unlisten(HOST, PORT)
     for (const link of this.network.links) if (!link.closed) link.reset()
@@ -67,7 +67,7 @@ export class VirtualBroker {
     return this.server.until(work)
   }
 
-  /** Resolves after so much virtual time. */
+  /** Resolves after `ms` of virtual time. */
   pause(ms: number): Promise<void> {
     return new Promise((resolve) => void this.server.time.after(ms, resolve))
   }

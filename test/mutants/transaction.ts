@@ -104,7 +104,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction is joined by a handler of messages',
-    file: 'src/mq/client/consumption.ts',
+    file: 'src/mq/client/queue-consumer.ts',
     find: 'HANDLERS.runInAsyncScope(this.#processor.process, this.#processor, delivery)',
     replace: 'this.#processor.process(delivery)',
     why: 'The message would be acknowledged, and its work rolled back with that of another.',

@@ -16,31 +16,34 @@ import {
   writeMethod,
 } from '../core/index.ts'
 import { Channel, type ChannelHandlers } from './channel.ts'
-import { type Introduction, introduce, productOf, tuned } from './client-handshake.ts'
+import { type HandshakeSettings, productOf, startOk, tuneOk } from './client-handshake.ts'
 import { mqClientError } from './errors.ts'
 import { Topology } from './topology.ts'
 
-/** What a connection tells the line that it belongs to. */
+/** Events that a link reports to its `RecoveringConnection`. */
 export interface LinkOwner {
-  /** The broker has let the client in. */
+  /** The handshake has completed. */
   opened(): void
-  /** It takes no messages for now, for this reason; undefined: it does again. */
+  /** `connection.blocked` with its reason, or `connection.unblocked` (undefined). */
   blocked(reason: string | undefined): void
-  /** Called once. Whatever waited on a channel was told before. */
+  /** Called once, after all channels have ended. */
   closed(reason: FenbuError): void
 }
 
 export interface LinkSetup {
-  readonly introduction: Introduction
+  readonly handshake: HandshakeSettings
   readonly virtualHost: string
   readonly world: ConnectionWorld
 }
 
 const HEARTBEAT = Uint8Array.of(FRAME_TYPE.HEARTBEAT, 0, 0, 0, 0, 0, 0, FRAME_END)
-/** How long the broker has to answer a farewell. */
+/** Time limit for `connection.close-ok`, in ms. */
 const CLOSE_TIMEOUT_MS = 2_000
 
-/** One connection to a broker: the handshake, then channels. */
+/**
+ * One AMQP connection over one socket: handshake, heartbeats, and dispatch of frames to channels. It is never reused;
+ * `RecoveringConnection` creates a new one after each failure.
+ */
 export class BrokerLink implements ConnectionHandler {
   frameBytesMax: number = FRAME_BYTES_MIN
   /** Such as `RabbitMQ 3.10.8`. */
@@ -50,25 +53,25 @@ export class BrokerLink implements ConnectionHandler {
   readonly #setup: LinkSetup
   readonly #owner: LinkOwner
   readonly #channels = new Map<number, Channel>()
-  /** The method that may come next, until the handshake is over. */
+  /** The next method of the handshake; undefined once it has completed. */
   #expected: MethodName | undefined = 'connection.start'
   #channelsMax = 0
   #idleTimeoutMs = 0
   #lastChannel = 0
   #heartbeat: Timer | undefined
-  /** What the broker closed the connection with: says more than that the socket ended. */
+  /** The error from the broker's `connection.close`, which is more specific than the end of the socket. */
   #refusal: FenbuError | undefined
   #isClosing = false
-  #isGone = false
-  #gone!: () => void
-  readonly #whenGone: Promise<void>
+  #isDisconnected = false
+  #disconnected!: () => void
+  readonly #whenDisconnected: Promise<void>
 
   constructor(connection: Connection, setup: LinkSetup, owner: LinkOwner) {
     this.#connection = connection
     this.#setup = setup
     this.#owner = owner
-    this.#whenGone = new Promise((resolve) => {
-      this.#gone = resolve
+    this.#whenDisconnected = new Promise((resolve) => {
+      this.#disconnected = resolve
     })
   }
 
@@ -81,9 +84,9 @@ export class BrokerLink implements ConnectionHandler {
     return this.#connection.writer
   }
 
-  /** Whether channels that end now end with it. */
-  get isOver(): boolean {
-    return this.#isGone || this.#refusal !== undefined
+  /** True if the connection has ended or is about to, so that a closed channel must not be reopened. */
+  get isClosed(): boolean {
+    return this.#isDisconnected || this.#refusal !== undefined
   }
 
   /** Opens a channel. Rejects with `MQ_…`. */
@@ -94,30 +97,30 @@ export class BrokerLink implements ConnectionHandler {
     return channel
   }
 
-  /** Says farewell and resolves once the connection is gone. */
+  /** Sends `connection.close` and resolves when the socket has closed. */
   async close(): Promise<void> {
     if (!this.#isClosing && !this.#connection.closed) {
       this.#isClosing = true
       this.#send('connection.close', { replyCode: 200, replyText: 'done', classId: 0, methodId: 0 })
       const timer = this.#setup.world.upkeep.after(CLOSE_TIMEOUT_MS, () => this.#connection.destroy())
-      await this.#whenGone
+      await this.#whenDisconnected
       timer.cancel()
-    } else await this.#whenGone
+    } else await this.#whenDisconnected
   }
 
-  /** Ends it at once, because of what the broker does. */
+  /** Destroys the connection without the closing handshake. */
   drop(reason: FenbuError): void {
     this.#refusal ??= reason
     this.#connection.destroy(reason)
   }
 
-  // What the host says.
+  // ConnectionHandler
 
   frame(bytes: Uint8Array, start: number, end: number): void {
     if (bytes[start] === PROTOCOL_HEADER[0])
-      throw mqError('MQ_NOT_IMPLEMENTED', 'the broker speaks another version of AMQP')
+      throw mqError('MQ_NOT_IMPLEMENTED', 'the broker uses another version of AMQP')
     if (bytes[end - 1] !== FRAME_END)
-      throw mqError('MQ_FRAME_ERROR', 'a frame that does not end where it says')
+      throw mqError('MQ_FRAME_ERROR', 'a frame does not end with the frame-end octet')
     const type = bytes[start]!
     const number = channelOf(bytes, start)
     if (type === FRAME_TYPE.HEARTBEAT) return
@@ -125,13 +128,13 @@ export class BrokerLink implements ConnectionHandler {
     else {
       const channel = this.#channels.get(number)
       if (channel === undefined)
-        throw mqError('MQ_CHANNEL_ERROR', `a frame for channel ${number}, which is not open`)
+        throw mqError('MQ_CHANNEL_ERROR', `received a frame for channel ${number}, which is not open`)
       channel.frame(type, bytes, start, end)
     }
   }
 
   closed(reason: FenbuError): void {
-    this.#isGone = true
+    this.#isDisconnected = true
     this.#heartbeat?.cancel()
     const lost =
       this.#refusal ??
@@ -141,39 +144,40 @@ export class BrokerLink implements ConnectionHandler {
     for (const channel of [...this.#channels.values()]) channel.ended(lost)
     this.#channels.clear()
     this.#owner.closed(lost)
-    this.#gone()
+    this.#disconnected()
   }
 
   channelClosed(channel: Channel): void {
     this.#channels.delete(channel.number)
   }
 
-  /** What concerns the connection as a whole. */
+  /** Handles a method on channel 0. */
   #control(method: AnyMethod): void {
     const { name, fields } = method
     if (name === 'connection.close') this.#refused(fields)
     else if (name === 'connection.close-ok') this.#connection.end()
-    else if (this.#expected !== undefined) this.#shakeHands(method)
+    else if (this.#expected !== undefined) this.#continueHandshake(method)
     else if (name === 'connection.blocked') this.#owner.blocked(fields.reason)
     else if (name === 'connection.unblocked') this.#owner.blocked(undefined)
-    else throw mqError('MQ_COMMAND_INVALID', `${name} from a broker`)
+    else throw mqError('MQ_COMMAND_INVALID', `received ${name}, which a broker must not send`)
   }
 
-  #shakeHands({ name, fields }: AnyMethod): void {
-    if (name !== this.#expected) throw mqError('MQ_COMMAND_INVALID', `${name} where ${this.#expected} is due`)
-    const { introduction, virtualHost } = this.#setup
+  #continueHandshake({ name, fields }: AnyMethod): void {
+    if (name !== this.#expected)
+      throw mqError('MQ_COMMAND_INVALID', `expected ${this.#expected} but received ${name}`)
+    const { handshake, virtualHost } = this.#setup
     if (name === 'connection.start') {
       this.product = productOf(fields.serverProperties)
-      this.#send('connection.start-ok', introduce(fields, introduction))
+      this.#send('connection.start-ok', startOk(fields, handshake))
       this.#expected = 'connection.tune'
     } else if (name === 'connection.tune') {
-      const agreed = tuned(fields, introduction)
+      const agreed = tuneOk(fields, handshake)
       this.frameBytesMax = agreed.frameMax
       this.#channelsMax = agreed.channelMax
       this.#send('connection.tune-ok', agreed)
       this.#send('connection.open', { virtualHost, capabilities: '', insist: false })
-      // Before the broker may expect the first: it counts from here.
-      if (agreed.heartbeat > 0) this.#beat(agreed.heartbeat * 500)
+      // The broker starts its heartbeat timer at `tune-ok`, not at `open-ok`.
+      if (agreed.heartbeat > 0) this.#scheduleHeartbeat(agreed.heartbeat * 500)
       this.#idleTimeoutMs = agreed.heartbeat * 2_000
       this.#expected = 'connection.open-ok'
     } else {
@@ -192,18 +196,21 @@ export class BrokerLink implements ConnectionHandler {
     this.#connection.end()
   }
 
-  /** Also where other frames are sent: eight bytes are cheaper than a broker that gives up too early. */
-  #beat(everyMs: number): void {
+  /** Sends heartbeats even while other frames flow: eight bytes are cheaper than a false timeout. */
+  #scheduleHeartbeat(everyMs: number): void {
     this.#heartbeat = this.#setup.world.upkeep.after(everyMs, () => {
       this.writer.bytes(HEARTBEAT)
-      this.#beat(everyMs)
+      this.#scheduleHeartbeat(everyMs)
     })
   }
 
-  /** Numbers go round, so that a late frame for a channel that was closed meets no other. */
+  /** Allocates channel numbers round-robin, so that a late frame for a closed channel does not reach a new one. */
   #freeNumber(): number {
     if (this.#channels.size >= this.#channelsMax)
-      throw mqError('MQ_RESOURCE_ERROR', `all ${this.#channelsMax} channels of the connection are open`)
+      throw mqError(
+        'MQ_RESOURCE_ERROR',
+        `all ${this.#channelsMax} channels of the connection are open; close some or raise channel_max`,
+      )
     do this.#lastChannel = (this.#lastChannel % this.#channelsMax) + 1
     while (this.#channels.has(this.#lastChannel))
     return this.#lastChannel
@@ -214,7 +221,7 @@ export class BrokerLink implements ConnectionHandler {
   }
 }
 
-/** Whether the broker answered, and its answer was no: asking again soon changes nothing. */
+/** True if the broker refused the client (credentials, permissions, virtual host), so that a retry would not help. */
 export function isRefusal(error: unknown): boolean {
   return ['MQ_ACCESS_REFUSED', 'MQ_NOT_ALLOWED', 'MQ_INVALID_PATH', 'MQ_NOT_FOUND'].some((code) =>
     isFenbuError(error, code),

@@ -22,29 +22,29 @@ import {
   type SentMethod,
 } from './methods.ts'
 
-/** What whoever opens a channel hears of it. */
+/** Callbacks for the asynchronous events of a channel. */
 export interface ChannelHandlers {
-  /** A message for a consumer of this channel. */
+  /** A delivery for a consumer on this channel (`basic.deliver`). */
   readonly message?: (message: ReceivedMessage<'basic.deliver'>) => void
-  /** A mandatory message that reached no queue; its confirm follows. */
+  /** A mandatory message reached no queue (`basic.return`); its confirm follows. */
   readonly returned?: (message: ReceivedMessage<'basic.return'>) => void
-  /** The broker has kept (`isTaken`) or not kept the message of that number, or all up to it. */
-  readonly confirmed?: (deliveryTag: number, multiple: boolean, isTaken: boolean) => void
-  /** The broker ended a consumer, such as because its queue was deleted. */
+  /** A publisher confirm, `basic.ack` or `basic.nack`, for one message or with `multiple` for all up to it. */
+  readonly confirmed?: (deliveryTag: number, multiple: boolean, isAck: boolean) => void
+  /** The broker cancelled a consumer, for example because its queue was deleted. */
   readonly cancelled?: (consumerTag: string) => void
-  /** Called once; nothing follows. */
+  /** The channel has closed. Called once; no callback follows. */
   readonly closed?: (reason: FenbuError) => void
 }
 
-/** Where a message goes. */
+/** Exchange and routing key of a publish. */
 export interface PublishTo {
   readonly exchange: string
   readonly routingKey: string
-  /** Return it, instead of dropping it, if it reaches no queue. Default false. */
+  /** Makes the broker return an unroutable message instead of dropping it. Default false. */
   readonly mandatory?: boolean
 }
 
-/** What a channel needs of its connection. @internal */
+/** The part of a connection that its channels use. @internal */
 export interface ChannelCarrier {
   readonly writer: ByteWriter
   readonly frameBytesMax: number
@@ -58,22 +58,22 @@ interface Waiting {
 }
 
 /**
- * One channel of one connection, in the terms of AMQP 0-9-1. It ends with its connection, and with the first thing that
- * the broker refuses; whoever needs it opens another one.
+ * A raw AMQP 0-9-1 channel. It closes with its connection and on the first channel error from the broker, and does not
+ * recover: open another one.
  */
 export class Channel {
   readonly number: number
   readonly #carrier: ChannelCarrier
   readonly #handlers: ChannelHandlers
-  /** Answers come in the order of the questions. */
+  /** Pending synchronous methods; the broker answers them in order. */
   readonly #waiting: Waiting[] = []
   #content: IncomingContent | undefined
   #published: (Required<PublishTo> & { readonly frame: Uint8Array }) | undefined
-  /** Why nothing is sent any more. */
+  /** The reason why the channel is closed or closing. */
   #end: FenbuError | undefined
-  #isOver = false
+  #hasEnded = false
 
-  /** @internal `MqClient.channel()` makes them. */
+  /** @internal Use `MqClient.channel()`. */
   constructor(carrier: ChannelCarrier, number: number, handlers: ChannelHandlers) {
     this.#carrier = carrier
     this.number = number
@@ -85,30 +85,33 @@ export class Channel {
   }
 
   /**
-   * Sends a method and resolves with the fields of its answer: `channel.call('queue.declare', { queue: 'orders' })`.
-   * Rejects with the `MQ_…` code that the broker closes the channel with, `MQ_CONNECTION_LOST` or `MQ_CLOSED`.
+   * Sends a synchronous method and resolves with the fields of its reply: `channel.call('queue.declare', { queue:
+   * 'orders' })`. Rejects with the `MQ_…` code that the broker closes the channel with, `MQ_CONNECTION_LOST` or
+   * `MQ_CLOSED`.
    */
   call<Name extends CallableMethod>(name: Name, fields: GivenFields<Name> = {}): Promise<AnswerTo<Name>> {
-    return this.#ask(name, fields, [`${name}-ok`]) as Promise<AnswerTo<Name>>
+    return this.#request(name, fields, [`${name}-ok`]) as Promise<AnswerTo<Name>>
   }
 
-  /** Takes one message out of a queue; undefined if there is none. Rejects as `call` does. */
+  /** Fetches one message (`basic.get`); undefined if the queue is empty. Rejects as `call` does. */
   get(
     queue: string,
     options: { readonly noAck?: boolean } = {},
   ): Promise<ReceivedMessage<'basic.get-ok'> | undefined> {
     const answers = ['basic.get-ok', 'basic.get-empty']
-    return this.#ask('basic.get', { queue, ...options }, answers) as Promise<
+    return this.#request('basic.get', { queue, ...options }, answers) as Promise<
       ReceivedMessage<'basic.get-ok'> | undefined
     >
   }
 
-  /** Sends a method that has no answer, such as `basic.ack`. Throws `MQ_CLOSED` or what the channel ended with. */
+  /** Sends a method that has no reply, such as `basic.ack`. Throws `MQ_CLOSED` or the error that closed the channel. */
   send<Name extends SentMethod>(name: Name, fields: GivenFields<Name> = {}): void {
     this.#write((writer) => writeMethod(writer, this.number, name, allFields(name, fields)))
   }
 
-  /** Sends a message; after `confirm.select`, `confirmed` tells that it is safe. Throws as `send` does. */
+  /**
+   * Publishes a message. After `confirm.select`, the `confirmed` callback reports the outcome. Throws as `send` does.
+   */
   publish(to: PublishTo, body: Uint8Array, properties: MessageProperties = {}): void {
     this.#write((writer) => {
       writer.bytes(this.#publishFrame(to))
@@ -117,16 +120,16 @@ export class Channel {
     writeBody(this.#carrier, this.number, body)
   }
 
-  /** Waits for what was asked before. Closing twice is fine. */
+  /** Closes the channel after the replies to pending methods. Idempotent. */
   async close(): Promise<void> {
     if (!this.isOpen) return
     const closed = this.call('channel.close', { replyCode: 200, replyText: 'done' })
     this.#end = mqClientError('MQ_CLOSED', `channel ${this.number} was closed`)
-    // Its connection may end before the answer: then it is closed as well.
+    // If the connection ends before `close-ok`, the channel is closed as well.
     await closed.catch(() => undefined)
   }
 
-  /** A whole frame for this channel. Throws `MQ_…` and `BYTES_…` for what no broker sends. @internal */
+  /** Handles one complete frame. Throws `MQ_…` or `BYTES_…` on a protocol violation. @internal */
   frame(type: number, bytes: Uint8Array, start: number, end: number): void {
     if (this.#content !== undefined) {
       const message = this.#content.frame(type, bytes, start, end)
@@ -134,19 +137,19 @@ export class Channel {
       this.#content = undefined
       this.#message(message)
     } else if (type === FRAME_TYPE.METHOD) this.#method(bytes, start, end)
-    else throw mqError('MQ_UNEXPECTED_FRAME', `a frame of type ${type} without a method before it`)
+    else throw mqError('MQ_UNEXPECTED_FRAME', `received a frame of type ${type} without a preceding method`)
   }
 
-  /** Nothing more comes: it was closed, or its connection is gone. @internal */
+  /** Called when the channel or its connection has closed. @internal */
   ended(reason: FenbuError): void {
-    if (this.#isOver) return
-    this.#isOver = true
+    if (this.#hasEnded) return
+    this.#hasEnded = true
     this.#end ??= reason
     for (const { reject } of this.#waiting.splice(0)) reject(reason)
     this.#handlers.closed?.(this.#end)
   }
 
-  #ask(name: MethodName, fields: object, answers: readonly string[]): Promise<unknown> {
+  #request(name: MethodName, fields: object, answers: readonly string[]): Promise<unknown> {
     return new Promise((resolve, reject) => {
       this.#write((writer) => writeMethod(writer, this.number, name, allFields(name, fields)))
       this.#waiting.push({ answers, resolve, reject })
@@ -160,13 +163,13 @@ export class Channel {
     try {
       frames(writer)
     } catch (error) {
-      // Half a frame would end the connection for all.
+      // A partial frame would make the broker close the whole connection.
       writer.truncate(before)
       throw error
     }
   }
 
-  /** Mostly many messages go to the same place: the method is written once. */
+  /** Caches the encoded `basic.publish`, since consecutive messages usually have the same destination. */
   #publishFrame({ exchange, routingKey, mandatory = false }: PublishTo): Uint8Array {
     const last = this.#published
     if (last?.routingKey === routingKey && last.exchange === exchange && last.mandatory === mandatory)
@@ -204,7 +207,7 @@ export class Channel {
   #answered(name: MethodName, answer: unknown): void {
     const waiting = this.#waiting.shift()
     if (!waiting?.answers.includes(name))
-      throw mqError('MQ_UNEXPECTED_FRAME', `${name} on channel ${this.number}, which nobody asked for`)
+      throw mqError('MQ_UNEXPECTED_FRAME', `received an unexpected ${name} on channel ${this.number}`)
     waiting.resolve(answer)
     if (name !== 'channel.close-ok') return
     this.#carrier.channelClosed(this)

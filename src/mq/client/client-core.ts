@@ -1,10 +1,8 @@
 import { checkOptions, shownError, wholeNumberOption } from '../../base/index.ts'
 import type { FieldTable, MessageProperties } from '../core/index.ts'
-import { Consumption } from './consumption.ts'
 import type { Delivery, MessageContext } from './delivery.ts'
 import { IsolationMutex } from './isolation.ts'
-import { closedError, Line, type LineSetup } from './line.ts'
-import { type MessageForm, NO_OPTIONS, type Stamp } from './message-form.ts'
+import { type MessageFormat, NO_OPTIONS, type Stamp } from './message-format.ts'
 import {
   type ConsumeOptions,
   type ResolvedConsumeOptions,
@@ -13,54 +11,56 @@ import {
 } from './message-options.ts'
 import { type MessageSpans, messageSpans } from './message-spans.ts'
 import { DURATION_MS_MAX, type ResolvedMqClientOptions } from './options.ts'
-import { Outbox } from './outbox.ts'
-import type { Destination } from './outgoing.ts'
+import type { Destination } from './outgoing-message.ts'
+import { Publisher } from './publisher.ts'
+import { QueueConsumer } from './queue-consumer.ts'
+import { type ConnectionSetup, closedError, RecoveringConnection } from './recovering-connection.ts'
 import type { Declaration } from './topology.ts'
 import type { MqUrl } from './url.ts'
 import type { MqClientWorld } from './world.ts'
 
-/** A handler of messages that goes on until it is closed. */
+/** A running consumer. */
 export interface Consumer {
   readonly queue: string
   /**
-   * Takes no more messages; handlers under way finish, and are told to stop after `drainTimeoutMs` of the client.
-   * Closing twice is fine.
+   * Stops consuming and waits for running handlers. Their signal aborts after the client's `drainTimeoutMs`.
+   * Idempotent.
    */
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }
 
-/** What queues and topics ask of their client. */
+/** A request by a queue or topic handle to start a consumer. */
 export interface ConsumerSetup {
   readonly queue: string
   readonly declaration: Declaration
   readonly queueArguments?: FieldTable
   readonly handle: (delivery: Delivery) => Promise<unknown>
-  /** Told before the application when there will be no other attempt. */
-  readonly gaveUp?: (delivery: Delivery, error: unknown) => void
-  /** Handlers of others wait for its messages: it is closed when they are done. */
-  readonly closesLast?: boolean
+  /** Called before the application's `onDead` when a message has been dead-lettered. */
+  readonly onDeadLetter?: (delivery: Delivery, error: unknown) => void
+  /** True for the consumer of replies. It closes last, because other handlers may be waiting for a reply. */
+  readonly isReplyConsumer?: boolean
 }
 
-/** What stands behind the handles of one client: connections, messages on their way, consumers. */
-export class Post {
+/** The state that all queue and topic handles of one client share: connections, publisher and consumers. */
+export class ClientCore {
   /**
-   * Apart from those of consumers: a broker that is short of memory or disk takes nothing from a connection that
-   * publishes, and acknowledgements would be stuck with the messages (ADR 96).
+   * Separate from the consumers' connection: a broker that is short of memory or disk stops reading from a connection
+   * that publishes, and acknowledgements would be stuck behind the messages (ADR 96).
    */
-  readonly publishing: Line
-  readonly consuming: Line
-  /** Of channels in the hands of the application. */
-  readonly raw: Line
-  readonly outbox: Outbox
-  readonly consumptions: Set<Consumption> = new Set()
+  readonly publishing: RecoveringConnection
+  readonly consuming: RecoveringConnection
+  /** The connection of raw channels that the application opens. */
+  readonly raw: RecoveringConnection
+  readonly publisher: Publisher
+  readonly consumers: Set<QueueConsumer> = new Set()
   readonly stamp: Stamp
   readonly world: MqClientWorld
-  /** Random, the same for the life of the client. */
+  /** Random id of this client; the prefix of its message ids. */
   readonly id: string
   readonly #options: ResolvedMqClientOptions
   readonly #spans: MessageSpans | undefined = messageSpans()
-  readonly #last = new Set<Consumption>()
+  readonly #replyConsumers = new Set<QueueConsumer>()
   readonly #isolation = new IsolationMutex()
   #stopping: Promise<void> | undefined
   #closing: Promise<void> | undefined
@@ -70,12 +70,12 @@ export class Post {
     this.#options = options
     this.world = world
     this.id = Array.from({ length: 4 }, () => world.random.uint32().toString(36)).join('')
-    const setup = lineSetup(url, options)
-    this.publishing = new Line(setup, world)
-    this.consuming = new Line(setup, world)
-    this.raw = new Line(setup, world)
-    this.outbox = new Outbox(this.publishing, options, world)
-    this.publishing.join(this.outbox)
+    const setup = connectionSetup(url, options)
+    this.publishing = new RecoveringConnection(setup, world)
+    this.consuming = new RecoveringConnection(setup, world)
+    this.raw = new RecoveringConnection(setup, world)
+    this.publisher = new Publisher(this.publishing, options, world)
+    this.publishing.addListener(this.publisher)
     let messages = 0
     this.stamp = {
       application: options.name,
@@ -84,21 +84,27 @@ export class Post {
     }
   }
 
-  /** Rejects as `Outbox.send`, and with `MQ_BODY_INVALID` and `OPTION_…`. */
+  /** Rejects as `Publisher.send` does, and with `MQ_BODY_INVALID` and `OPTION_…`. */
   async send(
     destination: Destination,
-    form: MessageForm,
+    format: MessageFormat,
     value: unknown,
     options: SendOptions = NO_OPTIONS,
     more?: MessageProperties,
   ): Promise<void> {
     const timeoutMs = this.timeoutMs(destination.name, options)
-    // Without a schema the message is on its way when this returns, which keeps the order.
-    if (form.hasSchema) await form.check(value)
-    const properties = form.properties(options, more)
-    const letter = { destination, properties, body: form.encode(value), timeoutMs, signal: options.signal }
-    if (this.#spans) await this.#spans.sent(letter, (recorded) => this.outbox.send(recorded))
-    else await this.outbox.send(letter)
+    // Without a schema nothing is awaited before the message is queued, which preserves the order of calls.
+    if (format.hasSchema) await format.check(value)
+    const properties = format.properties(options, more)
+    const envelope = {
+      destination,
+      properties,
+      body: format.encode(value),
+      timeoutMs,
+      signal: options.signal,
+    }
+    if (this.#spans) await this.#spans.sent(envelope, (recorded) => this.publisher.send(recorded))
+    else await this.publisher.send(envelope)
   }
 
   timeoutMs(where: string, options: { readonly timeoutMs?: number }): number {
@@ -107,7 +113,7 @@ export class Post {
     return wholeNumberOption(where, 'timeoutMs', timeoutMs, this.#options.sendTimeoutMs, 1, DURATION_MS_MAX)
   }
 
-  /** Resolves once the broker has let the consumer in. */
+  /** Resolves once the broker has accepted the consumer. */
   async consume(setup: ConsumerSetup, options: ConsumeOptions = {}): Promise<Consumer> {
     const where = `queue ${JSON.stringify(setup.queue)}`
     const timeoutMs = this.timeoutMs(where, options)
@@ -115,47 +121,47 @@ export class Post {
     const { signal } = options
     signal?.throwIfAborted()
     // A handler that is still running may make the client's first request.
-    if (setup.closesLast ? !this.#takesReplies : this.#stopping) throw closedError()
-    const consumption = this.#consumption(setup, resolved, options.onDead ?? warnOfDead(setup.queue))
-    const onAbort = (): void => consumption.refused(signal?.reason)
-    const late = (): void => consumption.refused(this.consuming.unreachable(timeoutMs))
+    if (setup.isReplyConsumer ? !this.#takesReplies : this.#stopping) throw closedError()
+    const consumer = this.#consumer(setup, resolved, options.onDead ?? warnOfDead(setup.queue))
+    const onAbort = (): void => consumer.refused(signal?.reason)
+    const late = (): void => consumer.refused(this.consuming.unreachable(timeoutMs))
     const timer = this.world.timers.after(timeoutMs, late)
     signal?.addEventListener('abort', onAbort, { once: true })
     try {
       this.consuming.open()
-      await consumption.started
+      await consumer.started
     } catch (error) {
-      await this.#end(consumption)
+      await this.#end(consumer)
       throw error
     } finally {
       timer.cancel()
       signal?.removeEventListener('abort', onAbort)
     }
-    const close = (): Promise<void> => this.#end(consumption)
+    const close = (): Promise<void> => this.#end(consumer)
     return { queue: setup.queue, close, [Symbol.asyncDispose]: close }
   }
 
   /** Closes the application's consumers. Publishing and replies to requests keep working. */
   stopConsuming(): Promise<void> {
     this.#stopping ??= this.#endAll(
-      [...this.consumptions].filter((consumption) => !this.#last.has(consumption)),
+      [...this.consumers].filter((consumer) => !this.#replyConsumers.has(consumer)),
     )
     return this.#stopping
   }
 
-  /** From the outside in: no more messages come, handlers finish and may still send, what was sent becomes safe. */
+  /** Stops the consumers, whose handlers may still publish, then waits for confirms and closes the connections. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
   }
 
-  #consumption(
+  #consumer(
     setup: ConsumerSetup,
     options: ResolvedConsumeOptions,
     onDead: (error: unknown, message: MessageContext) => void,
-  ): Consumption {
-    const gaveUp = (delivery: Delivery, error: unknown): void => {
-      setup.gaveUp?.(delivery, error)
+  ): QueueConsumer {
+    const onDeadLetter = (delivery: Delivery, error: unknown): void => {
+      setup.onDeadLetter?.(delivery, error)
       try {
         onDead(error, delivery)
       } catch (failure) {
@@ -165,55 +171,55 @@ export class Post {
     const all = {
       ...setup,
       ...options,
-      gaveUp,
-      handle: this.#recorded(setup),
-      countsCrashes: !setup.closesLast,
+      onDeadLetter,
+      handle: this.#traced(setup),
+      countsCrashes: !setup.isReplyConsumer,
     }
-    const consumption = new Consumption(all, {
-      line: this.consuming,
-      outbox: this.outbox,
+    const consumer = new QueueConsumer(all, {
+      connection: this.consuming,
+      publisher: this.publisher,
       isolation: this.#isolation,
       world: this.world,
     })
-    this.consumptions.add(consumption)
-    if (setup.closesLast) this.#last.add(consumption)
-    this.consuming.join(consumption)
-    return consumption
+    this.consumers.add(consumer)
+    if (setup.isReplyConsumer) this.#replyConsumers.add(consumer)
+    this.consuming.addListener(consumer)
+    return consumer
   }
 
-  /** Replies are a part of the requests that wait for them. */
-  #recorded({ queue, handle, closesLast }: ConsumerSetup): ConsumerSetup['handle'] {
+  /** Wraps the handler in a span. Replies get none: they belong to the span of their request. */
+  #traced({ queue, handle, isReplyConsumer }: ConsumerSetup): ConsumerSetup['handle'] {
     const spans = this.#spans
-    if (spans === undefined || closesLast) return handle
+    if (spans === undefined || isReplyConsumer) return handle
     return (delivery) => spans.handled(queue, delivery, () => handle(delivery))
   }
 
-  async #end(consumption: Consumption): Promise<void> {
-    await consumption.close(this.#options.drainTimeoutMs)
-    this.consumptions.delete(consumption)
-    this.#last.delete(consumption)
+  async #end(consumer: QueueConsumer): Promise<void> {
+    await consumer.close(this.#options.drainTimeoutMs)
+    this.consumers.delete(consumer)
+    this.#replyConsumers.delete(consumer)
   }
 
-  async #endAll(consumptions: Iterable<Consumption>): Promise<void> {
-    await Promise.all([...consumptions].map((consumption) => this.#end(consumption)))
+  async #endAll(consumers: Iterable<QueueConsumer>): Promise<void> {
+    await Promise.all([...consumers].map((consumer) => this.#end(consumer)))
   }
 
   async #close(): Promise<void> {
     await this.stopConsuming()
     this.#takesReplies = false
-    await this.#endAll(this.#last)
-    await this.outbox.close(this.#options.drainTimeoutMs)
-    await Promise.all([this.publishing, this.consuming, this.raw].map((line) => line.close()))
+    await this.#endAll(this.#replyConsumers)
+    await this.publisher.close(this.#options.drainTimeoutMs)
+    await Promise.all([this.publishing, this.consuming, this.raw].map((connection) => connection.close()))
   }
 }
 
-function lineSetup(url: MqUrl, options: ResolvedMqClientOptions): LineSetup {
+function connectionSetup(url: MqUrl, options: ResolvedMqClientOptions): ConnectionSetup {
   const { name, tls, heartbeatSeconds, reconnectDelayMsMax, maxUnconfirmedBytes, maxWaitingBytes } = options
   const { user, password, isSecure } = url
   const { mechanisms, channelMax = 0, frameMax = 0 } = url.parameters
   return {
     url,
-    introduction: {
+    handshake: {
       name,
       user,
       password,
@@ -225,7 +231,7 @@ function lineSetup(url: MqUrl, options: ResolvedMqClientOptions): LineSetup {
     },
     tls: isSecure ? (tls ?? {}) : tls,
     reconnectDelayMsMax,
-    // One message may be larger than the window, and each has frames around it.
+    // One message may be larger than the confirm window, and framing adds overhead.
     maxUnsentBytes: maxUnconfirmedBytes + 2 * maxWaitingBytes,
   }
 }

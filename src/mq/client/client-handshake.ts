@@ -11,11 +11,11 @@ import {
 } from '../core/index.ts'
 import type { AuthMechanism } from './url-parameters.ts'
 
-/** Who a client is, and what it would like. */
-export interface Introduction {
-  /** Shown by the broker's tools. */
+/** Credentials and preferences that the client presents in the connection handshake. */
+export interface HandshakeSettings {
+  /** Connection name, shown by the broker's management tools. */
   readonly name: string | undefined
-  /** Undefined: whoever the certificate names, or else `guest`. */
+  /** Undefined to log in with the client certificate, or else as `guest`. */
   readonly user: string | undefined
   readonly password: string
   readonly hasCertificate: boolean
@@ -30,7 +30,7 @@ export interface Introduction {
 const utf8 = new TextEncoder()
 const text = new TextDecoder()
 
-/** What this client can deal with; the names are RabbitMQ's. */
+/** Protocol extensions that this client supports, by RabbitMQ's names. */
 const CAPABILITIES: FieldTable = new Map(
   [
     'publisher_confirms',
@@ -41,15 +41,15 @@ const CAPABILITIES: FieldTable = new Map(
   ].map((name) => [name, true]),
 )
 
-/** Answers `connection.start`. Throws `MQ_…` for a server that this client cannot enter. */
-export function introduce(
+/** Builds the reply to `connection.start`. Throws `MQ_…` if no protocol version or SASL mechanism matches. */
+export function startOk(
   { versionMajor, versionMinor, mechanisms }: MethodFields<'connection.start'>,
-  who: Introduction,
+  settings: HandshakeSettings,
 ): MethodFields<'connection.start-ok'> {
   if (versionMajor !== 0 || versionMinor !== 9)
-    throw mqError('MQ_NOT_IMPLEMENTED', `the broker speaks AMQP ${versionMajor}-${versionMinor}, not 0-9-1`)
+    throw mqError('MQ_NOT_IMPLEMENTED', `the broker uses AMQP ${versionMajor}-${versionMinor}, not 0-9-1`)
   const offered = text.decode(mechanisms).split(' ')
-  const acceptable = acceptableMechanisms(who)
+  const acceptable = acceptableMechanisms(settings)
   const mechanism = acceptable.find((one) => offered.includes(one))
   if (mechanism === undefined)
     throw mqError(
@@ -61,23 +61,28 @@ export function introduce(
     ['platform', 'Node.js'],
     ['capabilities', CAPABILITIES],
   ]
-  if (who.name !== undefined) properties.push(['connection_name', who.name])
+  if (settings.name !== undefined) properties.push(['connection_name', settings.name])
   return {
     clientProperties: new Map(properties),
     mechanism,
-    response: saslResponse(mechanism, who),
+    response: saslResponse(mechanism, settings),
     locale: 'en_US',
   }
 }
 
-/** Answers `connection.tune`: the smaller of what each side wants, where 0 is no limit (AMQP 0-9-1 §4.2.3). */
-export function tuned(
+/**
+ * Builds the reply to `connection.tune`: the lower of both sides' values, where 0 means no limit (AMQP 0-9-1 4.2.3).
+ */
+export function tuneOk(
   { channelMax, frameMax, heartbeat }: MethodFields<'connection.tune'>,
-  wanted: Introduction,
+  wanted: HandshakeSettings,
 ): MethodFields<'connection.tune-ok'> {
   const frameBytesMax = smaller(smaller(frameMax, wanted.frameMax), FRAME_BYTES_MAX)
   if (frameBytesMax < FRAME_BYTES_MIN)
-    throw mqError('MQ_SYNTAX_ERROR', `the broker wants frames of ${frameMax} bytes`)
+    throw mqError(
+      'MQ_SYNTAX_ERROR',
+      `the broker requires frames of ${frameMax} bytes; the minimum is ${FRAME_BYTES_MIN}`,
+    )
   return {
     channelMax: smaller(channelMax, wanted.channelMax || CHANNELS_MAX),
     frameMax: frameBytesMax,
@@ -85,7 +90,9 @@ export function tuned(
   }
 }
 
-/** The product that the broker says it is, such as `RabbitMQ 3.10.8`; ours says so beside what it is taken for. */
+/**
+ * The broker's product and version, such as `RabbitMQ 3.10.8`. fenbu's broker reports its own in a separate property.
+ */
 export function productOf(properties: FieldTable = EMPTY_TABLE): string {
   const own = properties.get('fenbu')
   if (typeof own === 'string') return `fenbu ${own}`
@@ -95,14 +102,19 @@ export function productOf(properties: FieldTable = EMPTY_TABLE): string {
 
 const CHANNELS_MAX = 2047
 
-function acceptableMechanisms({ mechanisms, user, hasCertificate }: Introduction): readonly AuthMechanism[] {
+function acceptableMechanisms({
+  mechanisms,
+  user,
+  hasCertificate,
+}: HandshakeSettings): readonly AuthMechanism[] {
   if (mechanisms.length > 0) return mechanisms
   return user === undefined && hasCertificate ? ['EXTERNAL', 'PLAIN', 'AMQPLAIN'] : ['PLAIN', 'AMQPLAIN']
 }
 
-function saslResponse(mechanism: AuthMechanism, who: Introduction): Uint8Array {
+function saslResponse(mechanism: AuthMechanism, settings: HandshakeSettings): Uint8Array {
   if (mechanism === 'EXTERNAL') return new Uint8Array(0)
-  const [user, password] = who.user === undefined ? ['guest', 'guest'] : [who.user, who.password]
+  const [user, password] =
+    settings.user === undefined ? ['guest', 'guest'] : [settings.user, settings.password]
   if (mechanism === 'PLAIN') return utf8.encode(`\0${user}\0${password}`)
   const writer = new ByteWriter()
   writeTable(writer, new Map(Object.entries({ LOGIN: user, PASSWORD: password })))

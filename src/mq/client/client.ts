@@ -1,33 +1,33 @@
 import type { AsyncClosable } from '../../base/index.ts'
 import type { Channel, ChannelHandlers } from './channel.ts'
-import type { LineState } from './line.ts'
 import type { Queue, QueueOptions } from './queue.ts'
+import type { ConnectionState } from './recovering-connection.ts'
 import type { Topic, TopicOptions } from './topic.ts'
 
 export interface WaitOptions {
-  /** Time limit, ms. Default `sendTimeoutMs` of the client. */
+  /** Time limit, in ms. Default: the client's `sendTimeoutMs`. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
 }
 
-/** How a client is, at one moment. */
+/** Snapshot of a client's state. */
 export interface MqClientStatus {
-  /** Without user and password. */
+  /** The broker's URL without credentials. */
   readonly url: string
-  /** What the broker says it is, such as `RabbitMQ 3.10.8`; undefined before the first connection. */
+  /** The broker's product and version, such as `RabbitMQ 3.10.8`; undefined before the first connection. */
   readonly broker: string | undefined
   /**
-   * Of messages that are sent. `idle`: nothing was sent yet. `blocked`: the broker is short of memory or disk and takes
-   * none for now.
+   * State of the publishing connection. `idle`: nothing has been sent yet. `blocked`: the broker is short of memory or
+   * disk and has blocked publishers.
    */
-  readonly state: LineState
-  /** Why it is not connected, or blocked. */
+  readonly state: ConnectionState
+  /** The reason why the publishing connection is down or blocked. */
   readonly problem: string | undefined
   readonly sending: {
-    /** Not safe yet. */
+    /** Messages that are not confirmed yet. */
     readonly messages: number
     readonly bytes: number
-    /** Since the start: safe, sent again after a connection ended, and rejected. */
+    /** Totals since the start: confirmed, sent again after a reconnect, and failed. */
     readonly confirmed: number
     readonly resent: number
     readonly failed: number
@@ -37,28 +37,28 @@ export interface MqClientStatus {
 
 export interface ConsumerStatus {
   readonly queue: string
-  /** Handlers under way. */
+  /** Handlers that are running. */
   readonly running: number
-  /** Since the start: messages done with, attempts that are followed by another one, and messages given up. */
+  /** Totals since the start: messages handled, failed attempts that were retried, and messages dead-lettered. */
   readonly handled: number
   readonly retried: number
   readonly dead: number
-  /** Why no messages come; undefined while they may. */
+  /** The reason why messages are not received or not settled; undefined if there is none. */
   readonly problem: string | undefined
 }
 
 /**
- * A client of any broker that speaks AMQP 0-9-1 as RabbitMQ does. It connects when it is first needed, and again whenever a
- * connection is lost; queues, subscriptions and messages that were not confirmed come back with it.
+ * A client of any AMQP 0-9-1 broker that is compatible with RabbitMQ. It connects on first use and reconnects
+ * automatically, restoring queues, consumers and unconfirmed messages.
  */
 export interface MqClient extends AsyncClosable {
-  /** A typed handle of a queue: point to point. Does no I/O. Throws `OPTION_…`. */
+  /** Returns a typed handle of a point-to-point queue. Does no I/O. Throws `OPTION_…`. */
   queue<Body, Reply = unknown>(name: string, options?: QueueOptions<Body>): Queue<Body, Reply>
-  /** A typed handle of a topic: publish/subscribe. Does no I/O. Throws `OPTION_…`. */
+  /** Returns a typed handle of a publish/subscribe topic. Does no I/O. Throws `OPTION_…`. */
   topic<Event>(name: string, options?: TopicOptions<Event>): Topic<Event>
   /**
-   * A channel for what queues and topics do not cover, in the terms of AMQP 0-9-1. It recovers nothing, and ends with the
-   * client.
+   * Opens a raw AMQP 0-9-1 channel, for what queues and topics do not cover. It does not recover after a failure, and
+   * closes with the client.
    *
    * ```ts
    * const channel = await client.channel()
@@ -68,13 +68,13 @@ export interface MqClient extends AsyncClosable {
    */
   channel(handlers?: ChannelHandlers, options?: WaitOptions): Promise<Channel>
   readonly status: MqClientStatus
-  /** Resolves once the broker has let the client in. Rejects with what it refuses it with, or `MQ_UNREACHABLE`. */
+  /** Resolves once the client is connected. Rejects with the broker's refusal or `MQ_UNREACHABLE`. */
   ready(options?: WaitOptions): Promise<void>
   /**
    * Closes every consumer and refuses new ones with `MQ_CLOSED`, as the first step of a shutdown. Resolves when running
    * handlers have finished, or after `drainTimeoutMs`. Sending and requests keep working until `close`.
    */
   stopConsuming(): Promise<void>
-  /** Handlers under way finish, messages that were sent become safe, then the connections end. Closing twice is fine. */
+  /** Waits for running handlers and then for outstanding confirms, and closes the connections. Idempotent. */
   close(): Promise<void>
 }

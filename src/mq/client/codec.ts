@@ -1,19 +1,19 @@
 import { stringifyJson } from '../../base/index.ts'
 
-/** How the body of a message becomes bytes, and a value again. */
+/** Converts between message bodies and bytes. */
 export interface MessageCodec {
-  /** Stamped on every message, such as `application/json`. */
+  /** The `content-type` of every message, such as `application/json`. */
   readonly contentType: string
-  /** May throw: then the message is not sent. */
+  /** If it throws, the message is not sent. */
   encode(value: unknown): Uint8Array
-  /** May throw: then the message goes to the dead letters. The bytes are the codec's to keep. */
+  /** If it throws, the message is dead-lettered. The codec may keep the bytes. */
   decode(bytes: Uint8Array): unknown
 }
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true })
 
-/** What messages are written in unless an option says otherwise. */
+/** The default codec: JSON in UTF-8. */
 export const jsonCodec: MessageCodec = {
   contentType: 'application/json',
   encode(value) {

@@ -1,8 +1,8 @@
 import { checkKnownOptions, checkWaitOptions, optionError, urlOption } from '../../base/index.ts'
 import type { Channel, ChannelHandlers } from './channel.ts'
 import type { MqClient, MqClientStatus, WaitOptions } from './client.ts'
+import { ClientCore } from './client-core.ts'
 import { type MqClientOptions, resolveMqClientOptions } from './options.ts'
-import { Post } from './post.ts'
 import { type Queue, QueueHandle, type QueueOptions } from './queue.ts'
 import { Requests } from './requests.ts'
 import { type Topic, TopicHandle, type TopicOptions } from './topic.ts'
@@ -10,8 +10,9 @@ import { type MqUrl, parseMqUrl } from './url.ts'
 import { type MqClientWorld, nodeMqClientWorld } from './world.ts'
 
 /**
- * A client of the broker that the URL names: `amqp://user:password@h1:5672,h2/virtual-host`, `amqps://…`,
- * `fenbu://host:port`. Makes the handle without I/O. Throws `OPTION_…` and `HOST_…`.
+ * Creates a client of the broker at `amqp://user:password@h1:5672,h2/virtual-host?heartbeat=30`, `amqps://…` or
+ * `fenbu://host:port`. It connects on first use; only TLS files that the URL names are read at once. Throws `OPTION_…`
+ * and `HOST_…`.
  *
  * ```ts
  * const mq = connect('amqp://localhost', { name: 'shop' })
@@ -25,7 +26,7 @@ export function connect(url: string | URL, options: MqClientOptions = {}): MqCli
   return connectIn(nodeMqClientWorld, urlOption('mq', url), options)
 }
 
-/** The same in another world: simulations. */
+/** `connect` with an injected clock, timers and network, for simulations. */
 export function connectIn(world: MqClientWorld, url: string, options: MqClientOptions = {}): MqClient {
   const parsed = parseMqUrl(url)
   const resolved = resolveMqClientOptions(options, parsed.parameters)
@@ -34,31 +35,32 @@ export function connectIn(world: MqClientWorld, url: string, options: MqClientOp
       'OPTION_INVALID',
       'mq: TLS options or parameters were given, but amqp: is unencrypted; use amqps:',
     )
-  return new Client(parsed, new Post(parsed, resolved, world))
+  return new Client(parsed, new ClientCore(parsed, resolved, world))
 }
 
 const CHANNEL_HANDLERS = ['message', 'returned', 'confirmed', 'cancelled', 'closed']
 
+/** The public facade of a `ClientCore`. */
 class Client implements MqClient {
   readonly #url: MqUrl
-  readonly #post: Post
+  readonly #core: ClientCore
   readonly #requests: Requests
 
-  constructor(url: MqUrl, post: Post) {
+  constructor(url: MqUrl, core: ClientCore) {
     this.#url = url
-    this.#post = post
-    this.#requests = new Requests(post)
+    this.#core = core
+    this.#requests = new Requests(core)
   }
 
   get status(): MqClientStatus {
-    const { publishing, consuming, outbox, consumptions } = this.#post
+    const { publishing, consuming, publisher, consumers } = this.#core
     return {
       url: this.#url.shown,
       broker: publishing.product ?? consuming.product,
       state: publishing.state,
       problem: publishing.problem,
-      sending: { messages: outbox.waitingMessages, bytes: outbox.waitingBytes, ...outbox.counters },
-      consumers: [...consumptions].map(({ queue, running, counters, problem }) => ({
+      sending: { messages: publisher.waitingMessages, bytes: publisher.waitingBytes, ...publisher.counters },
+      consumers: [...consumers].map(({ queue, running, counters, problem }) => ({
         queue,
         running,
         ...counters,
@@ -68,29 +70,29 @@ class Client implements MqClient {
   }
 
   queue<Body, Reply = unknown>(name: string, options: QueueOptions<Body> = {}): Queue<Body, Reply> {
-    return new QueueHandle<Body, Reply>(this.#post, this.#requests, name, options)
+    return new QueueHandle<Body, Reply>(this.#core, this.#requests, name, options)
   }
 
   topic<Event>(name: string, options: TopicOptions<Event> = {}): Topic<Event> {
-    return new TopicHandle(this.#post, name, options)
+    return new TopicHandle(this.#core, name, options)
   }
 
   async channel(handlers: ChannelHandlers = {}, options: WaitOptions = {}): Promise<Channel> {
     checkKnownOptions('channel', handlers, CHANNEL_HANDLERS)
-    const link = await this.#post.raw.whenOpen(this.#limits(options))
+    const link = await this.#core.raw.whenOpen(this.#limits(options))
     return await link.channel(handlers)
   }
 
   async ready(options: WaitOptions = {}): Promise<void> {
-    await this.#post.publishing.whenOpen(this.#limits(options))
+    await this.#core.publishing.whenOpen(this.#limits(options))
   }
 
   stopConsuming(): Promise<void> {
-    return this.#post.stopConsuming()
+    return this.#core.stopConsuming()
   }
 
   async close(): Promise<void> {
-    await this.#post.close()
+    await this.#core.close()
     this.#requests.end()
   }
 
@@ -100,6 +102,6 @@ class Client implements MqClient {
 
   #limits(options: WaitOptions): { readonly timeoutMs: number; readonly signal?: AbortSignal } {
     checkWaitOptions('mq', options)
-    return { ...options, timeoutMs: this.#post.timeoutMs('mq', options) }
+    return { ...options, timeoutMs: this.#core.timeoutMs('mq', options) }
   }
 }

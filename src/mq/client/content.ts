@@ -12,10 +12,10 @@ import {
 } from '../core/index.ts'
 import { mqClientError } from './errors.ts'
 
-/** Methods that a broker sends with a message. */
+/** Methods from the broker that carry a message. */
 export type ContentMethod = 'basic.deliver' | 'basic.return' | 'basic.get-ok'
 
-/** A message as it came. */
+/** A received message, with the method that carried it. */
 export interface ReceivedMessage<Name extends ContentMethod = ContentMethod> {
   readonly method: Method<Name>
   readonly properties: MessageProperties
@@ -25,12 +25,12 @@ export interface ReceivedMessage<Name extends ContentMethod = ContentMethod> {
 }
 
 const BASIC_CLASS = 60
-/** The longest message that is taken, as long as RabbitMQ's own bound. */
+/** Largest accepted body: RabbitMQ 3's default `max_message_size`. */
 const BODY_BYTES_MAX = 128 * 1024 * 1024
 
 /**
- * Appends the header frame of a message (AMQP 0-9-1 §4.2.6.1). Throws `MQ_BODY_INVALID` for properties that do not fit
- * into one: a broker would close the connection for that, again and again.
+ * Appends the content header frame (AMQP 0-9-1 4.2.6.1). Throws `MQ_BODY_INVALID` if the properties do not fit into
+ * one frame: the broker would close the connection, and again after every resend.
  */
 export function writeHeader(
   writer: ByteWriter,
@@ -47,10 +47,13 @@ export function writeHeader(
   endFrame(writer, at)
   const bytes = writer.length - at
   if (bytes > frameBytesMax)
-    throw mqClientError('MQ_BODY_INVALID', `headers of ${bytes} bytes; the broker takes ${frameBytesMax}`)
+    throw mqClientError(
+      'MQ_BODY_INVALID',
+      `the message properties take ${bytes} bytes, but a frame holds at most ${frameBytesMax}; use smaller headers`,
+    )
 }
 
-/** Appends the body, in as many frames as the peer needs. */
+/** Appends the body, split into frames of the negotiated size. */
 export function writeBody(
   to: { readonly writer: ByteWriter; readonly frameBytesMax: number },
   channel: number,
@@ -65,7 +68,7 @@ export function writeBody(
   }
 }
 
-/** Gathers the frames of one message. What was only announced takes no memory. */
+/** Assembles one message from its header and body frames. Allocates only for bytes that have arrived. */
 export class IncomingContent {
   readonly #method: ReceivedMessage['method']
   #properties: MessageProperties | undefined
@@ -77,12 +80,12 @@ export class IncomingContent {
     this.#method = method
   }
 
-  /** The frame in [start, end); returns the message once it is whole. Throws `MQ_…` and `BYTES_…`. */
+  /** Takes the frame in [start, end); returns the message once it is complete. Throws `MQ_…` and `BYTES_…`. */
   frame(type: number, bytes: Uint8Array, start: number, end: number): ReceivedMessage | undefined {
     const [from, to] = [start + FRAME_HEAD_BYTES, end - 1]
     if (type === FRAME_TYPE.HEADER && this.#properties === undefined) this.#header(bytes, from, to)
     else if (type === FRAME_TYPE.BODY && this.#properties !== undefined) this.#piece(bytes, from, to)
-    else throw mqError('MQ_UNEXPECTED_FRAME', `a frame of type ${type} in the middle of a message`)
+    else throw mqError('MQ_UNEXPECTED_FRAME', `received a frame of type ${type} in the middle of a message`)
     if (this.#missing > 0) return undefined
     const message = { method: this.#method, properties: this.#properties!, body: joined(this.#pieces) }
     return this.#undecodable ? { ...message, undecodable: this.#undecodable } : message
@@ -93,7 +96,10 @@ export class IncomingContent {
     reader.uint32()
     this.#missing = reader.counter()
     if (this.#missing > BODY_BYTES_MAX)
-      throw mqError('MQ_CONTENT_TOO_LARGE', `a message of ${this.#missing} bytes; at most ${BODY_BYTES_MAX}`)
+      throw mqError(
+        'MQ_CONTENT_TOO_LARGE',
+        `received a message of ${this.#missing} bytes; the limit is ${BODY_BYTES_MAX}`,
+      )
     try {
       this.#properties = readProperties(bytes, reader.offset, to)
     } catch (error) {
@@ -106,7 +112,7 @@ export class IncomingContent {
   #piece(bytes: Uint8Array, from: number, to: number): void {
     this.#missing -= to - from
     if (this.#missing < 0 || to === from)
-      throw mqError('MQ_FRAME_ERROR', 'the body of a message is not as long as it was said to be')
+      throw mqError('MQ_FRAME_ERROR', 'the length of a message body differs from its content header')
     this.#pieces.push(bytes.slice(from, to))
   }
 }

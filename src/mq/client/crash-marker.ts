@@ -3,8 +3,8 @@ import type { FieldValue } from '../core/index.ts'
 import type { Channel } from './channel.ts'
 import type { Delivery } from './delivery.ts'
 import { mqClientError } from './errors.ts'
-import type { Line } from './line.ts'
-import type { Outbox } from './outbox.ts'
+import type { Publisher } from './publisher.ts'
+import type { RecoveringConnection } from './recovering-connection.ts'
 
 /**
  * A run of a handler that did not settle its message. `shared`: other handlers may have been running, so the message may
@@ -32,14 +32,14 @@ const EMPTY_BODY = new Uint8Array(0)
  */
 export class CrashMarker {
   readonly #queue: string
-  readonly #line: Line
-  readonly #outbox: Outbox
+  readonly #connection: RecoveringConnection
+  readonly #publisher: Publisher
   #channel: Channel | undefined
 
-  constructor(queue: string, delivery: Delivery, line: Line, outbox: Outbox) {
+  constructor(queue: string, delivery: Delivery, connection: RecoveringConnection, publisher: Publisher) {
     this.#queue = `${queue}.run.${fingerprintOf(delivery)}`
-    this.#line = line
-    this.#outbox = outbox
+    this.#connection = connection
+    this.#publisher = publisher
   }
 
   /** Creates the marker queue if necessary and returns the earlier runs. Rejects with `MQ_…`. */
@@ -59,9 +59,9 @@ export class CrashMarker {
   /** Records one more run; call `read` first. Rejects with `MQ_…`. */
   async add(kind: RunKind): Promise<void> {
     // A blocked broker needs its consumers to keep draining.
-    if (this.#outbox.isBlocked) throw mqClientError('MQ_NOT_TAKEN', 'the broker has blocked publishers')
+    if (this.#publisher.isBlocked) throw mqClientError('MQ_NOT_TAKEN', 'the broker has blocked publishers')
     const name = `queue ${JSON.stringify(this.#queue)}`
-    await this.#outbox.send({
+    await this.#publisher.send({
       destination: { name, exchange: '', routingKey: this.#queue, mandatory: false, steps: [] },
       properties: { type: kind, deliveryMode: 2 },
       body: EMPTY_BODY,
@@ -86,7 +86,7 @@ export class CrashMarker {
   /** The marker has its own channel, so that a refusal by the broker does not close the consumer's. */
   async #openChannel(): Promise<Channel> {
     if (this.#channel?.isOpen) return this.#channel
-    const { link } = this.#line
+    const { link } = this.#connection
     if (link === undefined) throw mqClientError('MQ_CONNECTION_LOST', 'the consumer is not connected')
     this.#channel = await link.channel({})
     return this.#channel

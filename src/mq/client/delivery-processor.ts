@@ -4,9 +4,9 @@ import type { Delivery } from './delivery.ts'
 import { mqClientError } from './errors.ts'
 import { FailedMessages } from './failed-messages.ts'
 import { Isolation, type IsolationMutex } from './isolation.ts'
-import type { Line } from './line.ts'
-import type { Outbox } from './outbox.ts'
-import { type Failure, SecondChances } from './second-chance.ts'
+import type { Publisher } from './publisher.ts'
+import type { RecoveringConnection } from './recovering-connection.ts'
+import { type Failure, RetryPolicy } from './retry-policy.ts'
 import type { MqClientWorld } from './world.ts'
 
 export interface ProcessorSetup {
@@ -19,19 +19,19 @@ export interface ProcessorSetup {
   /** Resolves when the message is handled; rejects if the attempt failed. */
   readonly handle: (delivery: Delivery) => Promise<unknown>
   /** Called after the message was dead-lettered. */
-  readonly gaveUp: (delivery: Delivery, error: unknown) => void
+  readonly onDeadLetter: (delivery: Delivery, error: unknown) => void
 }
 
 /** The parts of a client that its consumers share. */
 export interface ConsumerDependencies {
-  readonly line: Line
-  readonly outbox: Outbox
+  readonly connection: RecoveringConnection
+  readonly publisher: Publisher
   readonly isolation: IsolationMutex
   readonly world: MqClientWorld
 }
 
 /** Outcomes of deliveries since the consumer started. */
-export interface ConsumptionCounters {
+export interface ConsumerCounters {
   handled: number
   /** Failed attempts that are followed by another one. */
   retried: number
@@ -73,11 +73,11 @@ const TIMEOUT_SHARE = 0.9
  * either are the two counted as attempts. Prefetched and concurrent messages therefore lose none.
  */
 export class DeliveryProcessor {
-  readonly counters: ConsumptionCounters = { handled: 0, retried: 0, dead: 0 }
+  readonly counters: ConsumerCounters = { handled: 0, retried: 0, dead: 0 }
   readonly #setup: ProcessorSetup
   readonly #dependencies: ConsumerDependencies
   readonly #clock: Clock
-  readonly #policy: SecondChances
+  readonly #policy: RetryPolicy
   readonly #failed: FailedMessages
   readonly #isolation: Isolation
   readonly #onHeld: () => void
@@ -96,12 +96,12 @@ export class DeliveryProcessor {
 
   /** `onHeld` is called when a failed message has to stay unacknowledged. */
   constructor(setup: ProcessorSetup, dependencies: ConsumerDependencies, onHeld: () => void) {
-    const { outbox, isolation, world } = dependencies
+    const { publisher, isolation, world } = dependencies
     this.#setup = setup
     this.#dependencies = dependencies
     this.#clock = world.clock
-    this.#policy = new SecondChances(setup.queue, setup.retryDelaysMs, world.clock)
-    this.#failed = new FailedMessages(this.#policy, outbox, world.timers, (problem) => this.#warn(problem))
+    this.#policy = new RetryPolicy(setup.queue, setup.retryDelaysMs, world.clock)
+    this.#failed = new FailedMessages(this.#policy, publisher, world.timers, (problem) => this.#warn(problem))
     this.#isolation = new Isolation(isolation)
     this.#onHeld = onHeld
   }
@@ -121,7 +121,7 @@ export class DeliveryProcessor {
     if (attemptId === undefined) return await this.#process(delivery)
     if (delivery.mayBeRepeated) {
       await this.#inFlight.get(attemptId)
-      if (this.#finished.has(attemptId) || this.#finishedBefore.has(attemptId)) return delivery.accept()
+      if (this.#finished.has(attemptId) || this.#finishedBefore.has(attemptId)) return delivery.ack()
     }
     const work = this.#process(delivery)
     this.#inFlight.set(attemptId, work)
@@ -134,7 +134,7 @@ export class DeliveryProcessor {
     return this.#failed.requeue(delivery).then(
       () => true,
       (error) => {
-        if (delivery.isOurs)
+        if (delivery.canSettle)
           this.#warn(`a message near the delivery limit cannot be republished: ${shownError(error)}`)
         return false
       },
@@ -223,14 +223,14 @@ export class DeliveryProcessor {
   }
 
   #mayStart({ delivery }: Run): boolean {
-    return !this.#isStopped && delivery.isOurs
+    return !this.#isStopped && delivery.canSettle
   }
 
   async #attempt(run: Run): Promise<void> {
     const { delivery } = run
     if (!this.#mayStart(run)) {
       await run.marker?.release()
-      return delivery.giveBack()
+      return delivery.requeue()
     }
     if (this.#policy.isExpired(delivery)) {
       const what = `${this.#where}: the message expired before attempt ${delivery.attempt}`
@@ -252,9 +252,9 @@ export class DeliveryProcessor {
       this.#finish(delivery)
       // Without an id the redelivery cannot be recognised as handled, and only the marker ends the repetition.
       if (run.marker)
-        await (delivery.isOurs || delivery.attemptId ? run.marker.remove() : run.marker.release())
+        await (delivery.canSettle || delivery.attemptId ? run.marker.remove() : run.marker.release())
     } else if (outcome !== 'interrupted') await this.#settle(run, outcome)
-    else await (delivery.isOurs ? run.marker?.remove() : run.marker?.release())
+    else await (delivery.canSettle ? run.marker?.remove() : run.marker?.release())
   }
 
   /** Resolves when the message is copied and acknowledged, or held: a held message must not occupy a handler's slot. */
@@ -267,7 +267,7 @@ export class DeliveryProcessor {
       void this.#failed.dispose(delivery, failure, onHeld).then(async (disposition) => {
         if (disposition === undefined) return resolve(marker?.release())
         this.counters[disposition]++
-        if (disposition === 'dead') this.#setup.gaveUp(delivery, failure.error)
+        if (disposition === 'dead') this.#setup.onDeadLetter(delivery, failure.error)
         this.#finish(delivery)
         resolve(marker?.remove())
       })
@@ -275,7 +275,7 @@ export class DeliveryProcessor {
   }
 
   #finish(delivery: Delivery): void {
-    delivery.accept()
+    delivery.ack()
     if (delivery.attemptId === undefined) return
     this.#finished.add(delivery.attemptId)
     if (this.#finished.size < REMEMBERED_MIN) return
@@ -297,14 +297,14 @@ export class DeliveryProcessor {
     run: Run,
     use: (marker: CrashMarker) => Promise<Result>,
   ): Promise<Result | undefined> {
-    const { line, outbox } = this.#dependencies
-    run.marker ??= new CrashMarker(this.#setup.queue, run.delivery, line, outbox)
+    const { connection, publisher } = this.#dependencies
+    run.marker ??= new CrashMarker(this.#setup.queue, run.delivery, connection, publisher)
     try {
       const result = await use(run.marker)
       this.#markerProblem = undefined
       return result
     } catch (error) {
-      if (line.link === undefined || this.#isStopped) return undefined
+      if (connection.link === undefined || this.#isStopped) return undefined
       const problem = `crashes and timeouts of handlers cannot be counted: ${shownError(error)}`
       // Only a refusal lasts; anything else is over by the next message.
       if (isFenbuError(error, 'MQ_ACCESS_REFUSED')) this.#markerProblem = problem

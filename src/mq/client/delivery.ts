@@ -4,25 +4,25 @@ import type { Channel } from './channel.ts'
 import type { ReceivedMessage } from './content.ts'
 import { HEADER } from './message-headers.ts'
 
-/** What a handler is told of a message beside its body. */
+/** Metadata of a message, passed to its handler beside the body. */
 export interface MessageContext {
   /**
-   * Aborts when the message is no longer this handler's: its connection is gone and the broker gives it to somebody
-   * again, or the client is closed and has waited long enough.
+   * Aborts when the handler should stop: its channel has closed and the broker redelivers the message, or the client is
+   * closing and `drainTimeoutMs` has passed.
    */
   readonly signal: AbortSignal
-  /** It may have been handled before, here or elsewhere, in part or as a whole. */
+  /** True if the message may have been handled before, partly or completely, by any consumer. */
   readonly redelivered: boolean
-  /** 1 for the first one; one more each time that a handler failed. */
+  /** Number of this attempt, starting at 1. */
   readonly attempt: number
-  /** The same for every copy of a message. Other senders may give none. */
+  /** The same for every copy of a message. Other clients may send none. */
   readonly messageId: string | undefined
-  /** When it was sent, to the second, by the clock of the sender. */
+  /** Send time by the sender's clock, in whole seconds. */
   readonly sentAt: Date | undefined
-  /** The application that sent it, by its own word. */
+  /** Name of the sending application (`app-id`); the broker does not verify it. */
   readonly application: string | undefined
   readonly type: string | undefined
-  /** What it was published with: the name of the queue, or of the topic. */
+  /** The original routing key: the name of the queue or topic. */
   readonly routingKey: string
   readonly headers: Readonly<Record<string, FieldValue>>
 }
@@ -36,11 +36,11 @@ export interface DeliverySource {
   readonly channelClosed: AbortSignal
 }
 
-/** A message that the broker gave to this client, until it is settled. */
+/** A message that the broker has delivered to a consumer, with the means to acknowledge or requeue it. */
 export class Delivery implements MessageContext {
   readonly message: ReceivedMessage<'basic.deliver'>
   readonly signal: AbortSignal
-  /** The same for every copy of this attempt; undefined where the sender gave no message id. */
+  /** Identifies this attempt across redeliveries and duplicates; undefined if the message has no id. */
   readonly attemptId: string | undefined
   readonly channelClosed: AbortSignal
   /** Monotonic time of arrival. */
@@ -53,7 +53,7 @@ export class Delivery implements MessageContext {
     this.signal = source.signal
     this.channelClosed = source.channelClosed
     this.receivedMs = receivedMs
-    // Not by the id alone: senders give one id to several messages, such as all events of an order.
+    // The id alone is not enough: senders may give one id to several messages, such as all events of an order.
     const { messageId, attempt, routingKey, type } = this
     this.attemptId =
       messageId === undefined
@@ -61,8 +61,8 @@ export class Delivery implements MessageContext {
         : JSON.stringify([messageId, attempt, routingKey, type, crc32(message.body)])
   }
 
-  /** False once the broker gives it to somebody else: it cannot be settled any more. */
-  get isOurs(): boolean {
+  /** False once the channel has closed and the broker has requeued the message. */
+  get canSettle(): boolean {
     return this.#channel.isOpen
   }
 
@@ -70,7 +70,7 @@ export class Delivery implements MessageContext {
     return this.mayBeRepeated || this.attempt > 1
   }
 
-  /** This very attempt may have come before. */
+  /** True if this same attempt may have been delivered before. */
   get mayBeRepeated(): boolean {
     return this.wasDelivered || this.#hasFlag(HEADER.RESENT)
   }
@@ -121,14 +121,14 @@ export class Delivery implements MessageContext {
     return Object.fromEntries(this.message.properties.headers ?? [])
   }
 
-  /** It is done with. */
-  accept(): void {
-    if (this.isOurs) this.#channel.send('basic.ack', { deliveryTag: this.#tag })
+  /** Acknowledges the message, if its channel is still open. */
+  ack(): void {
+    if (this.canSettle) this.#channel.send('basic.ack', { deliveryTag: this.#tag })
   }
 
-  /** Somebody else is to handle it, or this client again. */
-  giveBack(): void {
-    if (this.isOurs) this.#channel.send('basic.nack', { deliveryTag: this.#tag, requeue: true })
+  /** Returns the message to its queue, if its channel is still open. */
+  requeue(): void {
+    if (this.canSettle) this.#channel.send('basic.nack', { deliveryTag: this.#tag, requeue: true })
   }
 
   #hasFlag(header: string): boolean {

@@ -15,50 +15,51 @@ export type MqClientErrorCode =
   | 'MQ_REPLY_TIMEOUT'
   | 'MQ_REQUEST_FAILED'
 
-/** Errors of the client of message brokers; what a broker refuses has the codes of `MQ_ERRORS`. */
+/** Error codes of the message client. Refusals by the broker have the codes of `MQ_ERRORS`. */
 export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
   MQ_CLOSED: {
     outcome: 'not-executed',
     meaning: 'The client, or the channel, was used after it was closed.',
-    remedy: 'Close it later, or connect anew.',
+    remedy: 'Close it later, or connect again.',
   },
   MQ_CONNECTION_LOST: {
     outcome: 'unknown',
     meaning: 'The connection to the broker ended before it answered.',
-    remedy: 'Queues and topics recover by themselves; who uses a raw channel opens another one.',
+    remedy: 'Queues and topics recover by themselves. If you use a raw channel, open another one.',
   },
   MQ_UNREACHABLE: {
     outcome: 'not-executed',
-    meaning: 'No broker of the URL let the client in before the time was over.',
-    remedy: 'The cause says what the last attempt met: check host, port, TLS, user and virtual host.',
+    meaning: 'The client could not connect to any host of the URL within the time limit.',
+    remedy: 'The cause is the error of the last attempt. Check the host, port, TLS, user and virtual host.',
   },
   MQ_UNCONFIRMED: {
     outcome: 'unknown',
-    meaning: 'The broker did not confirm a message within its time.',
+    meaning: 'The broker did not confirm a message within the time limit.',
     remedy:
-      'If the outcome is `not-executed` it never left; otherwise send it again with the same `messageId`, so that consumers can tell.',
+      'If the outcome is `not-executed`, the message was never sent. Otherwise send it again with the same `messageId`, so that consumers can deduplicate.',
   },
   MQ_NOT_TAKEN: {
     outcome: 'not-executed',
-    meaning: 'The broker answered that it did not keep a message, such as for a queue that is full.',
-    remedy: 'Send it again later. Of a topic, other subscribers may have their copy.',
+    meaning: 'The broker rejected a message (`basic.nack`), for example because the queue is full.',
+    remedy: 'Send it again later. On a topic, other subscribers may already have their copy.',
   },
   MQ_TOO_MUCH_WAITING: {
     outcome: 'not-executed',
     meaning:
-      'Messages that wait to be confirmed hold `maxWaitingBytes`, or 10 000 requests wait for their reply.',
-    remedy: 'Wait for `send` before the next one, or raise the bound; look whether the broker is blocked.',
+      'Unconfirmed messages have reached `maxWaitingBytes`, or 10 000 requests are waiting for replies.',
+    remedy:
+      'Await each `send` before the next, or raise the limit. Check whether the broker has blocked publishers.',
   },
   MQ_BODY_INVALID: {
     outcome: 'not-executed',
-    meaning: 'A message cannot be sent as it is: its schema or the codec refuses it, or it is too large.',
-    remedy: 'The message says what is wrong.',
+    meaning:
+      'A message was not sent: it fails its schema, the codec cannot encode it, or its headers are too large.',
+    remedy: 'Correct the body or the headers as the error message describes.',
   },
   MQ_MESSAGE_REFUSED: {
     outcome: 'not-executed',
-    meaning:
-      'A consumer cannot use a message, and trying again would not help. It is in the queue of dead letters.',
-    remedy: 'Look at it there; its headers say why. Correct what sent it.',
+    meaning: 'A consumer cannot decode or validate a message. It was dead-lettered without a retry.',
+    remedy: 'Read the `fenbu-error` header of the message in `<queue>.dead`, and correct its sender.',
   },
   MQ_MESSAGE_EXPIRED: {
     outcome: 'not-executed',
@@ -78,13 +79,13 @@ export const MQ_CLIENT_ERRORS: ErrorTable<MqClientErrorCode> = {
   },
   MQ_REPLY_TIMEOUT: {
     outcome: 'unknown',
-    meaning: 'No reply to a request came in time.',
-    remedy: 'Look whether somebody consumes from the queue; the request may still be handled.',
+    meaning: 'No reply to a request arrived within the time limit.',
+    remedy: 'Check that the queue has a consumer. The request may still be handled.',
   },
   MQ_REQUEST_FAILED: {
     outcome: 'executed',
-    meaning: 'The consumer that handled a request failed for good.',
-    remedy: 'The message says with what; the request is among the dead letters of its queue.',
+    meaning: 'The handler of a request failed on its last attempt.',
+    remedy: 'The error message quotes the failure; the request is in `<queue>.dead`.',
   },
 }
 

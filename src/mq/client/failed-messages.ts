@@ -1,8 +1,8 @@
 import { isFenbuError, shownError, type Timers } from '../../base/index.ts'
 import type { Delivery } from './delivery.ts'
 import { HEADER, withHeaders } from './message-headers.ts'
-import type { Outbox } from './outbox.ts'
-import type { Failure, MessageCopy, SecondChances } from './second-chance.ts'
+import type { Publisher } from './publisher.ts'
+import type { Failure, MessageCopy, RetryPolicy } from './retry-policy.ts'
 
 /** The place that a failed message was copied to. */
 export type Disposition = 'retried' | 'dead'
@@ -19,16 +19,16 @@ const TRANSIENT_CODES = ['MQ_UNCONFIRMED', 'MQ_TOO_MUCH_WAITING', 'MQ_CLOSED']
  * without counting the attempt, and would use up the delivery limit of a quorum queue.
  */
 export class FailedMessages {
-  readonly #policy: SecondChances
-  readonly #outbox: Outbox
+  readonly #policy: RetryPolicy
+  readonly #publisher: Publisher
   readonly #timers: Timers
   readonly #warn: (problem: string) => void
   /** The last publish error of each held message. */
   readonly #held = new Map<Delivery, unknown>()
 
-  constructor(policy: SecondChances, outbox: Outbox, timers: Timers, warn: (problem: string) => void) {
+  constructor(policy: RetryPolicy, publisher: Publisher, timers: Timers, warn: (problem: string) => void) {
     this.#policy = policy
-    this.#outbox = outbox
+    this.#publisher = publisher
     this.#timers = timers
     this.#warn = warn
   }
@@ -51,13 +51,13 @@ export class FailedMessages {
     try {
       for (
         let backoffMs = BACKOFF_MS_MIN;
-        delivery.isOurs;
+        delivery.canSettle;
         backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)
       ) {
         try {
           return await this.#publishFailure(delivery, failure)
         } catch (error) {
-          if (!delivery.isOurs) break
+          if (!delivery.canSettle) break
           const isFirst = !this.#held.has(delivery)
           this.#held.set(delivery, error)
           if (isFirst && this.#held.size === 1) this.#warn(this.problem!)
@@ -71,10 +71,10 @@ export class FailedMessages {
     }
   }
 
-  /** Moves a message to the tail of its queue. Rejects as `Outbox.send` does. */
+  /** Moves a message to the tail of its queue. Rejects as `Publisher.send` does. */
   async requeue(delivery: Delivery): Promise<void> {
     await this.#publish(delivery, this.#policy.requeued(delivery))
-    delivery.accept()
+    delivery.ack()
   }
 
   async #publishFailure(delivery: Delivery, failure: Failure): Promise<Disposition> {
@@ -83,7 +83,7 @@ export class FailedMessages {
     try {
       if (retry) return await this.#publish(delivery, retry).then(() => 'retried' as const)
     } catch (error) {
-      if (!delivery.isOurs || TRANSIENT_CODES.some((code) => isFenbuError(error, code))) throw error
+      if (!delivery.canSettle || TRANSIENT_CODES.some((code) => isFenbuError(error, code))) throw error
       refusal = error
     }
     try {
@@ -107,11 +107,11 @@ export class FailedMessages {
       signal: delivery.channelClosed,
     }
     try {
-      await this.#outbox.send(message)
+      await this.#publisher.send(message)
     } catch (error) {
       if (!isFenbuError(error, 'MQ_NO_ROUTE')) throw error
       // The target queue was deleted; the next publish declares it again.
-      await this.#outbox.send(message)
+      await this.#publisher.send(message)
     }
   }
 

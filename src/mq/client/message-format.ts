@@ -3,9 +3,9 @@ import type { MessageProperties } from '../core/index.ts'
 import type { Delivery } from './delivery.ts'
 import { type MqClientErrorCode, mqClientError } from './errors.ts'
 import { HEADER, withHeaders } from './message-headers.ts'
-import { chosenProperties, type ResolvedMessageOptions, type SendOptions } from './message-options.ts'
+import { propertiesFromOptions, type ResolvedMessageOptions, type SendOptions } from './message-options.ts'
 
-/** What this client writes on every message. */
+/** Source of the application name, message id and timestamp that the client puts on every message. */
 export interface Stamp {
   readonly application: string | undefined
   nextMessageId(): string
@@ -16,15 +16,15 @@ const PERSISTENT = 2
 const TRANSIENT = 1
 const ISSUES_SHOWN = 5
 
-/** How the bodies of one queue or topic become messages, and the other way round. */
-export class MessageForm {
+/** The message format of one queue or topic: validates, encodes and decodes bodies, and builds the properties. */
+export class MessageFormat {
   readonly #where: string
   readonly #options: ResolvedMessageOptions
   readonly #stamp: Stamp
-  /** The same for every message. */
+  /** Properties that are the same for every message. */
   readonly #common: MessageProperties
 
-  /** `where` is for messages of errors: `queue "deliveries"`. */
+  /** `where` is the prefix of error messages, such as `queue "deliveries"`. */
   constructor(where: string, options: ResolvedMessageOptions, stamp: Stamp) {
     this.#where = where
     this.#options = options
@@ -45,61 +45,61 @@ export class MessageForm {
     return this.#options.schema !== undefined
   }
 
-  /** Rejects with `MQ_BODY_INVALID`. */
+  /** Validates an outgoing body against the schema. Rejects with `MQ_BODY_INVALID`. */
   async check(value: unknown): Promise<void> {
     await this.#checked(value, 'MQ_BODY_INVALID')
   }
 
-  /** Those of one more message. Throws `OPTION_…`. */
+  /** Builds the properties of a new message. Throws `OPTION_…`. */
   properties(options: SendOptions, more?: MessageProperties): MessageProperties {
     const messageId = options.messageId ?? this.#stamp.nextMessageId()
     const nowMs = Math.floor(this.#stamp.wallMs())
     const properties = { ...this.#common, messageId, timestamp: Math.floor(nowMs / 1_000) }
     if (options === NO_OPTIONS) return properties
-    const all = { ...properties, ...chosenProperties(this.#where, options), ...more }
+    const all = { ...properties, ...propertiesFromOptions(this.#where, options), ...more }
     const { expiresMs } = options
     return expiresMs === undefined ? all : withHeaders(all, [[HEADER.EXPIRES_AT, nowMs + expiresMs]])
   }
 
-  /** Nothing is written as nothing. Throws `MQ_BODY_INVALID`. */
+  /** Encodes `undefined` as an empty body. Throws `MQ_BODY_INVALID`. */
   encode(value: unknown): Uint8Array {
-    if (value === undefined) return NOTHING
+    if (value === undefined) return EMPTY_BODY
     try {
       return this.#options.codec.encode(value)
     } catch (cause) {
-      const what = `${this.#where}: the body cannot be written: ${shownError(cause)}`
+      const what = `${this.#where}: the body cannot be encoded: ${shownError(cause)}`
       throw mqClientError('MQ_BODY_INVALID', what, { cause })
     }
   }
 
-  /** Rejects with `MQ_MESSAGE_REFUSED`: another attempt would change nothing. */
+  /** Decodes and validates a body. Rejects with `MQ_MESSAGE_REFUSED`, which is never retried. */
   async read(delivery: Delivery): Promise<unknown> {
     const value = this.decode(delivery.message.body)
     return this.hasSchema ? await this.#checked(value, 'MQ_MESSAGE_REFUSED') : value
   }
 
-  /** Throws `MQ_MESSAGE_REFUSED`. */
+  /** Decodes an empty body as `undefined`. Throws `MQ_MESSAGE_REFUSED`. */
   decode(bytes: Uint8Array): unknown {
     if (bytes.length === 0) return undefined
     try {
       return this.#options.codec.decode(bytes)
     } catch (cause) {
-      const what = `${this.#where}: the body cannot be read: ${shownError(cause)}`
+      const what = `${this.#where}: the body cannot be decoded: ${shownError(cause)}`
       throw mqClientError('MQ_MESSAGE_REFUSED', what, { cause })
     }
   }
 
-  /** The value as the schema made it. */
+  /** Returns the schema's output, which may differ from its input. */
   async #checked(value: unknown, code: MqClientErrorCode): Promise<unknown> {
     const result = await this.#options.schema!['~standard'].validate(value)
     if (result.issues === undefined) return result.value
     const issues = result.issues.slice(0, ISSUES_SHOWN).map(issueText).join('; ')
-    throw mqClientError(code, `${this.#where}: the schema refuses the body: ${issues}`)
+    throw mqClientError(code, `${this.#where}: the body does not match the schema: ${issues}`)
   }
 }
 
-const NOTHING = new Uint8Array(0)
-/** So that what is mostly so is known at a glance. */
+const EMPTY_BODY = new Uint8Array(0)
+/** Default options, recognised by identity so that the common case skips validation. */
 export const NO_OPTIONS: SendOptions = {}
 
 function issueText({ path = [], message }: SchemaIssue): string {

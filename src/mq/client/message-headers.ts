@@ -1,17 +1,17 @@
 import { shownError } from '../../base/index.ts'
 import type { FieldValue, MessageProperties } from '../core/index.ts'
 
-/** Headers that this client gives messages; `docs/guide/mq.md` lists them for those who look at a queue. */
+/** Headers that this client adds to messages; `docs/guide/mq.md` lists them. */
 export const HEADER = {
-  /** It was sent before and not confirmed: it may be there twice. */
+  /** The message was sent before without a confirm, so it may be a duplicate. */
   RESENT: 'fenbu-resent',
-  /** Which attempt at handling it comes next; 1 is left out. */
+  /** Number of the next attempt; absent for the first. */
   ATTEMPT: 'fenbu-attempt',
-  /** What it was published with first: the copy of another attempt comes straight to its queue. */
+  /** The original routing key, since a copy is routed directly to its queue. */
   ROUTING_KEY: 'fenbu-routing-key',
-  /** Of a dead letter: the queue that it was in. */
+  /** On a dead letter: the queue that it came from. */
   QUEUE: 'fenbu-queue',
-  /** Of a dead letter and of a reply that is a failure: what the handler failed with. */
+  /** On a retry, a dead letter or a failure reply: the handler's error. */
   ERROR: 'fenbu-error',
   /** The message was republished to the tail of its queue to reset the broker's delivery count. */
   REQUEUED: 'fenbu-requeued',
@@ -23,14 +23,14 @@ export const HEADER = {
   PROPERTIES: 'fenbu-properties',
 } as const
 
-/** Characters of an error that a message carries: all its headers have to fit into one frame. */
+/** Maximum length of the error text in a header: all headers must fit into one frame. */
 const ERROR_CHARS_MAX = 1_000
 
 export function errorText(error: unknown): string {
   return shownError(error).slice(0, ERROR_CHARS_MAX)
 }
 
-/** The same properties with more headers. */
+/** Returns a copy of the properties with added headers. */
 export function withHeaders(
   properties: MessageProperties,
   more: readonly (readonly [string, FieldValue])[],

@@ -12,56 +12,58 @@ import { jsonCodec, type MessageCodec } from './codec.ts'
 import type { MessageContext } from './delivery.ts'
 import { DURATION_MS_MAX, shortText } from './options.ts'
 
-/** What all messages of a queue or topic have in common. */
+/** Options for all messages of a queue or topic. */
 export interface MessageOptions<Body = unknown> {
-  /** Checks each body before it is sent and before it is handled: zod, valibot, whatever follows Standard Schema. */
+  /**
+   * Validates each body before it is sent and before it is handled. Any Standard Schema works, such as zod or valibot.
+   */
   readonly schema?: StandardSchema<Body>
-  /** How bodies are written. Default JSON. */
+  /** Encoding of bodies. Default JSON. */
   readonly codec?: MessageCodec
-  /** Default true: messages survive the broker, and one that reaches no queue is an error. */
+  /** Default true: messages are persistent, and one that reaches no queue is an error. */
   readonly reliable?: boolean
-  /** What sort of message it is, for others who look at it. Default the name of the queue or topic. */
+  /** The AMQP `type` property. Default: the name of the queue or topic. */
   readonly type?: string
 }
 
 export interface SendOptions {
-  /** The same for every attempt to send the same thing, so that consumers can tell. Default a new one. */
+  /** Reuse the id when you send the same message again, so that consumers can deduplicate. Default: a new id. */
   readonly messageId?: string
   readonly headers?: Readonly<Record<string, FieldValue>>
-  /** 0 to 255; counts in queues that have `x-max-priority`. */
+  /** 0 to 255; takes effect in queues that have `x-max-priority`. */
   readonly priority?: number
-  /** After this time nobody gets it any more, ms. Default never. */
+  /** Time to live, in ms: after it the message is neither delivered nor retried. Default: unlimited. */
   readonly expiresMs?: number
-  /** How long it has to become safe, ms. Default `sendTimeoutMs` of the client. */
+  /** Time limit for the broker's confirm, in ms. Default: the client's `sendTimeoutMs`. */
   readonly timeoutMs?: number
-  /** Gives up, with the signal's reason. A message that has left may arrive all the same. */
+  /** Aborts the send, with the signal's reason. A message that was already written may still arrive. */
   readonly signal?: AbortSignal
 }
 
 export interface ConsumeOptions {
-  /** Handlers that run at the same time. Default 1, which keeps the order. */
+  /** Maximum number of handlers that run at the same time. Default 1, which preserves the order. */
   readonly concurrency?: number
   /**
-   * Messages that the broker hands over before earlier ones are done with. Default `concurrency`, which is fair to
-   * other consumers; more is faster where handlers are quick.
+   * Maximum number of unacknowledged deliveries. Default `concurrency`, which is fair to other consumers; a larger
+   * value is faster with quick handlers.
    */
   readonly prefetch?: number
   /**
-   * How long a message waits after each failure, ms. Default [1 000, 10 000, 60 000]. After the last one it goes to the
-   * queue `<queue>.dead`. An empty list: at once.
+   * Delay before each retry, in ms. Default [1 000, 10 000, 60 000]. After the last attempt the message goes to the
+   * queue `<queue>.dead`; with an empty list, after the first.
    */
   readonly retryDelaysMs?: readonly number[]
-  /** Told of each message that went to the dead letters. Default: a warning of the process. */
+  /** Called for each dead-lettered message. Default: a process warning. */
   readonly onDead?: (error: unknown, message: MessageContext) => void
-  /** How long the broker has to let the consumer in, ms. Default `sendTimeoutMs` of the client. */
+  /** Time limit for starting the consumer, in ms. Default: the client's `sendTimeoutMs`. */
   readonly timeoutMs?: number
-  /** Gives up waiting for that, with the signal's reason. */
+  /** Aborts the start, with the signal's reason. */
   readonly signal?: AbortSignal
 }
 
 const RETRY_DELAYS_MS_DEFAULT: readonly number[] = [1_000, 10_000, 60_000]
 const RETRIES_MAX = 20
-/** The largest prefetch that fits its field. */
+/** `prefetch-count` is a 16-bit field. */
 const PREFETCH_MAX = 0xffff
 
 export interface ResolvedMessageOptions {
@@ -80,18 +82,24 @@ export function resolveMessageOptions(
 ): ResolvedMessageOptions {
   const { schema, codec = jsonCodec, reliable = true, type = name } = options
   if (schema !== undefined && !isStandardSchema(schema))
-    throw invalidOption(where, 'schema', schema, 'a schema that follows Standard Schema, version 1')
+    throw invalidOption(
+      where,
+      'schema',
+      schema,
+      'a Standard Schema (version 1), such as one of zod or valibot',
+    )
   if (typeof codec?.encode !== 'function' || typeof codec.decode !== 'function')
     throw invalidOption(where, 'codec', codec, '{ contentType, encode, decode }')
   if (typeof reliable !== 'boolean') throw invalidOption(where, 'reliable', reliable, 'true or false')
   return { schema, codec, isReliable: reliable, type: shortText('type', type) }
 }
 
-/** The properties that a caller may choose. */
-export function chosenProperties(where: string, options: SendOptions): MessageProperties {
+/** Validates the send options and converts them to message properties. */
+export function propertiesFromOptions(where: string, options: SendOptions): MessageProperties {
   const { messageId, headers, priority, expiresMs } = options
   checkKnownOptions(where, options, ['messageId', 'headers', 'priority', 'expiresMs', 'timeoutMs', 'signal'])
-  if (headers !== undefined) checkRecord(where, 'headers', headers, 'an object of values by their names')
+  if (headers !== undefined)
+    checkRecord(where, 'headers', headers, 'an object that maps header names to values')
   return {
     ...(messageId !== undefined && { messageId: shortText('messageId', messageId) }),
     ...(headers !== undefined && { headers: new Map(Object.entries(headers)) }),
@@ -119,7 +127,7 @@ export function resolveConsumeOptions(where: string, options: ConsumeOptions): R
     'signal',
   ])
   if (!Array.isArray(retryDelaysMs) || retryDelaysMs.length > RETRIES_MAX)
-    throw invalidOption(where, 'retryDelaysMs', retryDelaysMs, `a list of at most ${RETRIES_MAX} times`)
+    throw invalidOption(where, 'retryDelaysMs', retryDelaysMs, `a list of at most ${RETRIES_MAX} delays`)
   if (onDead !== undefined) checkFunction(where, 'onDead', onDead)
   const concurrency = wholeNumberOption(where, 'concurrency', options.concurrency, 1, 1, PREFETCH_MAX)
   return {

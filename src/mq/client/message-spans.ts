@@ -9,9 +9,9 @@ import {
 } from '../../telemetry/index.ts'
 import { EMPTY_TABLE, type FieldTable } from '../core/index.ts'
 import type { Delivery } from './delivery.ts'
-import type { Letter } from './outgoing.ts'
+import type { Envelope } from './outgoing-message.ts'
 
-/** Reads trace context from the headers of a message. */
+/** OpenTelemetry getter that reads the trace context from message headers. */
 const HEADERS = {
   get(headers: FieldTable, name: string): string | undefined {
     const value = headers.get(name)
@@ -20,15 +20,15 @@ const HEADERS = {
   keys: (headers: FieldTable): string[] => [...headers.keys()],
 }
 
-/** Undefined where nobody records. */
+/** Returns undefined if the application does not use OpenTelemetry. */
 export function messageSpans(): MessageSpans | undefined {
   const found = findOpenTelemetry()
   return found && new MessageSpans(found)
 }
 
 /**
- * Records the messages that a client sends and handles, and carries their trace from one to the other in the headers. A
- * message goes on without what the SDK of the application throws at.
+ * Records OpenTelemetry spans for sending and handling messages, and propagates the trace context in the headers. An
+ * exception from the application's SDK never fails a message.
  */
 export class MessageSpans {
   readonly #telemetry: OpenTelemetry
@@ -38,18 +38,18 @@ export class MessageSpans {
     this.#telemetry = telemetry
   }
 
-  /** From the call to the confirm. `send` gets the letter as it is to go out. */
-  async sent(letter: Letter, send: (letter: Letter) => Promise<void>): Promise<void> {
+  /** Records a producer span from the call to the confirm. `send` gets the envelope with the trace headers. */
+  async sent(envelope: Envelope, send: (envelope: Envelope) => Promise<void>): Promise<void> {
     const { api } = this.#telemetry
-    const { exchange, routingKey } = letter.destination
+    const { exchange, routingKey } = envelope.destination
     const name = exchange === '' ? routingKey : `${exchange}:${routingKey}`
     const context = this.#safely(() =>
-      this.#begin('send', api.SpanKind.PRODUCER, name, letter.properties.messageId, api.context.active()),
+      this.#begin('send', api.SpanKind.PRODUCER, name, envelope.properties.messageId, api.context.active()),
     )
-    await this.#record(context, () => send(context ? this.#carrying(letter, context) : letter))
+    await this.#record(context, () => send(context ? this.#withTraceHeaders(envelope, context) : envelope))
   }
 
-  /** What the handler records and calls belongs to the trace of the message, and so do its further attempts. */
+  /** Runs the handler in a consumer span of the message's trace. Retries belong to the same trace. */
   async handled(queue: string, delivery: Delivery, handle: () => Promise<unknown>): Promise<void> {
     const { api } = this.#telemetry
     const { messageId, attempt } = delivery
@@ -62,7 +62,7 @@ export class MessageSpans {
     await this.#record(context, handle)
   }
 
-  /** Names follow the conventions for RabbitMQ, which every broker here speaks like. */
+  /** Starts a span, named by the semantic conventions for RabbitMQ. */
   #begin(
     operation: 'send' | 'process',
     kind: number,
@@ -86,7 +86,7 @@ export class MessageSpans {
     )
   }
 
-  /** The span of the context is active during the work, and ends with it. */
+  /** Runs `work` with the context's span active, and ends the span. */
   async #record(context: Context | undefined, work: () => Promise<unknown>): Promise<void> {
     if (context === undefined) {
       await work()
@@ -104,12 +104,12 @@ export class MessageSpans {
     }
   }
 
-  /** Headers that the sender chose stay as they are. */
-  #carrying(letter: Letter, context: Context): Letter {
+  /** Injects the trace context; the sender's own headers take precedence. */
+  #withTraceHeaders(envelope: Envelope, context: Context): Envelope {
     const carried: Record<string, string> = {}
     this.#safely(() => this.#telemetry.api.propagation.inject(context, carried))
-    const headers = new Map([...Object.entries(carried), ...(letter.properties.headers ?? [])])
-    return { ...letter, properties: { ...letter.properties, headers } }
+    const headers = new Map([...Object.entries(carried), ...(envelope.properties.headers ?? [])])
+    return { ...envelope, properties: { ...envelope.properties, headers } }
   }
 
   #safely<Result>(observe: () => Result): Result | undefined {

@@ -1,28 +1,28 @@
 import { EMPTY_TABLE, METHODS, type MethodFields, type MethodName, type MethodSpec } from '../core/index.ts'
 
-/** Of the connection as a whole, or with an answer of its own kind. */
+/** Methods that `Channel.call` does not take: those of the connection, and `basic.get`, which has two replies. */
 type OtherMethod = `connection.${string}` | 'basic.get'
 
-/** Methods of a channel that a broker answers with one of the same name and `-ok`. */
+/** Synchronous channel methods, whose reply is `<name>-ok`. */
 export type CallableMethod = {
   [Name in Exclude<MethodName, OtherMethod>]: `${Name}-ok` extends MethodName ? Name : never
 }[Exclude<MethodName, OtherMethod>]
 
-/** Those that have no answer. */
+/** Asynchronous channel methods, which have no reply. */
 export type SentMethod = 'basic.ack' | 'basic.nack' | 'basic.reject' | 'basic.recover-async'
 
-/** What a client says of a method; a field that is left out is 0, false or empty. */
+/** Fields that a caller passes; an omitted field is 0, false or empty. */
 export type GivenFields<Name extends MethodName> = Partial<Omit<MethodFields<Name>, 'noWait' | 'ticket'>>
 
 export type AnswerTo<Name extends CallableMethod> = `${Name}-ok` extends MethodName
   ? MethodFields<`${Name}-ok`>
   : never
 
-/** Of every method, the fields that say nothing. */
+/** Zero values of each method's fields. */
 const EMPTY: ReadonlyMap<string, Readonly<Record<string, unknown>>> = new Map(
   Object.entries<MethodSpec>(METHODS).map(([name, { fields }]) => [
     name,
-    Object.fromEntries(Object.entries(fields).map(([field, type]) => [field, nothingOf(type)])),
+    Object.fromEntries(Object.entries(fields).map(([field, type]) => [field, zeroValueOf(type)])),
   ]),
 )
 
@@ -30,7 +30,7 @@ export function allFields<Name extends MethodName>(name: Name, given: GivenField
   return { ...EMPTY.get(name), ...given } as MethodFields<Name>
 }
 
-function nothingOf(type: MethodSpec['fields'][string]): unknown {
+function zeroValueOf(type: MethodSpec['fields'][string]): unknown {
   if (type === 'bit') return false
   if (type === 'shortstr') return ''
   if (type === 'longstr') return new Uint8Array(0)

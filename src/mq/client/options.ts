@@ -3,30 +3,34 @@ import { checkClientTls, type TlsOptions } from '../../host/index.ts'
 import { loadUrlTls, type UrlParameters } from './url-parameters.ts'
 
 export interface MqClientOptions {
-  /** Name of the application: stamped on its messages, and shown by the tools of the broker. */
+  /** Name of the application: the `app-id` of its messages and the name of its connections. */
   readonly name?: string
-  /** For `amqps:` and `fenbu:` URLs: `ca` to check the broker, `cert` and `key` to be known by. */
+  /** TLS for `amqps:` and `fenbu:` URLs: `ca` verifies the broker, `cert` and `key` identify the client. */
   readonly tls?: TlsOptions
   /**
-   * How long a message has to become safe, ms. Default 30 000. Too small fails while a broker restarts, too large
-   * keeps callers waiting for one that does not come back.
+   * Time limit for a message to be confirmed, in ms. Default 30 000. If too small, sends fail while a broker restarts;
+   * if too large, callers wait long for a broker that does not come back.
    */
   readonly sendTimeoutMs?: number
   /**
-   * Bytes on their way that are not confirmed yet; what is above waits in the client. Default 8 MiB. Too small leaves
-   * the broker idle between two confirms, too large sends much again after a lost connection.
+   * Maximum bytes that are sent but not yet confirmed; further messages wait in the client. Default 8 MiB. If too
+   * small, the broker idles between confirms; if too large, much is sent again after a reconnect.
    */
   readonly maxUnconfirmedBytes?: number
-  /** Bytes of all messages that are not safe yet; one more fails with `MQ_TOO_MUCH_WAITING`. Default 64 MiB. */
+  /**
+   * Maximum bytes of all unconfirmed messages, sent or waiting; beyond it, `send` fails with `MQ_TOO_MUCH_WAITING`.
+   * Default 64 MiB.
+   */
   readonly maxWaitingBytes?: number
-  /** How long `close()` waits for handlers under way, and then for messages that are not confirmed, ms. Default 30 000. */
+  /** Time that `close()` waits for running handlers, and then again for outstanding confirms, in ms. Default 30 000. */
   readonly drainTimeoutMs?: number
   /**
-   * After twice this time without a sign of life the broker counts as dead, s; the broker may want it shorter. Default
-   * 10; 0 accepts the broker's value. Too small takes a busy broker for a dead one.
+   * Heartbeat timeout to negotiate, in seconds; the broker may lower it. The connection is dropped after twice this
+   * time without traffic. Default 10; 0 accepts the broker's value. If too small, a busy broker is taken for a dead
+   * one.
    */
   readonly heartbeatSeconds?: number
-  /** Longest pause between two attempts to connect, ms. Default 2 000. */
+  /** Maximum backoff between connection attempts, in ms. Default 2 000. */
   readonly reconnectDelayMsMax?: number
 }
 
@@ -54,7 +58,7 @@ export const MQ_CLIENT_DEFAULTS: ResolvedMqClientOptions = {
 
 const WHERE = 'mq'
 export const DURATION_MS_MAX: number = 2 ** 31 - 1
-/** Of a short string. */
+/** Maximum length of an AMQP short string. */
 const NAME_BYTES_MAX = 255
 
 /** An option takes precedence over the URL parameter for the same setting. */
@@ -84,7 +88,7 @@ export function resolveMqClientOptions(
   }
 }
 
-/** Text that AMQP gives one byte for its length, less what is `reserved` for what the client puts behind it. */
+/** Validates an AMQP short string, leaving `reserved` bytes for a suffix that the client appends. */
 export function shortText(name: string, value: unknown, reserved = 0): string {
   const text = stringOption(WHERE, name, value, '')
   const bytesMax = NAME_BYTES_MAX - reserved

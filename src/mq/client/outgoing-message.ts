@@ -3,21 +3,21 @@ import type { MessageProperties } from '../core/index.ts'
 import { HEADER, withHeaders } from './message-headers.ts'
 import type { Declaration } from './topology.ts'
 
-/** Where messages go. */
+/** The target of a publish, with the declarations that it needs. */
 export interface Destination extends Declaration {
-  /** For people: `queue "deliveries"`. */
+  /** Label for error messages, such as `queue "deliveries"`. */
   readonly name: string
   readonly exchange: string
   readonly routingKey: string
-  /** A message that reaches no queue is an error. */
+  /** True if a message that reaches no queue is an error. */
   readonly mandatory: boolean
 }
 
-/** What the client holds for a message beside its body, about, bytes. */
+/** Estimated memory per message apart from its body, in bytes. */
 const COST_BYTES = 512
 
-/** What is sent, and how long it has. */
-export interface Letter {
+/** An encoded message with its destination and time limit. */
+export interface Envelope {
   readonly destination: Destination
   readonly properties: MessageProperties
   readonly body: Uint8Array
@@ -25,33 +25,33 @@ export interface Letter {
   readonly signal?: AbortSignal | undefined
 }
 
-/** One message, until it is safe or given up. */
-export class Outgoing {
-  readonly letter: Letter
-  /** Bytes that it counts for. */
+/** State of one message in the publisher, until it is confirmed or has failed. */
+export class OutgoingMessage {
+  readonly envelope: Envelope
+  /** Bytes that count against the publisher's limits. */
   readonly cost: number
-  /** On the monotonic clock: then it is given up. */
+  /** Deadline on the monotonic clock. */
   readonly dueMs: number
-  /** It went out at least once: the broker may have it. */
+  /** True once it has been written to a channel, so that the broker may have it. */
   wasWritten = false
-  /** The broker gave it back, and confirms it next. */
+  /** Set by `basic.return`; the confirm that follows fails the message with this error. */
   returned: FenbuError | undefined
   #settle: ((error: unknown) => void) | undefined
 
-  /** `settle` is called once; without an error the message is safe. */
-  constructor(letter: Letter, nowMs: number, settle: (error: unknown) => void) {
-    this.letter = letter
-    this.cost = letter.body.length + COST_BYTES
-    this.dueMs = nowMs + letter.timeoutMs
+  /** `settle` is called once, without an error if the broker confirmed the message. */
+  constructor(envelope: Envelope, nowMs: number, settle: (error: unknown) => void) {
+    this.envelope = envelope
+    this.cost = envelope.body.length + COST_BYTES
+    this.dueMs = nowMs + envelope.timeoutMs
     this.#settle = settle
   }
 
   get destination(): Destination {
-    return this.letter.destination
+    return this.envelope.destination
   }
 
-  /** Nobody waits for it any more. */
-  get isOver(): boolean {
+  /** True once it has been confirmed, has failed or was aborted. */
+  get isSettled(): boolean {
     return this.#settle === undefined
   }
 
@@ -61,9 +61,9 @@ export class Outgoing {
     settle?.(error)
   }
 
-  /** As they go out now: one that was sent before says so. */
+  /** The properties for the next write; a resend is flagged as such. */
   get propertiesNow(): MessageProperties {
-    const { properties } = this.letter
+    const { properties } = this.envelope
     return this.wasWritten ? withHeaders(properties, [[HEADER.RESENT, true]]) : properties
   }
 }

@@ -5,57 +5,57 @@ import type { BrokerLink } from './broker-link.ts'
 import type { Channel } from './channel.ts'
 import type { ReceivedMessage } from './content.ts'
 import { mqClientError } from './errors.ts'
-import { closedError, type Line, type Tenant } from './line.ts'
-import { type Destination, type Letter, Outgoing } from './outgoing.ts'
-import { Unconfirmed } from './unconfirmed.ts'
+import { type Destination, type Envelope, OutgoingMessage } from './outgoing-message.ts'
+import { type ConnectionListener, closedError, type RecoveringConnection } from './recovering-connection.ts'
+import { UnconfirmedMessages } from './unconfirmed-messages.ts'
 import type { MqClientWorld } from './world.ts'
 
-export interface OutboxLimits {
-  /** Bytes on their way that are not confirmed; what is above waits here. */
+export interface PublisherLimits {
+  /** Maximum bytes that are sent but not yet confirmed; further messages wait. */
   readonly maxUnconfirmedBytes: number
-  /** Bytes of all messages that are not safe yet. */
+  /** Maximum bytes of all unconfirmed messages, sent or waiting. */
   readonly maxWaitingBytes: number
 }
 
-/** What became of messages since the start. */
-export interface OutboxCounters {
+/** Outcomes of publishes since the start. */
+export interface PublisherCounters {
   confirmed: number
-  /** Sent again after a connection ended: there may be two of them. */
+  /** Sent again after a reconnect, and so possibly duplicated. */
   resent: number
-  /** Rejected, whatever the reason. */
+  /** Rejected for any reason. */
   failed: number
 }
 
 /**
- * Messages on their way to the broker, in their order: each is sent, and sent again on the next connection, until the
- * broker confirms that it is safe, its time is over or nobody wants it any more.
+ * Publishes messages in order on one channel with publisher confirms. It buffers each message and sends it again after
+ * a reconnect, until the broker confirms it, its time limit passes or its caller aborts.
  */
-export class Outbox implements Tenant {
-  readonly counters: OutboxCounters = { confirmed: 0, resent: 0, failed: 0 }
-  readonly #line: Line
+export class Publisher implements ConnectionListener {
+  readonly counters: PublisherCounters = { confirmed: 0, resent: 0, failed: 0 }
+  readonly #connection: RecoveringConnection
   readonly #world: MqClientWorld
-  readonly #limits: OutboxLimits
-  /** Those before `#next` are gone. */
-  #waiting: Outgoing[] = []
+  readonly #limits: PublisherLimits
+  /** Send queue; entries before `#next` have been written or settled. */
+  #waiting: OutgoingMessage[] = []
   #next = 0
-  readonly #sent = new Unconfirmed()
+  readonly #sent = new UnconfirmedMessages()
   #bytes = 0
   #messages = 0
   #channel: Channel | undefined
-  /** What the first message that waits needs, on its way. */
+  /** The destination that is being declared for the first waiting message. */
   #declaring: Destination | undefined
   /**
-   * So many are sent one by one: the broker closed the channel or the connection because of one of them and did not say
-   * which, and whoever is alone when that happens again was it.
+   * Number of messages to send one at a time. The broker closed the channel or connection because of one of them
+   * without saying which; the one that is alone in flight when it happens again is the cause.
    */
   #suspects = 0
-  /** Of the message that is due first, or was. */
+  /** Fires no later than the earliest deadline of a message. */
   readonly #deadline: Alarm
   #isClosed = false
   #drained: (() => void) | undefined
 
-  constructor(line: Line, limits: OutboxLimits, world: MqClientWorld) {
-    this.#line = line
+  constructor(connection: RecoveringConnection, limits: PublisherLimits, world: MqClientWorld) {
+    this.#connection = connection
     this.#limits = limits
     this.#world = world
     this.#deadline = new Alarm(world.clock, world.timers, () => this.#expire())
@@ -67,7 +67,7 @@ export class Outbox implements Tenant {
 
   /** True while the broker has blocked publishers (`connection.blocked`). */
   get isBlocked(): boolean {
-    return this.#line.state === 'blocked'
+    return this.#connection.state === 'blocked'
   }
 
   get waitingBytes(): number {
@@ -75,32 +75,32 @@ export class Outbox implements Tenant {
   }
 
   /**
-   * Resolves when the message is safe. Rejects with `MQ_NO_ROUTE`, `MQ_NOT_TAKEN`, `MQ_UNCONFIRMED`,
-   * `MQ_TOO_MUCH_WAITING`, `MQ_CLOSED`, what the broker refuses it with, or the reason of the signal.
+   * Resolves when the broker has confirmed the message. Rejects with `MQ_NO_ROUTE`, `MQ_NOT_TAKEN`, `MQ_UNCONFIRMED`,
+   * `MQ_TOO_MUCH_WAITING`, `MQ_CLOSED`, the broker's refusal, or the signal's reason.
    */
-  send(letter: Letter): Promise<void> {
+  send(envelope: Envelope): Promise<void> {
     return new Promise((resolve, reject) => {
-      const { signal } = letter
+      const { signal } = envelope
       signal?.throwIfAborted()
       if (this.#isClosed) throw closedError()
-      const message = new Outgoing(letter, this.#world.clock.monotonicMs(), (error) => {
+      const message = new OutgoingMessage(envelope, this.#world.clock.monotonicMs(), (error) => {
         unwatch?.()
-        this.#over(message, error === undefined)
+        this.#settled(message, error === undefined)
         if (error === undefined) resolve()
         else reject(error)
       })
-      if (this.#bytes + message.cost > this.#limits.maxWaitingBytes) throw this.#tooMuch(message)
+      if (this.#bytes + message.cost > this.#limits.maxWaitingBytes) throw this.#bufferFull(message)
       const unwatch = signal && whenAborted(signal, () => message.settle(signal.reason))
       this.#deadline.setBy(message.dueMs)
       this.#bytes += message.cost
       this.#messages++
       this.#waiting.push(message)
-      if (this.#channel === undefined) this.#line.open()
+      if (this.#channel === undefined) this.#connection.open()
       else this.#pump()
     })
   }
 
-  /** Takes no more, and resolves when none is left: all were confirmed, or `timeoutMs` is over. */
+  /** Accepts no more messages, and resolves when all are confirmed or `timeoutMs` has passed. */
   async close(timeoutMs: number): Promise<void> {
     this.#isClosed = true
     if (this.#messages > 0) {
@@ -113,7 +113,7 @@ export class Outbox implements Tenant {
     this.#deadline.setAt(Number.POSITIVE_INFINITY)
   }
 
-  // What the line says.
+  // ConnectionListener
 
   opened(link: BrokerLink): void {
     this.#declaring = undefined
@@ -121,7 +121,7 @@ export class Outbox implements Tenant {
   }
 
   refused(reason: FenbuError): void {
-    // What was never sent surely did not happen; about the others the next connection has to tell.
+    // Only unsent messages can fail for certain; the others are sent again on the next connection.
     for (const message of this.#waiting.slice(this.#next)) if (!message.wasWritten) message.settle(reason)
   }
 
@@ -129,12 +129,11 @@ export class Outbox implements Tenant {
     this.#pump()
   }
 
-  // What happens on the channel.
+  // Channel
 
   #openChannel(link: BrokerLink): void {
     const handlers = {
-      confirmed: (tag: number, multiple: boolean, isTaken: boolean) =>
-        this.#confirmed(tag, multiple, isTaken),
+      confirmed: (tag: number, multiple: boolean, isAck: boolean) => this.#confirmed(tag, multiple, isAck),
       returned: (message: ReceivedMessage<'basic.return'>) => this.#returned(message),
       closed: (reason: FenbuError) => this.#channelClosed(link, reason),
     }
@@ -145,12 +144,12 @@ export class Outbox implements Tenant {
         this.#channel = channel
         this.#pump()
       })
-      // The line or the channel have told why, and the next one follows.
+      // Without a channel the connection is useless: drop it and reconnect.
       .catch((error: FenbuError) => link.drop(error))
   }
 
   #pump(): void {
-    const { link, state } = this.#line
+    const { link, state } = this.#connection
     while (link && state === 'connected' && this.#channel?.isOpen) {
       const message = this.#waiting[this.#next]
       if (message === undefined) {
@@ -158,9 +157,9 @@ export class Outbox implements Tenant {
         this.#next = 0
         return
       }
-      if (message.isOver) this.#next++
-      else if (!this.#hasRoom(message)) return
-      else if (link.topology.isThere(message.destination)) {
+      if (message.isSettled) this.#next++
+      else if (!this.#fitsWindow(message)) return
+      else if (link.topology.isDeclared(message.destination)) {
         this.#next++
         this.#write(this.#channel, message)
       } else {
@@ -170,14 +169,14 @@ export class Outbox implements Tenant {
     }
   }
 
-  #hasRoom({ cost }: Outgoing): boolean {
+  #fitsWindow({ cost }: OutgoingMessage): boolean {
     if (this.#sent.size === 0) return true
     return this.#suspects === 0 && this.#sent.bytes + cost <= this.#limits.maxUnconfirmedBytes
   }
 
-  #write(channel: Channel, message: Outgoing): void {
+  #write(channel: Channel, message: OutgoingMessage): void {
     try {
-      channel.publish(message.destination, message.letter.body, message.propertiesNow)
+      channel.publish(message.destination, message.envelope.body, message.propertiesNow)
     } catch (error) {
       message.settle(error)
       return
@@ -187,13 +186,13 @@ export class Outbox implements Tenant {
     this.#sent.add(message)
   }
 
-  /** The messages behind it wait, too: they leave in their order. */
+  /** Declares a destination. Later messages wait meanwhile, to preserve the order. */
   #declare(link: BrokerLink, destination: Destination): void {
     if (this.#declaring === destination) return
     this.#declaring = destination
     const end = (error?: FenbuError): void => {
-      // On the next connection everything is declared anew.
-      if (link !== this.#line.link) return
+      // A new connection declares everything again.
+      if (link !== this.#connection.link) return
       this.#declaring = undefined
       if (error) this.#refuse(destination, error)
       this.#pump()
@@ -206,14 +205,17 @@ export class Outbox implements Tenant {
       if (message.destination === destination) message.settle(error)
   }
 
-  #confirmed(tag: number, multiple: boolean, isTaken: boolean): void {
+  #confirmed(tag: number, multiple: boolean, isAck: boolean): void {
     for (const message of this.#sent.take(tag, multiple)) {
       if (this.#suspects > 0) this.#suspects--
       if (message.returned) message.settle(message.returned)
-      else if (isTaken) message.settle()
+      else if (isAck) message.settle()
       else
         message.settle(
-          mqClientError('MQ_NOT_TAKEN', `${message.destination.name}: the broker did not keep it`),
+          mqClientError(
+            'MQ_NOT_TAKEN',
+            `${message.destination.name}: the broker rejected the message (basic.nack); the queue may be full`,
+          ),
         )
     }
     this.#pump()
@@ -223,28 +225,28 @@ export class Outbox implements Tenant {
     const message = this.#sent.find(back)
     if (message === undefined) return
     const { destination } = message
-    // Somebody may have deleted the queue; the next message makes it anew.
-    this.#line.link?.topology.forget(destination)
+    // The queue may have been deleted; the next message declares it again.
+    this.#connection.link?.topology.forget(destination)
     message.returned = mqError('MQ_NO_ROUTE', `${destination.name}: the message reached no queue`)
   }
 
   #channelClosed(link: BrokerLink, reason: FenbuError): void {
     this.#channel = undefined
     const lost = this.#sent.takeAll()
-    // An end that has nothing to do with what was sent.
-    const isInnocent = ['MQ_CONNECTION_LOST', 'MQ_CONNECTION_FORCED', 'MQ_CLOSED'].includes(reason.code)
-    if (!isInnocent && lost.length === 1) lost.pop()!.settle(reason)
-    else if (!isInnocent) this.#suspects = lost.length
+    // These reasons cannot have been caused by a published message.
+    const isUnrelated = ['MQ_CONNECTION_LOST', 'MQ_CONNECTION_FORCED', 'MQ_CLOSED'].includes(reason.code)
+    if (!isUnrelated && lost.length === 1) lost.pop()!.settle(reason)
+    else if (!isUnrelated) this.#suspects = lost.length
     for (const message of lost) message.returned = undefined
     this.#waiting = [...lost, ...this.#waiting.slice(this.#next)]
     this.#next = 0
-    if (!link.isOver) this.#openChannel(link)
+    if (!link.isClosed) this.#openChannel(link)
   }
 
-  #over(message: Outgoing, isSafe: boolean): void {
+  #settled(message: OutgoingMessage, isConfirmed: boolean): void {
     this.#bytes -= message.cost
     this.#messages--
-    if (isSafe) this.counters.confirmed++
+    if (isConfirmed) this.counters.confirmed++
     else this.counters.failed++
     if (this.#messages === 0) this.#drained?.()
   }
@@ -256,8 +258,8 @@ export class Outbox implements Tenant {
       if (message.dueMs <= nowMs) message.settle(this.#unconfirmed(message))
       else nextMs = Math.min(nextMs, message.dueMs)
     }
-    // While the broker is away nothing else takes those out that nobody waits for.
-    this.#waiting = this.#waiting.slice(this.#next).filter((message) => !message.isOver)
+    // While the broker is unreachable, nothing else removes settled messages from the queue.
+    this.#waiting = this.#waiting.slice(this.#next).filter((message) => !message.isSettled)
     this.#next = 0
     this.#deadline.setAt(nextMs)
   }
@@ -271,21 +273,21 @@ export class Outbox implements Tenant {
       )
   }
 
-  #unsettled(): readonly Outgoing[] {
-    return [...this.#sent, ...this.#waiting.slice(this.#next)].filter((message) => !message.isOver)
+  #unsettled(): readonly OutgoingMessage[] {
+    return [...this.#sent, ...this.#waiting.slice(this.#next)].filter((message) => !message.isSettled)
   }
 
-  #tooMuch({ destination, cost }: Outgoing): FenbuError {
+  #bufferFull({ destination, cost }: OutgoingMessage): FenbuError {
     const { maxWaitingBytes } = this.#limits
-    const what = `${destination.name}: ${this.#messages} messages of ${this.#bytes} bytes wait to be confirmed`
+    const what = `${destination.name}: ${this.#messages} messages of ${this.#bytes} bytes await their confirm`
     return mqClientError(
       'MQ_TOO_MUCH_WAITING',
-      `${what}, and ${cost} more would pass maxWaitingBytes (${maxWaitingBytes})`,
+      `${what}, and ${cost} more bytes would exceed maxWaitingBytes (${maxWaitingBytes})`,
     )
   }
 
-  #unconfirmed({ letter: { destination, timeoutMs }, wasWritten }: Outgoing): FenbuError {
-    const { problem, lastFailure: cause } = this.#line
+  #unconfirmed({ envelope: { destination, timeoutMs }, wasWritten }: OutgoingMessage): FenbuError {
+    const { problem, lastFailure: cause } = this.#connection
     const why = problem ? ` (${problem})` : ''
     const what = wasWritten ? 'not confirmed' : 'not sent'
     return mqClientError('MQ_UNCONFIRMED', `${destination.name}: ${what} within ${timeoutMs} ms${why}`, {
@@ -295,7 +297,7 @@ export class Outbox implements Tenant {
   }
 }
 
-/** Returns what ends the watch. */
+/** Returns a function that removes the listener. */
 function whenAborted(signal: AbortSignal, action: () => void): () => void {
   signal.addEventListener('abort', action, { once: true })
   return () => signal.removeEventListener('abort', action)

@@ -6,17 +6,17 @@ import type { BrokerLink } from './broker-link.ts'
 import type { Channel } from './channel.ts'
 import { Delivery, type DeliverySource } from './delivery.ts'
 import {
+  type ConsumerCounters,
   type ConsumerDependencies,
-  type ConsumptionCounters,
   DeliveryProcessor,
   type ProcessorSetup,
 } from './delivery-processor.ts'
 import { mqClientError } from './errors.ts'
-import { closedError, type Line, type Tenant } from './line.ts'
+import { type ConnectionListener, closedError, type RecoveringConnection } from './recovering-connection.ts'
 import type { Declaration } from './topology.ts'
 import type { MqClientWorld } from './world.ts'
 
-export interface ConsumptionSetup extends ProcessorSetup {
+export interface QueueConsumerSetup extends ProcessorSetup {
   /** The queue, exchange and binding to declare before consuming. */
   readonly declaration: Declaration
   /** Arguments that the application declares the queue with, if any. */
@@ -38,14 +38,14 @@ const HANDLERS = new AsyncResource('FenbuHandlers')
 
 /**
  * The subscription to one queue. It consumes again after every reconnect, buffers prefetched deliveries and limits
- * concurrency; `DeliveryProcessor` decides the fate of each delivery.
+ * concurrency; `DeliveryProcessor` runs the handler and settles each delivery.
  */
-export class Consumption implements Tenant {
+export class QueueConsumer implements ConnectionListener {
   readonly queue: string
   /** Settles with the first attempt to consume. */
   readonly started: Promise<void>
-  readonly #setup: ConsumptionSetup
-  readonly #line: Line
+  readonly #setup: QueueConsumerSetup
+  readonly #connection: RecoveringConnection
   readonly #world: MqClientWorld
   readonly #processor: DeliveryProcessor
   /** Prefetched deliveries that wait for a free slot. */
@@ -63,10 +63,10 @@ export class Consumption implements Tenant {
   #idle: (() => void) | undefined
   #started!: (error?: unknown) => void
 
-  constructor(setup: ConsumptionSetup, dependencies: ConsumerDependencies) {
+  constructor(setup: QueueConsumerSetup, dependencies: ConsumerDependencies) {
     this.queue = setup.queue
     this.#setup = setup
-    this.#line = dependencies.line
+    this.#connection = dependencies.connection
     this.#world = dependencies.world
     this.#processor = new DeliveryProcessor(setup, dependencies, () => this.#renewCredit())
     this.started = new Promise((resolve, reject) => {
@@ -75,7 +75,7 @@ export class Consumption implements Tenant {
     this.started.catch(() => undefined)
   }
 
-  get counters(): ConsumptionCounters {
+  get counters(): ConsumerCounters {
     return this.#processor.counters
   }
 
@@ -87,7 +87,7 @@ export class Consumption implements Tenant {
   get problem(): string | undefined {
     if (this.#problem) return this.#problem.message
     if (this.#channel?.isOpen) return this.#processor.problem
-    return this.#line.problem ? `not connected: ${this.#line.problem}` : 'not connected'
+    return this.#connection.problem ? `not connected: ${this.#connection.problem}` : 'not connected'
   }
 
   /** Starts no more handlers and waits for the running ones; after `timeoutMs` their signal aborts. Idempotent. */
@@ -110,13 +110,13 @@ export class Consumption implements Tenant {
 
   async #close(timeoutMs: number): Promise<void> {
     this.#processor.stop()
-    this.#line.leave(this)
+    this.#connection.removeListener(this)
     this.#resubscribeTimer?.cancel()
     this.#started(closedError())
     const channel = this.#channel
     // Cancel first, or the broker would deliver the requeued messages here again.
     if (channel?.isOpen) await channel.call('basic.cancel', { consumerTag: this.#tag }).catch(() => undefined)
-    for (const delivery of this.#ready.splice(0)) delivery.giveBack()
+    for (const delivery of this.#ready.splice(0)) delivery.requeue()
     await this.#drain(timeoutMs)
     this.#processor.abandonAll()
     if (this.#running > 0) this.#handlers.abort(closedError())
@@ -142,7 +142,7 @@ export class Consumption implements Tenant {
         this.#processor.channelClosed(handlers.signal, reason)
         const what = `${this.queue}: the channel closed, and the broker redelivers the message: ${reason.message}`
         for (const one of [handlers, closed]) one.abort(mqClientError('MQ_CONNECTION_LOST', what))
-        this.#ready = this.#ready.filter((delivery) => delivery.isOurs)
+        this.#ready = this.#ready.filter((delivery) => delivery.canSettle)
         this.#resubscribeLater(link, reason)
       },
     })
@@ -157,12 +157,12 @@ export class Consumption implements Tenant {
 
   /** The connection is open, but the broker closed the channel or refused the consumer. */
   #resubscribeLater(link: BrokerLink, reason: FenbuError): void {
-    if (link.isOver || this.#closing) return
+    if (link.isClosed || this.#closing) return
     this.#problem = reason
     this.#started(reason)
     this.#resubscribeTimer ??= this.#world.timers.after(RESUBSCRIBE_DELAY_MS, () => {
       this.#resubscribeTimer = undefined
-      if (!link.isOver && !this.#closing) this.opened(link)
+      if (!link.isClosed && !this.#closing) this.opened(link)
     })
   }
 
@@ -173,7 +173,9 @@ export class Consumption implements Tenant {
   #renewCredit(): void {
     const channel = this.#channel
     const { held } = this.#processor
-    const blocking = held.filter((one) => one.isOurs && one.message.method.fields.consumerTag === this.#tag)
+    const blocking = held.filter(
+      (one) => one.canSettle && one.message.method.fields.consumerTag === this.#tag,
+    )
     if (this.#closing || blocking.length < this.#setup.prefetch || held.length >= HELD_MAX) return
     // A failure closes the channel, which is handled there.
     channel?.call('basic.cancel', { consumerTag: this.#tag }).catch(() => undefined)
@@ -195,13 +197,13 @@ export class Consumption implements Tenant {
   /** Replaces the message with a fresh copy before the broker's delivery limit drops it. */
   async #requeue(delivery: Delivery): Promise<void> {
     this.#requeueing++
-    if (!(await this.#processor.requeue(delivery)) && delivery.isOurs) this.#enqueue(delivery)
+    if (!(await this.#processor.requeue(delivery)) && delivery.canSettle) this.#enqueue(delivery)
     this.#requeueing--
     this.#idle?.()
   }
 
   #enqueue(delivery: Delivery): void {
-    if (this.#closing) delivery.giveBack()
+    if (this.#closing) delivery.requeue()
     else {
       this.#ready.push(delivery)
       this.#dispatch()

@@ -1,7 +1,8 @@
 import { booleanOption, checkFunction, checkKnownOptions, checkRecord } from '../../base/index.ts'
 import type { FieldTable, FieldValue } from '../core/index.ts'
+import type { ClientCore, Consumer } from './client-core.ts'
 import type { MessageContext } from './delivery.ts'
-import { MessageForm } from './message-form.ts'
+import { MessageFormat } from './message-format.ts'
 import {
   type ConsumeOptions,
   MESSAGE_OPTIONS,
@@ -10,14 +11,13 @@ import {
   type SendOptions,
 } from './message-options.ts'
 import { shortText } from './options.ts'
-import type { Destination } from './outgoing.ts'
-import type { Consumer, Post } from './post.ts'
+import type { Destination } from './outgoing-message.ts'
 import { type Requests, reply } from './requests.ts'
 import { durableQueue, type Step } from './topology.ts'
 
 /**
- * Handles one message. When it returns, the message is done with; when it throws, the message comes again after a
- * while, and lies in `<queue>.dead` in the end.
+ * Handles one message. If it returns, the message is acknowledged. If it throws, the message is retried after a delay,
+ * and goes to `<queue>.dead` after the last attempt.
  */
 export type MessageHandler<Body, Reply = unknown> = (
   body: Body,
@@ -26,51 +26,52 @@ export type MessageHandler<Body, Reply = unknown> = (
 
 export interface QueueOptions<Body = unknown> extends MessageOptions<Body> {
   /**
-   * Arguments of the queue, such as `{ 'x-queue-type': 'quorum' }` for one that RabbitMQ replicates, or `x-max-length`.
-   * Whoever uses the queue must give the same ones. Default none.
+   * Queue arguments, such as `x-max-length`, or `{ 'x-queue-type': 'quorum' }` for a queue that RabbitMQ replicates.
+   * All users of the queue must give the same ones. Default none.
    */
   readonly arguments?: Readonly<Record<string, FieldValue>>
-  /** Default true: makes the queue if it is not there. False: it must be there, whatever its arguments are. */
+  /** Default true: creates the queue if it does not exist. With false the queue must exist, with any arguments. */
   readonly declare?: boolean
 }
 
-/** Point to point: each message is handled by one of those who consume, and waits while there is none. */
+/** A point-to-point queue: one consumer handles each message, and messages wait while there is no consumer. */
 export interface Queue<Body, Reply = unknown> {
   readonly name: string
   /**
-   * Resolves when the message is safe: the broker has it on disk. Rejects with `MQ_UNCONFIRMED`, `MQ_NOT_TAKEN`,
-   * `MQ_NO_ROUTE`, `MQ_TOO_MUCH_WAITING`, `MQ_BODY_INVALID`, `MQ_CLOSED`, what the broker refuses it with, or the reason
-   * of the signal; `outcome` says whether it may be there.
+   * Resolves when the broker has confirmed the message, which is then on disk. Rejects with `MQ_UNCONFIRMED`,
+   * `MQ_NOT_TAKEN`, `MQ_NO_ROUTE`, `MQ_TOO_MUCH_WAITING`, `MQ_BODY_INVALID`, `MQ_CLOSED`, the broker's refusal, or the
+   * signal's reason. The error's `outcome` says whether the message may have arrived.
    */
   send(body: Body, options?: SendOptions): Promise<void>
   /**
-   * Sends a message and resolves with what its handler returns. Rejects as `send` does, and with `MQ_REPLY_TIMEOUT` and
-   * `MQ_REQUEST_FAILED`.
+   * Sends a message and resolves with its handler's return value. Rejects as `send` does, and with `MQ_REPLY_TIMEOUT`
+   * and `MQ_REQUEST_FAILED`.
    */
   request(body: Body, options?: SendOptions): Promise<Reply>
-  /** Resolves once messages may come; from then on it recovers by itself. Rejects with what the broker refuses it with, or `MQ_UNREACHABLE`. */
+  /** Starts a consumer, which then recovers by itself. Rejects with the broker's refusal or `MQ_UNREACHABLE`. */
   consume(handler: MessageHandler<Body, Reply>, options?: ConsumeOptions): Promise<Consumer>
 }
 
-/** What the client adds to the name of a queue for its companions: `.retry.2147483647`. */
+/** Length of the longest suffix of a derived queue name: `.retry.2147483647`. */
 const SUFFIX_BYTES_MAX = 17
 
+/** Implements `Queue` on the default exchange, with the queue's name as the routing key. */
 export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
   readonly name: string
-  readonly #post: Post
+  readonly #core: ClientCore
   readonly #requests: Requests
-  readonly #form: MessageForm
+  readonly #format: MessageFormat
   readonly #destination: Destination
   readonly #arguments: FieldTable
 
-  constructor(post: Post, requests: Requests, name: string, options: QueueOptions<Body>) {
+  constructor(core: ClientCore, requests: Requests, name: string, options: QueueOptions<Body>) {
     const where = `queue ${JSON.stringify(name)}`
     checkKnownOptions(where, options, [...MESSAGE_OPTIONS, 'arguments', 'declare'])
     this.name = shortText('the name of a queue', name, SUFFIX_BYTES_MAX)
-    this.#post = post
+    this.#core = core
     this.#requests = requests
     const resolved = resolveMessageOptions(where, options, name)
-    this.#form = new MessageForm(where, resolved, post.stamp)
+    this.#format = new MessageFormat(where, resolved, core.stamp)
     const { arguments: own = {} } = options
     checkRecord(where, 'arguments', own, "an object such as { 'x-max-length': 1000 }")
     const args = new Map(Object.entries(own))
@@ -86,27 +87,27 @@ export class QueueHandle<Body, Reply> implements Queue<Body, Reply> {
   }
 
   send(body: Body, options?: SendOptions): Promise<void> {
-    return this.#post.send(this.#destination, this.#form, body, options)
+    return this.#core.send(this.#destination, this.#format, body, options)
   }
 
   async request(body: Body, options: SendOptions = {}): Promise<Reply> {
-    return (await this.#requests.ask(this.#destination, this.#form, body, options)) as Reply
+    return (await this.#requests.request(this.#destination, this.#format, body, options)) as Reply
   }
 
   async consume(handler: MessageHandler<Body, Reply>, options?: ConsumeOptions): Promise<Consumer> {
     checkFunction(this.#destination.name, 'handler', handler)
-    return await this.#post.consume(
+    return await this.#core.consume(
       {
         queue: this.name,
         declaration: this.#destination,
         queueArguments: this.#arguments,
         handle: async (delivery) => {
-          const value = await handler((await this.#form.read(delivery)) as Body, delivery)
-          await reply(this.#post, this.#form, delivery, { value })
+          const value = await handler((await this.#format.read(delivery)) as Body, delivery)
+          await reply(this.#core, this.#format, delivery, { value })
         },
-        gaveUp: (delivery, error) => {
-          // Whoever asked learns it from the time-out, if not from this.
-          reply(this.#post, this.#form, delivery, { error }).catch(() => undefined)
+        onDeadLetter: (delivery, error) => {
+          // If the failure reply is lost, the requester times out.
+          reply(this.#core, this.#format, delivery, { error }).catch(() => undefined)
         },
       },
       options,

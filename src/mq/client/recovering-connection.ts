@@ -2,33 +2,33 @@ import type { FenbuError, Timer } from '../../base/index.ts'
 import { dial, HostRotation, type Protocol, type TlsOptions } from '../../host/index.ts'
 import { frameBytes } from '../core/index.ts'
 import { BrokerLink, isRefusal } from './broker-link.ts'
-import type { Introduction } from './client-handshake.ts'
+import type { HandshakeSettings } from './client-handshake.ts'
 import { mqClientError } from './errors.ts'
 import type { MqUrl } from './url.ts'
 import type { MqClientWorld } from './world.ts'
 
-/** What lives on a line: it settles anew on each connection. */
-export interface Tenant {
-  /** A new connection is there, and nothing of the one before: its channels have told that they ended. */
+/** A publisher or consumer that must set up its channels again after every reconnect. */
+export interface ConnectionListener {
+  /** A new connection is open. All channels of the previous one have been closed. */
   opened(link: BrokerLink): void
-  /** The broker does not let this client in. It is asked again, but whoever waits should hear why. */
+  /** The broker refused the client. The connection keeps retrying, but waiting callers should fail now. */
   refused(reason: FenbuError): void
-  /** The broker takes messages again. */
+  /** The broker has unblocked publishers. */
   unblocked?(): void
 }
 
-export interface LineSetup {
+export interface ConnectionSetup {
   readonly url: MqUrl
-  readonly introduction: Introduction
+  readonly handshake: HandshakeSettings
   readonly tls: TlsOptions | undefined
-  /** Longest pause between two attempts, ms. */
+  /** Maximum backoff between connection attempts, in ms. */
   readonly reconnectDelayMsMax: number
-  /** Bytes that may wait for the socket. */
+  /** Maximum size of the socket's write buffer, in bytes. */
   readonly maxUnsentBytes: number
 }
 
-/** `idle`: nobody has needed it yet. `blocked`: connected, and the broker takes no messages for now. */
-export type LineState = 'idle' | 'connecting' | 'connected' | 'blocked' | 'closed'
+/** `idle`: not used yet. `blocked`: connected, but the broker has blocked publishers. */
+export type ConnectionState = 'idle' | 'connecting' | 'connected' | 'blocked' | 'closed'
 
 interface Waiter {
   readonly opened: () => void
@@ -41,75 +41,78 @@ const protocol: Protocol = {
   frameLength: frameBytes,
 }
 
-/** One connection that is always there again: dials host after host, and lets its tenants in on each new one. */
-export class Line {
-  readonly #setup: LineSetup
+/**
+ * A connection that reconnects by itself, trying each host in turn with backoff. Its listeners are notified of each new
+ * `BrokerLink`, so that they reopen their channels.
+ */
+export class RecoveringConnection {
+  readonly #setup: ConnectionSetup
   readonly #world: MqClientWorld
   readonly #hosts: HostRotation
-  readonly #tenants = new Set<Tenant>()
+  readonly #listeners = new Set<ConnectionListener>()
   readonly #waiters = new Set<Waiter>()
   #attempt: AbortController | undefined
-  #pause: Timer | undefined
-  /** The connection that is there or on its way. */
+  #backoff: Timer | undefined
+  /** The current link, open or still in its handshake. */
   #link: BrokerLink | undefined
   #isOpen = false
   #blockedBy: string | undefined
-  /** In a row: attempts, and connections that soon broke. */
+  /** Consecutive failures, including connections that broke soon after opening. */
   #failures = 0
   #openedMs = 0
   #problem: FenbuError | undefined
   #product: string | undefined
   #isClosed = false
 
-  constructor(setup: LineSetup, world: MqClientWorld) {
+  constructor(setup: ConnectionSetup, world: MqClientWorld) {
     this.#setup = setup
     this.#world = world
     this.#hosts = new HostRotation(setup.url.hosts, world.random, setup.reconnectDelayMsMax)
   }
 
-  get state(): LineState {
+  get state(): ConnectionState {
     if (this.#isClosed) return 'closed'
     if (this.#isOpen) return this.#blockedBy === undefined ? 'connected' : 'blocked'
-    return this.#attempt || this.#pause || this.#link ? 'connecting' : 'idle'
+    return this.#attempt || this.#backoff || this.#link ? 'connecting' : 'idle'
   }
 
-  /** The connection, while the broker lets the client work on it. */
+  /** The current link, if its handshake has completed. */
   get link(): BrokerLink | undefined {
     return this.#isOpen ? this.#link : undefined
   }
 
-  /** What the broker says it is; undefined before the first connection. */
+  /** The broker's product and version; undefined before the first connection. */
   get product(): string | undefined {
     return this.#product
   }
 
-  /** Why it is not connected, or takes no messages; undefined while all is well. */
+  /** The reason why the connection is down or blocked; undefined if it is neither. */
   get problem(): string | undefined {
     if (this.#isOpen) return this.#blockedBy && `the broker is blocked: ${this.#blockedBy}`
     return this.#problem?.message
   }
 
-  /** What the last attempt met. */
+  /** The error of the last failed attempt. */
   get lastFailure(): FenbuError | undefined {
     return this.#problem
   }
 
-  /** Connects nothing by itself. */
-  join(tenant: Tenant): void {
-    this.#tenants.add(tenant)
-    if (this.link) tenant.opened(this.link)
+  /** Does not start connecting. Notifies the listener at once if the connection is open. */
+  addListener(listener: ConnectionListener): void {
+    this.#listeners.add(listener)
+    if (this.link) listener.opened(this.link)
   }
 
-  leave(tenant: Tenant): void {
-    this.#tenants.delete(tenant)
+  removeListener(listener: ConnectionListener): void {
+    this.#listeners.delete(listener)
   }
 
-  /** Connects if that has not begun yet. */
+  /** Starts connecting, unless that has begun already. */
   open(): void {
     if (this.state === 'idle') this.#dial()
   }
 
-  /** Resolves with the open connection. Rejects with what the broker refuses the client with, `MQ_UNREACHABLE` or `MQ_CLOSED`. */
+  /** Resolves with the open link. Rejects with the broker's refusal, `MQ_UNREACHABLE` or `MQ_CLOSED`. */
   async whenOpen(limits: { readonly timeoutMs: number; readonly signal?: AbortSignal }): Promise<BrokerLink> {
     const { timeoutMs, signal } = limits
     signal?.throwIfAborted()
@@ -132,26 +135,26 @@ export class Line {
     return this.#link!
   }
 
-  /** Says farewell to the broker. Closing twice is fine. */
+  /** Closes the link gracefully and stops reconnecting. Idempotent. */
   async close(): Promise<void> {
     this.#isClosed = true
     this.#attempt?.abort(closedError())
-    this.#pause?.cancel()
+    this.#backoff?.cancel()
     for (const { failed } of [...this.#waiters]) failed(closedError())
     await this.#link?.close()
   }
 
-  /** What somebody is told who has waited for so long. */
+  /** The error for a caller that has waited `timeoutMs` for the connection. */
   unreachable(timeoutMs: number): FenbuError {
     const { url } = this.#setup
     const why = this.#problem ? `: ${this.#problem.message}` : ''
-    return mqClientError('MQ_UNREACHABLE', `${url.shown} let nobody in within ${timeoutMs} ms${why}`, {
+    return mqClientError('MQ_UNREACHABLE', `could not connect to ${url.shown} within ${timeoutMs} ms${why}`, {
       cause: this.#problem,
     })
   }
 
   #dial(): void {
-    this.#pause = undefined
+    this.#backoff = undefined
     const attempt = new AbortController()
     this.#attempt = attempt
     const { tls, maxUnsentBytes } = this.#setup
@@ -161,7 +164,7 @@ export class Line {
       ...(tls && { tls }),
       ...(urlTls && { verification: urlTls.verification }),
       ...(connectTimeoutMs !== undefined && { connectTimeoutMs }),
-      // A broker that takes nothing for now is not dead: heartbeats tell. What it sends is read meanwhile.
+      // A blocked broker stops reading, so there is no write timeout; heartbeats detect a dead one. Reading continues.
       connection: {
         maxUnsentBytes,
         pauseReadingBytes: maxUnsentBytes,
@@ -176,10 +179,10 @@ export class Line {
           connection.destroy()
           return
         }
-        const { introduction, url } = this.#setup
+        const { handshake, url } = this.#setup
         const link: BrokerLink = new BrokerLink(
           connection,
-          { introduction, virtualHost: url.virtualHost, world: this.#world },
+          { handshake, virtualHost: url.virtualHost, world: this.#world },
           {
             opened: () => this.#opened(link),
             blocked: (reason) => this.#blocked(reason),
@@ -202,13 +205,13 @@ export class Line {
     this.#blockedBy = undefined
     this.#openedMs = this.#world.clock.monotonicMs()
     this.#problem = undefined
-    for (const tenant of [...this.#tenants]) tenant.opened(link)
+    for (const listener of [...this.#listeners]) listener.opened(link)
     for (const { opened } of [...this.#waiters]) opened()
   }
 
   #blocked(reason: string | undefined): void {
     this.#blockedBy = reason
-    if (reason === undefined) for (const tenant of this.#tenants) tenant.unblocked?.()
+    if (reason === undefined) for (const listener of this.#listeners) listener.unblocked?.()
   }
 
   #lost(reason: FenbuError): void {
@@ -224,13 +227,13 @@ export class Line {
     if (this.#isClosed) return
     this.#problem = error
     if (isRefusal(error)) {
-      for (const tenant of [...this.#tenants]) tenant.refused(error)
+      for (const listener of [...this.#listeners]) listener.refused(error)
       for (const { failed } of [...this.#waiters]) failed(error)
     }
-    this.#pause = this.#world.timers.after(this.#hosts.delayMs(this.#failures++), () => this.#dial())
+    this.#backoff = this.#world.timers.after(this.#hosts.delayMs(this.#failures++), () => this.#dial())
   }
 }
 
 export function closedError(): FenbuError {
-  return mqClientError('MQ_CLOSED', 'the client of the message broker was closed')
+  return mqClientError('MQ_CLOSED', 'the message client was closed')
 }

@@ -1,66 +1,66 @@
 import type { MessageProperties } from '../core/index.ts'
+import type { ClientCore, Consumer } from './client-core.ts'
 import type { Delivery } from './delivery.ts'
 import { mqClientError } from './errors.ts'
-import type { MessageForm } from './message-form.ts'
+import type { MessageFormat } from './message-format.ts'
 import { errorText, HEADER } from './message-headers.ts'
 import type { SendOptions } from './message-options.ts'
-import type { Destination } from './outgoing.ts'
-import type { Consumer, Post } from './post.ts'
+import type { Destination } from './outgoing-message.ts'
 import { durableQueue } from './topology.ts'
 
-/** The queue of replies goes when its client has been away for so long, ms. */
+/** `x-expires` of the reply queue: the broker deletes it this long after its client has gone, in ms. */
 const REPLIES_EXPIRE_MS = 600_000
-/** Replies that are looked at together. */
+/** Prefetch and concurrency of the reply consumer. */
 const REPLIES_PREFETCH = 1_000
-/** Requests that wait for their reply. */
+/** Maximum number of pending requests. */
 const REQUESTS_MAX = 10_000
 
 interface Waiting {
   readonly answered: (reply: unknown) => void
   readonly failed: (error: unknown) => void
-  readonly form: MessageForm
+  readonly format: MessageFormat
 }
 
 /**
- * Requests of this client that wait for their reply. Replies have a queue of their own, so that one that comes while the
- * connection is lost is there afterwards.
+ * Request/reply over queues: tracks a client's pending requests and consumes their replies. The reply queue is durable,
+ * so that a reply which arrives during a reconnect is not lost.
  */
 export class Requests {
-  readonly #post: Post
+  readonly #core: ClientCore
   readonly #queue: string
-  /** By message id. */
+  /** Pending requests by message id. */
   readonly #waiting = new Map<string, Waiting>()
   #consumer: Promise<Consumer> | undefined
 
-  constructor(post: Post) {
-    this.#post = post
-    this.#queue = `fenbu.replies.${post.id}`
+  constructor(core: ClientCore) {
+    this.#core = core
+    this.#queue = `fenbu.replies.${core.id}`
   }
 
-  /** Rejects with `MQ_REPLY_TIMEOUT`, `MQ_REQUEST_FAILED`, and as `Post.send`. */
-  async ask(
+  /** Rejects as `ClientCore.send` does, and with `MQ_REPLY_TIMEOUT` and `MQ_REQUEST_FAILED`. */
+  async request(
     destination: Destination,
-    form: MessageForm,
+    format: MessageFormat,
     body: unknown,
     options: SendOptions,
   ): Promise<unknown> {
-    const timeoutMs = this.#post.timeoutMs(destination.name, options)
-    const { signal, messageId = this.#post.stamp.nextMessageId() } = options
+    const timeoutMs = this.#core.timeoutMs(destination.name, options)
+    const { signal, messageId = this.#core.stamp.nextMessageId() } = options
     signal?.throwIfAborted()
     if (this.#waiting.size >= REQUESTS_MAX)
       throw mqClientError(
         'MQ_TOO_MUCH_WAITING',
-        `${destination.name}: ${REQUESTS_MAX} requests wait for replies`,
+        `${destination.name}: ${REQUESTS_MAX} requests are already waiting for replies`,
       )
     await this.#listen()
     let finish = (): void => {}
     const reply = new Promise<unknown>((answered, failed) => {
       const late = (): void =>
         failed(mqClientError('MQ_REPLY_TIMEOUT', `${destination.name}: no reply within ${timeoutMs} ms`))
-      const timer = this.#post.world.timers.after(timeoutMs, () => setImmediate(late))
+      const timer = this.#core.world.timers.after(timeoutMs, () => setImmediate(late))
       const onAbort = (): void => failed(signal?.reason)
       signal?.addEventListener('abort', onAbort, { once: true })
-      this.#waiting.set(messageId, { answered, failed, form })
+      this.#waiting.set(messageId, { answered, failed, format })
       finish = () => {
         timer.cancel()
         signal?.removeEventListener('abort', onAbort)
@@ -68,29 +68,29 @@ export class Requests {
       }
     })
     try {
-      // Nobody handles what nobody waits for.
+      // The request expires with its timeout, so that it is not handled after the caller has given up.
       const limits = { ...options, messageId, expiresMs: options.expiresMs ?? timeoutMs }
       const more = { replyTo: this.#queue, correlationId: messageId }
-      const [answer] = await Promise.all([reply, this.#post.send(destination, form, body, limits, more)])
+      const [answer] = await Promise.all([reply, this.#core.send(destination, format, body, limits, more)])
       return answer
     } finally {
       finish()
     }
   }
 
-  /** No reply comes any more. */
+  /** Fails all pending requests. */
   end(): void {
     const error = mqClientError('MQ_CLOSED', 'the client was closed before the reply', { outcome: 'unknown' })
     for (const { failed } of this.#waiting.values()) failed(error)
   }
 
   async #listen(): Promise<void> {
-    this.#consumer ??= this.#post.consume(
+    this.#consumer ??= this.#core.consume(
       {
         queue: this.#queue,
         declaration: { steps: [durableQueue(this.#queue, new Map([['x-expires', REPLIES_EXPIRE_MS]]))] },
-        handle: async (delivery) => this.#take(delivery),
-        closesLast: true,
+        handle: async (delivery) => this.#received(delivery),
+        isReplyConsumer: true,
       },
       { concurrency: REPLIES_PREFETCH, retryDelaysMs: [] },
     )
@@ -102,8 +102,8 @@ export class Requests {
     }
   }
 
-  /** A reply that nobody waits for any more is dropped. */
-  #take({ message: { properties, body } }: Delivery): void {
+  /** Settles the matching request; a reply without one is dropped. */
+  #received({ message: { properties, body } }: Delivery): void {
     const waiting = this.#waiting.get(properties.correlationId ?? '')
     if (waiting === undefined) return
     const failure = properties.headers?.get(HEADER.ERROR)
@@ -112,17 +112,17 @@ export class Requests {
       return
     }
     try {
-      waiting.answered(waiting.form.decode(body))
+      waiting.answered(waiting.format.decode(body))
     } catch (error) {
       waiting.failed(error)
     }
   }
 }
 
-/** Answers a request, if it is one; the answer is a failure if `error` is given. */
+/** Publishes the handler's result or error, if the message has a `reply-to`. */
 export async function reply(
-  post: Post,
-  form: MessageForm,
+  core: ClientCore,
+  format: MessageFormat,
   { message, signal }: Delivery,
   answer: { readonly value: unknown } | { readonly error: unknown },
 ): Promise<void> {
@@ -132,23 +132,23 @@ export async function reply(
     name: `reply to ${JSON.stringify(replyTo)}`,
     exchange: '',
     routingKey: replyTo,
-    // Whoever asked may have gone.
+    // The requester may have gone.
     mandatory: false,
     steps: [],
   }
   const correlation = correlationId ?? messageId
   const properties: MessageProperties = {
-    contentType: form.contentType,
-    messageId: post.stamp.nextMessageId(),
+    contentType: format.contentType,
+    messageId: core.stamp.nextMessageId(),
     ...(correlation !== undefined && { correlationId: correlation }),
     ...('error' in answer && { headers: new Map([[HEADER.ERROR, errorText(answer.error)]]) }),
   }
-  const body = form.encode('value' in answer ? answer.value : undefined)
-  await post.outbox.send({
+  const body = format.encode('value' in answer ? answer.value : undefined)
+  await core.publisher.send({
     destination,
     properties,
     body,
-    timeoutMs: post.timeoutMs(destination.name, {}),
+    timeoutMs: core.timeoutMs(destination.name, {}),
     signal,
   })
 }

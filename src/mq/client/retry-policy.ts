@@ -2,7 +2,7 @@ import { type Clock, isFenbuError } from '../../base/index.ts'
 import { EMPTY_TABLE, type FieldValue, type MessageProperties } from '../core/index.ts'
 import type { Delivery } from './delivery.ts'
 import { errorText, HEADER, withHeaders } from './message-headers.ts'
-import type { Destination } from './outgoing.ts'
+import type { Destination } from './outgoing-message.ts'
 import { durableQueue } from './topology.ts'
 
 /** A copy of a delivered message. The original is acknowledged only after the broker has confirmed the copy. */
@@ -37,7 +37,7 @@ const ATTEMPT_HEADERS: readonly string[] = [
  * Decides where a failed message of one queue goes, and builds the copy. A retry waits in `<queue>.retry.<ms>`, whose TTL
  * dead-letters it back into the queue. After the last attempt the copy goes to `<queue>.dead`.
  */
-export class SecondChances {
+export class RetryPolicy {
   readonly #queue: string
   readonly #delaysMs: readonly number[]
   readonly #clock: Clock

@@ -5,7 +5,8 @@ import {
   invalidOption,
   wholeNumberOption,
 } from '../../base/index.ts'
-import { MessageForm } from './message-form.ts'
+import type { ClientCore, Consumer } from './client-core.ts'
+import { MessageFormat } from './message-format.ts'
 import {
   type ConsumeOptions,
   MESSAGE_OPTIONS,
@@ -14,66 +15,68 @@ import {
   type SendOptions,
 } from './message-options.ts'
 import { DURATION_MS_MAX, shortText } from './options.ts'
-import type { Destination } from './outgoing.ts'
-import type { Consumer, Post } from './post.ts'
+import type { Destination } from './outgoing-message.ts'
 import type { MessageHandler } from './queue.ts'
 import { durableQueue, type Step } from './topology.ts'
 
 export interface TopicOptions<Event = unknown> extends MessageOptions<Event> {
-  /** A topic exchange that the messages go through; made if it is not there. Default `amq.topic`, which every broker has. */
+  /** The topic exchange to use; created if it does not exist. Default `amq.topic`, which every broker has. */
   readonly exchange?: string
 }
 
 export interface SubscribeOptions extends ConsumeOptions {
   /**
-   * The subscription ends, and its copies go, when nobody has handled them for so long, ms: for subscribers that come and
-   * go, such as every instance of a program under a name of its own. Default never.
+   * Deletes the subscription and its messages after this time without a consumer, in ms. Meant for temporary
+   * subscribers, such as one per process instance. Default: never.
    */
   readonly expiresMs?: number
 }
 
-/** Publish/subscribe: each subscriber gets a copy of each message. Neither side knows the other. */
+/** A publish/subscribe topic: each subscriber gets a copy of each message. */
 export interface Topic<Event> {
-  /** Words with dots between them: `order.created`. For subscribers `*` is any word and `#` any number of words. */
+  /**
+   * Dot-separated words, such as `order.created`. For subscribers, `*` matches one word and `#` any number of words.
+   */
   readonly name: string
   /**
-   * Resolves when each subscriber's copy is safe. Rejects as `send` of a queue does; with `MQ_NO_ROUTE` if nobody has
-   * ever subscribed, unless `reliable` is false.
+   * Resolves when the broker has confirmed every subscriber's copy. Rejects as `Queue.send` does, and with
+   * `MQ_NO_ROUTE` if there is no subscription, unless `reliable` is false.
    */
   publish(event: Event, options?: SendOptions): Promise<void>
   /**
-   * Subscribes under a name. From then on its copies wait in the queue `<topic>:<subscriber>`, also while nobody
-   * handles them; processes that subscribe under the same name share them. Rejects as `consume` of a queue does.
+   * Subscribes under a name. From then on the subscriber's messages wait in the queue `<topic>:<subscriber>`, also
+   * while it has no consumer. Processes that use the same name share its messages. Rejects as `Queue.consume` does.
    */
   subscribe(subscriber: string, handler: MessageHandler<Event>, options?: SubscribeOptions): Promise<Consumer>
 }
 
 const EXCHANGE_DEFAULT = 'amq.topic'
 const WILDCARD = /(?:^|\.)[*#](?:\.|$)/
-/** `:`, and what the client adds to the name of a queue. */
+/** Bytes reserved for `:` and for the suffix of a derived queue name. */
 const SUFFIX_BYTES_MAX = 18
 
+/** Implements `Topic` on a topic exchange, with one bound queue per subscriber. */
 export class TopicHandle<Event> implements Topic<Event> {
   readonly name: string
-  readonly #post: Post
-  readonly #form: MessageForm
+  readonly #core: ClientCore
+  readonly #format: MessageFormat
   readonly #destination: Destination
   readonly #where: string
 
-  constructor(post: Post, name: string, options: TopicOptions<Event>) {
+  constructor(core: ClientCore, name: string, options: TopicOptions<Event>) {
     this.#where = `topic ${JSON.stringify(name)}`
     checkKnownOptions(this.#where, options, [...MESSAGE_OPTIONS, 'exchange'])
     this.name = shortText('the name of a topic', name, SUFFIX_BYTES_MAX)
-    this.#post = post
+    this.#core = core
     const resolved = resolveMessageOptions(this.#where, options, name)
-    this.#form = new MessageForm(this.#where, resolved, post.stamp)
+    this.#format = new MessageFormat(this.#where, resolved, core.stamp)
     const exchange = shortText('exchange', options.exchange ?? EXCHANGE_DEFAULT)
     this.#destination = {
       name: this.#where,
       exchange,
       routingKey: name,
       mandatory: resolved.isReliable,
-      // Those of this prefix are the broker's own.
+      // Exchanges named `amq.*` are predeclared, and clients may not declare them.
       steps: exchange.startsWith('amq.') ? [] : [topicExchange(exchange)],
     }
   }
@@ -84,9 +87,9 @@ export class TopicHandle<Event> implements Topic<Event> {
         this.#where,
         'publish',
         this.name,
-        'a topic without * and #, which are for subscribers',
+        'a topic without the wildcards * and #, which only subscribers may use',
       )
-    await this.#post.send(this.#destination, this.#form, event, options)
+    await this.#core.send(this.#destination, this.#format, event, options)
   }
 
   async subscribe(
@@ -106,11 +109,11 @@ export class TopicHandle<Event> implements Topic<Event> {
     const expires = wholeNumberOption(this.#where, 'expiresMs', expiresMs, 0, 1, DURATION_MS_MAX)
     const args = expires === 0 ? undefined : new Map([['x-expires', expires]])
     const binding: Step = { name: 'queue.bind', fields: { queue, exchange, routingKey } }
-    return await this.#post.consume(
+    return await this.#core.consume(
       {
         queue,
         declaration: { steps: [...steps, durableQueue(queue, args), binding] },
-        handle: async (delivery) => handler((await this.#form.read(delivery)) as Event, delivery),
+        handle: async (delivery) => handler((await this.#format.read(delivery)) as Event, delivery),
       },
       options,
     )

@@ -3,63 +3,65 @@ import type { BrokerLink } from './broker-link.ts'
 import type { Channel } from './channel.ts'
 import type { CallableMethod, GivenFields } from './methods.ts'
 
-/** One method that makes a part of what is needed, or finds it there as it should be. */
+/** One idempotent declare or bind method. */
 export type Step = {
   [Name in CallableMethod]: { readonly name: Name; readonly fields: GivenFields<Name> }
 }['queue.declare' | 'exchange.declare' | 'queue.bind']
 
-/** What must be there before messages go somewhere or come from there. Those with the same steps are one. */
+/**
+ * The queues, exchanges and bindings that a publisher or consumer needs. Declarations with equal steps are the same.
+ */
 export interface Declaration {
   readonly steps: readonly Step[]
 }
 
-/** A queue that outlives the broker. */
+/** Declares a queue that survives a broker restart. */
 export function durableQueue(queue: string, args: FieldTable = new Map()): Step {
   return { name: 'queue.declare', fields: { queue, durable: true, arguments: args } }
 }
 
 /**
- * Queues, exchanges and bindings of one connection: each is declared once. On a channel of its own, so that a refusal
- * costs nobody else anything.
+ * Declares queues, exchanges and bindings once per connection. It uses its own channel, so that a refused declaration
+ * does not close a publisher's or consumer's.
  */
 export class Topology {
   readonly #link: BrokerLink
   readonly #declared = new Map<string, Promise<void>>()
-  readonly #there = new Set<string>()
+  readonly #completed = new Set<string>()
   #channel: Channel | undefined
-  /** One after the other: a refusal ends the channel for all that wait. */
+  /** Declarations run one at a time, because a refusal would fail all that are pending on the channel. */
   #last: Promise<unknown> = Promise.resolve()
 
   constructor(link: BrokerLink) {
     this.#link = link
   }
 
-  isThere(declaration: Declaration): boolean {
-    return declaration.steps.length === 0 || this.#there.has(keyOf(declaration))
+  isDeclared(declaration: Declaration): boolean {
+    return declaration.steps.length === 0 || this.#completed.has(keyOf(declaration))
   }
 
-  /** Rejects with the `MQ_…` that the broker refuses it with; the next call tries again. */
+  /** Rejects with the broker's refusal (`MQ_…`); the next call tries again. */
   declare(declaration: Declaration): Promise<void> {
     const known = this.#declared.get(keyOf(declaration))
     if (known) return known
-    const declared = this.#last.then(() => this.#take(declaration))
+    const declared = this.#last.then(() => this.#run(declaration))
     this.#last = declared.catch(() => this.forget(declaration))
     this.#declared.set(keyOf(declaration), declared)
     return declared
   }
 
-  /** Somebody removed it. */
+  /** Makes the next `declare` go to the broker again, because the entity may have been deleted. */
   forget(declaration: Declaration): void {
-    this.#there.delete(keyOf(declaration))
+    this.#completed.delete(keyOf(declaration))
     this.#declared.delete(keyOf(declaration))
   }
 
-  async #take(declaration: Declaration): Promise<void> {
+  async #run(declaration: Declaration): Promise<void> {
     for (const { name, fields } of declaration.steps) {
       if (!this.#channel?.isOpen) this.#channel = await this.#link.channel({})
       await this.#channel.call(name, fields as GivenFields<typeof name>)
     }
-    this.#there.add(keyOf(declaration))
+    this.#completed.add(keyOf(declaration))
   }
 }
 

@@ -1,11 +1,11 @@
 import { mqError } from '../core/index.ts'
 import type { ReceivedMessage } from './content.ts'
-import type { Outgoing } from './outgoing.ts'
+import type { OutgoingMessage } from './outgoing-message.ts'
 
-/** Messages that were sent on a channel and are not confirmed, in their order. */
-export class Unconfirmed {
-  /** By their number on the channel. */
-  readonly #messages = new Map<number, Outgoing>()
+/** The messages that were published on a channel and await their confirm. It maps confirms and returns back to them. */
+export class UnconfirmedMessages {
+  /** By publish sequence number, in order. */
+  readonly #messages = new Map<number, OutgoingMessage>()
   #lastTag = 0
   #bytes = 0
 
@@ -13,25 +13,28 @@ export class Unconfirmed {
     return this.#messages.size
   }
 
-  /** What they count for. */
+  /** Total cost of the messages. */
   get bytes(): number {
     return this.#bytes
   }
 
-  [Symbol.iterator](): Iterator<Outgoing> {
+  [Symbol.iterator](): Iterator<OutgoingMessage> {
     return this.#messages.values()
   }
 
-  add(message: Outgoing): void {
+  add(message: OutgoingMessage): void {
     this.#messages.set(++this.#lastTag, message)
     this.#bytes += message.cost
   }
 
-  /** Takes out those that a confirm means; with `multiple` all up to this one. Throws `MQ_UNEXPECTED_FRAME`. */
-  take(tag: number, multiple: boolean): readonly Outgoing[] {
+  /** Removes and returns the confirmed message, or with `multiple` all up to it. Throws `MQ_UNEXPECTED_FRAME`. */
+  take(tag: number, multiple: boolean): readonly OutgoingMessage[] {
     if (tag > this.#lastTag)
-      throw mqError('MQ_UNEXPECTED_FRAME', `a confirm of message ${tag}; only ${this.#lastTag} were sent`)
-    const taken: Outgoing[] = []
+      throw mqError(
+        'MQ_UNEXPECTED_FRAME',
+        `received a confirm of message ${tag}, but only ${this.#lastTag} were sent`,
+      )
+    const taken: OutgoingMessage[] = []
     for (const sent of multiple ? this.#messages.keys() : [tag]) {
       if (sent > tag && tag > 0) break
       const message = this.#messages.get(sent)
@@ -43,13 +46,13 @@ export class Unconfirmed {
     return taken
   }
 
-  /** The one that the broker gave back: they come back in the order in which they were sent. */
+  /** Finds the message of a `basic.return`, which has no sequence number. Returns arrive in publish order. */
   find({
     method: { fields },
     properties: { messageId },
-  }: ReceivedMessage<'basic.return'>): Outgoing | undefined {
+  }: ReceivedMessage<'basic.return'>): OutgoingMessage | undefined {
     for (const message of this.#messages.values()) {
-      const { destination, properties } = message.letter
+      const { destination, properties } = message.envelope
       if (message.returned || properties.messageId !== messageId) continue
       if (destination.routingKey === fields.routingKey && destination.exchange === fields.exchange)
         return message
@@ -57,8 +60,8 @@ export class Unconfirmed {
     return undefined
   }
 
-  /** The channel is over, and the next one counts from 1. */
-  takeAll(): Outgoing[] {
+  /** Removes and returns all messages after the channel has closed; the next channel counts from 1. */
+  takeAll(): OutgoingMessage[] {
     const all = [...this.#messages.values()]
     this.#messages.clear()
     this.#lastTag = 0

@@ -2,23 +2,23 @@ import { FENBU_PORT_DEFAULT, invalidOption, withoutCredentials } from '../../bas
 import { type Address, formatAddress, parseAddress } from '../../host/index.ts'
 import { parseUrlParameters, type UrlParameters } from './url-parameters.ts'
 
-/** Where `amqps://user:password@h1:5671,h2/vhost` points, and as whom. */
+/** A parsed broker URL, such as `amqps://user:password@h1:5671,h2/vhost?heartbeat=30`. */
 export interface MqUrl {
   readonly hosts: readonly Address[]
   readonly virtualHost: string
-  /** Undefined where the URL names nobody. */
+  /** Undefined if the URL has no user. */
   readonly user: string | undefined
   readonly password: string
   readonly isSecure: boolean
   readonly parameters: UrlParameters
-  /** Complete, and without user and password. */
+  /** The normalised URL without credentials and query, for messages and status. */
   readonly shown: string
 }
 
 const FORM = /^(amqps?|fenbu):\/\/(?:([^/?#@:]*)(?::([^/?#@]*))?@)?([^/?#@]+)(?:\/([^?#]*))?(?:\?([^#@]*))?$/i
 const ALLOWED = 'amqp://user:password@host:port,host:port/virtual-host, amqps://… or fenbu://host:port'
 
-/** The port of a host that names none, by the scheme of the URL. */
+/** Default port of each scheme. */
 const PORT_DEFAULTS: Readonly<Record<string, number>> = {
   amqp: 5672,
   amqps: 5671,
@@ -26,13 +26,13 @@ const PORT_DEFAULTS: Readonly<Record<string, number>> = {
 }
 
 /**
- * The path of a `fenbu:` URL is a part of the coordinator's tree: its broker is entered at `/`, and `amqp:` URLs name other
- * virtual hosts. User, password and virtual host are percent-encoded. Throws `OPTION_INVALID` and
+ * Parses a broker URL. User, password and virtual host are percent-encoded. The path of a `fenbu:` URL is the
+ * coordination chroot, so its virtual host is always `/`; use `amqp:` for another. Throws `OPTION_INVALID` and
  * `HOST_ADDRESS_INVALID`.
  */
 export function parseMqUrl(url: string): MqUrl {
   const match = FORM.exec(String(url))
-  // What was given may hold a password.
+  // The URL may contain a password.
   if (!match) throw invalidOption('mq', 'url', withoutCredentials(String(url)), ALLOWED)
   const scheme = match[1]!.toLowerCase()
   const hosts = match[4]!.split(',').map((host) => addressOf(host, PORT_DEFAULTS[scheme], url))
@@ -48,7 +48,7 @@ export function parseMqUrl(url: string): MqUrl {
   }
 }
 
-/** With an unwritten `%2F` in it, a password looks like a host. */
+/** A password with an unescaped `/` is parsed as a host, and must not appear in the error. */
 function addressOf(host: string, defaultPort: number | undefined, url: string): Address {
   try {
     return parseAddress(host, defaultPort)
@@ -70,6 +70,6 @@ function decoded(text: string): string {
   try {
     return decodeURIComponent(text)
   } catch {
-    throw invalidOption('mq', 'url', '(a part with a lonely %)', `${ALLOWED}, with % written %25`)
+    throw invalidOption('mq', 'url', '(invalid percent-encoding)', `${ALLOWED}, with % written %25`)
   }
 }

@@ -1,9 +1,9 @@
 import type { Random, Timers } from '../../base/index.ts'
 import { type DialWorld, nodeDialWorld, nodeRandom, nodeTimers } from '../../host/index.ts'
 
-/** What a client takes from its surroundings; simulations give their own. */
+/** The client's environment: clock, timers, randomness and network. Simulations inject their own. */
 export interface MqClientWorld extends DialWorld {
-  /** For what somebody waits for: these keep the process alive. */
+  /** Timers that keep the process alive, for waits that a caller depends on. */
   readonly timers: Timers
   readonly random: Random
 }
