@@ -203,7 +203,7 @@ it('upgrades a cluster one server at a time, and loses no acknowledged write, se
   isWriting = false
   await Promise.all(writers)
 
-  expect(lease.isHeld).toBe(true)
+  expect(lease.isHeld()).toBe(true)
   const names = Object.values(acknowledged).flat()
   for (const address of addresses) {
     const nodes = await connect('current', 'fenbu/coordination', `zookeeper://${address}`)
