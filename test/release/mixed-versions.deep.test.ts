@@ -211,6 +211,10 @@ it('upgrades a cluster one server at a time, and loses no acknowledged write, se
     const children = new Set((await nodes.children('/')).children)
     expect(['ephemeral', ...names].filter((name) => !children.has(name))).toEqual([])
     const map = await connect('current', 'fenbu/kv', `fenbu://${address}`)
-    for (const name of names) expect(new TextDecoder().decode((await map.get(name))?.value)).toBe(name)
+    for (let from = 0; from < names.length; from += 100) {
+      const batch = names.slice(from, from + 100)
+      const entries = await Promise.all(batch.map((name) => map.get(name)))
+      expect(entries.map((entry) => new TextDecoder().decode(entry?.value))).toEqual(batch)
+    }
   }
 })
