@@ -9,6 +9,9 @@ declare global {
   interface AbortSignal {
     readonly aborted: boolean
   }
+  interface URL {
+    href: string
+  }
 }
 
 /** A resource that must be closed. Closing completes the work that was accepted, and is idempotent. */
