@@ -19,6 +19,8 @@ interface Target {
   readonly shape: Shape
   /** Present names by recorded names; without the columns that were dropped. */
   readonly columns: ReadonlyMap<string, string>
+  /** True if the table was dropped and created again. */
+  readonly isRebuilt: boolean
 }
 
 /** Values with the names of their columns. */
@@ -59,10 +61,10 @@ function targetOf(
     .filter(([, name]) => present.has(name.toLowerCase()))
   if (new Set(columns.map(([, name]) => name.toLowerCase())).size < columns.length)
     throw cannotRemap(connection, `a column of ${shape.name} has taken the name of a dropped one`)
-  return { shape, columns: new Map(columns) }
+  return { shape, columns: new Map(columns), isRebuilt: old.tracker !== undefined && tracked === undefined }
 }
 
-/** Rows of `sqlite_sequence` and of the statistics start with the name of a table. */
+/** Rows of `sqlite_sequence` and of the statistics start with the name of a table. SQLite renames only the former. */
 function withPresentNames(
   changes: TableChanges,
   targets: ReadonlyMap<string, Target | undefined>,
@@ -71,7 +73,9 @@ function withPresentNames(
     const name = String(first).slice(1)
     if (!targets.has(name)) return [[first!, ...rest]]
     const target = targets.get(name)
-    return target ? [[`t${target.shape.name}`, ...rest]] : []
+    if (target === undefined) return []
+    if (changes.shape.name === 'sqlite_sequence') return [[`t${target.shape.name}`, ...rest]]
+    return target.isRebuilt ? [] : [[first!, ...rest]]
   }
   return {
     ...changes,
