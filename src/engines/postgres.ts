@@ -52,7 +52,7 @@ export interface PostgresEngine extends Engine {
   repeat<Row>(name: string, text: string, values: readonly unknown[]): Promise<readonly Row[]>
   /**
    * Calls the listener for each notification, and after a reconnection; resolves with a function that unsubscribes. Behind a
-   * pooler in transaction mode no notification arrives.
+   * pooler in transaction mode notifications are lost without notice.
    */
   subscribe(channel: string, listener: () => void): Promise<() => void>
 }

@@ -83,7 +83,7 @@ it('a URL of a Redis Cluster node is refused with the remedy, and a Cluster give
   onTestFinished(() => Promise.all([locks.close(), sources.close()]).then(() => redis.disconnect()))
   const { cause } = await failure(locks.lockAll(['a', 'b', 'c', 'd', 'e']))
   expect(cause.message).toContain('new Cluster(')
-  await expect(sources.strict('order').take()).rejects.toMatchObject({ code: 'ID_SOURCE_UNSAFE' })
+  await expect(sources.snowflakes('order')).rejects.toMatchObject({ code: 'ID_SOURCE_UNSAFE' })
 })
 
 it('a valkey: URL gives ids, and doctor names the server', async () => {
