@@ -12,10 +12,10 @@ import {
 } from './record-codec.ts'
 import type { StreamState } from './stream-state.ts'
 
-/** Writes the records of one batch and remembers where they are. The writer holds room for the header already. */
+/** Encodes the records of one batch and notes their offsets. The writer must already have space for the header. */
 export class BatchBuilder {
   readonly #writer: ByteWriter
-  /** In the order of the bytes, which is the order in which they take effect. */
+  /** The records in byte order, which is the order in which they take effect. */
   readonly records: LogRecord[] = []
   #open:
     | { readonly stream: StreamState; readonly first: number; readonly at: number; count: number }
@@ -26,8 +26,8 @@ export class BatchBuilder {
   }
 
   /**
-   * Copies come before all units of the batch: they take what lives now, and a truncation in the same batch must
-   * find it in its new place.
+   * Adds copied records. Copies precede all units of the batch, so that a truncation in the same batch finds the
+   * records at their new location.
    */
   addCopy(copy: CopyUnit): void {
     assert(!this.#open, 'copies come first')
@@ -35,8 +35,8 @@ export class BatchBuilder {
     if (copy.valuesIn && stream.baseSegment === copy.valuesIn)
       this.#truncate(stream, 'truncate-prefix', stream.base)
     if (copy.valuesIn && stream.stateSegment === copy.valuesIn) this.#state(stream, stream.state!)
-    for (const { place, first, items } of copy.runs) {
-      for (const living of stream.index.livingAt(place, first, first + items.length - 1)) {
+    for (const { location, first, items } of copy.runs) {
+      for (const living of stream.index.liveAt(location, first, first + items.length - 1)) {
         this.#continueCopy(stream, living.first)
         for (let index = living.first; index <= living.last; index++) this.#item(items[index - first]!)
       }

@@ -6,7 +6,7 @@ import { SECTOR_BYTES } from './segment-codec.ts'
 //
 //   0  4  magic "FBAT"
 //   4  2  format version
-//   6  1  kind: 1 batch, 2 mark
+//   6  1  kind: 1 batch, 2 mark (sync marker)
 //   7  1  zero
 //   8  8  segment id
 //  16  8  sequence, counted from 1 over all segments without gaps
@@ -20,8 +20,8 @@ import { SECTOR_BYTES } from './segment-codec.ts'
 //
 // Both CRCs are seeded with the log id, and cover (header) or are further seeded with (records) segment id and
 // sequence: a valid batch in the wrong place, of another log or of an earlier round is not a valid batch.
-// A mark has no records. It stands where the next batch will be, has that batch's sequence, and is overwritten by
-// it: it tells recovery that the batch before it was durable while no later batch can tell.
+// A sync marker has no records. It lies where the next batch will be, has that sequence number, and is overwritten by
+// that batch. It records that the previous batch is durable while there is no later batch to do so.
 
 export const BATCH_HEADER_BYTES = 64
 const MAGIC = 0x46424154
@@ -45,9 +45,12 @@ export interface BatchHeader {
   readonly bodyCrc: number
 }
 
-export type BatchPlace = Pick<BatchHeader, 'kind' | 'segment' | 'sequence' | 'durableUpTo' | 'firstSegment'>
+export type BatchPosition = Pick<
+  BatchHeader,
+  'kind' | 'segment' | 'sequence' | 'durableUpTo' | 'firstSegment'
+>
 
-/** What a batch of `bodyBytes` takes on disk. */
+/** Size on disk of a batch with `bodyBytes` of records, in bytes. */
 export function paddedBytes(bodyBytes: number): number {
   return Math.ceil((BATCH_HEADER_BYTES + bodyBytes) / SECTOR_BYTES) * SECTOR_BYTES
 }
@@ -57,7 +60,7 @@ export function logSeed(logId: Uint8Array): number {
   return crc32(logId)
 }
 
-/** Leaves room for the header; records follow, then `finishBatch`. */
+/** Reserves space for the header. Write the records next, then call `finishBatch`. */
 export function beginBatch(writer: ByteWriter): void {
   writer.reset()
   writer.bytes(EMPTY_HEADER)
@@ -66,7 +69,7 @@ export function beginBatch(writer: ByteWriter): void {
 /** Writes the header before the records that `writer` holds, pads to a sector and returns the whole batch. */
 export function finishBatch(
   writer: ByteWriter,
-  place: BatchPlace,
+  position: BatchPosition,
   recordCount: number,
   seed: number,
 ): Uint8Array {
@@ -76,11 +79,11 @@ export function finishBatch(
   const view = new DataView(bytes.buffer, bytes.byteOffset, BATCH_HEADER_BYTES)
   view.setUint32(0, MAGIC)
   view.setUint16(4, VERSION)
-  view.setUint8(6, KINDS[place.kind])
-  setCounter(view, 8, place.segment)
-  setCounter(view, 16, place.sequence)
-  setCounter(view, 24, place.durableUpTo)
-  setCounter(view, 32, place.firstSegment)
+  view.setUint8(6, KINDS[position.kind])
+  setCounter(view, 8, position.segment)
+  setCounter(view, 16, position.sequence)
+  setCounter(view, 24, position.durableUpTo)
+  setCounter(view, 32, position.firstSegment)
   view.setUint32(40, bodyEnd - BATCH_HEADER_BYTES)
   view.setUint32(44, recordCount)
   view.setUint32(48, checksum(bytes, BATCH_HEADER_BYTES, bodyEnd, bodySeed(bytes, seed)))
@@ -88,7 +91,7 @@ export function finishBatch(
   return bytes
 }
 
-/** The header at `offset`, if there is an undamaged one of this segment. */
+/** Decodes the header at `offset`. Returns undefined unless it is undamaged and belongs to this segment. */
 export function decodeBatchHeader(
   bytes: Uint8Array,
   offset: number,

@@ -1,8 +1,8 @@
-// As a whole: where a name is missing, an old Node would say that instead of how old it is.
+// A default import: with a named one, an old Node would fail on the missing export before the version check runs.
 import * as zlib from 'node:zlib'
 import { crc32 } from '../bytes/index.ts'
 
-/** From here on the call out of JavaScript is the cheaper one. */
+/** Size from which zlib's native CRC is faster than the JavaScript one. */
 const NATIVE_BYTES_MIN = 512
 
 /** CRC-32 of `bytes[start, end)`, seeded: the same function as `crc32` of `bytes`, faster for whole batches. */

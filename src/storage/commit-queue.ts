@@ -1,27 +1,27 @@
 import type { FenbuError } from '../base/index.ts'
-import type { RunPlace } from './run-index.ts'
+import type { RunLocation } from './run-index.ts'
 import type { Segment } from './segment.ts'
 import type { StreamState } from './stream-state.ts'
 
-/** Who goes first when not everything fits into the next batch. */
+/** Priority of a stream when not all pending writes fit into the next batch. `consensus` goes first. */
 export type StreamPriority = 'consensus' | 'bulk'
 
-/** What a stream wants written as one unit: after a crash all of it is there, or none. In this order. */
+/** An atomic write to one stream: after a crash, all of it is there or none. The fields are applied in this order. */
 export interface StreamWrite {
   /** Replaces the stream's state (term and vote, epoch). */
   readonly state?: Uint8Array
-  /** Withdraws the records above this index. */
+  /** Removes the records above this index. */
   readonly truncateAfter?: number
-  /** Appended behind the last record. */
+  /** Records to append. */
   readonly records?: readonly Uint8Array[]
-  /** Lets go of the records up to this index; may lie beyond the last one. */
+  /** Removes the records up to this index, which may lie beyond the last record. */
   readonly truncateUpTo?: number
 }
 
-/** Called once: without an error when the write is durable. */
+/** Completion callback of a write. It is called once, without an error if the write is durable. */
 export type WriteEnd = (error?: FenbuError) => void
 
-/** A stream that is dropped has nothing else in the unit. */
+/** A write, or the removal of the stream. A unit with `drop` has no other field. */
 export interface UnitWrite extends StreamWrite {
   readonly drop?: true
 }
@@ -31,42 +31,42 @@ export interface CommitUnit {
   readonly write: UnitWrite
   /** Index of the first record. */
   readonly first: number
-  /** Not less than what its records take in a batch. */
+  /** Upper bound of the unit's encoded size. */
   readonly bytes: number
   readonly done: WriteEnd
 }
 
-/** Records that move here from an older segment, if they still live there when the batch is made. */
+/** Records to copy from an older segment, if they are still live there when the batch is built. */
 export interface CopyUnit {
   readonly stream: StreamState
   readonly bytes: number
   readonly runs: readonly CopiedRun[]
-  /** The stream's state and base are repeated if this segment still holds them. */
+  /** If this segment still holds the stream's state or base, they are written again too. */
   readonly valuesIn: Segment | undefined
   readonly done: WriteEnd
 }
 
 export interface CopiedRun {
-  readonly place: RunPlace
+  readonly location: RunLocation
   readonly first: number
   readonly items: Uint8Array[]
 }
 
-/** What waits of one stream, and the rank that it stands in: the highest that any of it asks for. */
+/** The pending units of one stream, and the highest rank that any of them needs. */
 interface Waiting {
   rank: number
   readonly units: CommitUnit[]
 }
 
 /**
- * What waits for the next batch. Streams with a new state go first, then consensus, then bulk; within a stream
- * the order never changes. Streams of one rank take turns.
+ * The writes that wait for the next batch. Streams with a new state go first, then consensus streams, then bulk
+ * streams. Streams of one rank are served round-robin, and the order within a stream never changes.
  */
 export class CommitQueue {
   readonly #waiting = new Map<StreamState, Waiting>()
   readonly #ranks: readonly Set<StreamState>[] = [new Set(), new Set(), new Set()]
   #bytes = 0
-  /** How many units append records. */
+  /** Number of pending units that append records. */
   #adding = 0
 
   get bytes(): number {
@@ -77,7 +77,7 @@ export class CommitQueue {
     return this.#waiting.size === 0
   }
 
-  /** Whether anything that waits takes space for longer than it gives back. */
+  /** True if a pending unit appends records, and so needs more space than it frees. */
   get addsRecords(): boolean {
     return this.#adding > 0
   }
@@ -96,7 +96,7 @@ export class CommitQueue {
     if (unit.write.records) this.#adding++
   }
 
-  /** Units of at most `maxBytes` together, first ranks first; none if the first does not fit. */
+  /** Removes units of at most `maxBytes` in total, highest rank first. Returns none if the first does not fit. */
   take(maxBytes: number): CommitUnit[] {
     const taken: CommitUnit[] = []
     let room = maxBytes
@@ -113,7 +113,7 @@ export class CommitQueue {
         rank.delete(stream)
         if (isAll) this.#waiting.delete(stream)
         else {
-          // Its turn is over: the next batch starts with the others of its rank.
+          // Round-robin: the next batch starts with the other streams of this rank.
           rank.add(stream)
           return taken
         }

@@ -6,7 +6,7 @@ import type { Segment } from './segment.ts'
 import type { SegmentSet } from './segment-set.ts'
 import type { StreamState } from './stream-state.ts'
 
-/** With fewer full segments than this nothing is gained. */
+/** Compaction gains nothing with fewer full segments. */
 const FULL_SEGMENTS_MIN = 2
 
 export interface CopyForwardEvents {
@@ -17,9 +17,9 @@ export interface CopyForwardEvents {
 }
 
 /**
- * Moves what is still needed out of the oldest segment, so that a slow stream never pins the files of others. It
- * works as long as more than half of the full segments' bytes are of no use: then a byte that is copied gives back
- * at least one, and the log is never much larger than twice what lives in it.
+ * Log compaction: copies the live records of the oldest segment to the head, so that a slow stream does not keep the
+ * files of other streams alive. It runs while more than half of the bytes in full segments are garbage. Each copied
+ * byte then frees at least one, and the log stays within about twice its live size.
  */
 export class CopyForward {
   readonly #segments: SegmentSet
@@ -39,7 +39,7 @@ export class CopyForward {
     return this.#copiedRecords
   }
 
-  /** Called when something changed; starts work if it is worth it. */
+  /** Starts compaction if there is enough garbage. Called after each change. */
   consider(): void {
     if (this.#running || this.#stopped || !this.#isWorthIt()) return
     this.#running = this.#run()
@@ -58,8 +58,8 @@ export class CopyForward {
     while (!this.#stopped && this.#isWorthIt()) {
       const oldest = this.#segments.all[0]!
       if (!(await this.#empty(oldest))) return
-      // Else this would go on for ever.
-      assert(this.#segments.all[0] !== oldest, `${oldest.path} was emptied and is let go`)
+      // Otherwise this loop would never end.
+      assert(this.#segments.all[0] !== oldest, `${oldest.path} was retired after its records were copied`)
     }
   }
 
@@ -71,7 +71,7 @@ export class CopyForward {
     return this.#segments.liveBytes * 2 < bytes
   }
 
-  /** False if there was no room to copy to. */
+  /** Copies everything live out of a segment. Returns false if there was no space for the copies. */
   async #empty(segment: Segment): Promise<boolean> {
     for (const stream of [...this.#events.streams()]) {
       for await (const runs of this.#chunks(stream, segment)) {
@@ -84,14 +84,14 @@ export class CopyForward {
   }
 
   /**
-   * The stream's records in the segment, in pieces that fit into a batch beside other work: counted as they are
-   * written, so that many small records are no more than a few large ones. A larger record is a piece of its own.
+   * Yields the stream's records in the segment, in chunks that leave room in a batch for other writes. Sizes include
+   * the encoding overhead, which dominates for small records. An oversized record gets its own chunk.
    */
   async *#chunks(stream: StreamState, segment: Segment): AsyncGenerator<CopiedRun[]> {
     const runBytes = recordBytesAtMost(stream.nameBytes, [])
     let chunk: CopiedRun[] = []
     let bytes = 0
-    // Looked up one by one: while one is read, others may be let go, and with the last of them the file.
+    // Looks up one run at a time: during a read, other runs may be truncated, and the file removed with the last one.
     for (let run = stream.index.firstIn(segment, 1); run; run = stream.index.firstIn(segment, run.last + 1)) {
       const items = await this.#events.readRun(run)
       for (const [i, item] of items.entries()) {
@@ -103,10 +103,10 @@ export class CopyForward {
         }
         const open = chunk.at(-1)
         bytes += itemBytes
-        if (open && open.place === run.place) {
+        if (open && open.location === run.location) {
           open.items.push(item)
         } else {
-          chunk.push({ place: run.place, first: run.first + i, items: [item] })
+          chunk.push({ location: run.location, first: run.first + i, items: [item] })
           bytes += runBytes
         }
       }

@@ -9,7 +9,10 @@ export interface DiskLog extends AsyncClosable {
   readonly log: WriteAheadLog
 }
 
-/** Opens the log in `folder` (made when needed) of this machine's disk. Fails with `STORAGE_…` or `FILE_…`. */
+/**
+ * Opens the log in the local directory `folder`, which is created if needed. Rejects with a `STORAGE_…` or `FILE_…`
+ * error.
+ */
 export async function openDiskLog(folder: string, options: WriteAheadLogOptions = {}): Promise<DiskLog> {
   const files = nodeFiles(folder)
   try {

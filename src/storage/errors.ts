@@ -18,13 +18,13 @@ export const STORAGE_ERRORS: ErrorTable<StorageErrorCode> = {
     outcome: 'not-executed',
     meaning: 'Data that was acknowledged as durable is damaged or missing. Nothing was changed.',
     remedy:
-      'The message names the file and the offset. Restore the folder from a backup, or remove it and let the node ' +
+      'The message names the file and the offset. Restore the directory from a backup, or remove it and let the node ' +
       'rejoin its cluster as a new member; never cut the damage out by hand.',
   },
   STORAGE_FOREIGN: {
     outcome: 'not-executed',
-    meaning: 'A file in the folder was not written by this log.',
-    remedy: 'Point the server at its own data folder, or move the file that the message names away.',
+    meaning: 'A file in the data directory was not written by this log.',
+    remedy: 'Give the server its own data directory, or move away the file that the message names.',
   },
   STORAGE_VERSION: {
     outcome: 'not-executed',
@@ -33,33 +33,36 @@ export const STORAGE_ERRORS: ErrorTable<StorageErrorCode> = {
   },
   STORAGE_FAILED: {
     outcome: 'unknown',
-    meaning: 'A write or a sync failed; the log takes no more writes, because a retry may falsely succeed.',
-    remedy: 'Stop the node, check the disk (the cause says what it reported), start again: recovery decides.',
+    meaning:
+      'A write or an fsync failed. The log accepts no more writes, because a retry could falsely succeed.',
+    remedy:
+      'Stop the node, check the disk (see `cause`), and start it again. Recovery determines what was written.',
   },
   STORAGE_DISK_FULL: {
     outcome: 'not-executed',
     meaning: 'Too little space is free for a new segment of the log.',
-    remedy: 'Free space on the disk; the log goes on by itself. minFreeBytes says how much must stay free.',
+    remedy: 'Free space on the disk; the log resumes by itself. minFreeBytes sets how much must stay free.',
   },
   STORAGE_LOG_FULL: {
     outcome: 'not-executed',
-    meaning: 'The log holds as many live bytes as it may.',
-    remedy: 'Take snapshots or settle messages so that older records are let go, or raise maxLogBytes.',
+    meaning: 'The live records of the log have reached their size limit.',
+    remedy:
+      'Take snapshots or acknowledge messages so that older records can be truncated, or raise maxLogBytes.',
   },
   STORAGE_OVERLOADED: {
     outcome: 'not-executed',
-    meaning: 'More bytes wait for the disk than are allowed to.',
+    meaning: 'The writes that wait for the disk exceed maxPendingBytes.',
     remedy: 'Write less at once, or raise maxPendingBytes.',
   },
   STORAGE_TOO_LARGE: {
     outcome: 'not-executed',
-    meaning: 'One write is larger than a batch may be.',
+    meaning: 'A single write is larger than maxBatchBytes.',
     remedy: 'Write less in one unit, or raise maxBatchBytes and segmentBytes.',
   },
   STORAGE_NOT_KEPT: {
     outcome: 'not-executed',
-    meaning: 'Records were asked for that the log no longer has, or never had.',
-    remedy: 'Read from firstIndex on; what came before is in a snapshot.',
+    meaning: 'The requested records were truncated or never written.',
+    remedy: 'Read from firstIndex on. Earlier records are covered by a snapshot.',
   },
   STORAGE_CLOSED: {
     outcome: 'not-executed',
@@ -68,8 +71,9 @@ export const STORAGE_ERRORS: ErrorTable<StorageErrorCode> = {
   },
 }
 
-/** What to do where data is damaged, for messages. */
-export const RESTORE = 'restore the whole folder from a backup, or let this node join anew with an empty one'
+/** Advice in the messages about damaged data. */
+export const RESTORE =
+  'restore the whole folder from a backup, or let this node join as a new member with an empty one'
 
 export const storageError: (
   code: StorageErrorCode,

@@ -1,42 +1,42 @@
 import { assert, type FenbuError, type Timer, type Timers } from '../base/index.ts'
 import { ByteWriter } from '../bytes/index.ts'
 import { BatchBuilder } from './batch-builder.ts'
-import { type BatchPlace, beginBatch, finishBatch } from './batch-codec.ts'
+import { type BatchPosition, beginBatch, finishBatch } from './batch-codec.ts'
 import { CommitQueue, type CommitUnit, type CopyUnit, type StreamPriority } from './commit-queue.ts'
 import { type StorageErrorCode, storageError } from './errors.ts'
 import type { ResolvedWriteAheadLogOptions } from './options.ts'
 import type { LogRecord } from './record-codec.ts'
-import { encodeMark } from './recovery.ts'
+import { encodeSyncMarker } from './recovery.ts'
 import { batchRoomOf } from './segment.ts'
 import type { SegmentSet } from './segment-set.ts'
 import type { BatchLocation } from './stream-state.ts'
 
-/** The buffer that batches are built in; it grows to the largest batch so far. */
+/** Initial size of the buffer in which batches are built. It grows to the largest batch. */
 const WRITER_BYTES = 1 << 20
 
-/** A batch that was built and is on its way to the disk. */
+/** An encoded batch that is being written. */
 interface Batch {
   readonly bytes: Uint8Array
-  readonly place: BatchPlace
+  readonly position: BatchPosition
   readonly records: readonly LogRecord[]
   readonly units: readonly CommitUnit[]
   readonly copies: readonly CopyUnit[]
 }
 
 export interface GroupCommitEvents {
-  /** A batch is durable; comes before those who wait for it are told. */
+  /** A batch is durable. Called before the completion callbacks of its writes. */
   durable(records: readonly LogRecord[], location: BatchLocation): void
-  /** A batch or mark that names this as the oldest segment needed is durable. */
+  /** A batch or sync marker that names this segment as the oldest needed is durable. */
   announced(firstSegment: number): void
-  /** Units were refused for want of space; nothing of theirs was written. */
+  /** Units were rejected for lack of space, and none of their data was written. */
   refused(units: readonly CommitUnit[]): void
   failed(error: FenbuError<StorageErrorCode>): void
 }
 
 /**
- * Turns what waits into batches: one write and one sync at a time, and whoever arrives meanwhile shares the next
- * one. Nobody is told anything before the sync returned. The first failure ends it for good: a sync that failed
- * may have dropped the pages, and the next one would report success.
+ * Group commit: writes the pending units as batches, with one write and one fsync in flight. Writes that arrive
+ * meanwhile share the next batch. No write completes before its fsync has returned. The first failure is final, because
+ * the kernel may drop the dirty pages after a failed fsync and report the next one as a success.
  */
 export class GroupCommit {
   readonly #segments: SegmentSet
@@ -51,11 +51,11 @@ export class GroupCommit {
   #running: Promise<void> | undefined
   #failure: FenbuError<StorageErrorCode> | undefined
   #closed = false
-  #markTimer: Timer | undefined
-  /** Whether the disk says what this log knows: that the last batch is durable, and which segments are needed. */
+  #markerTimer: Timer | undefined
+  /** True if the disk records that the last batch is durable, and which segments are needed. */
   #marked = true
-  #markDue = false
-  /** The last batch held a copy and had no room for the unit that waited: now the unit goes first. */
+  #markerDue = false
+  /** True if a copy left no room for the pending unit in the last batch. The unit then goes first. */
   #passedOver = false
 
   constructor(
@@ -75,7 +75,7 @@ export class GroupCommit {
     this.#writer = new ByteWriter(WRITER_BYTES)
   }
 
-  /** The last batch that is durable. */
+  /** Sequence number of the last durable batch. */
   get durableUpTo(): number {
     return this.#sequence
   }
@@ -84,7 +84,7 @@ export class GroupCommit {
     return this.#queue.bytes
   }
 
-  /** The largest unit that is ever taken. */
+  /** Size of the largest unit that is accepted, in bytes. */
   get maxUnitBytes(): number {
     return Math.min(this.#options.maxBatchBytes, this.#options.maxPendingBytes)
   }
@@ -97,7 +97,10 @@ export class GroupCommit {
     return this.#closed
   }
 
-  /** Why a write of this many bytes cannot be taken now; one that only lets go of records needs no space. */
+  /**
+   * Returns the error with which a write of this size would be rejected now. A write that only truncates needs no
+   * space.
+   */
   refusal(
     bytes: number,
     priority: StreamPriority,
@@ -131,47 +134,47 @@ export class GroupCommit {
     this.#start()
   }
 
-  /** Has the disk told soon, when there is nothing else to write, which segments are needed. */
+  /** Schedules a sync marker that records which segments are needed, unless a batch does so first. */
   announce(): void {
     this.#marked = false
-    if (!this.#running) this.#armMark()
+    if (!this.#running) this.#scheduleMarker()
   }
 
-  /** Takes no more, writes what waits, and notes that all of it is durable. */
+  /** Stops accepting writes, commits the pending ones, and writes a sync marker. */
   async close(): Promise<void> {
     this.#closed = true
-    this.#markTimer?.cancel()
+    this.#markerTimer?.cancel()
     await this.#running
     if (!this.#failure && !this.#marked) {
-      this.#markDue = true
+      this.#markerDue = true
       this.#start()
       await this.#running
     }
-    this.#markTimer?.cancel()
+    this.#markerTimer?.cancel()
   }
 
-  /** Ends it from outside: another part of the log saw the disk fail. */
+  /** Fails the log permanently. Also called when another part of the log sees a disk error. */
   fail(cause: unknown): void {
     if (this.#failure) return
     const why = cause instanceof Error ? cause.message : String(cause)
     this.#failure = storageError(
       'STORAGE_FAILED',
-      `the log failed and takes no more writes: ${why}; stop this node, check the disk, start it again`,
+      `the log failed and accepts no more writes: ${why}; stop this node, check the disk, start it again`,
       { cause },
     )
     try {
       this.#events.failed(this.#failure)
     } finally {
-      this.#tell(this.#queue.takeAll(), notExecuted(this.#failure))
-      this.#tell(this.#copies.splice(0), this.#failure)
+      this.#complete(this.#queue.takeAll(), notExecuted(this.#failure))
+      this.#complete(this.#copies.splice(0), this.#failure)
     }
   }
 
   /**
-   * Every one of them, also where one throws: whoever is not told waits for ever. What throws does not know what it
-   * has; nothing more is written for it.
+   * Calls every completion callback, even if one throws, because a skipped caller would wait for ever. A callback that
+   * throws fails the log: its owner's state is unknown.
    */
-  #tell(waiting: readonly (CommitUnit | CopyUnit)[], error?: FenbuError): void {
+  #complete(waiting: readonly (CommitUnit | CopyUnit)[], error?: FenbuError): void {
     const thrown: unknown[] = []
     for (const { done } of waiting)
       try {
@@ -184,27 +187,28 @@ export class GroupCommit {
 
   #start(): void {
     if (this.#running || this.#failure) return
-    this.#markTimer?.cancel()
+    this.#markerTimer?.cancel()
     this.#running = this.#run()
   }
 
   async #run(): Promise<void> {
     try {
-      // One turn of the microtask queue: callers that were just told, or push in a row, share the batch.
+      // Waits one microtask, so that callers that were just completed, or that write several times in a row, share the
+      // batch.
       for (await undefined; !this.#failure && this.#isBusy; await undefined)
         if (!this.#queue.isEmpty || this.#copies.length > 0) await this.#commitNext()
-        else await this.#writeMark()
+        else await this.#writeMarker()
     } catch (error) {
       this.fail(error)
     } finally {
-      // In the same turn as the last look at the queue: whoever comes after it starts anew.
+      // Reset synchronously after the last check of the queue, so that the next write starts a new run.
       this.#running = undefined
-      if (!this.#marked && !this.#closed) this.#armMark()
+      if (!this.#marked && !this.#closed) this.#scheduleMarker()
     }
   }
 
   get #isBusy(): boolean {
-    return !this.#queue.isEmpty || this.#copies.length > 0 || this.#markDue
+    return !this.#queue.isEmpty || this.#copies.length > 0 || this.#markerDue
   }
 
   async #commitNext(): Promise<void> {
@@ -213,25 +217,25 @@ export class GroupCommit {
     if (!batch) return this.#roll()
     const at = segment.end
     try {
-      assert(segment.hasRoomFor(batch.bytes.length), `${segment.path} has room for what was taken`)
+      assert(segment.hasRoomFor(batch.bytes.length), `${segment.path} has room for the batch`)
       await segment.file.writeDurably(at, batch.bytes)
     } catch (cause) {
       this.#failBatch(batch, cause)
       return
     }
-    assert(batch.place.sequence === this.#sequence + 1, 'one batch at a time')
-    this.#sequence = batch.place.sequence
+    assert(batch.position.sequence === this.#sequence + 1, 'one batch at a time')
+    this.#sequence = batch.position.sequence
     segment.end = at + batch.bytes.length
     this.#marked = false
     try {
       this.#events.durable(batch.records, { segment, at, bytes: batch.bytes.length })
-      this.#events.announced(batch.place.firstSegment)
+      this.#events.announced(batch.position.firstSegment)
     } catch (cause) {
       this.#failBatch(batch, cause)
       return
     }
-    this.#tell(batch.copies)
-    this.#tell(batch.units)
+    this.#complete(batch.copies)
+    this.#complete(batch.units)
   }
 
   /** Fills a batch; undefined if the active segment has no room for what is next. */
@@ -247,18 +251,18 @@ export class GroupCommit {
     for (const copy of copies) builder.addCopy(copy)
     for (const unit of units) builder.addUnit(unit)
     builder.finish()
-    const place = this.#nextPlace('batch')
-    const bytes = finishBatch(this.#writer, place, builder.records.length, this.#seed)
-    return { bytes, place, records: builder.records, units, copies }
+    const position = this.#nextPosition('batch')
+    const bytes = finishBatch(this.#writer, position, builder.records.length, this.#seed)
+    return { bytes, position, records: builder.records, units, copies }
   }
 
-  /** One at most: copying goes on beside the work of the day, neither starved by it nor in its way. */
+  /** Takes at most one copy for each batch, so that compaction and ordinary writes do not starve each other. */
   #takeCopies(room: number): CopyUnit[] {
     const [copy] = this.#passedOver ? [] : this.#copies
     return copy && copy.bytes <= room ? this.#copies.splice(0, 1) : []
   }
 
-  #nextPlace(kind: BatchPlace['kind']): BatchPlace {
+  #nextPosition(kind: BatchPosition['kind']): BatchPosition {
     return {
       kind,
       segment: this.#segments.active.id,
@@ -270,42 +274,42 @@ export class GroupCommit {
 
   async #roll(): Promise<void> {
     const { active } = this.#segments
-    // Nothing larger than a fresh segment is ever taken; else this would go from segment to segment for ever.
+    // No unit is larger than an empty segment. Otherwise this would roll from segment to segment for ever.
     assert(
       !active.isFresh || active.bytes < this.#segments.segmentBytes,
-      `${active.path} is empty and has room for nothing that waits`,
+      `${active.path} is empty, but no pending write fits into it`,
     )
     const shortage = await this.#segments.roll(!this.#queue.addsRecords)
     if (!shortage) return
     const refused = this.#queue.takeAll()
     this.#events.refused(refused)
-    this.#tell(refused, shortage)
-    this.#tell(this.#copies.splice(0), shortage)
+    this.#complete(refused, shortage)
+    this.#complete(this.#copies.splice(0), shortage)
   }
 
-  #armMark(): void {
-    this.#markTimer?.cancel()
-    this.#markTimer = this.#timers.after(this.#options.markAfterMs, () => {
-      this.#markDue = true
+  #scheduleMarker(): void {
+    this.#markerTimer?.cancel()
+    this.#markerTimer = this.#timers.after(this.#options.markAfterMs, () => {
+      this.#markerDue = true
       this.#start()
     })
   }
 
-  async #writeMark(): Promise<void> {
-    this.#markDue = false
+  async #writeMarker(): Promise<void> {
+    this.#markerDue = false
     const { active } = this.#segments
-    const place = this.#nextPlace('mark')
-    await active.file.writeDurably(active.end, encodeMark(place, this.#seed))
-    this.#marked = place.firstSegment === this.#segments.firstSegment
-    this.#events.announced(place.firstSegment)
+    const position = this.#nextPosition('mark')
+    await active.file.writeDurably(active.end, encodeSyncMarker(position, this.#seed))
+    this.#marked = position.firstSegment === this.#segments.firstSegment
+    this.#events.announced(position.firstSegment)
   }
 
   #failBatch(batch: Batch, cause: unknown): void {
     try {
       this.fail(cause)
     } finally {
-      this.#tell(batch.units, this.#failure)
-      this.#tell(batch.copies, this.#failure)
+      this.#complete(batch.units, this.#failure)
+      this.#complete(batch.copies, this.#failure)
     }
   }
 }

@@ -18,18 +18,18 @@ import {
 } from '../consensus/index.ts'
 
 /**
- * The log of a cluster of one: every proposal is committed once it is durable. It keeps the contract of
- * `ReplicatedLog`, so that what is built on it does not notice when a real protocol takes its place.
+ * The `ReplicatedLog` of a single node: a proposal is committed once it is durable. State machines run on it exactly as
+ * on Raft.
  *
- * The epoch is raised at every start and durable before anything else of the new reign is, or is answered.
+ * The epoch is incremented at every start, and is durable before any entry or read of the new epoch completes.
  */
 export class LocalLog implements ReplicatedLog<Message> {
   readonly #id: NodeId
   readonly #epoch: Epoch
   readonly #leaseMsBefore: number
-  /** The monotonic clock when this reign began: at the first input that tells the time. */
-  #inOfficeSinceMs: number | undefined
-  /** The last entry from before this start. */
+  /** Monotonic time at which this epoch began: that of the first input that carries a time. */
+  #epochStartMs: number | undefined
+  /** Index of the last entry written before this start. */
   readonly #recoveredIndex: LogIndex
   #lastIndex: LogIndex
   #commitIndex: LogIndex
@@ -38,7 +38,7 @@ export class LocalLog implements ReplicatedLog<Message> {
   #reading = false
   #nextWrite = 1
   #lastWritten = 0
-  /** Not delivered yet, oldest first. The driver bounds them by the bytes that it lets wait. */
+  /** Undelivered proposals, oldest first. The driver bounds them by its limit on pending bytes. */
   readonly #proposals: { readonly request: RequestId; readonly entry: Entry }[] = []
   readonly #reads: { readonly id: RequestId; readonly index: LogIndex }[] = []
 
@@ -59,13 +59,13 @@ export class LocalLog implements ReplicatedLog<Message> {
     this.#begin(out)
     switch (input.type) {
       case 'tick':
-        this.#takeOffice(input.now)
+        this.#epochAgeMs(input.now)
         break
       case 'propose':
         this.#propose(input.id, input.now, input.data, out)
         break
       case 'read':
-        // Everything that anyone was told of is at or below the commit index; it is delivered before the answer.
+        // Every acknowledged entry is at or below the commit index, and is delivered before the read is answered.
         this.#reads.push({ id: input.id, index: this.#commitIndex })
         break
       case 'written':
@@ -85,7 +85,7 @@ export class LocalLog implements ReplicatedLog<Message> {
       case 'snapshot-arrived':
       case 'snapshot-installed':
       case 'snapshot-sent':
-        out.dropped(`a log of one node takes no ${input.type}`)
+        out.dropped(`a log of one node accepts no ${input.type}`)
         break
       default:
         unreachable(input)
@@ -109,14 +109,14 @@ export class LocalLog implements ReplicatedLog<Message> {
     out.persist({ id: this.#nextWriteId(), hardState: encodeEpoch(this.#epoch), entries: [] })
   }
 
-  #takeOffice(now: Instant): number {
-    this.#inOfficeSinceMs ??= now.monotonicMs
-    return Math.floor(now.monotonicMs - this.#inOfficeSinceMs)
+  #epochAgeMs(now: Instant): number {
+    this.#epochStartMs ??= now.monotonicMs
+    return Math.floor(now.monotonicMs - this.#epochStartMs)
   }
 
   #propose(request: RequestId, now: Instant, data: Uint8Array, out: LogOutput<Message>): void {
     const index = (this.#lastIndex + 1) as LogIndex
-    const leaseMs = this.#leaseMsBefore + this.#takeOffice(now)
+    const leaseMs = this.#leaseMsBefore + this.#epochAgeMs(now)
     const entry: Entry = { type: 'data', index, epoch: this.#epoch, wallMs: now.wallMs, leaseMs, data }
     this.#lastIndex = index
     this.#proposals.push({ request, entry })
@@ -127,7 +127,7 @@ export class LocalLog implements ReplicatedLog<Message> {
     return this.#nextWrite++ as WriteId
   }
 
-  /** The first write is the epoch's, every other one a proposal's, in the order of their indices. */
+  /** The first write stores the epoch. Each later one stores a proposal, in index order. */
   #written(id: WriteId): void {
     assert(id === ++this.#lastWritten, `writes complete in order: ${id}, not ${this.#lastWritten}`)
     if (id > 1) this.#commitIndex = (this.#commitIndex + 1) as LogIndex
@@ -140,11 +140,11 @@ export class LocalLog implements ReplicatedLog<Message> {
     out.committed(entries)
   }
 
-  /** Hands out what is durable, in order: first what was there before this start, a part at a time. */
+  /** Delivers durable entries in order, starting with the recovered ones, which are read in parts. */
   #deliver(out: LogOutput<Message>): void {
     if (this.#deliveredIndex < this.#recoveredIndex) this.#readRecovered(out)
     else this.#deliverProposals(out)
-    // Nobody sees the new epoch before it is durable: the next start would reign under the same one.
+    // Reads wait until the new epoch is durable: otherwise the next start could reuse it.
     while (this.#lastWritten > 0 && this.#reads.length > 0 && this.#reads[0]!.index <= this.#deliveredIndex) {
       const { id, index } = this.#reads.shift()!
       out.answerRead(id, index)

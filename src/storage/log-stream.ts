@@ -6,12 +6,12 @@ import { recordBytesAtMost } from './record-codec.ts'
 import { readRuns } from './run-reader.ts'
 import type { StreamState } from './stream-state.ts'
 
-/** Of a file at once: what a read costs beside its bytes is little then, and other work gets its turn. */
+/** Largest single read from a file: large enough to amortise the call, small enough not to delay other work. */
 const READ_BYTES_MAX = 1 << 20
 
 /**
- * One sequence of records in the log, counted from 1 without gaps, and one small state beside it. Indices are
- * those of the log's user; what was truncated at the end is used again, what was let go at the front is not.
+ * One sequence of records in the log, indexed from 1 without gaps, with a small state value. Indices removed by
+ * `truncateSuffix` are reused; those removed by `truncatePrefix` are not.
  */
 export class LogStream {
   readonly #state: StreamState
@@ -51,12 +51,14 @@ export class LogStream {
     return this.#state.state
   }
 
-  /** The largest record that is ever taken, alone in its unit: some 20 bytes and the name less than `maxBatchBytes`. */
+  /**
+   * Size of the largest record that is accepted, in bytes: `maxBatchBytes` less the stream's name and about 20 bytes.
+   */
   get maxRecordBytes(): number {
     return this.#commit.maxUnitBytes - bytesAtMost(this.#state.nameBytes, { records: [EMPTY] })
   }
 
-  /** Why a write of this many bytes would not be taken now; undefined if it would. */
+  /** Returns the error with which a write of this size would be rejected now, or undefined. */
   refusal(bytes: number): FenbuError<StorageErrorCode> | undefined {
     return this.#commit.refusal(bytes, this.#priority, true)
   }
@@ -69,8 +71,8 @@ export class LogStream {
   write(write: StreamWrite, end: WriteEnd): void {
     const stream = this.#state
     const kept = write.truncateAfter ?? stream.lastWaiting
-    assert(!this.#dropped, 'a stream is not written to once it was dropped')
-    assert(kept >= stream.baseWaiting && kept <= stream.lastWaiting, 'a stream is cut at what it keeps')
+    assert(!this.#dropped, 'a dropped stream is not written to')
+    assert(kept >= stream.baseWaiting && kept <= stream.lastWaiting, 'truncateAfter lies within the stream')
     this.#push(write, kept + 1, bytesAtMost(stream.nameBytes, write), end)
     stream.lastWaiting = kept + (write.records?.length ?? 0)
     stream.baseWaiting = Math.max(stream.baseWaiting, write.truncateUpTo ?? 0)
@@ -79,20 +81,20 @@ export class LogStream {
 
   /** Appends records; resolves with the index of the last one when all are durable. */
   append(records: readonly Uint8Array[]): Promise<number> {
-    return this.#promised({ records })
+    return this.#writeAsync({ records })
   }
 
-  /** Withdraws the records above `index`, durably. */
+  /** Removes the records above `index`, durably. */
   async truncateSuffix(index: number): Promise<void> {
-    await this.#promised({ truncateAfter: index })
+    await this.#writeAsync({ truncateAfter: index })
   }
 
-  /** Lets go of the records up to `index`, durably; the next one appended has at least the index after it. */
+  /** Removes the records up to `index`, durably. The next appended record gets an index above it. */
   async truncatePrefix(index: number): Promise<void> {
-    await this.#promised({ truncateUpTo: index })
+    await this.#writeAsync({ truncateUpTo: index })
   }
 
-  /** Removes the stream and all it had. The handle is of no use afterwards. */
+  /** Removes the stream with its records and state. This object must not be used afterwards. */
   drop(): Promise<void> {
     this.#dropped = true
     return new Promise((resolve, reject) => {
@@ -103,15 +105,15 @@ export class LogStream {
   }
 
   /**
-   * Durable records from index `from` on, to `to` at most, stopping after `maxBytes` but with at least one. Throws
-   * `STORAGE_NOT_KEPT` if `from` is not there, `STORAGE_CORRUPT` if the disk gives back something else,
-   * `STORAGE_CLOSED` if the log is closed before all was read.
+   * Reads durable records from index `from` up to `to`. Stops at `maxBytes`, but returns at least one. Throws
+   * `STORAGE_NOT_KEPT` if record `from` does not exist, `STORAGE_CORRUPT` on a checksum mismatch, and `STORAGE_CLOSED`
+   * if the log is closed during the read.
    */
   async read(from: number, to: number, maxBytes: number): Promise<Uint8Array[]> {
     const items: Uint8Array[] = []
     let bytes = 0
     while (from + items.length <= to) {
-      // Looked up anew: while some are read, others may move to another segment or be let go.
+      // Looks the runs up for each read: meanwhile, records may be copied to another segment or truncated.
       const runs = this.#state.index.neighbours(from + items.length, to, Math.min(maxBytes, READ_BYTES_MAX))
       if (runs.length === 0) break
       if (this.#commit.isClosed)
@@ -129,7 +131,7 @@ export class LogStream {
     )
   }
 
-  #promised(write: StreamWrite): Promise<number> {
+  #writeAsync(write: StreamWrite): Promise<number> {
     return new Promise((resolve, reject) => {
       const last = (write.truncateAfter ?? this.lastIndex) + (write.records?.length ?? 0)
       this.write(write, (error) => (error ? reject(error) : resolve(last)))
@@ -143,7 +145,7 @@ export class LogStream {
   }
 }
 
-/** Not less than what a unit takes in a batch. */
+/** Upper bound of a unit's encoded size, in bytes. */
 function bytesAtMost(name: Uint8Array, { state, truncateAfter, records, truncateUpTo }: StreamWrite): number {
   let bytes = recordBytesAtMost(name, records ?? NOTHING)
   if (state) bytes += recordBytesAtMost(name, NOTHING) + state.length

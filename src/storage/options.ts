@@ -1,33 +1,33 @@
 import { checkKnownOptions, invalidOption, wholeNumberOption } from '../base/index.ts'
 
-/** All optional; sizes in bytes, times in milliseconds. */
+/** Options of a write-ahead log. */
 export interface WriteAheadLogOptions {
   /**
-   * Size of one file of the log. Default 8 MiB. Smaller: more files, more often a new one to fill with zeros.
-   * Larger: space comes back in larger steps, and opening a log reads more.
+   * Size of one segment file, in bytes. Default 8 MiB. Smaller segments must be created and zero-filled more often.
+   * Larger ones free space in larger steps, and make opening the log slower.
    */
   readonly segmentBytes?: number
   /**
-   * The most that one write and sync carries, and so the largest record with its fields: see
-   * `LogStream.maxRecordBytes`. Default 2 MiB: an entry of 1 MiB fits with all that is put around it. Smaller: more
-   * syncs under load. Larger: whoever arrives during a sync waits longer for it.
+   * Largest batch for one write and fsync, in bytes, which also bounds a record (see `LogStream.maxRecordBytes`).
+   * Default 2 MiB, which fits an entry of 1 MiB with its framing. Smaller batches need more fsyncs under load. Larger
+   * ones delay the writes that arrive during an fsync.
    */
   readonly maxBatchBytes?: number
   /** Bytes that may wait for the disk before writes are refused. Default 64 MiB. */
   readonly maxPendingBytes?: number
   /**
-   * Bound on all segments together. Default 1 GiB. A quarter of it may be live; then writes of bulk streams are
-   * refused (`STORAGE_LOG_FULL`), and those of consensus streams when the last segments fill up.
+   * Limit of all segments together, in bytes. Default 1 GiB. Bulk streams get `STORAGE_LOG_FULL` once a quarter of it
+   * is live, consensus streams when the last segments fill up.
    */
   readonly maxLogBytes?: number
   /**
-   * Bytes that stay free on the disk: below, bulk streams are refused (`STORAGE_DISK_FULL`). Consensus streams may
-   * use half of it. Default 128 MiB. Too small: other programs fail first.
+   * Disk space to keep free, in bytes. Below it, bulk streams get `STORAGE_DISK_FULL`; consensus streams may use half
+   * of it. Default 128 MiB. If it is too small, other programs run out of space first.
    */
   readonly minFreeBytes?: number
   /**
-   * How long the log is idle before it notes on disk that its last batch was durable. Default 20 ms. Until then
-   * damage to that batch cannot be told from a write that was cut short, and would be cut instead of refused.
+   * Idle time after which the log writes a sync marker, which records that the last batch is durable, in ms. Default
+   * 20. Until then, recovery takes damage to that batch for a torn write, and truncates it instead of reporting it.
    */
   readonly markAfterMs?: number
 }
@@ -44,7 +44,7 @@ export const WRITE_AHEAD_LOG_DEFAULTS: ResolvedWriteAheadLogOptions = {
 }
 
 const WHERE = 'WriteAheadLog.open'
-/** A log needs segments to copy from, to write to and in reserve. */
+/** A log needs segments to compact, to write to and in reserve. */
 const SEGMENTS_MIN = 8
 
 export function resolveWriteAheadLogOptions(

@@ -3,7 +3,10 @@ import type { Clock } from '../base/index.ts'
 const BYTES_MIN = 4 * 1024
 const BYTES_MAX = 256 * 1024
 
-/** Chooses how many bytes of a snapshot are worked on at once, so that this takes `sliceMs` at most. */
+/**
+ * Adapts the number of snapshot bytes that are processed in one step, so that a step blocks the event loop for at most
+ * `sliceMs`.
+ */
 export class Pace {
   readonly #clock: Clock
   readonly #sliceMs: number

@@ -6,10 +6,10 @@ import { storageError } from './errors.ts'
 //
 //   1 append           counter first index, uint32 count, count x (varint length, bytes)
 //   2 copy             the same: records moved here from an older segment
-//   3 truncate-suffix  counter index: later records are withdrawn
+//   3 truncate-suffix  counter index: later records are removed
 //   4 truncate-prefix  counter index: this and earlier records are no longer needed
 //   5 state            varint length, bytes: replaces the stream's state
-//   6 drop             nothing: the stream and all it had is gone
+//   6 drop             nothing: removes the stream
 
 const STREAM_NAME_BYTES_MAX = 255
 
@@ -25,14 +25,14 @@ const COUNT_BYTES = 4
 /** A varint of 32 bits. */
 const LENGTH_BYTES_MAX = 5
 
-/** What recovery keeps of a record, and what a batch that became durable tells the index: not the data itself. */
+/** Metadata of a record, without its items: the input of the index, in recovery and after each durable batch. */
 export type LogRecord =
   | {
       readonly type: 'append' | 'copy'
       readonly stream: string
       readonly first: number
       readonly count: number
-      /** Where its first item starts in the batch, and the bytes of its items. */
+      /** Offset of the first item in the batch. `bytes` is the size of all items. */
       readonly at: number
       readonly bytes: number
     }
@@ -40,7 +40,7 @@ export type LogRecord =
   | { readonly type: 'state'; readonly stream: string; readonly state: Uint8Array }
   | { readonly type: 'drop'; readonly stream: string }
 
-/** A stream's name as it stands in every record; made once per stream. */
+/** Encodes a stream's name, which is repeated in each of its records. */
 export function encodeStreamName(name: string): Uint8Array {
   const bytes = new TextEncoder().encode(name)
   if (bytes.length === 0 || bytes.length > STREAM_NAME_BYTES_MAX)
@@ -92,7 +92,7 @@ export function writeDrop(writer: ByteWriter, name: Uint8Array): void {
   writeType(writer, 'drop', name)
 }
 
-/** More than any record of these items takes on disk: for bounds, before anything is encoded. */
+/** Upper bound of the encoded size of a record with these items, in bytes. */
 export function recordBytesAtMost(name: Uint8Array, items: readonly Uint8Array[]): number {
   let bytes = name.length + 2 + 8 + COUNT_BYTES
   for (const item of items) bytes += itemBytesAtMost(item)
@@ -104,8 +104,8 @@ export function itemBytesAtMost(item: Uint8Array): number {
 }
 
 /**
- * Reads `count` records that start at `start` in `batch`. Throws a `BYTES_…` error if they are not records: after
- * a matching CRC that means a bug or a hostile disk, never a torn write.
+ * Decodes `count` records from `start` in `batch`. Throws a `BYTES_…` error if they are malformed, which after a
+ * matching CRC means a bug or tampering, never a torn write.
  */
 export function decodeRecords(batch: Uint8Array, start: number, end: number, count: number): LogRecord[] {
   const reader = new ByteReader(batch, start, end)

@@ -11,21 +11,22 @@ import { type BatchLocation, StreamState } from './stream-state.ts'
 export interface RecoveredLog {
   readonly logId: Uint8Array
   readonly seed: number
-  /** From the oldest that is needed, in order; never empty. */
+  /** The needed segments, oldest first. Never empty. */
   readonly segments: Segment[]
-  /** The one that takes the next batch; those after it are empty. */
+  /** The segment for the next batch. Later ones are empty. */
   readonly active: Segment
-  /** The last batch; it is durable. */
+  /** Sequence number of the last batch, which is durable. */
   readonly sequence: number
   readonly firstSegment: number
   readonly streams: Map<string, StreamState>
 }
 
 /**
- * Reads a log back; undefined if the folder holds none. The rule (docs/internals/storage.md): damage at or below
- * the highest `durableUpTo` that any undamaged header claims is corruption and refused. Damage above it is a tail
- * that nobody was told of and is cut, even where undamaged batches follow. What is kept above it is written again
- * and synced before anyone acts on it: it may be in the page cache only.
+ * Recovers the log in a directory. Returns undefined if there is none.
+ *
+ * The rule (docs/internals/storage.md): damage at or below the highest `durableUpTo` of any undamaged header is
+ * corruption, and is reported. Damage above it is an unacknowledged tail, and is truncated even if undamaged batches
+ * follow. An intact batch above it may be only in the page cache, so it is rewritten and synced before use.
  */
 export async function recoverLog(files: Files, folder: string): Promise<RecoveredLog | undefined> {
   const found = await openSegments(files, folder)
@@ -43,7 +44,7 @@ export async function recoverLog(files: Files, folder: string): Promise<Recovere
 interface FoundSegment {
   readonly segment: Segment
   readonly header: SegmentHeader
-  /** End of the last sector that holds something which is not part of the log. */
+  /** End of the last sector that contains data that is not part of the log. */
   dirtyUpTo: number
 }
 
@@ -55,9 +56,9 @@ class Recovery {
   readonly #streams = new Map<string, StreamState>()
   #found: FoundSegment[]
   #firstSegment = 0
-  /** The highest sequence that an undamaged header claims to be durable. */
+  /** Highest `durableUpTo` of all undamaged headers. */
   #durableUpTo = 0
-  /** The last batch of the unbroken chain, and where it is. */
+  /** Sequence number of the last batch of the unbroken chain. `#last` is its location. */
   #sequence: number | undefined
   #last: BatchLocation | undefined
 
@@ -80,7 +81,7 @@ class Recovery {
     this.#checkStreams()
     const active = this.#found.find(({ segment }) => segment === this.#last?.segment) ?? this.#found[0]!
     await this.#settle(active, sequence)
-    // Not before the mark is durable: what says that they are not needed may have been in the page cache only.
+    // Only after the sync marker is durable: the header that retired them may have been only in the page cache.
     for (const { segment } of leftovers) {
       await segment.file.close()
       await this.#files.remove(segment.path)
@@ -100,7 +101,7 @@ class Recovery {
     return this.#files.fullPath(name === '' ? this.#folder : `${this.#folder}/${name}`)
   }
 
-  /** The newest headers know which segments were still in use; it is true even if their records are torn. */
+  /** Takes the oldest needed segment from the newest headers. A header is valid even if its records are torn. */
   async #findFirstSegment(): Promise<void> {
     for (const { header } of this.#found) this.#noteFirst(header.firstSegment)
     for (const { segment } of this.#found.toReversed()) {
@@ -110,7 +111,7 @@ class Recovery {
           isEmpty = false
           this.#noteFirst(header.firstSegment)
         },
-        dirt: () => undefined,
+        garbage: () => undefined,
       })
       if (!isEmpty) return
     }
@@ -120,7 +121,7 @@ class Recovery {
     this.#firstSegment = Math.max(this.#firstSegment, segment)
   }
 
-  /** A removal that was not synced may have brought old segments back, some of them or all. */
+  /** Separates retired segments that have reappeared because their removal was not synced. */
   #setAsideLeftovers(): FoundSegment[] {
     const leftovers = this.#found.filter(({ segment }) => segment.id < this.#firstSegment)
     this.#found = this.#found.filter(({ segment }) => segment.id >= this.#firstSegment)
@@ -134,18 +135,20 @@ class Recovery {
     return leftovers
   }
 
-  /** Takes over what continues the chain, and notes every claim and all dirt behind it. */
+  /**
+   * Applies the batches that continue the chain, and notes the `durableUpTo` and the extent of everything after them.
+   */
   async #follow(found: FoundSegment): Promise<void> {
     await walkSegment(found.segment, this.#seed, {
       header: (header, at, batch) => {
         this.#durableUpTo = Math.max(this.#durableUpTo, header.durableUpTo)
-        // Whatever stands first in the first segment tells where the chain begins.
+        // The first header of the first segment determines where the chain begins.
         if (at === SECTOR_BYTES) this.#sequence ??= header.sequence - 1
         const isNext = batch !== undefined && this.#isNext(found, header, at)
-        if (isNext && header.kind === 'batch') this.#take(found.segment, header, at, batch)
+        if (isNext && header.kind === 'batch') this.#applyBatch(found.segment, header, at, batch)
         else if (!isNext) found.dirtyUpTo = at + (batch?.length ?? SECTOR_BYTES)
       },
-      dirt: (at) => {
+      garbage: (at) => {
         found.dirtyUpTo = at + SECTOR_BYTES
       },
     })
@@ -158,7 +161,7 @@ class Recovery {
     return header.sequence === (this.#sequence ?? 0) + 1
   }
 
-  #take(segment: Segment, header: BatchHeader, at: number, batch: Uint8Array): void {
+  #applyBatch(segment: Segment, header: BatchHeader, at: number, batch: Uint8Array): void {
     const location = { segment, at, bytes: batch.length }
     for (const record of this.#recordsOf(batch, header, segment, at)) this.#apply(record, location)
     segment.end = at + batch.length
@@ -208,10 +211,10 @@ class Recovery {
     }
   }
 
-  /** Makes durable what was kept, says so in a mark, then clears what was cut. */
+  /** Makes the retained batches durable, writes a sync marker, then zeroes the truncated tail. */
   async #settle(active: FoundSegment, sequence: number): Promise<void> {
     if (this.#last && sequence > this.#durableUpTo) await this.#rewrite(this.#last)
-    if (this.#last) await this.#mark(active.segment, sequence)
+    if (this.#last) await this.#writeMarker(active.segment, sequence)
     for (const found of this.#found) {
       const clean = found.segment.end + (found === active ? SECTOR_BYTES : 0)
       if (found.segment.id < active.segment.id || found.dirtyUpTo <= clean) continue
@@ -226,14 +229,17 @@ class Recovery {
     await segment.file.writeDurably(at, batch)
   }
 
-  async #mark(segment: Segment, sequence: number): Promise<void> {
+  async #writeMarker(segment: Segment, sequence: number): Promise<void> {
     const place = { segment: segment.id, durableUpTo: sequence, firstSegment: this.#firstSegment }
-    await segment.file.writeDurably(segment.end, encodeMark({ ...place, sequence: sequence + 1 }, this.#seed))
+    await segment.file.writeDurably(
+      segment.end,
+      encodeSyncMarker({ ...place, sequence: sequence + 1 }, this.#seed),
+    )
   }
 }
 
-/** A mark for the place where batch `sequence` will be. */
-export function encodeMark(
+/** Encodes a sync marker for the position of the future batch `sequence`. */
+export function encodeSyncMarker(
   place: Pick<BatchHeader, 'segment' | 'sequence' | 'durableUpTo' | 'firstSegment'>,
   seed: number,
 ): Uint8Array {
@@ -245,7 +251,7 @@ export function encodeMark(
 /** Opens every segment in the folder, in order; files that were never finished are removed. */
 async function openSegments(files: Files, folder: string): Promise<FoundSegment[]> {
   const names = await files.list(folder)
-  // What the list shows may be in memory only, left by a process that died before it synced the folder.
+  // A listed name may not be durable yet, if a process died before it synced the directory.
   if (names.some((name) => segmentIdOf(name) !== undefined)) await files.syncFolder(folder)
   const found: FoundSegment[] = []
   try {
@@ -273,7 +279,7 @@ async function openSegment(files: Files, path: string, id: number): Promise<Foun
     const size = await file.size()
     if (header.segment !== id) throw corrupt(`${shown} holds segment ${header.segment}`)
     if (header.bytes !== size)
-      throw corrupt(`${shown} is ${size} bytes long; it was made with ${header.bytes}`)
+      throw corrupt(`${shown} is ${size} bytes long; it was created with ${header.bytes}`)
     return { segment: new Segment(files, path, file, header), header, dirtyUpTo: 0 }
   } catch (error) {
     await file.close()

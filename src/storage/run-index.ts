@@ -1,26 +1,32 @@
 import { assert } from '../base/index.ts'
 import type { Segment } from './segment.ts'
 
-/** Records `first` to `last` of a stream, next to each other in one batch. */
+/** Records `first` to `last` of a stream, adjacent in one batch. */
 export interface Run {
   readonly first: number
   readonly last: number
-  readonly place: RunPlace
+  readonly location: RunLocation
 }
 
-/** Where the record that holds a run is; its items start with index `first`, of which the run may need only some. */
-export interface RunPlace {
+/**
+ * Location of the `append` or `copy` record that holds a run. Its items start at index `first`; the run may cover only
+ * some.
+ */
+export interface RunLocation {
   readonly segment: Segment
   readonly batchAt: number
   readonly batchBytes: number
-  /** From the start of the batch. */
+  /** Offset of the items from the start of the batch. */
   readonly itemsAt: number
   readonly first: number
   readonly count: number
   readonly bytes: number
 }
 
-/** Where each record of a stream is: runs in order of index, which do not overlap. Keeps its segments' books. */
+/**
+ * Maps the indices of a stream to locations on disk, as sorted runs that do not overlap. It also maintains the live
+ * counts of the segments.
+ */
 export class RunIndex {
   readonly #runs: Run[] = []
 
@@ -32,24 +38,24 @@ export class RunIndex {
     return this.#runs.at(-1)
   }
 
-  /** Adds a run, taking the place of whatever was at its indices (a copy moves records). */
+  /** Adds a run, replacing any records at its indices (as a copy does). */
   put(run: Run): void {
     const last = this.#runs.at(-1)
-    if (last && last.last >= run.first) this.#withdraw(run.first, run.last)
+    if (last && last.last >= run.first) this.#remove(run.first, run.last)
     const at = this.#positionOf(run.first)
     if (at === this.#runs.length) this.#runs.push(run)
     else this.#runs.splice(at, 0, run)
     count(run, 1)
   }
 
-  /** Lets go of everything above `index`. */
+  /** Removes the records above `index`. */
   cutAfter(index: number): void {
-    this.#withdraw(index + 1, Number.MAX_SAFE_INTEGER)
+    this.#remove(index + 1, Number.MAX_SAFE_INTEGER)
   }
 
-  /** Lets go of everything up to `index`. */
+  /** Removes the records up to `index`. */
   cutUpTo(index: number): void {
-    this.#withdraw(1, index)
+    this.#remove(1, index)
   }
 
   /** The run that holds a record. */
@@ -59,18 +65,18 @@ export class RunIndex {
   }
 
   /**
-   * The run that holds `from`, and those after it that the same read covers if it may have `bytesMax`, all cut to what is
-   * between `from` and `to`. Empty if `from` is not here.
+   * Returns the run that holds `from` and the following runs that one read of `bytesMax` covers, clipped to `from` and
+   * `to`. Empty if there is no record `from`.
    */
   neighbours(from: number, to: number, bytesMax: number): Run[] {
     const start = this.at(from)
     const found: Run[] = []
     for (let i = this.#positionOf(from); start && i < this.#runs.length; i++) {
-      const { first, last, place } = this.#runs[i]!
+      const { first, last, location } = this.#runs[i]!
       const isNear =
-        found.length === 0 || isBehind(found.at(-1)!.place, place, start.place.batchAt + bytesMax)
+        found.length === 0 || isBehind(found.at(-1)!.location, location, start.location.batchAt + bytesMax)
       if (first > to || !isNear) break
-      found.push({ first: Math.max(first, from), last: Math.min(last, to), place })
+      found.push({ first: Math.max(first, from), last: Math.min(last, to), location })
     }
     return found
   }
@@ -78,7 +84,7 @@ export class RunIndex {
   /** The first run in a segment that ends at or after an index. */
   firstIn(segment: Segment, from: number): Run | undefined {
     for (let i = this.#positionOf(from); i < this.#runs.length; i++)
-      if (this.#runs[i]!.place.segment === segment) return this.#runs[i]
+      if (this.#runs[i]!.location.segment === segment) return this.#runs[i]
     return undefined
   }
 
@@ -88,17 +94,17 @@ export class RunIndex {
     for (let i = this.#positionOf(from); i < this.#runs.length; i++) {
       const run = this.#runs[i]!
       if (run.first > to) break
-      found.push({ first: Math.max(run.first, from), last: Math.min(run.last, to), place: run.place })
+      found.push({ first: Math.max(run.first, from), last: Math.min(run.last, to), location: run.location })
     }
     return found
   }
 
-  /** The parts of `from` to `to` that still live at this place. */
-  livingAt(place: RunPlace, from: number, to: number): Run[] {
-    return this.between(from, to).filter((run) => run.place === place)
+  /** Returns the parts of the range `from` to `to` that are still live at this location. */
+  liveAt(location: RunLocation, from: number, to: number): Run[] {
+    return this.between(from, to).filter((run) => run.location === location)
   }
 
-  #withdraw(from: number, to: number): void {
+  #remove(from: number, to: number): void {
     const start = this.#positionOf(from)
     let end = start
     const kept: Run[] = []
@@ -125,18 +131,19 @@ export class RunIndex {
   }
 }
 
-/** Copies of old records stand behind younger ones. */
-function isBehind(before: RunPlace, next: RunPlace, end: number): boolean {
+/** True if `next` follows `before` in the same file, up to `end`. Copies of old records lie after newer records. */
+function isBehind(before: RunLocation, next: RunLocation, end: number): boolean {
   const { segment, batchAt, batchBytes } = next
   return segment === before.segment && batchAt >= before.batchAt && batchAt + batchBytes <= end
 }
 
-/** What the fields of a record take beside its items, about. */
+/** Approximate encoding overhead of a record, in bytes. */
 const RUN_BYTES = 32
 
 function count(run: Run, by: 1 | -1): void {
-  const { segment } = run.place
+  const { segment } = run.location
   segment.live += by
-  segment.liveBytes += by * (RUN_BYTES + (run.place.bytes * (run.last - run.first + 1)) / run.place.count)
-  assert(segment.live >= 0, `segment ${segment.id} has no fewer than no live runs`)
+  segment.liveBytes +=
+    by * (RUN_BYTES + (run.location.bytes * (run.last - run.first + 1)) / run.location.count)
+  assert(segment.live >= 0, `the live count of segment ${segment.id} is not negative`)
 }

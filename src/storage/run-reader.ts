@@ -4,22 +4,21 @@ import type { Run } from './run-index.ts'
 import { intactBatchIn } from './segment-walk.ts'
 
 /**
- * Reads the records of runs back that are neighbours, with one read; `STORAGE_CORRUPT` if the disk gives back something
- * else than was written. The read is asked for before this returns: as long as the runs are looked up in the same turn,
- * their file is still open.
+ * Reads the records of adjacent runs with one read. Throws `STORAGE_CORRUPT` on a checksum mismatch. The read starts
+ * synchronously, so the file is still open if the caller has looked up the runs in the same tick.
  */
 export async function readRuns(runs: readonly Run[], seed: number): Promise<Uint8Array[]> {
-  const { segment, batchAt: start } = runs[0]!.place
-  const { batchAt, batchBytes } = runs.at(-1)!.place
+  const { segment, batchAt: start } = runs[0]!.location
+  const { batchAt, batchBytes } = runs.at(-1)!.location
   const bytes = await segment.file.read(start, batchAt + batchBytes - start)
-  return runs.flatMap(({ place, first, last }) => {
-    const at = place.batchAt - start
-    const batch = intactBatchIn(bytes.subarray(at, at + place.batchBytes), segment, seed)
+  return runs.flatMap(({ location, first, last }) => {
+    const at = location.batchAt - start
+    const batch = intactBatchIn(bytes.subarray(at, at + location.batchBytes), segment, seed)
     if (!batch)
       throw storageError(
         'STORAGE_CORRUPT',
-        `${segment.fullPath}: the batch at byte ${place.batchAt}, which was acknowledged, is damaged; ${RESTORE}`,
+        `${segment.fullPath}: the batch at byte ${location.batchAt}, which was acknowledged, is damaged; ${RESTORE}`,
       )
-    return decodeItems(batch, place.itemsAt, place.first, first, last)
+    return decodeItems(batch, location.itemsAt, location.first, first, last)
   })
 }

@@ -6,14 +6,14 @@ import { RESTORE, storageError } from './errors.ts'
 //   0  8  magic "FENBUWAL"
 //   8  2  format version
 //  10  6  zero
-//  16 16  log id: drawn when the log was made; every CRC of the log is seeded with it
+//  16 16  log id: random; every CRC of the log is seeded with it
 //  32  8  segment id, counted from 1
 //  40  8  bytes of the file
 //  48  8  durableUpTo when the segment was made
 //  56  8  firstSegment when the segment was made
 //  64  4  CRC-32 of bytes 0 to 63
 
-/** The unit in which a disk writes whole or not at all; batches start at multiples of it. */
+/** Size of a sector, which a disk writes atomically. Batches start at multiples of it. */
 export const SECTOR_BYTES = 512
 const LOG_FORMAT_VERSION = 1
 export const LOG_ID_BYTES = 16

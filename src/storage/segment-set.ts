@@ -5,30 +5,33 @@ import type { ResolvedWriteAheadLogOptions } from './options.ts'
 import type { RecoveredLog } from './recovery.ts'
 import { createSegment, type Segment } from './segment.ts'
 
-/** How often a log that lacks space looks again. */
+/** Poll interval for free space while there is too little, in ms. */
 const SPACE_CHECK_MS = 1000
-/** Batches that must still fit before consensus streams are refused too. */
+/** Consensus streams are rejected too when fewer batches than this fit into the active segment. */
 const RESERVED_BATCHES = 2
 /** Segments that only consensus and copies may still use. */
 const RESERVED_SEGMENTS = 3
-/** A log may be live to one part in four: the rest is what copying forward needs to keep up. */
+/** At most one part in four of a log may be live. Compaction needs the rest to keep up. */
 const LIVE_SHARE = 4
 
-/** What stands in the way of another segment. */
+/** The reason why no further segment should be created. */
 interface Shortage {
   readonly code: 'STORAGE_DISK_FULL' | 'STORAGE_LOG_FULL'
   readonly message: string
-  /** No segment can be made at all. */
+  /** True if not even the reserve allows another segment. */
   readonly hard: boolean
 }
 
 export interface SegmentSetEvents {
-  /** The last batch that is durable: what a new segment may claim. */
+  /** Sequence number of the last durable batch, for the header of a new segment. */
   durableUpTo(): number
   failed(error: unknown): void
 }
 
-/** The files of a log: the ones it needs, the one it writes to, one in reserve. */
+/**
+ * The segment files of a log: the full ones that are still needed, the active one, and a spare. It enforces the space
+ * limits.
+ */
 export class SegmentSet {
   readonly #events: SegmentSetEvents
   readonly #world: Pick<World, 'files' | 'timers'>
@@ -36,7 +39,7 @@ export class SegmentSet {
   readonly #logId: Uint8Array
   readonly #options: ResolvedWriteAheadLogOptions
   readonly #segments: Segment[]
-  /** Freed in memory, not yet on disk. */
+  /** Segments that are no longer needed, but whose files still exist. */
   readonly #retired: Segment[] = []
   #active: Segment
   #firstSegment: number
@@ -44,7 +47,7 @@ export class SegmentSet {
   #shortage: Shortage | undefined
   #recheck: Timer | undefined
   #closed = false
-  /** Of each file it makes: as asked for, or as much as a record takes that is there and must fit again. */
+  /** Size of new segments: the configured one, or larger if an existing batch must fit when it is copied. */
   readonly segmentBytes: number
 
   constructor(
@@ -78,7 +81,7 @@ export class SegmentSet {
     return this.#segments
   }
 
-  /** Those that take no more batches. */
+  /** The segments before the active one. */
   get full(): readonly Segment[] {
     return this.#segments.slice(0, this.#segments.indexOf(this.#active))
   }
@@ -92,7 +95,7 @@ export class SegmentSet {
     return sum(this.#segments, (segment) => segment.liveBytes)
   }
 
-  /** Why a write cannot be taken now. */
+  /** Returns the error with which a write would be rejected now for lack of space. */
   refusal(priority: StreamPriority, waitingBytes: number): FenbuError<StorageErrorCode> | undefined {
     const shortage = this.#shortage
     if (!shortage) return undefined
@@ -106,15 +109,15 @@ export class SegmentSet {
   }
 
   /**
-   * Goes on to the next segment, waiting while it is being made; says why if there is no space for one. What gives
-   * space back may go one segment beyond `maxLogBytes`: a log that is full must still be told what to let go.
+   * Switches to the next segment, waiting for its creation if necessary. Returns an error if there is no space for one.
+   * Writes that free space may exceed `maxLogBytes` by one segment, because a full log must still accept truncations.
    */
-  async roll(givesBack: boolean): Promise<FenbuError<StorageErrorCode> | undefined> {
+  async roll(freesSpace: boolean): Promise<FenbuError<StorageErrorCode> | undefined> {
     if (!this.#spare) {
       this.prepare()
       await this.#making
     }
-    if (!this.#spare && givesBack && this.#mayExceed) {
+    if (!this.#spare && freesSpace && this.#mayExceed) {
       this.#finishMaking(this.#create())
       await this.#making
     }
@@ -123,17 +126,19 @@ export class SegmentSet {
       this.prepare()
       return undefined
     }
-    assert(this.#shortage, 'a segment is made unless something is short')
+    assert(this.#shortage, 'a segment is created unless space is short')
     return storageError(this.#shortage.code, this.#shortage.message)
   }
 
-  /** Makes the segment after the active one, unless it is there. */
+  /** Creates the spare segment, unless it exists. */
   prepare(): void {
     if (this.#making || this.#closed || this.#spare) return
     this.#finishMaking(this.#make())
   }
 
-  /** Gives back the oldest segments in which nothing lives; their files go once a durable batch says so. */
+  /**
+   * Retires the oldest segments that have no live records. Their files are removed once a durable batch records that.
+   */
   retire(): void {
     while (this.#segments[0] !== this.#active && this.#segments[0]!.live === 0)
       this.#retired.push(this.#segments.shift()!)
@@ -144,7 +149,7 @@ export class SegmentSet {
     return this.#retired.length > 0
   }
 
-  /** Removes files that a durable batch no longer counts; `firstSegment` is what that batch said. */
+  /** Removes the files of retired segments below `firstSegment`, the value in a durable batch. */
   async remove(firstSegment: number): Promise<void> {
     while (this.#retired.length > 0 && this.#retired[0]!.id < firstSegment) {
       const segment = this.#retired.shift()!
@@ -168,11 +173,11 @@ export class SegmentSet {
     return this.#segments[this.#segments.indexOf(this.#active) + 1]
   }
 
-  /** Also sees how much space there is; with a segment in reserve this is all it does. */
+  /** Checks the free space, and creates the spare segment if there is none. */
   async #make(): Promise<void> {
     this.#shortage = await this.#findShortage()
     if (!this.#shortage?.hard && !this.#spare) await this.#create()
-    if (this.#shortage && !this.#closed) this.#lookAgainLater()
+    if (this.#shortage && !this.#closed) this.#scheduleSpaceCheck()
   }
 
   async #create(): Promise<void> {
@@ -203,7 +208,7 @@ export class SegmentSet {
     const { maxLogBytes } = this.#options
     const left = Math.floor((maxLogBytes - this.bytes) / this.segmentBytes)
     if (left >= RESERVED_SEGMENTS && this.liveBytes * LIVE_SHARE <= maxLogBytes) return undefined
-    const message = `${this.#shownFolder}: the log has ${this.bytes} bytes, ${Math.ceil(this.liveBytes)} of them live; maxLogBytes is ${maxLogBytes}; raise it, or let go of records`
+    const message = `${this.#shownFolder}: the log has ${this.bytes} bytes, ${Math.ceil(this.liveBytes)} of them live; maxLogBytes is ${maxLogBytes}; raise it, or truncate records`
     return { code: 'STORAGE_LOG_FULL', message, hard: left < 1 }
   }
 
@@ -219,12 +224,12 @@ export class SegmentSet {
     return this.#world.files.fullPath(this.#folder)
   }
 
-  #lookAgainLater(): void {
+  #scheduleSpaceCheck(): void {
     this.#recheck?.cancel()
-    this.#recheck = this.#world.timers.after(SPACE_CHECK_MS, () => this.#lookAgain())
+    this.#recheck = this.#world.timers.after(SPACE_CHECK_MS, () => this.#checkSpace())
   }
 
-  #lookAgain(): void {
+  #checkSpace(): void {
     if (this.#making || this.#closed) return
     this.#finishMaking(this.#make())
   }
@@ -238,13 +243,13 @@ export class SegmentSet {
   }
 }
 
-/** How large a segment must be to take any batch that stands in one of these. */
+/** Smallest segment size that can hold any batch of these segments. */
 function bytesToHold(segments: readonly Segment[]): number {
   const largest = segments.reduce((most, { largestBatchBytes }) => Math.max(most, largestBatchBytes), 0)
   return Math.ceil((largest + BATCH_SLACK_BYTES) / BLOCK_BYTES) * BLOCK_BYTES
 }
 
-/** Header, mark, and by how much a record that stands alone is counted too high, with the longest name. */
+/** Allowance for the header, the sync marker and the overestimate of a record with the longest stream name. */
 const BATCH_SLACK_BYTES = 2048
 const BLOCK_BYTES = 4096
 

@@ -3,14 +3,14 @@ import { type BatchHeader, decodeBatchHeader, isBodyIntact, paddedBytes } from '
 import type { Segment } from './segment.ts'
 import { SECTOR_BYTES } from './segment-codec.ts'
 
-/** How much of a segment is in memory at once, or one batch if that is longer. */
+/** Size of the read window. It is larger only while it holds a longer batch. */
 const WINDOW_BYTES = 256 * 1024
 
 export interface SegmentVisitor {
   /** An undamaged header. `batch` is the whole batch if its records are undamaged too; valid during the call. */
   header(header: BatchHeader, at: number, batch: Uint8Array | undefined): void
   /** A sector that is neither zeros nor an undamaged header, outside of undamaged batches. */
-  dirt(at: number): void
+  garbage(at: number): void
 }
 
 /** Reads a segment once from front to back and reports every batch in it, also behind damage. */
@@ -26,12 +26,12 @@ export async function walkSegment(segment: Segment, seed: number, visitor: Segme
     const header = decodeBatchHeader(window.bytes, at - window.start, segment.id, seed)
     const batch = header && (await intactBatch(window, at, header, seed))
     if (header) visitor.header(header, at, batch)
-    else visitor.dirt(at)
+    else visitor.garbage(at)
     at += batch?.length ?? SECTOR_BYTES
   }
 }
 
-/** Reads one batch that is known to be there; undefined if it is damaged. */
+/** Reads a batch at a known location. Returns undefined if it is damaged. */
 export async function readBatch(
   segment: Segment,
   at: number,
@@ -41,7 +41,7 @@ export async function readBatch(
   return intactBatchIn(await segment.file.read(at, bytes), segment, seed)
 }
 
-/** These bytes of a segment if they are one undamaged batch. */
+/** Returns `bytes` if they are one undamaged batch of the segment. */
 export function intactBatchIn(bytes: Uint8Array, segment: Segment, seed: number): Uint8Array | undefined {
   const header = decodeBatchHeader(bytes, 0, segment.id, seed)
   return header && isBodyIntact(bytes, 0, header, seed) ? bytes : undefined
@@ -68,7 +68,7 @@ class FileWindow {
   readonly #file: OpenFile
   start = 0
   bytes: Uint8Array = new Uint8Array(0)
-  /** The same memory in words: a log is mostly zeros, and they are passed over four bytes at a time. */
+  /** The same memory as 32-bit words, to skip zeros faster. */
   #words: Uint32Array = new Uint32Array(0)
 
   constructor(file: OpenFile, fileBytes: number) {

@@ -3,12 +3,12 @@ import { BATCH_HEADER_BYTES } from './batch-codec.ts'
 import { encodeSegmentHeader, SECTOR_BYTES, type SegmentHeader } from './segment-codec.ts'
 
 const NAME = /^(\d{12})\.wal$/
-/** Zeros are written in pieces of this size, so that other work gets its turn at the disk. */
+/** Zeros are written in pieces of this size, so that other disk operations can run in between. */
 const ZERO_BYTES = 1 << 20
-/** Shared, so that the disk thread reads them where they are: each segment would copy its whole length otherwise. */
+/** In shared memory, so that the disk thread reads it without a copy. */
 const ZEROS = new Uint8Array(new SharedArrayBuffer(ZERO_BYTES))
 
-/** One file of the log. It has its full length from the start, so that a sync need not write file sizes. */
+/** One file of the log. It is preallocated to its full length, so that an fsync need not update the file size. */
 export class Segment {
   readonly id: number
   readonly path: string
@@ -16,13 +16,13 @@ export class Segment {
   readonly fullPath: string
   readonly bytes: number
   readonly file: OpenFile
-  /** Where the next batch goes. */
+  /** Offset of the next batch. */
   end: number = SECTOR_BYTES
-  /** Runs and stream values that live here; the segment is needed until this is zero. */
+  /** Number of live runs and stream values. The segment is needed until this is zero. */
   live = 0
-  /** About how many bytes of records live here. */
+  /** Approximate size of the live records, in bytes. */
   liveBytes = 0
-  /** What stands in it takes at least this to be written anew. */
+  /** Size of the largest batch, which a new segment must be able to hold during compaction. */
   largestBatchBytes = 0
 
   constructor(files: Files, path: string, file: OpenFile, header: SegmentHeader) {
@@ -33,7 +33,7 @@ export class Segment {
     this.file = file
   }
 
-  /** Room for a batch of this many bytes; a sector is kept for the mark that may follow it. */
+  /** True if a batch of this size fits, with one sector left for a sync marker. */
   hasRoomFor(bytes: number): boolean {
     return this.end + bytes + SECTOR_BYTES <= this.bytes
   }
@@ -42,7 +42,7 @@ export class Segment {
     return Math.max(0, this.bytes - this.end - SECTOR_BYTES)
   }
 
-  /** The most that the records of one more batch may take. */
+  /** Space for the records of one more batch, in bytes. */
   get batchRoomBytes(): number {
     return this.roomBytes - BATCH_HEADER_BYTES
   }
@@ -52,7 +52,7 @@ export class Segment {
   }
 }
 
-/** The most that the records of one batch may take in an empty segment of this size: padded, and with its mark. */
+/** Space for the records of one batch in an empty segment of this size, after padding and a sync marker. */
 export function batchRoomOf(segmentBytes: number): number {
   return segmentBytes - 2 * SECTOR_BYTES - BATCH_HEADER_BYTES
 }
@@ -67,14 +67,14 @@ export function segmentIdOf(name: string): number | undefined {
   return match ? Number(match[1]) : undefined
 }
 
-/** A file that was being made when the process died. */
+/** True for the name of a segment whose creation was interrupted. */
 export function isUnfinishedSegment(name: string): boolean {
   return /^\d{12}\.wal\.new$/.test(name)
 }
 
 /**
- * Makes a segment: zeros and header synced under a temporary name, renamed, folder synced. So a file with a
- * segment's name is always complete, and zeros in it mean "never written".
+ * Creates a segment: syncs its zeros and header under a temporary name, renames it, and syncs the directory. A file
+ * with a segment's name is therefore always complete, and zeros in it mean "never written".
  */
 export async function createSegment(files: Files, folder: string, header: SegmentHeader): Promise<Segment> {
   const path = `${folder}/${segmentName(header.segment)}`

@@ -3,7 +3,10 @@ import type { Pace } from './pace.ts'
 import type { SnapshotInfo } from './snapshot-codec.ts'
 import { readSnapshotChunks, readSnapshotInfo, SYNC_BYTES } from './snapshot-file.ts'
 
-/** A snapshot of another node on its way into this one: a file aside, which nothing reads before it is whole. */
+/**
+ * A snapshot that is being received from another node. It is written to a temporary file, which is not read until it is
+ * complete.
+ */
 export class SnapshotArrival {
   readonly path: string
   readonly #files: Files
@@ -23,7 +26,7 @@ export class SnapshotArrival {
     return new SnapshotArrival(files, path, await files.open(path, 'create'), pace)
   }
 
-  /** What is here of the file; the next bytes go behind it. */
+  /** Number of bytes received, which is the offset of the next ones. */
   get bytes(): number {
     return this.#bytes
   }
@@ -38,7 +41,7 @@ export class SnapshotArrival {
     this.#synced = this.#bytes
   }
 
-  /** Checks every byte; resolves once all are durable. Rejects with `STORAGE_…` if they are no snapshot. */
+  /** Verifies the whole file and makes it durable. Rejects with a `STORAGE_…` error if it is not a valid snapshot. */
   async complete(): Promise<SnapshotInfo> {
     await this.#file.datasync()
     await readSnapshotChunks(this.#file, this.#files.fullPath(this.path), this.#pace, () => undefined)

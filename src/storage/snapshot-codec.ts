@@ -24,15 +24,15 @@ const MAGIC = new TextEncoder().encode('FENBUSNP')
 const VERSION = 1
 const CHECKED_BYTES = 44
 
-/** What a snapshot is of. */
+/** Metadata of a snapshot. */
 export interface SnapshotInfo {
-  /** The last entry in the state. */
+  /** Index of the last log entry that the snapshot includes. */
   readonly index: number
   readonly epoch: number
   readonly leaseMs: number
-  /** Of the machine that wrote it. */
+  /** Feature level of the state machine that wrote it. */
   readonly level: number
-  /** `digest()` of the state: whoever loads it compares. */
+  /** `digest()` of the state, which is compared after loading. */
   readonly digest: number
 }
 
@@ -78,7 +78,7 @@ export function snapshotSeed(header: Uint8Array): number {
   return new ByteReader(header, CHECKED_BYTES).uint32()
 }
 
-/** A chunk with its header, as it stands in the file, at the beginning of `memory`; `number` counts from 0. */
+/** Encodes a chunk with its header at the start of `memory`. `number` counts from 0. */
 export function encodeChunk(chunk: Uint8Array, number: number, seed: number, memory: Uint8Array): Uint8Array {
   const view = new DataView(memory.buffer, memory.byteOffset, CHUNK_HEADER_BYTES)
   view.setUint32(0, chunk.length)

@@ -16,15 +16,17 @@ import {
   snapshotSeed,
 } from './snapshot-codec.ts'
 
-/** A chunk is loaded in one piece, perhaps by a slower machine, and loading takes several times as long as writing. */
+/** Chunks are small because each is loaded in one step, which takes several times as long as writing it. */
 const CHUNK_BYTES = 16 * 1024
-/** A file is synced as it grows, so that the last sync is short and does not hold up the log's. */
+/** A growing file is synced at this interval, so that the final fsync is short and does not delay those of the log. */
 export const SYNC_BYTES: number = 4 << 20
 
-/** Awaited between two slices, with the bytes of the first; resolves with those that the second may have at most. */
-export type Rest = (writtenBytes: number) => Promise<number>
+/**
+ * Throttle that is awaited after each slice, with that slice's size. Resolves with the largest size of the next one.
+ */
+export type Throttle = (writtenBytes: number) => Promise<number>
 
-/** What a snapshot file says that it is of. */
+/** Reads the metadata of a snapshot file. */
 export async function readSnapshotInfo(files: Files, path: string): Promise<SnapshotInfo> {
   const file = await files.open(path, 'read')
   try {
@@ -40,26 +42,26 @@ export async function writeSnapshot(
   info: SnapshotInfo,
   cursor: SnapshotCursor,
   pace: Pace,
-  rest: Rest | undefined,
+  throttle: Throttle | undefined,
 ): Promise<void> {
   const header = encodeSnapshotHeader(info)
   const slices = new Slices(cursor, snapshotSeed(header))
   await file.write(0, header)
   let bytesMax = Number.POSITIVE_INFINITY
-  for (let [at, synced] = [header.length, 0]; !slices.isOver; ) {
-    // A short one says nothing of how long a whole one takes.
+  for (let [at, synced] = [header.length, 0]; !slices.isComplete; ) {
+    // A throttled slice is not measured: it does not show how long a full one takes.
     const slice = bytesMax < pace.bytes ? slices.next(bytesMax) : pace.measure(() => slices.next(pace.bytes))
     await file.write(at, slice)
     at += slice.length
-    if (rest && !slices.isOver) bytesMax = await rest(slice.length)
-    if (at - synced < SYNC_BYTES && !slices.isOver) continue
+    if (throttle && !slices.isComplete) bytesMax = await throttle(slice.length)
+    if (at - synced < SYNC_BYTES && !slices.isComplete) continue
     await file.datasync()
     synced = at
   }
 }
 
 /**
- * Hands out every chunk, checked, a slice at a time; throws `STORAGE_CORRUPT` where the file is not what was written.
+ * Verifies each chunk and passes it to `take`, one slice at a time. Throws `STORAGE_CORRUPT` if the file is damaged.
  */
 export async function readSnapshotChunks(
   file: OpenFile,
@@ -74,7 +76,7 @@ export async function readSnapshotChunks(
   let at = SNAPSHOT_HEADER_BYTES
   let number = 0
 
-  /** Takes the whole chunks; returns how many bytes the next one needs at least, 0 after the end. */
+  /** Consumes the complete chunks. Returns the least number of bytes that the next one needs, or 0 after the end. */
   const takeFrom = (slice: ByteReader): number => {
     while (slice.remaining >= CHUNK_HEADER_BYTES) {
       const [length, crc] = [slice.uint32(), slice.uint32()]
@@ -101,30 +103,33 @@ export async function readSnapshotChunks(
   }
 }
 
-/** What follows the header of a file, in pieces of whole chunks. */
+/** Encodes the body of a snapshot file as slices of whole chunks. */
 class Slices {
   readonly #cursor: SnapshotCursor
   readonly #seed: number
-  /** The disk thread reads it where it is: a new copy of each slice would make the garbage of a whole state. */
+  /**
+   * In shared memory and reused: a copy of each slice for the disk thread would create as much garbage as the whole
+   * state.
+   */
   #memory = new Uint8Array(new SharedArrayBuffer(0))
   #length = 0
   #chunks = 0
-  isOver = false
+  isComplete = false
 
   constructor(cursor: SnapshotCursor, seed: number) {
     this.#cursor = cursor
     this.#seed = seed
   }
 
-  /** About so many bytes; valid until the next call. */
+  /** Returns the next slice, of about `bytes`. It is valid until the next call. */
   next(bytes: number): Uint8Array {
     this.#length = 0
-    while (this.#length < bytes && !this.isOver) {
+    while (this.#length < bytes && !this.isComplete) {
       const chunk = this.#cursor.next(Math.min(bytes, CHUNK_BYTES))
       assert(chunk?.length !== 0, 'a cursor gives at least one record')
       if (chunk) encodeChunk(chunk, this.#chunks++, this.#seed, this.#room(CHUNK_HEADER_BYTES + chunk.length))
       else this.#room(SNAPSHOT_END_BYTES).set(encodeSnapshotEnd(this.#chunks, this.#seed))
-      this.isOver = !chunk
+      this.isComplete = !chunk
     }
     return this.#memory.subarray(0, this.#length)
   }

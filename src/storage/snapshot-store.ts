@@ -3,12 +3,12 @@ import type { SnapshotCursor, SnapshotLoader } from '../consensus/index.ts'
 import { Pace } from './pace.ts'
 import { SnapshotArrival } from './snapshot-arrival.ts'
 import type { SnapshotInfo } from './snapshot-codec.ts'
-import { type Rest, readSnapshotChunks, readSnapshotInfo, writeSnapshot } from './snapshot-file.ts'
+import { readSnapshotChunks, readSnapshotInfo, type Throttle, writeSnapshot } from './snapshot-file.ts'
 
 export interface SnapshotStoreOptions {
-  /** Snapshots that are kept. Default 2: the one in use, and the one before it for people. */
+  /** Number of snapshots to keep. Default 2: the current one, and the previous one for operators. */
   readonly keep?: number
-  /** How long writing or loading may hold up everything else at a time, in milliseconds. Default 1. */
+  /** Longest time for which one step of writing or loading blocks the event loop, in ms. Default 1. */
   readonly sliceMs?: number
 }
 
@@ -16,12 +16,12 @@ export const SNAPSHOT_STORE_DEFAULTS: Required<SnapshotStoreOptions> = { keep: 2
 
 const NAME = /^(\d{16})\.snapshot$/
 const UNFINISHED = /^\d{16}\.snapshot\.new$|^arriving-\d+$/
-/** A snapshot of another node that is whole and may take the place of the log. */
+/** File name of a complete snapshot from another node that is about to replace the log. */
 const ARRIVED = 'arrived'
 
 /**
- * Snapshots of one replicated state machine, in a folder of their own. One is visible as a whole or not at all: it
- * is written and synced under a temporary name, renamed, and the folder synced.
+ * The snapshots of one replicated state machine, in their own directory. A snapshot appears atomically: it is written
+ * and synced under a temporary name and renamed, then the directory is synced.
  */
 export class SnapshotStore {
   readonly #files: Files
@@ -56,7 +56,7 @@ export class SnapshotStore {
     const resolved = resolveSnapshotStoreOptions(options)
     await world.files.makeFolder(folder)
     const names = await world.files.list(folder)
-    // What the list shows may be in memory only, left by a process that died before it synced the folder.
+    // A listed name may not be durable yet, if a process died before it synced the directory.
     if (names.length > 0) await world.files.syncFolder(folder)
     const indices: number[] = []
     for (const name of names) {
@@ -72,28 +72,28 @@ export class SnapshotStore {
     return new SnapshotStore(world, folder, resolved, indices, latest)
   }
 
-  /** What the newest snapshot is of. */
+  /** Metadata of the newest snapshot. */
   get latest(): SnapshotInfo | undefined {
     return this.#latest
   }
 
   /**
-   * Writes the cursor's state, a slice at a time; `mayPublish` is awaited before the snapshot becomes visible
-   * (entries in it may still be on their way to the log). Closes the cursor in any case. Rejects with `FILE_…`;
-   * the snapshots that were there are untouched then.
+   * Writes the cursor's state, one slice at a time. `mayPublish` is awaited before the snapshot becomes visible,
+   * because its entries may not be durable in the log yet. Always closes the cursor. If it rejects with a `FILE_…`
+   * error, existing snapshots are unchanged.
    */
   async write(
     info: SnapshotInfo,
     cursor: SnapshotCursor,
     mayPublish: () => Promise<void>,
-    rest?: Rest,
+    throttle?: Throttle,
   ): Promise<void> {
     const path = `${this.#folder}/${snapshotName(info.index)}`
     const unfinished = `${path}.new`
     let file: OpenFile | undefined
     try {
       file = await this.#files.open(unfinished, 'create')
-      await writeSnapshot(file, info, cursor, this.#pace(), rest)
+      await writeSnapshot(file, info, cursor, this.#pace(), throttle)
       await mayPublish()
     } catch (error) {
       await file?.close()
@@ -108,19 +108,23 @@ export class SnapshotStore {
     await this.#published(info)
   }
 
-  /** The newest snapshot as a file, for another node; close it. Rejects with `FILE_NOT_FOUND` if there is none. */
+  /**
+   * Opens the newest snapshot file, to send it to another node. The caller closes it. Rejects with `FILE_NOT_FOUND` if
+   * there is none.
+   */
   openLatest(): Promise<OpenFile> {
     return this.#files.open(`${this.#folder}/${snapshotName(this.#latest?.index ?? 0)}`, 'read')
   }
 
-  /** Begins to take in a snapshot of another node. */
+  /** Starts receiving a snapshot from another node. */
   receive(): Promise<SnapshotArrival> {
     return SnapshotArrival.begin(this.#files, `${this.#folder}/arriving-${this.#arrivals++}`, this.#pace())
   }
 
   /**
-   * A snapshot that arrived takes the place of the log in three steps, so that a crash between them leaves the old state
-   * or the new one: `retain` keeps it, then the log is emptied up to its last entry, then `adopt` makes it the newest.
+   * Stores a received snapshot durably. This is the first of three steps that replace the log, so that a crash between
+   * them leaves the old state or the new one: `retain`, truncating the log up to the snapshot's last entry, and
+   * `adopt`.
    */
   async retain(arrival: SnapshotArrival): Promise<void> {
     await this.#files.rename(arrival.path, `${this.#folder}/${ARRIVED}`)
@@ -135,8 +139,8 @@ export class SnapshotStore {
   }
 
   /**
-   * Ends what a crash interrupted: adopts a retained snapshot if the log was emptied for it, which then has nothing up to
-   * `emptiedUpTo`; otherwise lets go of it.
+   * Completes an installation that a crash interrupted. Adopts the retained snapshot if the log was already truncated
+   * for it (up to `emptiedUpTo`), and removes it otherwise.
    */
   async settle(emptiedUpTo: number): Promise<void> {
     const path = `${this.#folder}/${ARRIVED}`
@@ -147,8 +151,8 @@ export class SnapshotStore {
   }
 
   /**
-   * Feeds the newest snapshot to the loader and finishes it; undefined if there is none. A damaged one rejects with
-   * `STORAGE_CORRUPT`: the log before it is gone, so an older one would silently lose what lies between.
+   * Feeds the newest snapshot to the loader and finishes it. Returns undefined if there is none. Rejects with
+   * `STORAGE_CORRUPT` if it is damaged: the log before it is gone, so an older snapshot would silently lose entries.
    */
   async load(loader: SnapshotLoader): Promise<SnapshotInfo | undefined> {
     if (!this.#latest) return undefined

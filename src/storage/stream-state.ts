@@ -3,24 +3,24 @@ import { encodeStreamName, type LogRecord } from './record-codec.ts'
 import { type Run, RunIndex } from './run-index.ts'
 import type { Segment } from './segment.ts'
 
-/** Where a batch is, for the records in it. */
+/** Location of a batch on disk. */
 export interface BatchLocation {
   readonly segment: Segment
   readonly at: number
   readonly bytes: number
 }
 
-/** What is durable of one stream: its records' places and its two values. */
+/** The durable state of one stream: the locations of its records, its base index and its state value. */
 export class StreamState {
   readonly name: string
   readonly nameBytes: Uint8Array
   readonly index: RunIndex = new RunIndex()
-  /** The last index that was let go by `truncatePrefix`, and the segment whose record says so. */
+  /** Last index removed by `truncatePrefix`. `baseSegment` holds the record of that truncation. */
   base = 0
   baseSegment: Segment | undefined
   state: Uint8Array | undefined
   stateSegment: Segment | undefined
-  /** What `base` and `lastIndex` will be once everything that waits is written. */
+  /** Values of `base` and `lastIndex` after all pending writes. */
   baseWaiting = 0
   lastWaiting = 0
 
@@ -37,7 +37,7 @@ export class StreamState {
     return this.index.last === undefined && this.base === 0 && this.state === undefined
   }
 
-  /** Takes over a record that is durable. Recovery and normal operation both go through here. */
+  /** Applies a durable record, in recovery and in normal operation alike. */
   apply(record: LogRecord, batch: BatchLocation): void {
     switch (record.type) {
       case 'append':
@@ -62,7 +62,7 @@ export class StreamState {
     }
   }
 
-  /** Nothing waits: at the start, or because what waited was refused. */
+  /** Forgets pending writes: at start-up, or after they were rejected. */
   resetWaiting(): void {
     this.baseWaiting = this.base
     this.lastWaiting = this.lastIndex
@@ -76,7 +76,7 @@ export class StreamState {
     this.stateSegment = moved(this.stateSegment, undefined)
   }
 
-  /** The first index that ought to be there and is not; undefined if the stream is whole. */
+  /** Returns the first missing index, or undefined if the stream has no gap. */
   firstGap(): number | undefined {
     let expected = this.base + 1
     for (const run of this.index.runs) {
@@ -89,7 +89,7 @@ export class StreamState {
 
 function runOf(record: Extract<LogRecord, { type: 'append' | 'copy' }>, batch: BatchLocation): Run {
   assert(record.first >= 1, `stream ${record.stream}: records are counted from 1, not ${record.first}`)
-  const place = {
+  const location = {
     segment: batch.segment,
     batchAt: batch.at,
     batchBytes: batch.bytes,
@@ -98,10 +98,10 @@ function runOf(record: Extract<LogRecord, { type: 'append' | 'copy' }>, batch: B
     count: record.count,
     bytes: record.bytes,
   }
-  return { first: record.first, last: record.first + record.count - 1, place }
+  return { first: record.first, last: record.first + record.count - 1, location }
 }
 
-/** A value that recovery needs keeps its segment alive as a run does. */
+/** Moves a stream value between segments. Like a run, it keeps its segment live. */
 function moved(from: Segment | undefined, to: Segment | undefined): Segment | undefined {
   if (from) from.live--
   if (to) to.live++

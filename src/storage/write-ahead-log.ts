@@ -21,25 +21,25 @@ import { LOG_ID_BYTES } from './segment-codec.ts'
 import { SegmentSet } from './segment-set.ts'
 import { type BatchLocation, StreamState } from './stream-state.ts'
 
-/** What a log needs of the world. */
+/** The environment that a log needs: files, timers and randomness. */
 export type StorageWorld = Pick<World, 'files' | 'timers' | 'random'>
 
 export interface WriteAheadLogStatus {
   readonly segments: number
   readonly bytes: number
-  /** About how many bytes of records are still needed. */
+  /** Approximate size of the records that are still needed, in bytes. */
   readonly liveBytes: number
   readonly waitingBytes: number
   /** Records moved out of old segments since the log was opened. */
   readonly copiedRecords: number
-  /** Batches made durable since the log was made. */
+  /** Number of batches committed since the log was created. */
   readonly batches: number
 }
 
 /**
- * One log on disk for many streams of records: consensus groups, queues. It is not the store: whoever writes to it
- * keeps snapshots or files of its own and lets go of what those cover. Format, recovery and invariants:
- * docs/internals/storage.md.
+ * A write-ahead log that many streams of records share, such as consensus groups and queues, so that they share fsyncs.
+ * It is not long-term storage: each user keeps its own snapshots or files, and truncates the records that those cover.
+ * docs/internals/storage.md has the format, recovery and invariants.
  */
 export class WriteAheadLog implements AsyncClosable {
   /** Free disk space below which bulk streams are refused. Components that keep files beside the log must leave it free too. */
@@ -53,7 +53,7 @@ export class WriteAheadLog implements AsyncClosable {
   readonly #copyForward: CopyForward
   #removing: Promise<void> = Promise.resolve()
   #closing: Promise<void> | undefined
-  /** Called once, when the disk failed: the node must stop, and find out at the next start what is there. */
+  /** Called once if the disk fails. The node must stop; recovery at the next start determines what was written. */
   onFailure: (error: FenbuError<StorageErrorCode>) => void = () => undefined
 
   private constructor(
@@ -87,18 +87,18 @@ export class WriteAheadLog implements AsyncClosable {
       failed: (error) => this.#commit.fail(error),
     })
     this.#segments.prepare()
-    this.#letGo()
+    this.#reclaimSpace()
   }
 
-  /** Whether `folder` holds a log, whole or not; false also where there is no such folder. Changes nothing. */
+  /** True if `folder` exists and holds a log, even a damaged one. Changes nothing. */
   static async isIn(files: Files, folder: string): Promise<boolean> {
     return (await files.list(folder)).some((name) => segmentIdOf(name) !== undefined)
   }
 
   /**
-   * Opens the log in `folder`, recovering what was acknowledged, or makes a new one. Rejects with `FILE_LOCKED` if
-   * a living process has it, with `STORAGE_CORRUPT`, `STORAGE_FOREIGN` or `STORAGE_VERSION` if its files cannot be
-   * trusted, with another `FILE_…` if the disk fails.
+   * Opens the log in `folder` and recovers all acknowledged writes, or creates a new log. Rejects with `FILE_LOCKED` if
+   * a running process has it open, with `STORAGE_CORRUPT`, `STORAGE_FOREIGN` or `STORAGE_VERSION` if its files cannot
+   * be trusted, and with another `FILE_…` error if the disk fails.
    */
   static async open(
     world: StorageWorld,
@@ -119,8 +119,8 @@ export class WriteAheadLog implements AsyncClosable {
   }
 
   /**
-   * The stream of this name; it comes into being with its first write. `bulk` streams stand back when the disk is
-   * busy or nearly full.
+   * Returns the stream with this name, which its first write creates. `bulk` streams yield to `consensus` streams when
+   * the disk is busy or nearly full.
    */
   stream(name: string, priority: StreamPriority = 'consensus'): LogStream {
     const present = this.#handles.get(name)
@@ -135,7 +135,7 @@ export class WriteAheadLog implements AsyncClosable {
     return handle
   }
 
-  /** Names of the streams that hold something. */
+  /** Names of the streams that are not empty. */
   streamNames(): string[] {
     return [...this.#streams.values()].filter((stream) => !stream.isEmpty).map(({ name }) => name)
   }
@@ -155,7 +155,7 @@ export class WriteAheadLog implements AsyncClosable {
     }
   }
 
-  /** Writes what waits, then gives the folder back. Closing twice is fine. */
+  /** Commits the pending writes and unlocks the directory. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -183,11 +183,11 @@ export class WriteAheadLog implements AsyncClosable {
       stream.apply(record, location)
       if (record.type === 'drop') this.#forget(record.stream)
     }
-    this.#letGo()
+    this.#reclaimSpace()
   }
 
-  /** Gives back the files that nothing lives in, and sees whether more can be emptied. */
-  #letGo(): void {
+  /** Retires segments without live records, and starts compaction if that is worthwhile. */
+  #reclaimSpace(): void {
     this.#segments.retire()
     if (this.#segments.hasRetired) this.#commit.announce()
     this.#copyForward.consider()

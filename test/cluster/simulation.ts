@@ -1,7 +1,8 @@
 import { Replica, type ReplicaOptions } from '../../src/cluster/index.ts'
 import type { NodeId, RecoveredState, ReplicatedLog } from '../../src/consensus/index.ts'
 import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../src/sim/index.ts'
-import { LocalLog, SnapshotStore, WriteAheadLog, type WriteAheadLogOptions } from '../../src/storage/index.ts'
+import { SnapshotStore, WriteAheadLog, type WriteAheadLogOptions } from '../../src/storage/index.ts'
+import { LocalLog } from '../../src/storage/internal.ts'
 import { CountingMachine, type CountingOutput } from './counting-machine.ts'
 
 export const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))

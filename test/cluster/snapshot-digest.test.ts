@@ -2,7 +2,8 @@ import { expect, test } from 'vitest'
 import { Replica } from '../../src/cluster/index.ts'
 import type { NodeId } from '../../src/consensus/index.ts'
 import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../src/sim/index.ts'
-import { LocalLog, SnapshotStore, WriteAheadLog } from '../../src/storage/index.ts'
+import { SnapshotStore, WriteAheadLog } from '../../src/storage/index.ts'
+import { LocalLog } from '../../src/storage/internal.ts'
 import { CountingMachine, type CountingOutput } from './counting-machine.ts'
 
 /** A version that reads snapshots and forgets part of what is in them. */

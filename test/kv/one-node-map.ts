@@ -3,7 +3,8 @@ import type { NodeId } from '../../src/consensus/index.ts'
 import { nodeClock, nodeTimers } from '../../src/host/index.ts'
 import { ReplicatedMap } from '../../src/kv/server/index.ts'
 import { seededRandom, VirtualDisk, VirtualTime } from '../../src/sim/index.ts'
-import { LocalLog, WriteAheadLog } from '../../src/storage/index.ts'
+import { WriteAheadLog } from '../../src/storage/index.ts'
+import { LocalLog } from '../../src/storage/internal.ts'
 
 /** A map on one node, whose disk is in memory. */
 export async function openMap(maxBytes?: number): Promise<ReplicatedMap> {

@@ -95,7 +95,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     id: 'idle log not marked',
     file: 'src/storage/group-commit.ts',
-    find: 'if (!this.#marked && !this.#closed) this.#armMark()',
+    find: 'if (!this.#marked && !this.#closed) this.#scheduleMarker()',
     replace: '',
     why: 'Damage to the last batch before a quiet time would be cut, though it was acknowledged.',
     tests: SIMULATION,
@@ -173,7 +173,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     id: 'what was withdrawn is copied forward',
     file: 'src/storage/batch-builder.ts',
-    find: 'stream.index.livingAt(place, first, first + items.length - 1)',
+    find: 'stream.index.liveAt(place, first, first + items.length - 1)',
     replace: '[{ first, last: first + items.length - 1 }]',
     why: 'Records that were truncated while they were being copied would come back.',
     ...CRASHES,

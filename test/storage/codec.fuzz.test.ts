@@ -6,7 +6,7 @@ import { decodeEntry, encodeEntry } from '../../src/cluster/entry-codec.ts'
 import type { Entry, Epoch, LogIndex } from '../../src/consensus/index.ts'
 import {
   BATCH_HEADER_BYTES,
-  type BatchPlace,
+  type BatchPosition,
   beginBatch,
   decodeBatchHeader,
   finishBatch,
@@ -84,7 +84,7 @@ const name = fc.string({ minLength: 1, maxLength: 60, unit: 'grapheme' }).filter
   return length > 0 && length < 256
 })
 const steps = fc.array(fc.tuple(name, step), { minLength: 1, maxLength: 8 })
-const place: fc.Arbitrary<BatchPlace> = fc.record({
+const place: fc.Arbitrary<BatchPosition> = fc.record({
   kind: fc.constant('batch' as const),
   segment: counter,
   sequence: counter,
@@ -292,7 +292,7 @@ describe('an undamaged batch', () => {
   })
 })
 
-function batchOf(written: readonly (readonly [string, Step])[], at: BatchPlace, seed: number): Uint8Array {
+function batchOf(written: readonly (readonly [string, Step])[], at: BatchPosition, seed: number): Uint8Array {
   const writer = new ByteWriter(64)
   beginBatch(writer)
   for (const [stream, each] of written) writeStep(writer, encodeStreamName(stream), each)

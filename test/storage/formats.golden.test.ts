@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { ByteWriter } from '../../src/bytes/index.ts'
 import {
   BATCH_HEADER_BYTES,
-  type BatchPlace,
+  type BatchPosition,
   beginBatch,
   decodeBatchHeader,
   finishBatch,
@@ -53,7 +53,7 @@ it('a segment begins with the bytes of docs/internals/storage.md', () => {
 })
 
 it('a batch of every record has the bytes of docs/internals/storage.md', () => {
-  const place: BatchPlace = { kind: 'batch', segment: 1, sequence: 7, durableUpTo: 6, firstSegment: 1 }
+  const place: BatchPosition = { kind: 'batch', segment: 1, sequence: 7, durableUpTo: 6, firstSegment: 1 }
   const writer = new ByteWriter()
   beginBatch(writer)
   const appended = beginRecords(writer, 'append', NAME, 3)
@@ -91,7 +91,7 @@ it('a batch of every record has the bytes of docs/internals/storage.md', () => {
 })
 
 it('a mark has the bytes of docs/internals/storage.md', () => {
-  const place: BatchPlace = { kind: 'mark', segment: 1, sequence: 8, durableUpTo: 7, firstSegment: 1 }
+  const place: BatchPosition = { kind: 'mark', segment: 1, sequence: 8, durableUpTo: 7, firstSegment: 1 }
   const writer = new ByteWriter()
   beginBatch(writer)
   expect(new Uint8Array(finishBatch(writer, place, 0, SEED))).toEqual(filled(mark))

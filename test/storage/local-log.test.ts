@@ -12,7 +12,7 @@ import type {
   RequestId,
   WriteId,
 } from '../../src/consensus/index.ts'
-import { LocalLog } from '../../src/storage/index.ts'
+import { LocalLog } from '../../src/storage/internal.ts'
 
 const NOTHING: RecoveredState = {
   hardState: undefined,

@@ -4,7 +4,8 @@ import { Replica, type ReplicaOptions, type ReplicaPeers, type StoredGroup } fro
 import type { NodeId, RecoveredState, ReplicatedLog } from '../../consensus/index.ts'
 import type { Service } from '../../host/index.ts'
 import { packageVersion } from '../../installation/index.ts'
-import { LocalLog, SnapshotStore, WriteAheadLog } from '../../storage/index.ts'
+import { SnapshotStore, WriteAheadLog } from '../../storage/index.ts'
+import { LocalLog } from '../../storage/internal.ts'
 import {
   CoordinationMachine,
   type CoordinationOutput,

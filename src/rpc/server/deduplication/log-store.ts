@@ -6,7 +6,8 @@ import {
   FenbuError,
   wholeNumberOption,
 } from '../../../base/index.ts'
-import { type DiskLog, type LogStream, openDiskLog, storageError } from '../../../storage/index.ts'
+import { type DiskLog, type LogStream, openDiskLog } from '../../../storage/index.ts'
+import { storageError } from '../../../storage/internal.ts'
 import { type DedupeStatus, type KeyEntry, KeyTable, rpcError } from '../../core/index.ts'
 import { nodeRpcWorld, type RpcWorld } from '../../world.ts'
 import type { DedupeStore } from './dedupe-store.ts'

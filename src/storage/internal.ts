@@ -1,0 +1,2 @@
+export { storageError } from './errors.ts'
+export { encodeEpoch, LocalLog } from './local-log.ts'
