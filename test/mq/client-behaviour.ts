@@ -567,13 +567,13 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       const leaving = open()
       const hold = gate()
       const done: number[] = []
-      const take = leaving.queue<number>(queue.name)
+      const leavingQueue = leaving.queue<number>(queue.name)
       const begun = new Promise<void>((resolve) => {
-        void take.consume(
+        void leavingQueue.consume(
           async (n) => {
             resolve()
             await hold.opened
-            await take.send(n + 10)
+            await leavingQueue.send(n + 10)
             done.push(n)
           },
           { prefetch: 2 },
@@ -584,7 +584,7 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
       hold.open()
       await closed
       expect(done).toEqual([0])
-      await expect(take.send(1)).rejects.toMatchObject({ code: 'MQ_CLOSED', outcome: 'not-executed' })
+      await expect(leavingQueue.send(1)).rejects.toMatchObject({ code: 'MQ_CLOSED', outcome: 'not-executed' })
       expect((await take(queue, 3)).sort()).toEqual([1, 10, 2])
     })
 
@@ -667,7 +667,9 @@ export function describeClientBehaviour(name: string, startBroker: () => Promise
           if (how === 'heeds its signal') signal.addEventListener('abort', () => reject(signal.reason))
         })
       }
-      await queue.consume(handle, { prefetch: 2, retryDelaysMs, onDead: (error) => void dead.push(error) })
+      // A retry must not wait behind a prefetched message: a timeout that is spent waiting is charged to no handler.
+      const prefetch = retryDelaysMs.length === 0 ? 2 : 1
+      await queue.consume(handle, { prefetch, retryDelaysMs, onDead: (error) => void dead.push(error) })
       await expect.poll(() => dead).toMatchObject([{ code: 'MQ_CONSUMER_TIMEOUT' }])
       await expect.poll(() => [...begun].sort()).toEqual(expected)
       expect(longRuns).toBe(retryDelaysMs.length + 1)
