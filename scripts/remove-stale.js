@@ -10,5 +10,5 @@ const stale = readdirSync(dist, { recursive: true, withFileTypes: true })
   .filter((path) => !existsSync(join(src, path.replace(/\.(d\.ts|js)(\.map)?$/, '.ts'))))
 for (const path of stale) {
   rmSync(join(dist, path))
-  console.log(`removed ${path}`)
+  console.error(`removed ${path}`)
 }

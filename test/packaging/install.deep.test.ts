@@ -21,7 +21,7 @@ describe('an installation as users do it', () => {
     projects['a git URL'] = installInEmptyProject(parent, `git+file://${clone}`)
     run('npm', ['ci', '--prefer-offline'], clone)
     wasBuiltByNpmCi = existsSync(join(clone, 'dist'))
-    const tarball = run('npm', ['pack', '--silent'], clone).trim().split('\n')[0]!
+    const tarball = run('npm', ['pack', '--silent'], clone).trim()
     projects['the tarball'] = installInEmptyProject(parent, join(clone, tarball))
     run('npm', ['install', '--prefix', join(parent, 'node'), '--prefer-offline', `recent@npm:${RECENT_NODE}`])
   }, 900_000)
