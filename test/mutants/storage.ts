@@ -40,7 +40,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     file: 'src/storage/snapshot-store.ts',
     find: 'await this.#files.rename(unfinished, path)\n    await this.#files.syncFolder(this.#folder)',
     replace: 'await this.#files.rename(unfinished, path)',
-    why: 'The log would let go of entries that only the nameless snapshot has.',
+    why: 'The log would truncate entries that only the unnamed snapshot has.',
     tests: ['test/storage/snapshot-store.sim.test.ts'],
     title: 'whenever the power goes',
   },
@@ -110,13 +110,13 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     ...FAILED_SYNCS,
   },
   {
-    id: 'whoever stands behind a caller that throws is not told',
+    id: 'a callback that throws skips the callbacks after it',
     file: 'src/storage/group-commit.ts',
     find: 'thrown.push(cause)',
     replace: 'throw cause',
     why: 'One bug of one caller would leave the writes of all others waiting for ever.',
     tests: ['test/storage/write-ahead-log.test.ts'],
-    title: 'a caller that throws',
+    title: 'a completion callback that throws fails the log, and all other callbacks are still called',
   },
   {
     id: 'dirt behind the tail left in place',
@@ -125,7 +125,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     replace: 'continue',
     why: 'Remains of a batch that was cut could later be taken for its successor.',
     tests: ['test/storage/write-ahead-log.test.ts'],
-    title: 'a tail that nobody was told of',
+    title: 'an unacknowledged tail is cut, even where an undamaged batch follows it',
   },
   {
     id: 'segment freed that a stream still needs',
@@ -236,7 +236,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     tests: ['test/cluster/snapshot-digest.test.ts'],
   },
   {
-    id: 'entries let go before their snapshot is there',
+    id: 'entries truncated before their snapshot is durable',
     file: 'src/cluster/snapshotter.ts',
     find: 'await this.#snapshots.write(',
     replace: 'this.#stream.write({ truncateUpTo: index }, () => undefined)\n    await this.#snapshots.write(',
@@ -250,7 +250,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     find: "out.committed([entry])\n      out.proposalEnded(request, { type: 'committed', index: entry.index })",
     replace:
       "out.proposalEnded(request, { type: 'committed', index: entry.index })\n      out.committed([entry])",
-    why: 'A client would be told of a write that the state does not show.',
+    why: 'A client would get an acknowledgement for a write that the state does not show.',
     tests: REPLICA,
     title: 'applies a proposal before',
   },

@@ -220,7 +220,7 @@ describe('one flipped bit', () => {
       durableUpTo: 9,
       firstSegment: 2,
     })
-    // What follows the checksum is padding that nobody reads.
+    // The bytes after the checksum are unused padding.
     for (let bit = 0; bit < 68 * 8; bit++) refused(() => decodeSegmentHeader(flipped(bytes, bit), 'x'))
   })
 
@@ -250,7 +250,7 @@ describe('one flipped bit', () => {
     )
   })
 
-  it('in a batch is noticed, or is in padding that nobody reads', () => {
+  it('in a batch is noticed, or is in unused padding', () => {
     fc.assert(
       fc.property(steps, place, fc.nat(), fc.nat(), (written, at, seed, draw) => {
         const batch = batchOf(written, at, seed)

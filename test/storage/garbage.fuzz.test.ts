@@ -31,12 +31,12 @@ test('files with anything behind their headers open or are refused with a typed 
         WriteAheadLog.open(world, 'log', SMALL_LOG),
         SnapshotStore.open(world, 'snapshots').then((store) => store.load(loader)),
       ])
-      let isOver = false
+      let isDone = false
       void opening.then(() => {
-        isOver = true
+        isDone = true
       })
-      await time.run(settle, 2000, () => isOver)
-      expect(isOver).toBe(true)
+      await time.run(settle, 2000, () => isDone)
+      expect(isDone).toBe(true)
       for (const result of await opening)
         if (result.status === 'rejected') expect(isFenbuError(result.reason)).toBe(true)
     }),

@@ -203,6 +203,6 @@ describe('a log of one node', () => {
     const bench = new Bench()
     bench.tick()
     const message = { type: 'message', from: 'two' as NodeId, now: at(0), message: { type: 'vote' } } as const
-    expect(bench.step(message)).toEqual(['dropped: a log of one node takes no message'])
+    expect(bench.step(message)).toEqual(['dropped: a log of one node accepts no message'])
   })
 })

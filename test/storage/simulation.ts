@@ -38,7 +38,7 @@ export interface Coverage {
   [name: string]: number
 }
 
-/** One seed's world: a disk, the log that runs on it, and what the log promised. */
+/** The environment of one seed: a disk, the log on it, and the writes that the log has acknowledged. */
 export class StorageRun {
   readonly seed: number
   readonly time = new VirtualTime()
@@ -141,11 +141,11 @@ export class StorageRun {
 
   /** Lets virtual time pass. */
   async idle(ms: number): Promise<void> {
-    let isOver = false
+    let isDone = false
     this.time.after(ms, () => {
-      isOver = true
+      isDone = true
     })
-    await this.time.run(settle, EVENTS_MAX, () => isOver)
+    await this.time.run(settle, EVENTS_MAX, () => isDone)
   }
 
   /** Something else takes the space on the disk, leaving so much. */
@@ -221,7 +221,7 @@ export class StorageRun {
     }
   }
 
-  /** A read under way while records move and files go; it may find its records gone, or the log closed. */
+  /** A read in flight during compaction. It may find its records truncated, or the log closed. */
   readSomething(): void {
     const stream = this.#stream(pick(this.random, STREAMS).name)
     stream.read(stream.firstIndex, stream.durableIndex, 10_000).catch((error: unknown) => {

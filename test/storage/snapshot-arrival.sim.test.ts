@@ -37,17 +37,17 @@ class Disk {
 
   async until<Result>(work: Promise<Result>, maxEvents = 10_000): Promise<Result | undefined> {
     let result: Result | undefined
-    let isOver = false
+    let isDone = false
     work.then(
       (value) => {
         result = value
-        isOver = true
+        isDone = true
       },
       (error: unknown) => {
         throw error
       },
     )
-    await this.time.run(settle, maxEvents, () => isOver)
+    await this.time.run(settle, maxEvents, () => isDone)
     return result
   }
 }

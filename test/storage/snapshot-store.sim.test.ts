@@ -5,7 +5,7 @@ import { type SnapshotInfo, SnapshotStore } from '../../src/storage/index.ts'
 import { firstSeed } from '../effort.ts'
 import { seedCount, settle } from './simulation.ts'
 
-/** A state of some chunks, told apart by the index. */
+/** A state of several chunks, whose content depends on the index. */
 function cursorOf(index: number, chunks: number): SnapshotCursor & { isClosed: boolean } {
   let next = 0
   return {
@@ -50,12 +50,12 @@ class Bench {
   }
 
   async until<Result>(work: Promise<Result>): Promise<Result> {
-    let isOver = false
+    let isDone = false
     const note = (): void => {
-      isOver = true
+      isDone = true
     }
     work.then(note, note)
-    await this.time.run(settle, 10_000, () => isOver)
+    await this.time.run(settle, 10_000, () => isDone)
     return work
   }
 

@@ -11,7 +11,7 @@ describe('an acknowledgement in a trace', () => {
     ['after its sync is fine', [WRITE, SYNC, ACK], []],
     ['before its sync is refused', [WRITE, ACK, SYNC], ['<a 1> is acknowledged before its sync returned']],
     [
-      'while its sync is under way is refused',
+      'while its sync is in flight is refused',
       [WRITE, '11 fdatasync(20 <unfinished ...>', ACK, '11 <... fdatasync resumed>) = 0'],
       ['<a 1> is acknowledged before its sync returned'],
     ],

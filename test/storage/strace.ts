@@ -33,7 +33,7 @@ function call(name: string, text: string, begins: number, ends: number, result: 
   return { name, text, file: text.split(/[,)]/)[0]!.trim(), begins, ends, result }
 }
 
-/** What the program told its user, who reads its standard output. */
+/** A line that the program wrote to its standard output. */
 export function acknowledgements(calls: readonly SystemCall[]): SystemCall[] {
   return calls.filter(({ name, text }) => name === 'write' && text.startsWith('1, "ack '))
 }

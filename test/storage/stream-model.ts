@@ -24,7 +24,7 @@ interface Begun {
   end: 'waiting' | 'durable' | 'refused' | 'unknown'
 }
 
-/** What one stream was asked to hold, and how much of that it promised. */
+/** Model of one stream: the writes that were requested, and those that were acknowledged. */
 export class StreamModel {
   readonly name: string
   /** With everything that was acknowledged. */
@@ -46,7 +46,7 @@ export class StreamModel {
     return this.#planned
   }
 
-  /** Returns what is told the end of the operation. */
+  /** Returns the completion callback of the operation. */
   begin(operation: StreamOperation): (end: 'durable' | 'refused' | 'unknown') => void {
     const begun: Begun = { operation, end: 'waiting' }
     this.#begun.push(begun)

@@ -26,8 +26,8 @@ afterEach(() => {
   for (const folder of folders.splice(0)) rmSync(folder, { recursive: true })
 })
 
-/** What one log promised over all its lives. */
-class Promised {
+/** The writes that one log has acknowledged, over all its restarts. */
+class Acknowledged {
   readonly acknowledged = new Map<string, number>()
   readonly cut = new Map<string, number>()
   lives = 0
@@ -46,7 +46,7 @@ class Promised {
       expect(last, `${stream}: everything acknowledged is there`).toBeGreaterThanOrEqual(
         this.acknowledged.get(stream) ?? 0,
       )
-      expect(first - 1, `${stream}: what was let go is gone`).toBeGreaterThanOrEqual(
+      expect(first - 1, `${stream}: truncated records are gone`).toBeGreaterThanOrEqual(
         this.cut.get(stream) ?? 0,
       )
       this.acknowledged.set(stream, last)
@@ -58,7 +58,7 @@ const draw = seededRandom(firstSeed)
 const random = (): number => below(draw, 2 ** 30) / 2 ** 30
 
 /** Lets a process append for a while and kills it; everything it managed to say counts. */
-async function oneLife(folder: string, promised: Promised): Promise<void> {
+async function oneLife(folder: string, acknowledged: Acknowledged): Promise<void> {
   const child = spawn(process.execPath, [PROGRAM, folder, '8'], { stdio: ['ignore', 'pipe', 'inherit'] })
   children.add(child)
   const acks = random() * ACKS_MAX
@@ -80,31 +80,31 @@ async function oneLife(folder: string, promised: Promised): Promise<void> {
   expect([code, signal], 'it is killed, it does not fail').toEqual([null, 'SIGKILL'])
   const lines = text.split('\n')
   // The last piece has no end: it was never said.
-  for (const line of lines.slice(0, -1)) promised.read(line)
-  promised.lives++
-  if (!text.includes('ready')) promised.killedWhileOpening++
+  for (const line of lines.slice(0, -1)) acknowledged.read(line)
+  acknowledged.lives++
+  if (!text.includes('ready')) acknowledged.killedWhileOpening++
 }
 
-async function chain(endMs: number): Promise<Promised> {
+async function chain(endMs: number): Promise<Acknowledged> {
   const folder = mkdtempSync(join(tmpdir(), 'fenbu-crash-'))
   folders.push(folder)
-  const promised = new Promised()
+  const acknowledged = new Acknowledged()
   const isEnough = (): boolean =>
-    promised.lives >= KILLS_MAX / CHAINS ||
-    (promised.lives >= KILLS_MIN / CHAINS && performance.now() > endMs)
-  while (!isEnough()) await oneLife(folder, promised)
-  return promised
+    acknowledged.lives >= KILLS_MAX / CHAINS ||
+    (acknowledged.lives >= KILLS_MIN / CHAINS && performance.now() > endMs)
+  while (!isEnough()) await oneLife(folder, acknowledged)
+  return acknowledged
 }
 
 test('a process that is killed hundreds of times at any moment loses nothing that it acknowledged', async () => {
   const endMs = performance.now() + TIME_MS
   const chains = await Promise.all(Array.from({ length: CHAINS }, () => chain(endMs)))
-  const total = (count: (promised: Promised) => number): number =>
-    chains.reduce((sum, promised) => sum + count(promised), 0)
+  const total = (count: (acknowledged: Acknowledged) => number): number =>
+    chains.reduce((sum, acknowledged) => sum + count(acknowledged), 0)
   expect(total(({ lives }) => lives)).toBeGreaterThanOrEqual(KILLS_MIN)
   expect(total(({ acks }) => acks)).toBeGreaterThan(10 * KILLS_MIN)
   expect(
     total(({ cut }) => cut.size),
-    'prefixes were let go',
+    'prefixes were truncated',
   ).toBeGreaterThan(0)
 }, 300_000)

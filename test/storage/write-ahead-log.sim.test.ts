@@ -137,7 +137,7 @@ test(
         countUp(counted, 'refused')
         return run
       }
-      // A bit that nothing depends on: padding, or a record that was let go.
+      // A bit that nothing depends on: padding, or a truncated record.
       await run.verify()
       countUp(counted, 'harmless')
       return run
@@ -289,13 +289,13 @@ test(
   TIMEOUT_MS,
 )
 
-/** One stream that lets go of everything at once: whole files become useless from one write to the next. */
+/** One stream that truncates everything at once, so that whole files become garbage in one write. */
 async function writeAndLetGo(
   run: StorageRun,
   events: number,
-  isOver: () => boolean = () => false,
+  isDone: () => boolean = () => false,
 ): Promise<void> {
-  for (let i = 0; i < events && !isOver(); i++) {
+  for (let i = 0; i < events && !isDone(); i++) {
     run.write('group-1', { type: 'append', records: ['x'.padEnd(700, 'x')] })
     const { last } = run.models.get('group-1')!.planned
     if (chance(run.random, 0.3)) run.write('group-1', { type: 'cut-up-to', index: last })

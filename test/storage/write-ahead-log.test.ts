@@ -39,13 +39,13 @@ class Bench {
   }
 
   async until<Result>(work: Promise<Result>): Promise<Result> {
-    let isOver = false
+    let isDone = false
     const note = (): void => {
-      isOver = true
+      isDone = true
     }
     work.then(note, note)
-    await this.time.run(settle, 100_000, () => isOver)
-    expect(isOver, 'the work ends').toBe(true)
+    await this.time.run(settle, 100_000, () => isDone)
+    expect(isDone, 'the work ends').toBe(true)
     return work
   }
 
@@ -108,7 +108,7 @@ describe('a stream', () => {
     expect(await bench.until(again.append([bytes('f')]))).toBe(5)
   })
 
-  test('goes on behind its end when it is let go beyond it, as after a snapshot from elsewhere', async () => {
+  test('continues after a prefix truncation beyond its end, as after a received snapshot', async () => {
     const bench = new Bench()
     const stream = (await bench.open()).stream('orders')
     await bench.until(stream.append([bytes('a')]))
@@ -222,7 +222,7 @@ describe('a write is refused at once', () => {
     await expect(log.stream('s').read(1, 1, 100)).rejects.toMatchObject({ code: 'STORAGE_CLOSED' })
   })
 
-  test('the rest of a read that is under way when the log is closed', async () => {
+  test('the rest of a read that is in flight when the log is closed', async () => {
     const bench = new Bench()
     const log = await bench.open()
     for (const text of ['a', 'b', 'c']) await bench.until(log.stream('s').append([bytes(text)]))
@@ -360,7 +360,7 @@ describe('open refuses', () => {
   })
 })
 
-test('a caller that throws when it is told ends the log, and everyone else is told all the same', async () => {
+test('a completion callback that throws fails the log, and all other callbacks are still called', async () => {
   const bench = new Bench()
   const log = await bench.open()
   const ended: string[] = []
@@ -382,11 +382,11 @@ test('a caller that throws when it is told ends the log, and everyone else is to
   })
   await bench.idle()
   expect(ended.toSorted()).toEqual(['another stream durable', 'same batch durable'])
-  expect(() => one.write({ records: [bytes('d')] }, end('later'))).toThrow('takes no more writes')
+  expect(() => one.write({ records: [bytes('d')] }, end('later'))).toThrow('accepts no more writes')
   await bench.until(log.close())
 })
 
-test('a tail that nobody was told of is cut, even where an undamaged batch follows it', async () => {
+test('an unacknowledged tail is cut, even where an undamaged batch follows it', async () => {
   const bench = new Bench()
   const log = await bench.open()
   const stream = log.stream('s')
@@ -416,7 +416,7 @@ test('a record that looks like a batch is never taken for one', async () => {
     await bench.until(log.stream('s').append([bytes('first')]))
     const genuine = bench.disk.contents(FIRST)!.slice(512, 1024)
     const forged = new Uint8Array(3000)
-    // Whoever can read a batch can send it back, with a claim that much more was durable.
+    // A user who can read a batch can store it again as data, with a much higher durableUpTo.
     for (let at = 0; at + 512 <= forged.length; at += 512) {
       forged.set(genuine, at)
       forged.set([0, 0, 0, 0, 0, 0, 0x10, 0], at + 24)
@@ -497,7 +497,7 @@ describe('copying forward', () => {
     expect(log.status().copiedRecords).toBeGreaterThan(0)
   })
 
-  test('ends when a stream has let go of nothing', async () => {
+  test('ends when a stream has truncated nothing', async () => {
     const bench = new Bench()
     const log = await bench.open()
     await bench.until(log.stream('still').truncatePrefix(0))
@@ -511,7 +511,7 @@ describe('copying forward', () => {
   })
 })
 
-test('damage to the last batch is refused when only the file made after it tells that it was durable', async () => {
+test('damage to the last batch is refused when only the next segment records that it was durable', async () => {
   const bench = new Bench()
   bench.disk.fault = (operation, path) =>
     operation === 'open' && path.includes('000000000002') ? 'full' : 'none'
@@ -531,7 +531,7 @@ test('damage to the last batch is refused when only the file made after it tells
   })
 })
 
-test('a log that was filled to the brim at once can still be told what to let go, and goes on', async () => {
+test('a log that was completely filled at once still accepts a truncation, and resumes', async () => {
   const bench = new Bench()
   const log = await bench.open({ ...SMALL_LOG, maxLogBytes: 8 * 16 * 1024 })
   const stream = log.stream('s')
