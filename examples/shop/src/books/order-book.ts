@@ -31,7 +31,9 @@ export class OrderBook {
   }
 
   async prepare(): Promise<void> {
-    for (const text of [...TABLES.orders, FENCE.createTable]) await this.store.query(text)
+    // The statement for PostgreSQL is a `do` block, which SQLite does not run.
+    const { createTable } = 'path' in this.store.handle ? new SqlFence({ dialect: 'sqlite' }) : FENCE
+    for (const text of [...TABLES.orders, createTable]) await this.store.query(text)
   }
 
   /** False if its request id has an order already. */
