@@ -309,4 +309,22 @@ export const MQ_MUTANTS: readonly Mutant[] = [
     why: 'A queue and its messages are gone as soon as the connection of an idle consumer breaks.',
     tests: ['test/mq/expiry.sim.test.ts'],
   },
+  {
+    id: 'mq ignores the disk reserve',
+    file: 'src/mq/server/mq-server.ts',
+    find: 'reserveBytes: setup.wal.reserveBytes,',
+    replace: 'reserveBytes: 0,',
+    why: 'A backlog fills the disk, and the coordinator can no longer write.',
+    tests: ['test/mq/full-disk.sim.test.ts'],
+    title: 'leaves the disk reserve',
+  },
+  {
+    id: 'mq serves the first consumer of a shared limit first',
+    file: 'src/mq/core/channel/channel-consumer.ts',
+    find: 'this.lastDelivery = ++this.#channel.broker.deliveries',
+    replace: '',
+    why: 'A worker on two queues never receives from the second while the first has messages.',
+    tests: ['test/mq/dispatch.test.ts'],
+    title: 'alternates between the channels',
+  },
 ]

@@ -1,4 +1,4 @@
-import type { FenbuError, Timer, World } from '../../base/index.ts'
+import { type FenbuError, TIMER_MS_MAX, type Timer, type World } from '../../base/index.ts'
 import { Replica, type ReplicaOptions } from '../../cluster/index.ts'
 import type { NodeId } from '../../consensus/index.ts'
 import type { Service } from '../../host/index.ts'
@@ -14,8 +14,6 @@ import { PageFiles } from './page-files.ts'
 import { amqpProtocol, recognisesAmqp } from './protocol.ts'
 
 const STREAM = 'mq'
-/** Longest timer delay, in ms. A TTL can exceed what a timer holds; each turn sets the timer again. */
-const TIMER_MS_MAX = 3_600_000
 
 export interface MqServerSetup {
   readonly world: World
@@ -202,6 +200,7 @@ export class MqServer {
     if (this.#alarm !== undefined && this.#alarm.ms <= ms) return
     this.#alarm?.timer.cancel()
     const { clock, timers } = this.#setup.world
+    // A TTL can exceed the longest timer. A turn that comes too early sets the timer again.
     const timer = timers.after(Math.min(Math.max(1, ms - clock.wallMs()), TIMER_MS_MAX), () => {
       this.#alarm = undefined
       this.#takeTurn()
