@@ -66,7 +66,10 @@ export function describePipelining(name: string, scene: Scene): void {
       await responder.call('tx.rollback')
       responder.publish('', replyTo, 'committed')
       await responder.call('tx.commit')
-      expect(await requester.message()).toMatchObject({ body: 'committed' })
+      // RabbitMQ 3.10 sends direct replies at once, outside the transaction.
+      expect(await requester.message()).toMatchObject({
+        body: scene.isRabbitMq3 ? 'rolled back' : 'committed',
+      })
     })
 
     it('keeps its acknowledgements when basic.recover requeues the other deliveries', async () => {
