@@ -173,7 +173,7 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
   {
     id: 'what was withdrawn is copied forward',
     file: 'src/storage/batch-builder.ts',
-    find: 'stream.index.liveAt(place, first, first + items.length - 1)',
+    find: 'stream.index.liveAt(location, first, first + items.length - 1)',
     replace: '[{ first, last: first + items.length - 1 }]',
     why: 'Records that were truncated while they were being copied would come back.',
     ...CRASHES,
