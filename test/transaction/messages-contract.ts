@@ -2,6 +2,8 @@ import { expect, it, onTestFinished } from 'vitest'
 import { claimMsOf } from '../../src/transaction/claim.ts'
 import { databaseOf } from '../../src/transaction/handle.ts'
 import { connect, type DatabaseHandle } from '../../src/transaction/index.ts'
+import { mariadbDialect } from '../../src/transaction/mariadb/mariadb-dialect.ts'
+import { alone } from '../../src/transaction/mariadb/tables.ts'
 import { withSession } from '../../src/transaction/session.ts'
 import { openFileBank } from './file-bank.ts'
 import { gate } from './impatient.ts'
@@ -44,8 +46,13 @@ async function start(database: DatabaseHandle, failure?: Error) {
 
 /** On a connection that is not used again, whatever the read has begun there. */
 async function eventsIn(database: DatabaseHandle): Promise<number> {
-  const session = await databaseOf('database', database).open()
-  return (await session.query('select 1 from fenbu_outbox').finally(() => session.release(true))).length
+  const opened = databaseOf('database', database)
+  const text = 'select 1 from fenbu_outbox'
+  // At the pool's isolation level MariaDB may show uncommitted events, or wait for them.
+  const rows = await withSession(opened, (session) =>
+    opened.dialect === mariadbDialect ? alone(session, text) : session.query(text),
+  )
+  return rows.length
 }
 
 /** What the outbox and the inbox do in every make of database. */
