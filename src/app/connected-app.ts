@@ -12,8 +12,8 @@ import {
   prometheusText,
   type RpcClient,
   type RpcServer,
-  runningCall,
 } from '../rpc/index.ts'
+import { runningCall } from '../rpc/internal.ts'
 import type { Transactions } from '../transaction/index.ts'
 import type { App, AppStatus } from './app.ts'
 import { closeAll } from './close-all.ts'

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { checkFunction, checkOptions, invalidOption, wholeNumberOption } from '../base/index.ts'
-import { runningCall } from '../rpc/index.ts'
+import { runningCall } from '../rpc/internal.ts'
 import { acquire } from './acquisition.ts'
 import { Candidate } from './candidate.ts'
 import {

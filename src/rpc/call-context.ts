@@ -59,6 +59,12 @@ export function ambientCall(): AmbientCall | undefined {
   return storage.getStore()
 }
 
+/** The call whose handler is running. Undefined outside handlers, and in work that continues after its handler has returned. */
+export function runningCall(): CurrentCall | undefined {
+  const call = ambientCall()
+  return call?.ended === false ? call : undefined
+}
+
 /** Runs `action` as if no call were being handled: for what is made on the way and outlives the call. */
 export function outsideCalls<Result>(action: () => Result): Result {
   // Not `exit()`, which turns the storage off and on again, for all promises of the process.

@@ -1,8 +1,21 @@
 export { FenbuError, isFenbuError, type Outcome } from '../base/index.ts'
+export {
+  type HistogramSample,
+  type MetricFamily,
+  type MetricSample,
+  type MetricSource,
+  prometheusText,
+} from '../telemetry/index.ts'
 export { type CurrentCall, currentCall } from './call-context.ts'
 export {
+  CALL_TRACE_CHANNEL,
   type Call,
   type CallOptions,
+  type CallTrace,
+  type CallTraceAttempt,
+  type CallTraceLookup,
+  type CallTraceSkip,
+  type CallTraceStream,
   type ChannelStatus,
   CLIENT_DEFAULTS,
   type Client,
@@ -14,12 +27,6 @@ export {
   type InstanceAnswer,
   type InstanceGovernance,
   type InvokeOptions,
-  JOURNEY_CHANNEL,
-  type Journey,
-  type JourneyAttempt,
-  type JourneyLookup,
-  type JourneySkip,
-  type JourneyStream,
   type MethodGovernance,
   type PolicyChoices,
   type RpcClient,
@@ -27,9 +34,6 @@ export {
   type ServiceMode,
   type ServiceOptions,
 } from './client/index.ts'
-/** @internal */
-export { codecNamed, UNTAGGED_MESSAGEPACK } from './codecs.ts'
-export { COMPRESSION_DEFAULTS, type CompressionOptions } from './compression-options.ts'
 export {
   type AnyErrorDefinition,
   type CallbackDefinition,
@@ -44,7 +48,6 @@ export {
   type ErrorDefinition,
   type ErrorOf,
   type ErrorsOf,
-  type HistogramSample,
   type ImplementationOf,
   InputInvalid,
   type InputIssues,
@@ -56,11 +59,7 @@ export {
   type MethodDescription,
   type MethodKind,
   type MethodName,
-  type MetricFamily,
-  type MetricSample,
-  type MetricSource,
   type OutputOf,
-  prometheusText,
   RemoteError,
   RPC_ERRORS,
   type RpcErrorCode,
@@ -72,10 +71,9 @@ export {
   type ServiceOf,
   type StandardSchema,
 } from './core/index.ts'
+export * from './deprecated.ts'
 export type { CorsOptions, HttpOptions } from './http/index.ts'
 export type { ConnectInProcess, LocalServer } from './in-process.ts'
-/** @internal */
-export { ambientCall, outsideCalls, runningCall } from './running-call.ts'
 export {
   type Authenticate,
   type Authorize,
@@ -97,15 +95,12 @@ export {
   type HandlerFailure,
   HEALTH_SERVICE,
   type HealthService,
-  LIFE_LIMITS,
-  type LifeLimits,
+  KEEPALIVE_DEFAULTS,
+  type KeepaliveOptions,
   openDedupeLog,
   type PrincipalOf,
   type ProvidedMethodStatus,
   type ProvideOptions,
-  Provider,
-  type ProviderOptions,
-  type Provision,
   REFLECTION_SERVICE,
   type ReflectionService,
   type RpcServer,
@@ -116,7 +111,9 @@ export {
   type ServerGovernanceOptions,
   type ServerLimits,
   type ServiceGovernanceOptions,
+  type ServiceRegistration,
   type ServingStatus,
   sharedSecrets,
   type UnknownPeer,
 } from './server/index.ts'
+export { COMPRESSION_DEFAULTS, type CompressionOptions } from './transport/compression-options.ts'

@@ -16,7 +16,7 @@ export type Validation<Value> =
 type Eventual<Value> = Value | Promise<Value>
 
 /** Carries on with a value at once if it is there, so that schemas that do not wait cost no turn. */
-export function carryOn<From, To>(value: Eventual<From>, next: (value: From) => Eventual<To>): Eventual<To> {
+export function andThen<From, To>(value: Eventual<From>, next: (value: From) => Eventual<To>): Eventual<To> {
   return isPromise(value) ? Promise.resolve(value).then(next) : next(value)
 }
 
@@ -29,7 +29,7 @@ function isPromise<Value>(value: Eventual<Value>): value is Promise<Value> {
 
 /** Throws, or rejects with, what the schema does. */
 export function validate(schema: StandardSchema, value: unknown): Eventual<Validation<unknown>> {
-  return carryOn(schema['~standard'].validate(value), (result) =>
+  return andThen(schema['~standard'].validate(value), (result) =>
     result.issues === undefined ? result : { issues: bounded(result.issues) },
   )
 }
@@ -49,7 +49,7 @@ export function validateArguments(
     for (let at = start; at < schemas.length; at++) {
       const result = undeclared(schemas[at]!, args[at]) ?? schemas[at]!['~standard'].validate(args[at])
       if (isPromise(result))
-        return carryOn(result, (settled) => {
+        return andThen(result, (settled) => {
           take(at, settled)
           return from(at + 1)
         })

@@ -3,7 +3,7 @@ import type { Span } from '@opentelemetry/api'
 /** `SpanStatusCode.ERROR`. */
 const ERROR = 2
 
-interface Told {
+interface ErrorInfo {
   readonly name: string
   readonly message: string
   readonly stack: string
@@ -11,13 +11,13 @@ interface Told {
 
 /** Says of a span that it failed, and with what. `endMs`: wall clock; default now. */
 export function failSpan(span: Span, error: unknown, endMs?: number): void {
-  const told = toldBy(error)
-  span.setStatus({ code: ERROR, ...(told !== undefined && { message: told.message }) })
-  if (told !== undefined) span.recordException(told, endMs)
+  const info = infoOf(error)
+  span.setStatus({ code: ERROR, ...(info !== undefined && { message: info.message }) })
+  if (info !== undefined) span.recordException(info, endMs)
 }
 
 /** Anything may be thrown, also what throws when it is looked at. */
-function toldBy(error: unknown): Told | undefined {
+function infoOf(error: unknown): ErrorInfo | undefined {
   try {
     if (!(error instanceof Error)) return undefined
     return { name: String(error.name), message: String(error.message), stack: String(error.stack) }

@@ -7,15 +7,15 @@ import { inspected } from './inspected.ts'
  */
 export class ObserverFailures {
   readonly #observer: string
-  #told = false
+  #reported = false
 
   constructor(observer: string) {
     this.#observer = observer
   }
 
-  tell(error: unknown): void {
-    if (this.#told) return
-    this.#told = true
+  report(error: unknown): void {
+    if (this.#reported) return
+    this.#reported = true
     process.emitWarning(
       `${this.#observer} failed: ${shownError(error)}; what it looks at goes on without it, and further failures are not told`,
       { type: 'FenbuObserverFailure', detail: inspected(error) },
@@ -35,7 +35,7 @@ export class ObserverFailures {
       })
     } catch (error) {
       if (begun) throw error
-      this.tell(error)
+      this.report(error)
       return action()
     }
   }

@@ -1,5 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { ambientCall } from '../rpc/index.ts'
+import { ambientCall } from '../rpc/internal.ts'
 import type { OpenTransaction } from './open-transaction.ts'
 import type { RunningStep } from './steps/running-step.ts'
 

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { type Clock, invalidOption, shownError } from '../base/index.ts'
 import { ByteWriter } from '../bytes/index.ts'
-import { codecNamed, UNTAGGED_MESSAGEPACK } from '../rpc/index.ts'
+import { codecNamed, UNTAGGED_MESSAGEPACK } from '../rpc/internal.ts'
 import type { Branch } from './branch.ts'
 import type { Database } from './database.ts'
 import { isConflict, TxAborted, TxOutcomeUnknown, txError } from './errors.ts'

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { type App, type ConnectOptions, type ConnectTargets, connect } from '../../src/index.ts'
 import { fenced, type Lease } from '../../src/lock/index.ts'
-import type { Journey } from '../../src/rpc/index.ts'
+import type { CallTrace } from '../../src/rpc/index.ts'
 import { startServer, type TestServer } from '../../src/testing/index.ts'
 import { block } from '../block.ts'
 import { gate } from '../rpc/fixture.ts'
@@ -40,12 +40,12 @@ describe('an application', () => {
   it('calls what it provides itself without a socket, unless told otherwise', async () => {
     const { url } = await testServer()
     const inProcess: boolean[] = []
-    const onJourney = ({ attempts }: Journey): void => void inProcess.push(attempts[0]!.inProcess)
-    const app = await open(url, { ...FAST, consume: { onJourney } })
+    const onCallTrace = ({ attempts }: CallTrace): void => void inProcess.push(attempts[0]!.inProcess)
+    const app = await open(url, { ...FAST, consume: { onCallTrace } })
     await app.provide<OrderService>('order', here())
     await app.registry.watch('order').ready()
     expect(await app.service<OrderService>('order').buy('x')).toEqual({ item: 'x', pid: process.pid })
-    const apart = await open(url, { ...FAST, consume: { onJourney, server: false } })
+    const apart = await open(url, { ...FAST, consume: { onCallTrace, server: false } })
     await apart.provide<OrderService>('other', here())
     expect((await apart.invoke('other', 'buy', ['x'])) as object).toMatchObject({ pid: process.pid })
     expect(inProcess).toEqual([true, false])

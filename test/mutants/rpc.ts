@@ -3,7 +3,7 @@ import type { Mutant } from './mutant.ts'
 export const RPC_MUTANTS: readonly Mutant[] = [
   {
     id: 'answer of one tenant given to another',
-    file: 'src/rpc/client/fallback.ts',
+    file: 'src/rpc/client/retry/fallback.ts',
     find: '[method, key, metadata]',
     replace: '[method]',
     why: 'A gateway that calls for many would show one what another one got, whenever a provider fails.',
@@ -12,8 +12,8 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'fork that may have run said not to have',
-    file: 'src/rpc/client/invocation.ts',
-    find: 'if (this.#attempts.running.some(({ written }) => written)) this.#repeat().ran()',
+    file: 'src/rpc/client/call/invocation.ts',
+    find: 'if (this.#attempts.running.some(({ written }) => written)) this.#retry().ran()',
     replace: '',
     why: 'A caller would repeat what another instance has done.',
     tests: ['test/rpc/governance.test.ts'],
@@ -74,7 +74,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'instance asked again before the time that it said',
-    file: 'src/rpc/client/repetition.ts',
+    file: 'src/rpc/client/retry/retry-state.ts',
     find: '(this.#notBefore.get(member) ?? 0) > nowMs',
     replace: 'false',
     why: 'Whoever refuses because it has too much to do would get every refused call once more at once.',
@@ -83,8 +83,8 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'listener of journeys thrown at a call',
-    file: 'src/rpc/client/journey.ts',
-    find: 'this.#failures.tell(error)',
+    file: 'src/rpc/client/monitoring/call-trace.ts',
+    find: 'this.#failures.report(error)',
     replace: 'throw error',
     why: 'A careless listener would leave its caller waiting for ever, and cut the connection under all others.',
     tests: ['test/rpc/odd-hooks.test.ts'],
@@ -93,7 +93,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   {
     id: 'processor of spans thrown at a call',
     file: 'src/rpc/telemetry/guarded-spans.ts',
-    find: 'this.#failures.tell(failure)',
+    find: 'this.#failures.report(failure)',
     replace: 'throw failure',
     why: 'A careless exporter would leave callers waiting for ever, and cut the connection under all others.',
     tests: ['test/rpc/telemetry.test.ts'],
@@ -125,7 +125,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'handler whose time is over told that it was cancelled',
-    file: 'src/rpc/server/cancellation.ts',
+    file: 'src/rpc/server/call/cancellation.ts',
     find: "rpcError('RPC_DEADLINE_EXCEEDED',",
     replace: "rpcError('RPC_CANCELLED',",
     why: 'It would take a slow engine for a caller that changed its mind.',
@@ -168,7 +168,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'deadline begins anew at each attempt',
-    file: 'src/rpc/client/attempt.ts',
+    file: 'src/rpc/client/call/attempt.ts',
     find: 'Math.max(1, Math.ceil(this.#call.request.deadlineMs - nowMs))',
     replace: 'Math.max(1, Math.ceil(this.#call.request.deadlineMs))',
     why: 'A server would take every call for one that its caller waits for very long.',
@@ -176,7 +176,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'remote name looked up as a property',
-    file: 'src/rpc/core/method-lookup.ts',
+    file: 'src/rpc/core/services/method-lookup.ts',
     find: 'return range && table.find(names.service, names.group, range)?.methods.get(names.method)',
     replace:
       'const methods = range && table.find(names.service, names.group, range)?.methods\n' +
@@ -187,7 +187,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'cancelled call no longer in flight',
-    file: 'src/rpc/core/server-calls.ts',
+    file: 'src/rpc/core/calls/server-calls.ts',
     find: '    this.#running.delete(callId)\n    return call\n',
     replace: '    if (this.#running.delete(callId)) this.#inFlight--\n    return call\n',
     why: 'A peer that calls and cancels in a loop would get any number of handlers.',
@@ -195,17 +195,16 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'arguments decoded before the bounds are checked',
-    file: 'src/rpc/server/connection-calls.ts',
+    file: 'src/rpc/server/connection/connection-calls.ts',
     find: '    const admission = this.#calls.admit(view.callId)\n',
     replace:
-      '    const admission = this.#calls.admit(view.callId)\n' +
-      '    if (admission !== "accepted") this.#line.codec.decode(bytes, view.argsStart, end)\n',
+      '    const admission = this.#calls.admit(view.callId)\n    if (admission !== "accepted") this.#multiplexer.codec.decode(bytes, view.argsStart, end)\n',
     why: 'An overloaded server would do the most expensive part of the work that it refuses.',
     tests: ['test/rpc/protocol.hostile.test.ts'],
   },
   {
     id: 'calls above the last of a GOAWAY lost',
-    file: 'src/rpc/core/client-calls.ts',
+    file: 'src/rpc/core/calls/client-calls.ts',
     find: 'if (id <= this.#lastAccepted) continue',
     replace: 'continue',
     why: 'Calls that a leaving server did not take would wait for their deadline instead of going elsewhere.',
@@ -213,7 +212,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'unsent calls taken for sent ones',
-    file: 'src/rpc/core/client-calls.ts',
+    file: 'src/rpc/core/calls/client-calls.ts',
     find: 'call.writtenAt >= sentBytes',
     replace: 'call.writtenAt > sentBytes',
     why: 'A call that surely did not run would not be made again.',
@@ -221,7 +220,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'earlier attempt forgotten in the outcome',
-    file: 'src/rpc/client/repetition.ts',
+    file: 'src/rpc/client/retry/retry-state.ts',
     find: 'if (!surelyNotRun) {\n      this.#mayHaveRun = true\n',
     replace: 'if (!surelyNotRun) {\n',
     why: 'A caller would be told that nothing ran, pay again, and pay twice.',
@@ -230,8 +229,8 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'slow taken for frozen',
-    file: 'src/rpc/client/attempt.ts',
-    find: 'this.#connection.lastReceivedMs > this.#silentSinceMs',
+    file: 'src/rpc/client/call/attempt.ts',
+    find: 'this.#connection.lastReceivedMs > this.#idleSinceMs',
     replace: 'this.#connection.lastReceivedMs < 0',
     why: 'Declaring a slow method idempotent would make every call of it fail, three times over.',
     tests: ['test/rpc/slow-instances.test.ts'],
@@ -239,7 +238,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'silent instance not avoided',
-    file: 'src/rpc/client/attempt.ts',
+    file: 'src/rpc/client/call/attempt.ts',
     find: '      this.instance.health.failed(nowMs)\n',
     replace: '',
     why: 'Every second call would wait for a frozen provider.',
@@ -275,7 +274,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'possible second run at a provider that never agreed to it',
-    file: 'src/rpc/client/repetition.ts',
+    file: 'src/rpc/client/retry/retry-state.ts',
     find: 'const fits = this.#mayHaveRun ?',
     replace: "const fits = this.#request.method === '' ?",
     why: 'A newer version that may run twice would hand its calls to an older one that must not.',
@@ -283,7 +282,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'ended call keeps its place before the first list',
-    file: 'src/rpc/client/invocation.ts',
+    file: 'src/rpc/client/call/invocation.ts',
     find: 'if (this.#awaitsList) target.forget(this)',
     replace: '',
     why: 'Every call that times out while the registry is down would stay in memory with its arguments.',
@@ -292,7 +291,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'outcome of one step taken for that of the method',
-    file: 'src/rpc/core/declared-outcome.ts',
+    file: 'src/rpc/core/errors/declared-outcome.ts',
     find: "declared.get(error) ?? 'unknown'",
     replace: 'declared.get(error) ?? error.outcome',
     why: 'A caller would be told that nothing ran after the handler had written down an order.',
@@ -328,7 +327,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'method run for a caller that left during validation',
-    file: 'src/rpc/server/checked-method.ts',
+    file: 'src/rpc/server/schema/checked-method.ts',
     find: 'if (checked instanceof Promise) ambientCall()?.signal.throwIfAborted()',
     replace: '',
     why: 'Work would be begun that nobody waits for.',
@@ -337,16 +336,16 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'data of an error believed unseen',
-    file: 'src/rpc/client/error-revival.ts',
-    find: 'validation.issues === undefined ? revived(validation.value) : error',
-    replace: 'validation.issues === undefined ? revived(validation.value) : revived(data)',
+    file: 'src/rpc/client/call/error-deserializer.ts',
+    find: 'validation.issues === undefined ? typed(validation.value) : error',
+    replace: 'validation.issues === undefined ? typed(validation.value) : typed(data)',
     why: 'A provider could hand a consumer data of any shape under the type of another.',
     tests: ['test/rpc/defined-error.test.ts'],
     title: 'does not take data',
   },
   {
     id: 'passed error declares its outcome',
-    file: 'src/rpc/client/error-revival.ts',
+    file: 'src/rpc/client/call/error-deserializer.ts',
     find: 'new DefinedError(definition, error.outcome, error.message, value)',
     replace:
       '(definition as (...given: unknown[]) => DefinedError)(error.message, value, { outcome: error.outcome })',
@@ -356,7 +355,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'source of a refused message left open',
-    file: 'src/rpc/server/checked-stream.ts',
+    file: 'src/rpc/server/schema/checked-stream.ts',
     find: '      await this.#end()\n',
     replace: '',
     why: 'Whatever the source of a stream holds open would stay open.',
@@ -365,7 +364,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'credit not checked where it is used',
-    file: 'src/rpc/core/receive-window.ts',
+    file: 'src/rpc/core/flow/receive-window.ts',
     find: 'if (this.#outstanding + cost > this.#windowBytes)',
     replace: 'if (this.#outstanding + cost < 0)',
     why: 'A peer could fill memory with messages that nobody has read.',
@@ -373,7 +372,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'long message not cut',
-    file: 'src/rpc/core/send-queue.ts',
+    file: 'src/rpc/core/flow/send-queue.ts',
     find: 'Math.min(at + FRAGMENT_BYTES, bytes.length)',
     replace: 'bytes.length',
     why: 'Small answers would wait for large ones.',
@@ -382,7 +381,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'requests that never end kept without bound',
-    file: 'src/rpc/core/bodies.ts',
+    file: 'src/rpc/core/flow/bodies.ts',
     find: 'if (this.#bytes + piece.length > this.#maxBytes)',
     replace: 'if (this.#bytes + piece.length < 0)',
     why: 'A peer could fill memory with requests of which the last piece never comes.',
@@ -391,7 +390,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'generator left running',
-    file: 'src/rpc/server/connection-calls.ts',
+    file: 'src/rpc/server/connection/connection-calls.ts',
     find: '    call.stream?.stop()\n',
     replace: '',
     why: 'A handler whose reader left would wait for credit until its stream is an hour old.',
@@ -400,16 +399,16 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'late message not given back',
-    file: 'src/rpc/client/client-connection.ts',
-    find: 'if (call === undefined) line.release(cost)',
-    replace: 'if (call === undefined) line.release(0)',
+    file: 'src/rpc/client/connection/client-connection.ts',
+    find: 'if (call === undefined) multiplexer.release(cost)',
+    replace: 'if (call === undefined) multiplexer.release(0)',
     why: 'Each stream that is left early would take credit from all others, until none of them moves.',
     tests: ['test/rpc/streams.hostile.test.ts'],
     title: 'goes on sending after the reader left',
   },
   {
     id: 'stream opened again after its first message',
-    file: 'src/rpc/client/invocation.ts',
+    file: 'src/rpc/client/call/invocation.ts',
     find: 'this.#upload?.started === true || (this.messages?.received ?? 0) > 0',
     replace: 'false',
     why: 'A reader would get the first messages twice.',
@@ -417,7 +416,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'stream outside of its call',
-    file: 'src/rpc/server/stream-answer.ts',
+    file: 'src/rpc/server/connection/stream-answer.ts',
     find: 'return runInCall(this.#call, action)',
     replace: 'return action()',
     why: 'A generator would not know its call: no signal, no deadline, no trace.',
@@ -444,7 +443,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'metrics without a bound',
-    file: 'src/rpc/core/metrics.ts',
+    file: 'src/telemetry/metrics.ts',
     find: 'samples.size < SAMPLES_MAX',
     replace: 'samples.size >= 0',
     why: 'Whoever calls a gateway by made-up names would fill its memory and that of Prometheus.',
@@ -453,7 +452,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'bomb inflated',
-    file: 'src/rpc/core/compressed-body.ts',
+    file: 'src/rpc/core/wire/compressed-body.ts',
     find: 'return inflatedBytes > INFLATION_FREE_BYTES && inflatedBytes > INFLATION_RATIO_MAX * wireBytes',
     replace: 'return inflatedBytes < 0 && wireBytes < 0',
     why: 'A peer that sends four kilobytes would make this side hold four megabytes, again and again.',
@@ -462,7 +461,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'inflating beyond what a body says',
-    file: 'src/rpc/compression.ts',
+    file: 'src/rpc/transport/compression.ts',
     find: '    maxOutputLength: inflatedBytes,\n',
     replace: '',
     why: 'A body of 64 kilobytes that says it is short would fill 64 megabytes.',
@@ -471,7 +470,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'inflated arguments not charged',
-    file: 'src/rpc/server/connection-calls.ts',
+    file: 'src/rpc/server/connection/connection-calls.ts',
     find: '(inflatedBytes) => this.#hold(call, inflatedBytes),',
     replace: '() => {},',
     why: 'One connection could make a server hold a hundred times of what it sends, for as long as its calls run.',
@@ -480,7 +479,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'want of time given as an answer',
-    file: 'src/rpc/server/invoker.ts',
+    file: 'src/rpc/server/call/invoker.ts',
     find: 'if (this.#clock.monotonicMs() >= call.deadline) call.owner.expire(call)',
     replace: '',
     why: 'A provider whose database hangs would look well: no breaker would open, and nothing be given in its place.',
@@ -489,7 +488,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'cancelled call run once it is inflated',
-    file: 'src/rpc/server/connection-calls.ts',
+    file: 'src/rpc/server/connection/connection-calls.ts',
     find: '() => !call.ended,',
     replace: '() => true,',
     why: 'A call that was cancelled would run, and be ended twice: the process would lose count of what is in flight.',
@@ -498,7 +497,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'body sent after its call was cancelled',
-    file: 'src/rpc/line.ts',
+    file: 'src/rpc/transport/multiplexer.ts',
     find: '    if (this.#packing.size > 0) this.#packed(callId)\n',
     replace: '',
     why: 'A server would be sent the arguments of a call that nobody waits for.',
@@ -507,7 +506,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'share of the message budget as old as its connection is busy',
-    file: 'src/rpc/line-account.ts',
+    file: 'src/rpc/transport/memory-accounting.ts',
     find: '    this.#incoming.advance(before - this.#incoming.bytes)\n',
     replace: '',
     why: 'A flood of unread messages would have the connections of clients closed that get on all the time.',
@@ -516,8 +515,8 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'message counted after it was read',
-    file: 'src/rpc/line.ts',
-    find: '    this.#account.consumed()\n    if (due',
+    file: 'src/rpc/transport/multiplexer.ts',
+    find: '    this.#memory.consumed()\n    if (due',
     replace: '    if (due',
     why: 'A client that is quiet after all it sent was read would be closed for what others hold.',
     tests: ['test/rpc/message-budget.test.ts'],
@@ -525,7 +524,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'instance silent while its answer is inflated',
-    file: 'src/rpc/client/attempt.ts',
+    file: 'src/rpc/client/call/attempt.ts',
     find: '    if (this.arrived) return true\n',
     replace: '',
     why: 'A call whose answer is here would be made again, and an instance that answered be avoided.',
@@ -534,7 +533,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'compressed message out of its turn',
-    file: 'src/rpc/incoming-messages.ts',
+    file: 'src/rpc/transport/stream-reader.ts',
     find: 'const waiter = this.#unpacking === undefined ? this.#waiters.shift() : undefined',
     replace: 'const waiter = this.#waiters.shift()',
     why: 'A short message would be read before the long one that was sent first.',
@@ -543,7 +542,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'flood of callbacks let in',
-    file: 'src/rpc/client/callbacks.ts',
+    file: 'src/rpc/client/call/callbacks.ts',
     find: 'if (running >= CALLBACKS_PER_CALL_MAX || this.#total >= CALLBACKS_PER_CONNECTION_MAX)',
     replace: 'if (running < 0)',
     why: 'A hostile server could make its client run, and hold, as many callbacks as it likes.',
@@ -552,7 +551,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'function called that the caller did not pass',
-    file: 'src/rpc/client/callbacks.ts',
+    file: 'src/rpc/client/call/callbacks.ts',
     find: 'if (callbacks?.has(fields.index) !== true || this.#answered.has(callId))',
     replace: 'if (callbacks === undefined || this.#answered.has(callId))',
     why: 'A server that names an argument which is no function would go unnoticed.',
@@ -561,7 +560,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'callback after the answer has begun',
-    file: 'src/rpc/client/incoming-results.ts',
+    file: 'src/rpc/client/connection/incoming-results.ts',
     find: '    if (call.callbacks !== undefined) this.#calls.answerBegun(callId)\n',
     replace: '',
     why: 'A server could call back though its handler has ended, beyond what both sides count.',
@@ -570,7 +569,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'rejected callback unheard',
-    file: 'src/rpc/server/caller-function.ts',
+    file: 'src/rpc/server/call/caller-function.ts',
     find: '      promise.catch(() => {})\n',
     replace: '',
     why: 'A client could end the process of any provider whose handler does not await a callback.',
@@ -579,7 +578,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'callbacks outlive their call',
-    file: 'src/rpc/server/connection-calls.ts',
+    file: 'src/rpc/server/connection/connection-calls.ts',
     find: '    call.functions?.end()\n',
     replace: '',
     why: 'A handler would wait for ever for an answer that its caller drops.',
@@ -588,7 +587,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'cancelled call goes on calling back',
-    file: 'src/rpc/server/caller-function.ts',
+    file: 'src/rpc/server/call/caller-function.ts',
     find: '    this.#call.attach(this)\n',
     replace: '',
     why: 'A handler would wait for a caller that is gone, until its own end.',
@@ -597,7 +596,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'callbacks of a handler without bound',
-    file: 'src/rpc/server/caller-function.ts',
+    file: 'src/rpc/server/call/caller-function.ts',
     find: 'if (this.#pending.size >= CALLBACKS_PER_CALL_MAX)',
     replace: 'if (this.#pending.size < 0)',
     why: 'A handler that calls without awaiting would have its connection closed by an honest client.',
@@ -606,7 +605,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'end of a frame as long as it likes',
-    file: 'src/rpc/core/frame-codec.ts',
+    file: 'src/rpc/core/wire/frame-codec.ts',
     find: 'if (spec.restBytesMax !== undefined && bytes > spec.restBytesMax)',
     replace: 'if (spec.restBytesMax !== undefined && bytes < 0)',
     why: 'One callback could hold up everything else on its connection.',
@@ -633,7 +632,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'arguments of calls in flight without a bound',
-    file: 'src/rpc/server/invoker.ts',
+    file: 'src/rpc/server/call/invoker.ts',
     find: 'this.#argumentBytes += bytes',
     replace: 'void bytes',
     why: 'Slow handlers would hold whatever callers send them, until the process has no memory left.',
@@ -642,7 +641,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'thenable believed twice',
-    file: 'src/rpc/server/invoker.ts',
+    file: 'src/rpc/server/call/invoker.ts',
     find: 'if (call.ended || call.answered) return\n    call.answered = true\n    if (looks',
     replace: 'if (call.ended) return\n    if (looks',
     why: 'A call would end twice, and the count of those in flight would be wrong for ever.',

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { currentCall, type InvokeOptions, type Journey, type RpcClient } from '../../src/rpc/index.ts'
+import { type CallTrace, currentCall, type InvokeOptions, type RpcClient } from '../../src/rpc/index.ts'
 import { block } from '../block.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 
@@ -68,7 +68,7 @@ describe('the call that is being handled', () => {
     const server = await serve(registry)
     const seen = gate<string>()
     const inner = callFrom(registry, {
-      onJourney: (_journey: Journey) => {
+      onCallTrace: (_journey: CallTrace) => {
         try {
           seen.open(currentCall().method)
         } catch (error) {

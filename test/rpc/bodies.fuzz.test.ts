@@ -3,8 +3,8 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { isFenbuError } from '../../src/base/index.ts'
 import { ByteWriter } from '../../src/bytes/index.ts'
-import { codecNamed } from '../../src/rpc/codecs.ts'
 import { decodeCompressed, decodeError, encodeCompressed } from '../../src/rpc/core/index.ts'
+import { codecNamed } from '../../src/rpc/transport/codecs.ts'
 
 const codec = codecNamed('messagepack')
 

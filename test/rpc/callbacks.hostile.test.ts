@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../src/bytes/index.ts'
-import { codecNamed } from '../../src/rpc/codecs.ts'
 import {
   CALLBACK_BYTES_MAX,
   CALLBACKS_PER_CALL_MAX,
@@ -8,6 +7,7 @@ import {
   FRAMES,
   type FrameFields,
 } from '../../src/rpc/core/index.ts'
+import { codecNamed } from '../../src/rpc/transport/codecs.ts'
 import { type FakeConnection, fakeServer } from './fake-server.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 import { RawClient } from './raw-client.ts'

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../src/bytes/index.ts'
-import { codecNamed } from '../../src/rpc/codecs.ts'
 import type { CodecName } from '../../src/rpc/core/index.ts'
+import { codecNamed } from '../../src/rpc/transport/codecs.ts'
 
 const MIB = 1024 * 1024
 /** What every process may send: the longest frame by default. */

@@ -1,6 +1,6 @@
 import { ByteWriter } from '../../src/bytes/index.ts'
-import { codecNamed } from '../../src/rpc/codecs.ts'
 import type { CodecName } from '../../src/rpc/core/index.ts'
+import { codecNamed } from '../../src/rpc/transport/codecs.ts'
 
 export function encode(name: CodecName, value: unknown): Uint8Array {
   const writer = new ByteWriter()

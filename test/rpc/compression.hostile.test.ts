@@ -8,7 +8,7 @@ import {
   INFLATION_FREE_BYTES,
   STREAM_WINDOW_BYTES,
 } from '../../src/rpc/core/index.ts'
-import { takePoolTurn } from '../../src/rpc/pool-turns.ts'
+import { schedulePoolJob } from '../../src/rpc/transport/thread-pool.ts'
 import { type FakeConnection, fakeServer } from './fake-server.ts'
 import { atEnd, callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 import { HELLO, RawClient } from './raw-client.ts'
@@ -401,7 +401,7 @@ function longResult(callId: number, connection: FakeConnection): void {
 function takeThreadPool(): () => void {
   const ended: (() => void)[] = []
   const begin = (done: () => void): boolean => ended.push(done) > 0
-  for (let i = 0; i < 2; i++) takePoolTurn(ended, { begin })
+  for (let i = 0; i < 2; i++) schedulePoolJob(ended, { begin })
   const release = (): void => {
     for (const done of ended.splice(0)) done()
   }

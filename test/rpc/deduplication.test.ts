@@ -9,14 +9,14 @@ import {
   declareOutcome,
   FenbuError,
   openDedupeLog,
-  type Provision,
   type RpcClient,
+  type ServiceRegistration,
 } from '../../src/rpc/index.ts'
 import { atEnd, callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 
 interface Provided {
   readonly client: RpcClient
-  readonly provision: Provision
+  readonly provision: ServiceRegistration
   readonly registry: MemoryRegistry
   readonly inFlight: () => number
   pay(key: string, ...args: unknown[]): Promise<unknown>

@@ -2,7 +2,7 @@ import { describe, expect, expectTypeOf, it } from 'vitest'
 import { z } from 'zod'
 import { describeService } from '../../src/rpc/core/index.ts'
 import { callback, defineService, type HandlerFailure, type ServiceOf } from '../../src/rpc/index.ts'
-import { providedService } from '../../src/rpc/server/defined-service.ts'
+import { providedService } from '../../src/rpc/server/schema/defined-service.ts'
 import { callFrom, MemoryRegistry, serve } from './fixture.ts'
 
 const prices = defineService('price', {

@@ -1,6 +1,6 @@
 import { createServer } from 'node:net'
 import { describe, expect, it } from 'vitest'
-import type { Client, Journey } from '../../src/rpc/index.ts'
+import type { CallTrace, Client } from '../../src/rpc/index.ts'
 import { startSwallowingProxy } from '../shop/swallowing-proxy.ts'
 import { atEnd, callFrom, MemoryRegistry } from './fixture.ts'
 import { type ProviderProcess, startProvider, type Work } from './provider-process.ts'
@@ -25,7 +25,7 @@ async function warmUp(work: Client<Work>): Promise<void> {
 async function answeredAtOnceBy(
   pid: number,
   work: Client<Work>,
-  journeys: Journey[],
+  journeys: CallTrace[],
   times: number,
 ): Promise<void> {
   journeys.length = 0
@@ -54,8 +54,8 @@ describe('when a provider is killed', () => {
 
   it('a call that may not run twice is not made again, and its caller is told that nobody knows', async () => {
     const { registry } = await twoProviders()
-    const journeys: Journey[] = []
-    const client = callFrom(registry, { onJourney: (journey) => journeys.push(journey) })
+    const journeys: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
     const work = client.service<Work>('work')
     await expect(work.die()).rejects.toMatchObject({ code: 'RPC_CONNECTION_LOST', outcome: 'unknown' })
     expect(journeys.at(-1)).toMatchObject({
@@ -87,8 +87,8 @@ describe('when a provider is frozen', () => {
   it('idempotent calls go to the other long before their deadline, and later ones avoid it', async () => {
     const { registry, providers } = await twoProviders()
     const [frozen, left] = providers
-    const journeys: Journey[] = []
-    const client = callFrom(registry, { onJourney: (journey) => journeys.push(journey) })
+    const journeys: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
     const work = client.service<Work>('work', { timeoutMs: 6_000, idempotent: ['pid'] })
     await warmUp(work)
     frozen.child.kill('SIGSTOP')
@@ -132,8 +132,8 @@ describe('when a network swallows what is sent', () => {
     const real = await startProvider()
     registry.list('work', { host: '127.0.0.1', port: (mute.address() as { port: number }).port })
     registry.list('work', real.address)
-    const journeys: Journey[] = []
-    const client = callFrom(registry, { onJourney: (journey) => journeys.push(journey) })
+    const journeys: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
     const work = client.service<Work>('work', { timeoutMs: 6_000 })
     expect(await Promise.all([work.pid(), work.pid()])).toEqual([real.pid, real.pid])
     await answeredAtOnceBy(real.pid, work, journeys, 10)

@@ -2,7 +2,6 @@ import { readFileSync } from 'node:fs'
 import { inflateRawSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 import { ByteWriter } from '../../src/bytes/index.ts'
-import { codecNamed } from '../../src/rpc/codecs.ts'
 import {
   decodeCompressed,
   decodeFrame,
@@ -14,6 +13,7 @@ import {
   type FrameSpec,
   PREFACE,
 } from '../../src/rpc/core/index.ts'
+import { codecNamed } from '../../src/rpc/transport/codecs.ts'
 
 type Golden = { readonly [Name in FrameName]: Omit<Frame<Name>, 'name'> }
 

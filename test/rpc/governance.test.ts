@@ -2,9 +2,9 @@ import { describe, expect, it } from 'vitest'
 import { FenbuError } from '../../src/base/index.ts'
 import { ByteWriter } from '../../src/bytes/index.ts'
 import { type RuleDocument, RulesError, rulesFromCode } from '../../src/governance/index.ts'
-import { codecNamed } from '../../src/rpc/codecs.ts'
 import { FRAMES } from '../../src/rpc/core/index.ts'
-import { currentCall, declareOutcome, type Journey, type RpcServer } from '../../src/rpc/index.ts'
+import { type CallTrace, currentCall, declareOutcome, type RpcServer } from '../../src/rpc/index.ts'
+import { codecNamed } from '../../src/rpc/transport/codecs.ts'
 import { fakeServer } from './fake-server.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 import { VirtualPair } from './virtual-pair.ts'
@@ -64,8 +64,8 @@ describe('the breaker of a method at an instance', () => {
     const registry = new MemoryRegistry()
     const [bad] = [await shelf(registry, 'bad'), await shelf(registry, 'good')]
     bad.failing = true
-    const journeys: Journey[] = []
-    const client = callFrom(registry, { onJourney: (journey) => journeys.push(journey) })
+    const journeys: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
     const service = client.service<Shelf>('shelf', { loadBalance: 'round-robin', breaker: TOUCHY })
     expect(await results(() => service.look('x'), 6)).toContain('RPC_INTERNAL')
     expect(bad.calls).toBe(2)
@@ -164,8 +164,8 @@ describe('limits', () => {
   it('pace calls that may wait for their turn', async () => {
     const registry = new MemoryRegistry()
     await shelf(registry, 'only')
-    const journeys: Journey[] = []
-    const client = callFrom(registry, { onJourney: (journey) => journeys.push(journey) })
+    const journeys: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
     const limit = { type: 'pacing', perSecond: 20, maxWaitMs: 5_000 } as const
     const service = client.service<Shelf>('shelf', { limit })
     const startMs = performance.now()
@@ -217,10 +217,10 @@ describe('a provider that refuses a call', () => {
       else connection.send('RESULT', frame.callId, { handlerMicros: 0, value: OK })
     })
     registry.list('s', server.address)
-    const journeys: Journey[] = []
+    const journeys: CallTrace[] = []
     const client = callFrom(registry, {
       timeoutMs: 10_000,
-      onJourney: (journey) => void journeys.push(journey),
+      onCallTrace: (journey) => void journeys.push(journey),
     })
     expect(await client.invoke('s', 'look')).toBe('ok')
     const [first, second] = journeys[0]!.attempts
@@ -528,8 +528,8 @@ describe('rules', () => {
 
 describe('a fallback', () => {
   it('answers in place of a failure, and the journey says so', async () => {
-    const journeys: Journey[] = []
-    const client = callFrom(new MemoryRegistry(), { onJourney: (journey) => journeys.push(journey) })
+    const journeys: CallTrace[] = []
+    const client = callFrom(new MemoryRegistry(), { onCallTrace: (journey) => journeys.push(journey) })
     const call = (error: unknown, [item]: readonly unknown[]) =>
       `${item}: ask again (${(error as { code: string }).code})`
     const service = client.service<Shelf>('shelf', {
@@ -572,8 +572,8 @@ describe('call modes', () => {
     await leaving.provide('other', { a: () => 1 })
     registry.list('shelf', leaving.address)
     await shelf(registry, 'good')
-    const journeys: Journey[] = []
-    const client = callFrom(registry, { onJourney: (journey) => journeys.push(journey) })
+    const journeys: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
     const service = client.service<Shelf>('shelf', { mode: 'failfast', loadBalance: 'round-robin' })
     expect((await results(() => service.look('x'), 2)).sort()).toEqual(['RPC_NO_SUCH_SERVICE', 'good'])
     expect(journeys.every(({ attempts }) => attempts.length === 1)).toBe(true)
@@ -586,8 +586,8 @@ describe('call modes', () => {
 
   it('failback gives nothing now, and makes the call again in the background', async () => {
     const registry = new MemoryRegistry()
-    const journeys: Journey[] = []
-    const client = callFrom(registry, { onJourney: (journey) => journeys.push(journey) })
+    const journeys: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
     const service = client.service<Shelf>('shelf', { mode: 'failback' })
     expect(await service.look('x')).toBeUndefined()
     expect(client.governance[0]!.failback).toBe(1)
@@ -599,8 +599,8 @@ describe('call modes', () => {
   it('forking asks several at once, takes the first answer and cancels the others', async () => {
     const registry = new MemoryRegistry()
     const { aborted } = await stuckAndFast(registry)
-    const journeys: Journey[] = []
-    const client = callFrom(registry, { onJourney: (journey) => journeys.push(journey) })
+    const journeys: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
     const service = client.service<Shelf>('shelf', { mode: 'forking', idempotent: ['look'] })
     expect(await service.look('x')).toBe('fast')
     await aborted
@@ -660,8 +660,8 @@ describe('a hedge', () => {
   it('begins beside a slow attempt of an idempotent method; the loser is cancelled', async () => {
     const registry = new MemoryRegistry()
     const { aborted } = await stuckAndFast(registry)
-    const journeys: Journey[] = []
-    const client = callFrom(registry, { onJourney: (journey) => journeys.push(journey), timeoutMs: 20_000 })
+    const journeys: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey), timeoutMs: 20_000 })
     const options = { hedge: { delayMs: 20 }, loadBalance: 'round-robin', idempotent: ['look'] } as const
     const service = client.service<Shelf>('shelf', options)
     expect(await service.look('x')).toBe('fast')
@@ -680,7 +680,7 @@ describe('the retry budget', () => {
     await gone.provide('other', { a: () => 1 })
     for (let i = 0; i < 4; i++) registry.list('shelf', gone.address)
     let attempts = 0
-    const client = callFrom(registry, { onJourney: (journey) => (attempts += journey.attempts.length) })
+    const client = callFrom(registry, { onCallTrace: (journey) => (attempts += journey.attempts.length) })
     const retryBudget = { ratio: 0.1, minPerSecond: 0, windowMs: 60_000 }
     const service = client.service<Shelf>('shelf', { retryBudget })
     const calls = 200

@@ -1,6 +1,6 @@
 import { connect, type Socket } from 'node:net'
 import { describe, expect, it } from 'vitest'
-import { LIFE_LIMITS, Provider, SERVER_LIMITS } from '../../src/rpc/index.ts'
+import { KEEPALIVE_DEFAULTS, Provider, SERVER_LIMITS } from '../../src/rpc/index.ts'
 import { nodeRpcWorld } from '../../src/rpc/world.ts'
 import { VirtualTime } from '../../src/sim/index.ts'
 import { atEnd, gate } from './fixture.ts'
@@ -13,7 +13,7 @@ async function open(methods: object): Promise<{ time: VirtualTime; call: (method
   const time = new VirtualTime()
   const world = { ...nodeRpcWorld, clock: time.clock, timers: time.timers, upkeep: time.timers }
   const provider = new Provider(
-    { limits: { ...SERVER_LIMITS, maxFrameBytes: 2 * ANSWER_BYTES }, life: LIFE_LIMITS },
+    { limits: { ...SERVER_LIMITS, maxFrameBytes: 2 * ANSWER_BYTES }, life: KEEPALIVE_DEFAULTS },
     world,
   )
   provider.provide('s', methods)

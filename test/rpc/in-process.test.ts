@@ -2,8 +2,8 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import {
+  type CallTrace,
   currentCall,
-  type Journey,
   type LocalServer,
   type RpcServer,
   sharedSecrets,
@@ -25,8 +25,8 @@ interface Shelf {
 describe('a call to the server of its own process', () => {
   it('needs no socket, and its journey says so', async () => {
     const { registry, server } = await shelf()
-    const journeys: Journey[] = []
-    const client = callFrom(registry, { server, onJourney: (journey) => journeys.push(journey) })
+    const journeys: CallTrace[] = []
+    const client = callFrom(registry, { server, onCallTrace: (journey) => journeys.push(journey) })
     expect(await client.service<Shelf>('shelf').who()).toMatch(IN_PROCESS)
     expect(client.status).toMatchObject([{ inProcess: true, state: 'connected' }])
     expect(journeys[0]!.attempts).toMatchObject([{ inProcess: true, result: 'ok' }])

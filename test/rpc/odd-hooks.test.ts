@@ -76,7 +76,7 @@ describe('a listener of journeys that throws', () => {
           yield 'fine'
         },
       })
-      const client = callFrom(registry, { timeoutMs: 10_000, onJourney: thrower(odd) })
+      const client = callFrom(registry, { timeoutMs: 10_000, onCallTrace: thrower(odd) })
       const odds = client.service<{ stream(): AsyncIterable<string> }>('odd')
       const away = client.service<{ look(): Promise<string> }>('away', {
         fallback: { type: 'value', value: 'instead' },
@@ -93,7 +93,7 @@ describe('a listener of journeys that throws', () => {
       await expect(client.invoke('odd', 'fine', [], { signal: stopped })).rejects.toThrow('stopped')
       released.open()
       expect(await held).toBe('held')
-      const told = warned.mock.calls.filter(([text]) => String(text).startsWith('onJourney failed'))
+      const told = warned.mock.calls.filter(([text]) => String(text).startsWith('onCallTrace failed'))
       expect(told).toHaveLength(1)
     },
   )

@@ -146,6 +146,6 @@ describe('a client', () => {
     )
     expect(() => callFrom(registry, { codec: 'xml' as 'json' })).toThrow('messagepack, json')
     expect(() => callFrom(undefined as unknown as MemoryRegistry)).toThrow('a registry')
-    expect(() => callFrom(registry, { onJourney: 1 as never })).toThrow('a function')
+    expect(() => callFrom(registry, { onCallTrace: 1 as never })).toThrow('a function')
   })
 })

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import {
   type Call,
+  type CallTrace,
   currentCall,
-  type Journey,
   type RpcClientOptions,
   type RpcServerOptions,
 } from '../../src/rpc/index.ts'
@@ -167,10 +167,10 @@ describe('a method that returns an async iterable', () => {
   })
 
   it('is in the journey of its call, which ends with it', async () => {
-    const journeys: Journey[] = []
+    const journeys: CallTrace[] = []
     const { client } = await providing(
       { count: () => numbers(7) },
-      { client: { onJourney: (journey) => journeys.push(journey) } },
+      { client: { onCallTrace: (journey) => journeys.push(journey) } },
     )
     await collect(client.invoke('s', 'count'))
     expect(journeys).toMatchObject([

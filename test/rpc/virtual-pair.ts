@@ -1,8 +1,8 @@
 import { Connection } from '../../src/host/index.ts'
 import { createRpcClientIn } from '../../src/rpc/client/index.ts'
 import {
-  type Journey,
-  LIFE_LIMITS,
+  type CallTrace,
+  KEEPALIVE_DEFAULTS,
   Provider,
   type RpcClient,
   type RpcClientOptions,
@@ -35,7 +35,7 @@ export class VirtualPair {
   readonly network: VirtualNetwork
   readonly client: RpcClient
   readonly providers: readonly Provider[]
-  readonly journeys: Journey[] = []
+  readonly journeys: CallTrace[] = []
 
   /** Several objects of methods are several instances. */
   constructor(
@@ -49,7 +49,7 @@ export class VirtualPair {
     const { registry } = this
     this.providers = [methods].flat().map((implementation, at) => {
       const provider = new Provider(
-        { limits: SERVER_LIMITS, life: { ...LIFE_LIMITS, maxConnectionAgeMs } },
+        { limits: SERVER_LIMITS, life: { ...KEEPALIVE_DEFAULTS, maxConnectionAgeMs } },
         world,
       )
       provider.provide('s', implementation)
@@ -64,7 +64,7 @@ export class VirtualPair {
     this.client = createRpcClientIn(world, {
       registry,
       timeoutMs: 60_000,
-      onJourney: (journey) => this.journeys.push(journey),
+      onCallTrace: (journey) => this.journeys.push(journey),
       ...client,
     })
   }

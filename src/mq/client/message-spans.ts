@@ -116,7 +116,7 @@ export class MessageSpans {
     try {
       return observe()
     } catch (error) {
-      this.#failures.tell(error)
+      this.#failures.report(error)
       return undefined
     }
   }

@@ -1,17 +1,16 @@
-export type { InstanceAnswer } from './broadcast.ts'
-export type { Call } from './call.ts'
-export type { ChannelStatus } from './channels.ts'
-export type { ClientCredentials } from './credentials.ts'
+export type { Call } from './call/call.ts'
+export type { ChannelStatus } from './connection/channels.ts'
+export type { ClientCredentials } from './connection/credentials.ts'
 export type { DefinedServiceOptions } from './defined-service.ts'
-export type { InstanceGovernance, MethodGovernance } from './governance-status.ts'
 export {
-  JOURNEY_CHANNEL,
-  type Journey,
-  type JourneyAttempt,
-  type JourneyLookup,
-  type JourneySkip,
-  type JourneyStream,
-} from './journey.ts'
+  CALL_TRACE_CHANNEL,
+  type CallTrace,
+  type CallTraceAttempt,
+  type CallTraceLookup,
+  type CallTraceSkip,
+  type CallTraceStream,
+} from './monitoring/call-trace.ts'
+export type { InstanceGovernance, MethodGovernance } from './monitoring/governance-status.ts'
 export {
   type CallOptions,
   CLIENT_DEFAULTS,
@@ -21,4 +20,5 @@ export {
 } from './options.ts'
 export type { FallbackAnswer, PolicyChoices, ServiceMode } from './policy-options.ts'
 export type { Client } from './proxy.ts'
+export type { InstanceAnswer } from './retry/broadcast.ts'
 export { type CloseOptions, createRpcClient, createRpcClientIn, type RpcClient } from './rpc-client.ts'

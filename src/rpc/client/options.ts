@@ -6,6 +6,7 @@ import {
   invalidOption,
   oneOfOption,
   stringOption,
+  TIMER_MS_MAX,
   textsOption,
   wholeNumberOption,
 } from '../../base/index.ts'
@@ -20,11 +21,6 @@ import {
 import { checkClientTls, type TlsOptions } from '../../host/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import {
-  type CompressionOptions,
-  type ResolvedCompressionOptions,
-  resolveCompressionOptions,
-} from '../compression-options.ts'
-import {
   type AnyErrorDefinition,
   type CodecName,
   encodeMetadata,
@@ -37,11 +33,15 @@ import {
   TIMEOUT_MS_MAX,
   VersionRange,
 } from '../core/index.ts'
-import { DELAY_MS_MAX } from '../delay.ts'
 import type { LocalServer } from '../in-process.ts'
-import { type ClientCredentials, checkCredentials } from './credentials.ts'
-import { ErrorRevival } from './error-revival.ts'
-import type { Journey } from './journey.ts'
+import {
+  type CompressionOptions,
+  type ResolvedCompressionOptions,
+  resolveCompressionOptions,
+} from '../transport/compression-options.ts'
+import { ErrorDeserializer } from './call/error-deserializer.ts'
+import { type ClientCredentials, checkCredentials } from './connection/credentials.ts'
+import type { CallTrace } from './monitoring/call-trace.ts'
 import {
   defaultChoices,
   POLICY_CHOICES,
@@ -89,7 +89,9 @@ export interface RpcClientOptions {
   /** Compresses bodies for servers that offer it; see the risk in docs/internals/rpc.md. Default off. */
   readonly compression?: CompressionOptions
   /** Hears of every finished call. Costs nothing unless given. What it throws is a process warning, once. */
-  readonly onJourney?: (journey: Journey) => void
+  readonly onCallTrace?: (trace: CallTrace) => void
+  /** @deprecated Use `onCallTrace`, which takes precedence. */
+  readonly onJourney?: (trace: CallTrace) => void
 }
 
 export interface ResolvedClientOptions {
@@ -106,12 +108,12 @@ export interface ResolvedClientOptions {
   readonly rules: RuleSource | undefined
   readonly credentials: ClientCredentials | undefined
   readonly compression: ResolvedCompressionOptions | undefined
-  readonly onJourney: ((journey: Journey) => void) | undefined
+  readonly onCallTrace: ((trace: CallTrace) => void) | undefined
 }
 
 export const CLIENT_DEFAULTS: Omit<
   ResolvedClientOptions,
-  'tls' | 'server' | 'rules' | 'credentials' | 'compression' | 'onJourney'
+  'tls' | 'server' | 'rules' | 'credentials' | 'compression' | 'onCallTrace'
 > = {
   timeoutMs: 1_000,
   streamTimeoutMs: STREAM_TIMEOUT_MS_DEFAULT,
@@ -133,6 +135,7 @@ export function resolveClientOptions(options: RpcClientOptions): ResolvedClientO
     'rules',
     'credentials',
     'compression',
+    'onCallTrace',
     'onJourney',
   ])
   if (typeof options.registry?.watch !== 'function')
@@ -142,7 +145,8 @@ export function resolveClientOptions(options: RpcClientOptions): ResolvedClientO
       options.registry,
       "a registry, such as await openRegistry('fenbu://localhost') of fenbu/registry",
     )
-  if (options.onJourney !== undefined) checkFunction(where, 'onJourney', options.onJourney)
+  for (const name of ['onCallTrace', 'onJourney'] as const)
+    if (options[name] !== undefined) checkFunction(where, name, options[name])
   if (options.tls !== undefined) checkClientTls(options.tls)
   if (options.rules !== undefined && typeof options.rules?.subscribe !== 'function')
     throw invalidOption(where, 'rules', options.rules, 'a source of rules, such as rulesFromFile(...)')
@@ -158,16 +162,16 @@ export function resolveClientOptions(options: RpcClientOptions): ResolvedClientO
       options.connectTimeoutMs,
       d.connectTimeoutMs,
       1,
-      DELAY_MS_MAX,
+      TIMER_MS_MAX,
     ),
-    keepaliveMs: wholeNumberOption(where, 'keepaliveMs', options.keepaliveMs, d.keepaliveMs, 1, DELAY_MS_MAX),
+    keepaliveMs: wholeNumberOption(where, 'keepaliveMs', options.keepaliveMs, d.keepaliveMs, 1, TIMER_MS_MAX),
     keepaliveTimeoutMs: wholeNumberOption(
       where,
       'keepaliveTimeoutMs',
       options.keepaliveTimeoutMs,
       d.keepaliveTimeoutMs,
       1,
-      DELAY_MS_MAX,
+      TIMER_MS_MAX,
     ),
     maxFrameBytes: wholeNumberOption(
       where,
@@ -183,7 +187,7 @@ export function resolveClientOptions(options: RpcClientOptions): ResolvedClientO
     rules: options.rules,
     credentials: options.credentials,
     compression: resolveCompressionOptions(where, options.compression),
-    onJourney: options.onJourney,
+    onCallTrace: options.onCallTrace ?? options.onJourney,
   }
 }
 
@@ -238,7 +242,7 @@ export interface ResolvedServiceOptions {
   readonly choices: ServiceChoices
   readonly metadata: Metadata
   readonly idempotent: ReadonlySet<string>
-  readonly errors: ErrorRevival | undefined
+  readonly errors: ErrorDeserializer | undefined
 }
 
 /** All but those that the definition of a service says itself. */
@@ -273,7 +277,7 @@ export function resolveServiceOptions(
     choices: serviceChoices(where, options),
     metadata,
     idempotent: new Set(textsOption(where, 'idempotent', options.idempotent, [])),
-    errors: errors === undefined ? undefined : new ErrorRevival(where, errors),
+    errors: errors === undefined ? undefined : new ErrorDeserializer(where, errors),
   }
 }
 

@@ -8,17 +8,17 @@ import {
   type RuleBook,
   ServiceGovernance,
 } from '../../governance/index.ts'
-import { Limits, Places } from '../admission.ts'
-import { KeptState } from '../kept-state.ts'
-import { Fallback } from './fallback.ts'
-import type { Instance } from './instance.ts'
-import { MethodFigures } from './method-figures.ts'
+import { Permits, RateLimits } from '../policy/admission.ts'
+import { StateCache } from '../policy/state-cache.ts'
+import type { Instance } from './discovery/instance.ts'
+import { MethodCounters } from './monitoring/method-counters.ts'
 import {
   type FallbackAnswer,
   type ResolvedChoices,
   type ServiceChoices,
   withRules,
 } from './policy-options.ts'
+import { Fallback } from './retry/fallback.ts'
 
 /** Methods with a policy of their own; a gateway may be asked for any name. */
 const METHODS_REMEMBERED_MAX = 4096
@@ -27,13 +27,13 @@ const METHODS_REMEMBERED_MAX = 4096
 export interface MethodPolicy {
   readonly choices: ResolvedChoices
   readonly governance: ServiceGovernance<Instance>
-  readonly limits: Limits | undefined
-  readonly places: Places | undefined
+  readonly limits: RateLimits | undefined
+  readonly permits: Permits | undefined
   readonly budget: RetryBudget | undefined
   readonly fallback: Fallback | undefined
   /** How long calls take, where hedging wants to know. */
   readonly latencies: LatencyHistogram | undefined
-  readonly figures: MethodFigures
+  readonly counters: MethodCounters
 }
 
 /**
@@ -47,10 +47,10 @@ export class Policies {
   #book: RuleBook | undefined
   #methods = new Map<string, MethodPolicy>()
   #members: readonly Instance[] = []
-  readonly #limits = new KeptState((options: readonly ResolvedLimitOptions[]) => new Limits(options))
-  readonly #places = new KeptState((options: ResolvedBulkheadOptions) => new Places(options))
-  readonly #budgets = new KeptState((options: ResolvedRetryBudgetOptions) => new RetryBudget(options))
-  readonly #fallbacks = new KeptState((answer: FallbackAnswer) => new Fallback(answer))
+  readonly #limits = new StateCache((options: readonly ResolvedLimitOptions[]) => new RateLimits(options))
+  readonly #permits = new StateCache((options: ResolvedBulkheadOptions) => new Permits(options))
+  readonly #budgets = new StateCache((options: ResolvedRetryBudgetOptions) => new RetryBudget(options))
+  readonly #fallbacks = new StateCache((answer: FallbackAnswer) => new Fallback(answer))
   /** One for each way of choosing instances that methods have. */
   readonly #governances = new Map<string, ServiceGovernance<Instance>>()
   /** The method of the call that an instance is being chosen for. */
@@ -102,10 +102,10 @@ export class Policies {
       this.#methods.set(method, this.#policy(this.#choices(method), policy))
     const now = [...this.#methods.values()].map(({ choices }) => choices)
     this.#limits.retain(now.map(({ limits }) => limits))
-    this.#places.retain(now.map(({ bulkhead }) => bulkhead))
+    this.#permits.retain(now.map(({ bulkhead }) => bulkhead))
     this.#budgets.retain(now.map(({ budget }) => budget))
     this.#fallbacks.retain(now.map(({ fallback }) => fallback))
-    const used = new Set([this.#chosen.all, ...now].map(choosing))
+    const used = new Set([this.#chosen.all, ...now].map(selectionKey))
     for (const key of this.#governances.keys()) if (!used.has(key)) this.#governances.delete(key)
   }
 
@@ -126,23 +126,23 @@ export class Policies {
     const old = before?.choices
     const { limits, bulkhead, budget, fallback, hedge } = choices
     this.#limits.keep(old?.limits, limits)
-    this.#places.keep(old?.bulkhead, bulkhead)
+    this.#permits.keep(old?.bulkhead, bulkhead)
     this.#budgets.keep(old?.budget, budget)
     this.#fallbacks.keep(old?.fallback, fallback)
     return {
       choices: old && sameJson(old.breaker, choices.breaker) ? { ...choices, breaker: old.breaker } : choices,
       governance: this.#governance(choices),
       limits: limits && this.#limits.of(limits),
-      places: bulkhead && this.#places.of(bulkhead),
+      permits: bulkhead && this.#permits.of(bulkhead),
       budget: budget && this.#budgets.of(budget),
       fallback: fallback && this.#fallbacks.of(fallback),
       latencies: hedge && (before?.latencies ?? new LatencyHistogram()),
-      figures: before?.figures ?? new MethodFigures(),
+      counters: before?.counters ?? new MethodCounters(),
     }
   }
 
   #governance(choices: ResolvedChoices): ServiceGovernance<Instance> {
-    const key = choosing(choices)
+    const key = selectionKey(choices)
     let governance = this.#governances.get(key)
     if (governance === undefined) {
       governance = new ServiceGovernance<Instance>(makeBalancer<Instance>(choices.balancer), {
@@ -158,7 +158,7 @@ export class Policies {
 }
 
 /** Methods that choose instances alike share what they learn of them. */
-function choosing(choices: ResolvedChoices): string {
+function selectionKey(choices: ResolvedChoices): string {
   const { balancer, routing } = choices
   const how = prefersLocal(choices) ? `local ${balancer}` : balancer
   return routing.length === 0 ? how : `${how} ${JSON.stringify(routing)}`

@@ -1,6 +1,6 @@
 import { shown } from '../../base/index.ts'
 import { isLocalName, type LocalName, rpcError } from '../core/index.ts'
-import type { Call } from './call.ts'
+import type { Call } from './call/call.ts'
 import type { CallOptions } from './options.ts'
 
 /**

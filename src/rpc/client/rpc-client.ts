@@ -1,11 +1,17 @@
 import { randomUUID } from 'node:crypto'
-import { checkKnownOptions, type FenbuError, invalidOption, wholeNumberOption } from '../../base/index.ts'
+import {
+  checkKnownOptions,
+  type FenbuError,
+  invalidOption,
+  TIMER_MS_MAX,
+  wholeNumberOption,
+} from '../../base/index.ts'
 import { ByteWriter } from '../../bytes/index.ts'
 import type { RoutedCall, RuleBook, RuleSource } from '../../governance/index.ts'
 import { MemoryBudget } from '../../host/index.ts'
 import type { Registry } from '../../registry/index.ts'
+import type { MetricSource } from '../../telemetry/index.ts'
 import { ambientCall } from '../call-context.ts'
-import { codecIds, codecNamed } from '../codecs.ts'
 import {
   type AnyServiceDefinition,
   type Codec,
@@ -17,7 +23,6 @@ import {
   type Metadata,
   type MethodDefinitions,
   type MethodName,
-  type MetricSource,
   NO_METADATA,
   PROTOCOL_VERSION_MAX,
   PROTOCOL_VERSION_MIN,
@@ -28,21 +33,25 @@ import {
   unencodableIn,
 } from '../core/index.ts'
 import { DeadlineTimer } from '../deadline-timer.ts'
-import { DELAY_MS_MAX } from '../delay.ts'
 import { type ConsumerSpan, type ConsumerSpans, consumerSpans } from '../telemetry/index.ts'
+import { codecIds, codecNamed } from '../transport/codecs.ts'
 import { nodeRpcWorld, type RpcWorld } from '../world.ts'
-import { broadcast, type InstanceAnswer } from './broadcast.ts'
-import { asCall, type Call } from './call.ts'
-import { CallerCallbacks } from './callbacks.ts'
-import type { ChannelWorld } from './channel-world.ts'
-import { type ChannelStatus, Channels } from './channels.ts'
-import { clientMetrics } from './client-metrics.ts'
+import { ArgumentCopies } from './call/argument-copies.ts'
+import { asCall, type Call } from './call/call.ts'
+import { CallerCallbacks } from './call/callbacks.ts'
+import { Invocation, type InvocationWorld } from './call/invocation.ts'
+import type { CalledMethod, Request } from './call/request.ts'
+import { callMetadata, encodeSent } from './call/sent-metadata.ts'
+import type { ChannelWorld } from './connection/channel-world.ts'
+import { type ChannelStatus, Channels } from './connection/channels.ts'
 import { type DefinedServiceOptions, namedService } from './defined-service.ts'
-import { governanceOf, type MethodGovernance } from './governance-status.ts'
-import type { Instance } from './instance.ts'
-import { Invocation, type InvocationWorld } from './invocation.ts'
-import { JourneyListener } from './journey.ts'
-import { JourneyRecorder } from './journey-recorder.ts'
+import type { Instance } from './discovery/instance.ts'
+import type { ServiceTarget } from './discovery/service-target.ts'
+import { Targets } from './discovery/targets.ts'
+import { CallTraceListener } from './monitoring/call-trace.ts'
+import { CallTraceRecorder } from './monitoring/call-trace-recorder.ts'
+import { clientMetrics } from './monitoring/client-metrics.ts'
+import { governanceOf, type MethodGovernance } from './monitoring/governance-status.ts'
 import {
   type CallOptions,
   type InvokeOptions,
@@ -57,11 +66,7 @@ import {
   splitInvokeOptions,
 } from './options.ts'
 import { type Client, makeProxy, type ProxyTarget } from './proxy.ts'
-import type { CalledMethod, Request } from './request.ts'
-import { callMetadata, encodeSent } from './sent-metadata.ts'
-import type { ServiceTarget } from './service-target.ts'
-import { Snapshots } from './snapshots.ts'
-import { Targets } from './targets.ts'
+import { broadcast, type InstanceAnswer } from './retry/broadcast.ts'
 
 export interface CloseOptions {
   /** Calls under way that take longer are cut off, ms. Default 10 000. */
@@ -122,9 +127,9 @@ class CallingClient implements RpcClient {
   readonly #targets: Targets
   readonly #world: InvocationWorld & ChannelWorld
   readonly #spans: ConsumerSpans | undefined = consumerSpans()
-  readonly #listener: JourneyListener | undefined
+  readonly #listener: CallTraceListener | undefined
   readonly #scratch = new ByteWriter(1024)
-  readonly #snapshots = new Snapshots()
+  readonly #argumentCopies = new ArgumentCopies()
   #book: RuleBook | undefined
   #unsubscribe: () => void = () => {}
   #closed: FenbuError | undefined
@@ -132,7 +137,7 @@ class CallingClient implements RpcClient {
 
   constructor(world: RpcWorld, registry: Registry, options: ResolvedClientOptions) {
     this.#options = options
-    this.#listener = options.onJourney && new JourneyListener(options.onJourney)
+    this.#listener = options.onCallTrace && new CallTraceListener(options.onCallTrace)
     this.#codec = codecNamed(options.codec)
     this.#world = {
       ...world,
@@ -150,7 +155,7 @@ class CallingClient implements RpcClient {
         instanceId: randomUUID(),
       },
       deadlines: new DeadlineTimer<Invocation>(world, (call) => call.due()),
-      again: (request) => this.#again(request),
+      retryInBackground: (request) => this.#retryInBackground(request),
       streams: 0,
     }
     this.#channels = new Channels(this.#world)
@@ -235,7 +240,7 @@ class CallingClient implements RpcClient {
     const promise = new Promise<unknown>((resolve, reject) => {
       if (this.#closed !== undefined) throw this.#closed
       const { errors } = called
-      const fail = errors === undefined ? reject : (error: unknown) => errors.revive(error, reject)
+      const fail = errors === undefined ? reject : (error: unknown) => errors.deserialize(error, reject)
       invocation = this.#begin(called, args, resolve, fail)
     })
     if (invocation !== undefined) invocation.promise = promise
@@ -251,7 +256,7 @@ class CallingClient implements RpcClient {
     const { target, method, options } = called
     const upload = uploadOf(args)
     const values = upload === undefined ? args : args.slice(0, -1)
-    const callbacks = CallerCallbacks.among(target.service, method, values)
+    const callbacks = CallerCallbacks.from(target.service, method, values)
     const nowMs = this.#world.clock.monotonicMs()
     const ambient = ambientCall()
     const parent = ambient?.ended === false ? ambient : undefined
@@ -259,7 +264,7 @@ class CallingClient implements RpcClient {
     const policy = target.policies.of(method)
     const { choices } = policy
     const timeoutMs = options.timeoutGiven ? options.timeoutMs : (choices.timeoutMs ?? options.timeoutMs)
-    const encoded = this.#encode(target, method, callbacks?.crossing ?? values)
+    const encoded = this.#encode(target, method, callbacks?.wireArgs ?? values)
     // What cannot cross is refused before a span begins, which nobody would end.
     const own = encodeSent(callMetadata(options, inherited, choices.priority))
     const span = this.#startSpan(target, method, own.metadata)
@@ -268,7 +273,7 @@ class CallingClient implements RpcClient {
       target,
       policy,
       method,
-      given: args,
+      originalArgs: args,
       args: encoded,
       own,
       metadata: metadataBytes,
@@ -291,7 +296,7 @@ class CallingClient implements RpcClient {
       only: called.only,
     }
     const { clock } = this.#world
-    const recorder = JourneyRecorder.start(clock, this.#listener, span, request, metadata, nowMs)
+    const recorder = CallTraceRecorder.start(clock, this.#listener, span, request, metadata, nowMs)
     const invocation = new Invocation(this.#world, request, resolve, reject, recorder)
     invocation.start(nowMs)
     return invocation
@@ -305,7 +310,7 @@ class CallingClient implements RpcClient {
       options.timeoutMs,
       CLOSE_TIMEOUT_MS_DEFAULT,
       0,
-      DELAY_MS_MAX,
+      TIMER_MS_MAX,
     )
     this.#closing ??= this.#close(timeoutMs)
     return this.#closing
@@ -325,7 +330,7 @@ class CallingClient implements RpcClient {
   }
 
   /** A call that nobody waits for, with a deadline of its own; how it ends is in its journey. */
-  #again(request: Request): void {
+  #retryInBackground(request: Request): void {
     if (this.#closed !== undefined) return
     const nowMs = this.#world.clock.monotonicMs()
     const { target, method } = request
@@ -333,11 +338,11 @@ class CallingClient implements RpcClient {
     const sent = { metadata: decodeMetadata(request.metadata), metadataBytes: request.metadata }
     const span = this.#startSpan(target, method, sent.metadata)
     const { metadata, metadataBytes } = encodeSent(sent, span?.carried)
-    const anew = { ...request, metadata: metadataBytes, deadlineMs: nowMs + request.timeoutMs }
+    const retry = { ...request, metadata: metadataBytes, deadlineMs: nowMs + request.timeoutMs }
     const { clock } = this.#world
-    const recorder = JourneyRecorder.start(clock, this.#listener, span, anew, metadata, nowMs)
-    const nobody = (): void => {}
-    new Invocation(this.#world, anew, nobody, nobody, recorder).start(nowMs)
+    const recorder = CallTraceRecorder.start(clock, this.#listener, span, retry, metadata, nowMs)
+    const ignore = (): void => {}
+    new Invocation(this.#world, retry, ignore, ignore, recorder).start(nowMs)
   }
 
   #startSpan(target: ServiceTarget, method: string, metadata: Metadata): ConsumerSpan | undefined {
@@ -359,7 +364,7 @@ class CallingClient implements RpcClient {
     } catch (error) {
       throw unencodableIn(`the arguments of ${service}.${method}`, error)
     }
-    return this.#snapshots.take(this.#scratch)
+    return this.#argumentCopies.take(this.#scratch)
   }
 
   #resolveService(name: string, options: ServiceOptions): ResolvedServiceOptions {

@@ -5,52 +5,46 @@ export type {
   SchemaResult,
   StandardSchema,
 } from '../../base/index.ts'
-export { Assembly } from './assembly.ts'
-export { Bodies, type Body } from './bodies.ts'
-export { type CallbackDefinition, CallbackSchema, callback } from './callback-schema.ts'
 export {
   argumentsWith,
   CALLBACK_BYTES_MAX,
   CALLBACKS_PER_CALL_MAX,
   CALLBACKS_PER_CONNECTION_MAX,
-  crossingArguments,
   encodeCallbackBody,
   FUNCTIONS_MAX,
   failedReply,
   replyError,
   returnedReply,
-} from './callbacks.ts'
-export { CANCELS_MAX, CANCELS_PER_SECOND, CancelBudget } from './cancel-budget.ts'
-export { ClientCalls, type LostCalls, type WrittenCall } from './client-calls.ts'
+  wireArguments,
+} from './calls/callbacks.ts'
+export { CANCELS_MAX, CANCELS_PER_SECOND, CancelBudget } from './calls/cancel-budget.ts'
+export { ClientCalls, type LostCalls, type WrittenCall } from './calls/client-calls.ts'
+export { type Deadline, DeadlineWheel, TICK_MS } from './calls/deadline-wheel.ts'
+export { type DedupeStatus, type KeyEntry, KeyTable } from './calls/key-table.ts'
+export {
+  DURATION_BOUNDS_SECONDS,
+  MethodStatistics,
+  OK_CODE,
+} from './calls/method-statistics.ts'
+export { type AdmitResult, ServerCalls } from './calls/server-calls.ts'
 export { type Codec, DEPTH_MAX } from './codec/codec.ts'
 export type { HostTypes } from './codec/host-types.ts'
 export { jsonCodec } from './codec/json.ts'
 export { messagePackCodec } from './codec/messagepack.ts'
 export { unencodableIn } from './codec/plain-value.ts'
+export { declaredOutcome, declareOutcome } from './errors/declared-outcome.ts'
+export { RPC_ERRORS, type RpcErrorCode, rpcError } from './errors/errors.ts'
+export { asExecuted } from './errors/executed-error.ts'
 export {
-  COMPRESSION_ALGORITHMS,
-  type CompressedBody,
-  compressionInvalid,
-  decodeCompressed,
-  encodeCompressed,
-  INFLATION_FREE_BYTES,
-  INFLATION_RATIO_MAX,
-} from './compressed-body.ts'
-export { type Deadline, DeadlineWheel, TICK_MS } from './deadline-wheel.ts'
-export { declaredOutcome, declareOutcome } from './declared-outcome.ts'
-export { DEFINITIONS_MAX, Definitions } from './definitions.ts'
-export {
-  type AnyErrorDefinition,
-  DefinedError,
-  type DefinedErrorOptions,
-  type DefineErrorOptions,
-  defineError,
-  type ErrorDefinition,
-  type ErrorOf,
-} from './error-definition.ts'
-export { RPC_ERRORS, type RpcErrorCode, rpcError } from './errors.ts'
-export { asExecuted } from './executed-error.ts'
-export { expose, prometheusText } from './exposition.ts'
+  decodeError,
+  ERROR_CODE,
+  encodeError,
+  RemoteError,
+  type RemoteFailure,
+  withoutDetails,
+} from './errors/remote-failure.ts'
+export { Assembly } from './flow/assembly.ts'
+export { Bodies, type Body } from './flow/bodies.ts'
 export {
   connectionWindowBytes,
   FRAGMENT_BYTES,
@@ -60,7 +54,80 @@ export {
   STREAM_WINDOW_BYTES,
   streamCost,
   TIMEOUT_MS_MAX,
-} from './flow.ts'
+} from './flow/flow.ts'
+export { frameCost, IncomingStream, type ReceivedMessage } from './flow/incoming-stream.ts'
+export { OutgoingStream } from './flow/outgoing-stream.ts'
+export { ReceiveWindow } from './flow/receive-window.ts'
+export { type OutgoingMessage, SendQueue } from './flow/send-queue.ts'
+export { SendWindow } from './flow/send-window.ts'
+export { type CallbackDefinition, CallbackSchema, callback } from './schema/callback-schema.ts'
+export {
+  type AnyErrorDefinition,
+  DefinedError,
+  type DefinedErrorOptions,
+  type DefineErrorOptions,
+  defineError,
+  type ErrorDefinition,
+  type ErrorOf,
+} from './schema/error-definition.ts'
+export {
+  boundedIssue,
+  InputInvalid,
+  type InputIssues,
+  ISSUES_MAX,
+  type Issue,
+  issueText,
+} from './schema/input-invalid.ts'
+export type {
+  ErrorsOf,
+  ImplementationOf,
+  MethodDefinition,
+  MethodDefinitions,
+  ServiceOf,
+} from './schema/method-definition.ts'
+export {
+  type AnyServiceDefinition,
+  type DefineServiceOptions,
+  defineService,
+  definitionsByCode,
+  errorsOf,
+  idempotentNames,
+  type ServiceDefinition,
+} from './schema/service-definition.ts'
+export {
+  describeService,
+  type MethodDescription,
+  type MethodKind,
+  type SchemaDescription,
+  type ServiceDescription,
+} from './schema/service-description.ts'
+export { DEFINITIONS_MAX, Definitions } from './services/definitions.ts'
+export { findMethod, type MethodNames, unknownMethod } from './services/method-lookup.ts'
+export {
+  DEDUPLICATED_METADATA,
+  IDEMPOTENT_METADATA,
+  isLocalName,
+  LOCAL_NAMES,
+  type LocalName,
+  type MethodName,
+} from './services/remote-names.ts'
+export {
+  BUILT_IN_PREFIX,
+  type Deduplication,
+  type ProvidedMethod,
+  type ProvidedService,
+  ServiceTable,
+} from './services/service-table.ts'
+export { checkVersion, compareVersions, VersionRange } from './services/version-range.ts'
+export {
+  COMPRESSION_ALGORITHMS,
+  type CompressedBody,
+  compressionInvalid,
+  decodeCompressed,
+  encodeCompressed,
+  INFLATION_FREE_BYTES,
+  INFLATION_RATIO_MAX,
+} from './wire/compressed-body.ts'
 export {
   beginFrame,
   CALL_ID_MAX,
@@ -69,8 +136,8 @@ export {
   endFrame,
   HEADER_BYTES,
   LENGTH_BYTES,
-} from './frame-codec.ts'
-export { agreedFlags, type FrameFrom, permittedFrame } from './frame-rules.ts'
+} from './wire/frame-codec.ts'
+export { agreedFlags, type FrameFrom, permittedFrame } from './wire/frame-rules.ts'
 export {
   type AnyFrame,
   AUTH_METHOD,
@@ -83,7 +150,7 @@ export {
   type FrameName,
   type FrameSpec,
   GOAWAY_REASON,
-} from './frames.ts'
+} from './wire/frames.ts'
 export {
   type Agreement,
   agree,
@@ -96,7 +163,7 @@ export {
   helloWithout,
   PROTOCOL_VERSION_MAX,
   PROTOCOL_VERSION_MIN,
-} from './handshake.ts'
+} from './wire/handshake.ts'
 export {
   CallView,
   encodeCall,
@@ -107,17 +174,7 @@ export {
   resultFlags,
   resultHandlerMicros,
   resultValueStart,
-} from './hot-frames.ts'
-export { frameCost, IncomingStream, type ReceivedMessage } from './incoming-stream.ts'
-export {
-  boundedIssue,
-  InputInvalid,
-  type InputIssues,
-  ISSUES_MAX,
-  type Issue,
-  issueText,
-} from './input-invalid.ts'
-export { type DedupeStatus, type KeyEntry, KeyTable } from './key-table.ts'
+} from './wire/hot-frames.ts'
 export {
   decodeMetadata,
   encodeMetadata,
@@ -134,66 +191,5 @@ export {
   STREAM_TIMEOUT_MS_MAX,
   streamTimeoutMs,
   TAG_KEY,
-} from './metadata.ts'
-export type {
-  ErrorsOf,
-  ImplementationOf,
-  MethodDefinition,
-  MethodDefinitions,
-  ServiceOf,
-} from './method-definition.ts'
-export { findMethod, type MethodNames, unknownMethod } from './method-lookup.ts'
-export { DURATION_BOUNDS_SECONDS, durationSamples, MethodStatistics, OK_CODE } from './method-statistics.ts'
-export {
-  type HistogramSample,
-  type MetricFamily,
-  type MetricSample,
-  type MetricSource,
-  Metrics,
-} from './metrics.ts'
-export { OutgoingStream } from './outgoing-stream.ts'
-export { checkPreface, FRAMING_VERSION, frameLength, isPreface, PREFACE } from './preface.ts'
-export { ReceiveWindow } from './receive-window.ts'
-export {
-  decodeError,
-  ERROR_CODE,
-  encodeError,
-  RemoteError,
-  type RemoteFailure,
-  withoutDetails,
-} from './remote-failure.ts'
-export {
-  DEDUPLICATED_METADATA,
-  IDEMPOTENT_METADATA,
-  isLocalName,
-  LOCAL_NAMES,
-  type LocalName,
-  type MethodName,
-} from './remote-names.ts'
-export { type OutgoingMessage, SendQueue } from './send-queue.ts'
-export { SendWindow } from './send-window.ts'
-export { type Admission, ServerCalls } from './server-calls.ts'
-export {
-  type AnyServiceDefinition,
-  type DefineServiceOptions,
-  defineService,
-  definitionsByCode,
-  errorsOf,
-  idempotentNames,
-  type ServiceDefinition,
-} from './service-definition.ts'
-export {
-  describeService,
-  type MethodDescription,
-  type MethodKind,
-  type SchemaDescription,
-  type ServiceDescription,
-} from './service-description.ts'
-export {
-  BUILT_IN_PREFIX,
-  type Deduplication,
-  type ProvidedMethod,
-  type ProvidedService,
-  ServiceTable,
-} from './service-table.ts'
-export { checkVersion, compareVersions, VersionRange } from './version-range.ts'
+} from './wire/metadata.ts'
+export { checkPreface, FRAMING_VERSION, frameLength, isPreface, PREFACE } from './wire/preface.ts'

@@ -43,7 +43,7 @@ export interface OpenedCall {
 }
 
 /** What a request shows of who sends it. */
-export interface Evidence {
+export interface RequestCredentials {
   /** `host:port`. */
   readonly address: string
   readonly token: string | undefined
@@ -53,9 +53,9 @@ export interface Evidence {
 /** The process behind the door. */
 export interface Backend {
   /** Whether every request has to say who sends it. */
-  readonly asks: boolean
+  readonly requiresAuthentication: boolean
   /** Whom a request comes from, found out within `timeoutMs`. Rejects with `RPC_UNAUTHENTICATED`. */
-  identify(evidence: Evidence, timeoutMs: number): Promise<string | undefined>
+  identify(credentials: RequestCredentials, timeoutMs: number): Promise<string | undefined>
   readonly draining: boolean
   /** Throws a refusal: `RPC_DRAINING`, `RPC_OVERLOADED`, `RPC_NO_SUCH_SERVICE`, `RPC_NO_SUCH_METHOD`. */
   open(head: CallHead, answer: CallAnswer): OpenedCall

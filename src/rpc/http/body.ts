@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http'
-import { codecNamed } from '../codecs.ts'
 import { rpcError } from '../core/index.ts'
+import { codecNamed } from '../transport/codecs.ts'
 import { requestInvalid } from './request-invalid.ts'
 
 /** Bytes of bodies that have begun to arrive, of all requests of one door together. */
@@ -22,7 +22,7 @@ export class BodyBudget {
     this.#bytes += bytes
   }
 
-  giveBack(bytes: number): void {
+  release(bytes: number): void {
     this.#bytes -= bytes
   }
 }
@@ -61,7 +61,7 @@ export async function readBody(
     }
     return Buffer.concat(chunks, bytes)
   } finally {
-    budget.giveBack(bytes)
+    budget.release(bytes)
   }
 }
 

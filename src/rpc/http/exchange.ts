@@ -6,13 +6,13 @@ import { argumentsOf, type BodyBudget, readBody } from './body.ts'
 import { jsonBytes } from './json.ts'
 import { MessageStream, streamFormatFor } from './message-stream.ts'
 import { answerFailure, answerJson } from './response.ts'
-import type { Taking } from './taking.ts'
+import type { ResponseLimits } from './response-limits.ts'
 
 export interface ExchangeLimits {
   readonly bodyBytesMax: number
   readonly answerBytesMax: number
   readonly streamStallMs: number
-  readonly taking: Taking
+  readonly responseLimits: ResponseLimits
 }
 
 /** One call over HTTP: a request in, one answer or a stream out. */
@@ -46,7 +46,7 @@ export class Exchange implements CallAnswer {
 
   result(value: unknown): void {
     const bytes = jsonBytes(value)
-    const { answerBytesMax, taking } = this.#limits
+    const { answerBytesMax, responseLimits: taking } = this.#limits
     if (bytes.length > answerBytesMax)
       throw rpcError(
         'RPC_PAYLOAD_TOO_LARGE',
@@ -59,13 +59,13 @@ export class Exchange implements CallAnswer {
   }
 
   failure(failure: RemoteFailure): void {
-    if (this.#stream === undefined) answerFailure(this.#response, failure, this.#limits.taking)
+    if (this.#stream === undefined) answerFailure(this.#response, failure, this.#limits.responseLimits)
     else if (!this.#response.writableEnded) this.#stream.end(failure)
   }
 
   stream(messages: AnswerStream): void {
     const format = streamFormatFor(this.#request.headers)
-    const { streamStallMs, answerBytesMax, taking } = this.#limits
+    const { streamStallMs, answerBytesMax, responseLimits: taking } = this.#limits
     this.#stream = new MessageStream(this.#response, format, streamStallMs, answerBytesMax, taking)
     this.#pump(messages, this.#stream).catch((error: unknown) => {
       const failure = messages.failureOf(error)

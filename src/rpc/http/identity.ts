@@ -1,13 +1,13 @@
 import type { IncomingMessage } from 'node:http'
 import { isLoopback, type PeerCertificate } from '../../host/index.ts'
-import type { Evidence } from './backend.ts'
+import type { RequestCredentials } from './backend.ts'
 import type { ResolvedHttpOptions } from './options.ts'
 import { requestInvalid } from './request-invalid.ts'
 
-export function evidenceOf(
+export function credentialsOf(
   { headers, socket }: IncomingMessage,
   certificate: PeerCertificate | undefined,
-): Evidence {
+): RequestCredentials {
   return {
     address: `${socket.remoteAddress ?? 'unknown'}:${socket.remotePort ?? 0}`,
     token: /^Bearer +([^ ]+) *$/i.exec(headers.authorization ?? '')?.[1],

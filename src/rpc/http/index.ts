@@ -3,8 +3,8 @@ export type {
   Backend,
   CallAnswer,
   CallHead,
-  Evidence,
   OpenedCall,
+  RequestCredentials,
 } from './backend.ts'
-export { HttpDoor, type SharedLimits } from './http-door.ts'
+export { HttpEndpoint, type SharedLimits } from './http-endpoint.ts'
 export type { CorsOptions, HttpOptions } from './options.ts'

@@ -1,6 +1,6 @@
 import { ByteWriter } from '../../bytes/index.ts'
-import { codecNamed } from '../codecs.ts'
 import { type RemoteFailure, withoutDetails } from '../core/index.ts'
+import { codecNamed } from '../transport/codecs.ts'
 
 const json = codecNamed('json')
 
@@ -13,11 +13,11 @@ export function jsonBytes(value: unknown): Buffer {
 
 /** `{ code, message, outcome, details? }`; details that JSON cannot say stay behind. */
 export function jsonFailure({ code, message, outcome, details }: RemoteFailure): string {
-  const told = { code, message, outcome }
-  if (details === undefined) return JSON.stringify(told)
+  const body = { code, message, outcome }
+  if (details === undefined) return JSON.stringify(body)
   try {
-    return jsonBytes({ ...told, details }).toString()
+    return jsonBytes({ ...body, details }).toString()
   } catch (error) {
-    return jsonFailure(withoutDetails({ ...told, details }, error))
+    return jsonFailure(withoutDetails({ ...body, details }, error))
   }
 }

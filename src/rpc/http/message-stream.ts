@@ -3,7 +3,7 @@ import type { Timer, Timers } from '../../base/index.ts'
 import type { BudgetShare } from '../../host/index.ts'
 import { type RemoteFailure, rpcError } from '../core/index.ts'
 import { jsonBytes, jsonFailure } from './json.ts'
-import type { Taking } from './taking.ts'
+import type { ResponseLimits } from './response-limits.ts'
 
 /** How the messages of a stream lie in a body. */
 export interface StreamFormat {
@@ -12,7 +12,7 @@ export interface StreamFormat {
   failure(failure: RemoteFailure): string
   end(): string
   /** Means nothing: keeps proxies from taking a quiet stream for a dead one. */
-  readonly sign: string
+  readonly heartbeat: string
 }
 
 /** One JSON text on each line; a failure is `{"error":{…}}`, so messages are wrapped: `{"message":…}`. */
@@ -21,7 +21,7 @@ const NDJSON: StreamFormat = {
   message: (value) => `{"message":${jsonBytes(value).toString()}}\n`,
   failure: (failure) => `{"error":${jsonFailure(failure)}}\n`,
   end: () => '{"end":true}\n',
-  sign: '\n',
+  heartbeat: '\n',
 }
 
 /** Server-sent events: `message` with the JSON text, then `end` or `failure` (not `error`, which browsers fire). */
@@ -30,7 +30,7 @@ const EVENTS: StreamFormat = {
   message: (value) => `data: ${jsonBytes(value).toString()}\n\n`,
   failure: (failure) => `event: failure\ndata: ${jsonFailure(failure)}\n\n`,
   end: () => 'event: end\ndata:\n\n',
-  sign: ':\n\n',
+  heartbeat: ':\n\n',
 }
 
 export function streamFormatFor(headers: IncomingHttpHeaders): StreamFormat {
@@ -38,7 +38,7 @@ export function streamFormatFor(headers: IncomingHttpHeaders): StreamFormat {
 }
 
 /** Time between two signs of life of a quiet stream, ms. */
-const SIGN_MS = 15_000
+const HEARTBEAT_MS = 15_000
 
 /** Writes a stream at the pace of who reads it. */
 export class MessageStream {
@@ -47,15 +47,15 @@ export class MessageStream {
   readonly #stallMs: number
   readonly #messageBytesMax: number
   readonly #share: BudgetShare
-  readonly #upkeep: Timers
-  #nextSign: Timer
+  readonly #timers: Timers
+  #nextHeartbeat: Timer
 
   constructor(
     response: ServerResponse,
     format: StreamFormat,
     stallMs: number,
     messageBytesMax: number,
-    { outgoing, upkeep }: Taking,
+    { outgoing, upkeep }: ResponseLimits,
   ) {
     this.#response = response
     this.#format = format
@@ -68,10 +68,10 @@ export class MessageStream {
       'x-content-type-options': 'nosniff',
     })
     response.flushHeaders()
-    this.#upkeep = upkeep
-    this.#nextSign = upkeep.after(SIGN_MS, this.#sign)
+    this.#timers = upkeep
+    this.#nextHeartbeat = upkeep.after(HEARTBEAT_MS, this.#heartbeat)
     response.once('close', () => {
-      this.#nextSign.cancel()
+      this.#nextHeartbeat.cancel()
       this.#share.release()
     })
   }
@@ -88,19 +88,19 @@ export class MessageStream {
       )
     if (this.#response.write(text)) return true
     this.#share.hold(bytes)
-    const taken = await drained(this.#response, this.#stallMs, this.#upkeep)
+    const taken = await drained(this.#response, this.#stallMs, this.#timers)
     this.#share.release()
     return taken
   }
 
   end(failure?: RemoteFailure): void {
-    this.#nextSign.cancel()
+    this.#nextHeartbeat.cancel()
     this.#response.end(failure === undefined ? this.#format.end() : this.#format.failure(failure))
   }
 
-  readonly #sign = (): void => {
-    if (!this.#response.writableNeedDrain) this.#response.write(this.#format.sign)
-    this.#nextSign = this.#upkeep.after(SIGN_MS, this.#sign)
+  readonly #heartbeat = (): void => {
+    if (!this.#response.writableNeedDrain) this.#response.write(this.#format.heartbeat)
+    this.#nextHeartbeat = this.#timers.after(HEARTBEAT_MS, this.#heartbeat)
   }
 }
 

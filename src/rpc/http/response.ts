@@ -2,14 +2,14 @@ import type { ServerResponse } from 'node:http'
 import { FenbuError } from '../../base/index.ts'
 import { pushBackMs } from '../../governance/index.ts'
 import type { RemoteFailure } from '../core/index.ts'
-import { pushBackDetails } from '../push-back.ts'
+import { pushBackDetails } from '../policy/push-back.ts'
 import { jsonFailure } from './json.ts'
 import { requestStatus } from './request-invalid.ts'
+import type { ResponseLimits } from './response-limits.ts'
 import { statusOf } from './statuses.ts'
-import type { Taking } from './taking.ts'
 
 /** Time for a peer to take an answer that does not fit into its buffers, ms. */
-const TAKE_MS = 60_000
+const WRITE_TIMEOUT_MS = 60_000
 
 /** When to ask again a server that says nothing of it, such as one that drains, ms. */
 const RETRY_AFTER_MS = 1_000
@@ -22,9 +22,9 @@ export function answerJson(
   response: ServerResponse,
   status: number,
   json: string | Uint8Array,
-  taking: Taking,
+  limits: ResponseLimits,
 ): void {
-  answer(response, status, 'application/json', json, taking)
+  answer(response, status, 'application/json', json, limits)
 }
 
 export function answer(
@@ -32,7 +32,7 @@ export function answer(
   status: number,
   contentType: string,
   body: string | Uint8Array,
-  { outgoing, upkeep }: Taking,
+  { outgoing, upkeep }: ResponseLimits,
 ): void {
   if (response.headersSent || response.destroyed) return
   response.writeHead(status, {
@@ -46,7 +46,7 @@ export function answer(
   // The response of a request that was sent ahead has no socket of its own yet.
   const destroy = (): void => void response.req.socket.destroy()
   const share = outgoing.share(destroy)
-  const cut = upkeep.after(TAKE_MS, destroy)
+  const cut = upkeep.after(WRITE_TIMEOUT_MS, destroy)
   response.once('close', () => {
     cut.cancel()
     share.release()
@@ -58,14 +58,14 @@ export function answer(
 export function answerFailure(
   response: ServerResponse,
   failure: RemoteFailure,
-  taking: Taking,
+  limits: ResponseLimits,
   status: number = statusOf(failure.code, failure.outcome),
 ): void {
   if (response.headersSent) return
   const afterSeconds = retryAfterSeconds(status, failure.details)
   if (afterSeconds !== undefined) response.setHeader('retry-after', String(afterSeconds))
   if (status === 401) response.setHeader('www-authenticate', 'Bearer')
-  answerJson(response, status, jsonFailure(failure), taking)
+  answerJson(response, status, jsonFailure(failure), limits)
 }
 
 /** Whole seconds (RFC 9110 §10.2.3), rounded up: nobody comes too early. None where trying again makes no sense. */
@@ -76,12 +76,12 @@ function retryAfterSeconds(status: number, details: unknown): number | undefined
 }
 
 /** A request that became no call. What of its body was not read is not waited for: the connection ends. */
-export function answerRefusal(response: ServerResponse, error: unknown, taking: Taking): void {
+export function answerRefusal(response: ServerResponse, error: unknown, limits: ResponseLimits): void {
   if (!response.req.complete) response.setHeader('connection', 'close')
   if (error instanceof FenbuError) {
     const { code, message } = error
     const details = pushBackDetails(error)
     const failure: RemoteFailure = { code, message, outcome: 'not-executed', details }
-    answerFailure(response, failure, taking, requestStatus(error) ?? statusOf(code, 'not-executed'))
+    answerFailure(response, failure, limits, requestStatus(error) ?? statusOf(code, 'not-executed'))
   } else response.destroy()
 }

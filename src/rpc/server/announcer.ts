@@ -1,7 +1,7 @@
 import type { Address } from '../../host/index.ts'
 import type { InstanceDescription, Registration, Registry, WaitOptions } from '../../registry/index.ts'
 import { DEDUPLICATED_METADATA, IDEMPOTENT_METADATA, type ProvidedService } from '../core/index.ts'
-import type { ProvideOptions } from './provided-service.ts'
+import type { ProvideOptions } from './schema/provided-service.ts'
 
 /** What is said of one service beside what it is. */
 export type AnnounceOptions = Pick<ProvideOptions<object>, 'weight' | 'metadata'>

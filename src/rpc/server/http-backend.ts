@@ -1,25 +1,35 @@
 import type { Clock, FenbuError, Timer, Timers } from '../../base/index.ts'
-import { inspected } from '../../telemetry/index.ts'
+import { expose, inspected, type Metrics } from '../../telemetry/index.ts'
 import { runInCall } from '../call-context.ts'
 import {
   describeService,
-  expose,
   findMethod,
-  type Metrics,
   type RemoteFailure,
   rpcError,
   type ServiceDescription,
   type ServiceTable,
   unknownMethod,
 } from '../core/index.ts'
-import type { AnswerStream, Backend, CallAnswer, CallHead, Evidence, OpenedCall } from '../http/index.ts'
+import type {
+  AnswerStream,
+  Backend,
+  CallAnswer,
+  CallHead,
+  OpenedCall,
+  RequestCredentials,
+} from '../http/index.ts'
 import type { RpcWorld } from '../world.ts'
-import { type Authenticate, type Credential, certifiedPrincipal, type PrincipalOf } from './authentication.ts'
-import { checkFunctions } from './caller-function.ts'
-import { failureOf } from './failure.ts'
-import type { Invoker } from './invoker.ts'
+import {
+  type Authenticate,
+  type Credential,
+  certifiedPrincipal,
+  type PrincipalOf,
+} from './auth/authentication.ts'
+import { checkFunctions } from './call/caller-function.ts'
+import { failureOf } from './call/failure.ts'
+import type { Invoker } from './call/invoker.ts'
+import { type CallOwner, ServerCall } from './call/server-call.ts'
 import type { ProviderState } from './provider-state.ts'
-import { type CallOwner, ServerCall } from './server-call.ts'
 
 /** What the HTTP door reaches of this process: the same invoker that the binary protocol calls. */
 export class HttpBackend implements Backend {
@@ -40,11 +50,14 @@ export class HttpBackend implements Backend {
     this.#principalOf = principalOf
   }
 
-  get asks(): boolean {
+  get requiresAuthentication(): boolean {
     return this.#authenticate !== undefined
   }
 
-  async identify({ address, token, certificate }: Evidence, timeoutMs: number): Promise<string | undefined> {
+  async identify(
+    { address, token, certificate }: RequestCredentials,
+    timeoutMs: number,
+  ): Promise<string | undefined> {
     const certified = certifiedPrincipal(certificate, this.#principalOf)
     if (this.#authenticate === undefined) return certified
     const credential: Credential = token === undefined ? { type: 'none' } : { type: 'token', token }

@@ -7,8 +7,8 @@ export {
   type PrincipalOf,
   sharedSecrets,
   type UnknownPeer,
-} from './authentication.ts'
-export type { Authorize, CallHead } from './authorization.ts'
+} from './auth/authentication.ts'
+export type { Authorize, CallHead } from './auth/authorization.ts'
 export {
   HEALTH_SERVICE,
   type HealthService,
@@ -16,12 +16,13 @@ export {
   type ReflectionService,
 } from './built-in/services.ts'
 export type { ServingStatus } from './built-in/serving-state.ts'
+export type { HandlerFailure } from './call/failure.ts'
 export {
   type ConnectionLimits,
-  LIFE_LIMITS,
-  type LifeLimits,
-  type ResolvedLifeLimits,
-} from './connection-limits.ts'
+  KEEPALIVE_DEFAULTS,
+  type KeepaliveOptions,
+  type ResolvedKeepaliveOptions,
+} from './connection/connection-limits.ts'
 export type { DedupeStore } from './deduplication/dedupe-store.ts'
 export {
   DEDUPE_LOG_DEFAULTS,
@@ -30,10 +31,7 @@ export {
   openDedupeLog,
 } from './deduplication/log-store.ts'
 export { DEDUPLICATE_DEFAULTS, type DeduplicateOptions } from './deduplication/options.ts'
-export type { DefinedProvideOptions } from './defined-service.ts'
-export type { HandlerFailure } from './failure.ts'
 export { type ResolvedServerLimits, resolveServerLimits, SERVER_LIMITS, type ServerLimits } from './limits.ts'
-export type { ProvideOptions } from './provided-service.ts'
 export { Provider, type ProviderOptions } from './provider.ts'
 export {
   type ProvidedMethodStatus,
@@ -42,11 +40,13 @@ export {
   type ServerGovernanceOptions,
   type ServiceGovernanceOptions,
 } from './provider-governance.ts'
-export type { Provision } from './provision.ts'
 export {
   createRpcServer,
   DRAIN_TIMEOUT_MS_DEFAULT,
   type DrainOptions,
   type RpcServer,
 } from './rpc-server.ts'
+export type { DefinedProvideOptions } from './schema/defined-service.ts'
+export type { ProvideOptions } from './schema/provided-service.ts'
 export type { RpcServerOptions } from './server-options.ts'
+export type { ServiceRegistration } from './service-registration.ts'

@@ -1,5 +1,4 @@
-import { type FenbuError, optionError, wholeNumberOption } from '../../base/index.ts'
-import { DELAY_MS_MAX } from '../delay.ts'
+import { type FenbuError, optionError, TIMER_MS_MAX, wholeNumberOption } from '../../base/index.ts'
 
 /** Bounds of what peers can make a server do; above them calls are refused before they are decoded. */
 export interface ServerLimits {
@@ -65,7 +64,7 @@ export function resolveServerLimits(where: string, limits: ServerLimits): Resolv
     maxArgumentBytesTotal: total('maxArgumentBytesTotal'),
     maxMessageBytesTotal: total('maxMessageBytesTotal'),
     maxFrameBytes,
-    streamStallMs: number('streamStallMs', 1, DELAY_MS_MAX),
+    streamStallMs: number('streamStallMs', 1, TIMER_MS_MAX),
   }
 }
 

@@ -21,11 +21,11 @@ import {
   resolveSheddingOptions,
   type SheddingOptions,
 } from '../../governance/index.ts'
-import { Limits, Places, Turn } from '../admission.ts'
 import { PRIORITY_KEY, type ProvidedMethod, type ProvidedService } from '../core/index.ts'
-import { KeptState } from '../kept-state.ts'
-import { OVERLOAD_RETRY_AFTER_MS } from '../push-back.ts'
-import type { ServerCall } from './server-call.ts'
+import { Admission, Permits, RateLimits } from '../policy/admission.ts'
+import { OVERLOAD_RETRY_AFTER_MS } from '../policy/push-back.ts'
+import { StateCache } from '../policy/state-cache.ts'
+import type { ServerCall } from './call/server-call.ts'
 
 /** What governs all calls of a server. */
 export interface ServerGovernanceOptions {
@@ -69,19 +69,19 @@ export const SERVER_SHEDDING_DEFAULTS: Readonly<Required<SheddingOptions>> = {
 /** What holds for one method now. */
 interface ProviderPolicy {
   readonly book: RuleBook | undefined
-  readonly limits: Limits | undefined
-  readonly places: Places | undefined
+  readonly limits: RateLimits | undefined
+  readonly permits: Permits | undefined
   readonly adaptive: AdaptiveConcurrency | undefined
   readonly shedder: LoadShedder | undefined
   readonly priority: Priority | undefined
-  readonly said: Said
-  readonly figures: AdmissionFigures
+  readonly settings: Settings
+  readonly counters: AdmissionCounters
 }
 
 /** What became of the calls that came for one method; it lives longer than rules do. */
-interface AdmissionFigures {
+interface AdmissionCounters {
   /** Calls that had a rate limit or a bulkhead to pass. */
-  asked: number
+  checked: number
   /** Of these, refused by a limit or by the bulkhead. */
   limited: number
   bulkheadFull: number
@@ -90,7 +90,7 @@ interface AdmissionFigures {
   tooMany: number
 }
 
-interface Said {
+interface Settings {
   readonly limits: readonly ResolvedLimitOptions[] | undefined
   readonly bulkhead: ResolvedBulkheadOptions | undefined
   readonly adaptive: ResolvedAdaptiveOptions | undefined
@@ -129,10 +129,10 @@ export class ProviderGovernance {
   readonly #shedder: LoadShedder | undefined
   #loop: LoopDelay | undefined
   #inFlight = 0
-  readonly #services = new Map<ProvidedService, Pick<Said, 'limits' | 'bulkhead'>>()
+  readonly #services = new Map<ProvidedService, Pick<Settings, 'limits' | 'bulkhead'>>()
   readonly #policies = new Map<ProvidedMethod, ProviderPolicy>()
-  readonly #limits = new KeptState((options: readonly ResolvedLimitOptions[]) => new Limits(options))
-  readonly #places = new KeptState((options: ResolvedBulkheadOptions) => new Places(options))
+  readonly #limits = new StateCache((options: readonly ResolvedLimitOptions[]) => new RateLimits(options))
+  readonly #permits = new StateCache((options: ResolvedBulkheadOptions) => new Permits(options))
 
   constructor(clock: Clock, where: string, { adaptive, shedding, rules }: ServerGovernanceOptions) {
     this.#clock = clock
@@ -170,7 +170,7 @@ export class ProviderGovernance {
    */
   start(call: ServerCall, admitted: (call: ServerCall) => void): void {
     const policy = this.#policyOf(call.provided)
-    const { adaptive, limits, places, shedder, figures, priority: ruled } = policy
+    const { adaptive, limits, permits: places, shedder, counters: figures, priority: ruled } = policy
     const priority = ruled ?? priorityOf(call) ?? 'normal'
     if (shedder !== undefined) this.#shed(shedder, call, priority, figures)
     if (adaptive !== undefined && !adaptive.acquire(priority)) {
@@ -179,7 +179,7 @@ export class ProviderGovernance {
     }
     call.adaptive = adaptive
     call.shedder = shedder
-    if (limits !== undefined || places !== undefined) this.#takeTurn(call, policy, admitted)
+    if (limits !== undefined || places !== undefined) this.#requestAdmission(call, policy, admitted)
     call.governed = true
     this.#inFlight++
   }
@@ -197,17 +197,17 @@ export class ProviderGovernance {
   #release(call: ServerCall): void {
     call.governed = false
     this.#inFlight--
-    call.turn?.end()
+    call.admission?.end()
   }
 
   get status(): readonly ProvidedMethodStatus[] {
-    return [...this.#policies].map(([method, { adaptive, places, limits, figures }]) => ({
+    return [...this.#policies].map(([method, { adaptive, permits: places, limits, counters: figures }]) => ({
       service: method.service.service,
       group: method.service.group,
       method: method.name,
       adaptive: adaptive && { limit: adaptive.limit, inFlight: adaptive.inFlight },
       bulkhead: places && { running: places.bulkhead.running, queued: places.bulkhead.queued },
-      limit: limits && { asked: figures.asked, refused: figures.limited },
+      limit: limits && { asked: figures.checked, refused: figures.limited },
       refused: figures.limited + figures.bulkheadFull,
       bulkheadRefused: figures.bulkheadFull,
       shed: figures.shed,
@@ -224,10 +224,10 @@ export class ProviderGovernance {
   refused(call: ServerCall, nowMs: number, refusal: unknown): void {
     this.#release(call)
     call.adaptive?.onEnd(nowMs, 0, 'ignored')
-    count(this.#policyOf(call.provided).figures, refusal)
+    count(this.#policyOf(call.provided).counters, refusal)
   }
 
-  #shed(shedder: LoadShedder, call: ServerCall, priority: Priority, figures: AdmissionFigures): void {
+  #shed(shedder: LoadShedder, call: ServerCall, priority: Priority, figures: AdmissionCounters): void {
     const nowMs = call.arrivedMs
     // The median: one long pause (a collection, a large answer) makes no process overloaded, lasting work does.
     this.#loop ??= new LoopDelay(50, nowMs)
@@ -243,21 +243,21 @@ export class ProviderGovernance {
     )
   }
 
-  #takeTurn(
+  #requestAdmission(
     call: ServerCall,
-    { limits, places, figures }: ProviderPolicy,
+    { limits, permits: places, counters: figures }: ProviderPolicy,
     admitted: (call: ServerCall) => void,
   ): void {
-    figures.asked++
-    const turn = new Turn(
+    figures.checked++
+    const admission = new Admission(
       limits,
       places,
       { admitted: () => admitted(call) },
       `${call.service}.${call.method}`,
     )
     try {
-      call.waits = !turn.take(this.#clock.monotonicMs(), call.principal ?? '')
-      call.turn = turn
+      call.waits = !admission.take(this.#clock.monotonicMs(), call.principal ?? '')
+      call.admission = admission
     } catch (refusal) {
       call.adaptive?.onEnd(this.#clock.monotonicMs(), 0, 'ignored')
       count(figures, refusal)
@@ -279,24 +279,24 @@ export class ProviderGovernance {
     book: RuleBook | undefined,
     before: ProviderPolicy | undefined,
   ): ProviderPolicy {
-    const said = this.#said(method, book)
-    this.#limits.keep(before?.said.limits, said.limits)
-    this.#places.keep(before?.said.bulkhead, said.bulkhead)
-    const sameAdaptive = JSON.stringify(before?.said.adaptive) === JSON.stringify(said.adaptive)
+    const said = this.#settings(method, book)
+    this.#limits.keep(before?.settings.limits, said.limits)
+    this.#permits.keep(before?.settings.bulkhead, said.bulkhead)
+    const sameAdaptive = JSON.stringify(before?.settings.adaptive) === JSON.stringify(said.adaptive)
     return {
       book,
-      said,
+      settings: said,
       limits: said.limits && this.#limits.of(said.limits),
-      places: said.bulkhead && this.#places.of(said.bulkhead),
+      permits: said.bulkhead && this.#permits.of(said.bulkhead),
       adaptive:
         sameAdaptive && before ? before.adaptive : said.adaptive && new AdaptiveConcurrency(said.adaptive),
       shedder: said.shedding ? new LoadShedder(said.shedding) : this.#shedder,
       priority: said.priority,
-      figures: before?.figures ?? { asked: 0, limited: 0, bulkheadFull: 0, shed: 0, tooMany: 0 },
+      counters: before?.counters ?? { checked: 0, limited: 0, bulkheadFull: 0, shed: 0, tooMany: 0 },
     }
   }
 
-  #said(method: ProvidedMethod, book: RuleBook | undefined): Said {
+  #settings(method: ProvidedMethod, book: RuleBook | undefined): Settings {
     const { service, group } = method.service
     const rules = book?.rulesFor({ side: 'provider', service, method: method.name, group })
     const chosen = this.#services.get(method.service)
@@ -310,7 +310,7 @@ export class ProviderGovernance {
   }
 }
 
-function count(figures: AdmissionFigures, refusal: unknown): void {
+function count(figures: AdmissionCounters, refusal: unknown): void {
   if (isFenbuError(refusal, 'GOVERNANCE_LIMITED')) figures.limited++
   else figures.bulkheadFull++
 }

@@ -1,17 +1,18 @@
 import type { Connection, MemoryBudget } from '../../host/index.ts'
-import type { ResolvedCompressionOptions } from '../compression-options.ts'
-import type { Hello, Metrics, ServiceTable } from '../core/index.ts'
-import type { LineLoad } from '../load.ts'
+import type { Metrics } from '../../telemetry/index.ts'
+import type { Hello, ServiceTable } from '../core/index.ts'
+import type { ResolvedCompressionOptions } from '../transport/compression-options.ts'
+import type { MemoryUsage } from '../transport/memory-usage.ts'
 import type { RpcWorld } from '../world.ts'
-import type { Authenticate, PrincipalOf } from './authentication.ts'
-import type { ResolvedLifeLimits } from './connection-limits.ts'
-import type { Invoker } from './invoker.ts'
+import type { Authenticate, PrincipalOf } from './auth/authentication.ts'
+import type { Invoker } from './call/invoker.ts'
+import type { ResolvedKeepaliveOptions } from './connection/connection-limits.ts'
 import type { ResolvedServerLimits } from './limits.ts'
 
 /** What its provider needs of a connection. */
 export interface ProviderConnection {
   /** What it holds now. */
-  readonly load: LineLoad
+  readonly load: MemoryUsage
   /** Its client is told to go elsewhere. */
   readonly isExempt: boolean
   drain(): void
@@ -33,7 +34,7 @@ export interface ProviderState {
   readonly services: ServiceTable
   readonly connections: Set<ProviderConnection>
   readonly invoker: Invoker
-  readonly life: ResolvedLifeLimits
+  readonly keepalive: ResolvedKeepaliveOptions
   readonly messages: MessageBudgets
   readonly authenticate: Authenticate | undefined
   readonly principalOf: PrincipalOf

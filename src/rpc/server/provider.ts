@@ -1,7 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { type Connection, type ConnectionHandler, MemoryBudget, type Service } from '../../host/index.ts'
-import { codecIds } from '../codecs.ts'
-import type { ResolvedCompressionOptions } from '../compression-options.ts'
+import { type MetricSource, Metrics } from '../../telemetry/index.ts'
 import {
   type AnyServiceDefinition,
   DEFINITIONS_MAX,
@@ -9,43 +8,43 @@ import {
   featuresWithout,
   type Hello,
   isPreface,
-  type MetricSource,
-  Metrics,
   PROTOCOL_VERSION_MAX,
   PROTOCOL_VERSION_MIN,
   type ProvidedService,
   ServiceTable,
 } from '../core/index.ts'
-import { HttpDoor, type HttpOptions } from '../http/index.ts'
-import { type LineLoad, totalLoad } from '../load.ts'
-import { rpcProtocol } from '../protocol.ts'
+import { HttpEndpoint, type HttpOptions } from '../http/index.ts'
+import { codecIds } from '../transport/codecs.ts'
+import type { ResolvedCompressionOptions } from '../transport/compression-options.ts'
+import { type MemoryUsage, totalUsage } from '../transport/memory-usage.ts'
+import { rpcProtocol } from '../transport/protocol.ts'
 import { nodeRpcWorld, type RpcWorld } from '../world.ts'
-import { type Authenticate, defaultPrincipal, type PrincipalOf } from './authentication.ts'
-import type { Authorize } from './authorization.ts'
+import { type Authenticate, defaultPrincipal, type PrincipalOf } from './auth/authentication.ts'
+import type { Authorize } from './auth/authorization.ts'
 import { builtInServices, checkNotBuiltIn } from './built-in/services.ts'
 import { ServingState } from './built-in/serving-state.ts'
-import { LIFE_LIMITS, type ResolvedLifeLimits } from './connection-limits.ts'
+import { type HandlerFailure, warnOfFailure } from './call/failure.ts'
+import { Invoker } from './call/invoker.ts'
+import { KEEPALIVE_DEFAULTS, type ResolvedKeepaliveOptions } from './connection/connection-limits.ts'
+import { ServerConnection } from './connection/server-connection.ts'
 import { deduplicated } from './deduplication/deduplicator.ts'
 import { resolveDedupeStore } from './deduplication/options.ts'
-import { nameOf, providedService, shownService } from './defined-service.ts'
-import { type HandlerFailure, warnOfFailure } from './failure.ts'
 import { HttpBackend } from './http-backend.ts'
-import { Invoker } from './invoker.ts'
 import type { ResolvedServerLimits } from './limits.ts'
-import type { AnyProvideOptions } from './provided-service.ts'
 import {
   type ProvidedMethodStatus,
   ProviderGovernance,
   type ServerGovernanceOptions,
 } from './provider-governance.ts'
 import type { ProviderState } from './provider-state.ts'
-import { ServerConnection } from './server-connection.ts'
+import { nameOf, providedService, shownService } from './schema/defined-service.ts'
+import type { AnyProvideOptions } from './schema/provided-service.ts'
 import { serverMetrics } from './server-metrics.ts'
 
 export interface ProviderOptions {
   readonly limits: ResolvedServerLimits
   /** Default `LIFE_LIMITS`. */
-  readonly life?: ResolvedLifeLimits
+  readonly life?: ResolvedKeepaliveOptions
   /** Names this process in HELLO. Default random. */
   readonly instanceId?: string
   /** Hears of handlers that failed with an error that is not for callers. Default: a process warning. */
@@ -74,7 +73,7 @@ export class Provider {
   readonly service: Service
   readonly #state: ProviderState
   readonly #report: (failure: HandlerFailure) => void
-  #http: HttpDoor | undefined
+  #http: HttpEndpoint | undefined
   readonly #governance: ProviderGovernance
   readonly #serving: ServingState
 
@@ -97,7 +96,7 @@ export class Provider {
       },
       drainMs: 0,
       isExempt: undefined,
-      life: options.life ?? LIFE_LIMITS,
+      keepalive: options.life ?? KEEPALIVE_DEFAULTS,
       authenticate: options.authenticate,
       principalOf: options.principalOf ?? defaultPrincipal,
       compression: options.compression,
@@ -121,8 +120,8 @@ export class Provider {
   }
 
   /** Opens the HTTP-JSON door to the same services. */
-  async openHttp(options: HttpOptions): Promise<HttpDoor> {
-    this.#http = await HttpDoor.open(options, new HttpBackend(this.#state), {
+  async openHttp(options: HttpOptions): Promise<HttpEndpoint> {
+    this.#http = await HttpEndpoint.open(options, new HttpBackend(this.#state), {
       ...this.#state.limits,
       outgoing: this.#state.messages.outgoing,
       upkeep: this.#state.world.upkeep,
@@ -136,8 +135,8 @@ export class Provider {
   }
 
   /** What its connections hold. */
-  get load(): LineLoad {
-    return totalLoad([...this.#state.connections].map((connection) => connection.load))
+  get load(): MemoryUsage {
+    return totalUsage([...this.#state.connections].map((connection) => connection.load))
   }
 
   /** How the methods that were called are governed. */

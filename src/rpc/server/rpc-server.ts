@@ -3,31 +3,31 @@ import {
   checkOptions,
   type FenbuError,
   stringOption,
+  TIMER_MS_MAX,
   wholeNumberOption,
 } from '../../base/index.ts'
 import { type Address, IN_PROCESS, Listener, nodeTimers } from '../../host/index.ts'
 import type { Instance, WaitOptions } from '../../registry/index.ts'
+import type { MetricSource } from '../../telemetry/index.ts'
 import {
   type AnyServiceDefinition,
   type ImplementationOf,
   type MethodDefinitions,
-  type MetricSource,
   rpcError,
   type ServiceDefinition,
 } from '../core/index.ts'
-import { DELAY_MS_MAX } from '../delay.ts'
-import type { HttpDoor } from '../http/index.ts'
+import type { HttpEndpoint } from '../http/index.ts'
 import type { ConnectInProcess, LocalServer } from '../in-process.ts'
-import { rpcProtocol } from '../protocol.ts'
+import { rpcProtocol } from '../transport/protocol.ts'
 import { nodeRpcWorld } from '../world.ts'
 import { Announcer } from './announcer.ts'
-import { listenerLimits } from './connection-limits.ts'
-import { type DefinedProvideOptions, shownService } from './defined-service.ts'
-import type { AnyProvideOptions, ProvideOptions } from './provided-service.ts'
+import { listenerLimits } from './connection/connection-limits.ts'
 import { Provider } from './provider.ts'
 import type { ProvidedMethodStatus } from './provider-governance.ts'
-import { type Provision, ServerProvision } from './provision.ts'
+import { type DefinedProvideOptions, shownService } from './schema/defined-service.ts'
+import type { AnyProvideOptions, ProvideOptions } from './schema/provided-service.ts'
 import { type RpcServerOptions, resolveProviderOptions } from './server-options.ts'
+import { ProvidedServiceRegistration, type ServiceRegistration } from './service-registration.ts'
 
 /** Time that calls under way get when a server stops, ms. */
 export const DRAIN_TIMEOUT_MS_DEFAULT = 10_000
@@ -74,13 +74,13 @@ export interface RpcServer extends LocalServer {
     service: string,
     implementation: T,
     options?: ProvideOptions<T>,
-  ): Promise<Provision>
+  ): Promise<ServiceRegistration>
   /** The same for a service that `defineService` made: its arguments, answers and errors are checked on the way. */
   provide<const Methods extends MethodDefinitions>(
     service: ServiceDefinition<Methods>,
     implementation: ImplementationOf<Methods>,
     options?: DefinedProvideOptions,
-  ): Promise<Provision>
+  ): Promise<ServiceRegistration>
   /**
    * Stops without losing a call: announces that it drains, sends consumers elsewhere, finishes what is under way,
    * deregisters, closes.
@@ -117,9 +117,9 @@ export async function createRpcServer(options: RpcServerOptions = {}): Promise<R
 class ListeningServer implements RpcServer {
   readonly #provider: Provider
   readonly #listener: Listener
-  readonly #http: HttpDoor | undefined
+  readonly #http: HttpEndpoint | undefined
   readonly #options: RpcServerOptions
-  readonly #provisions = new Set<ServerProvision>()
+  readonly #services = new Set<ProvidedServiceRegistration>()
   /** Aborts once the server stops. */
   readonly #stop = new AbortController()
   /** Undefined without a registry. */
@@ -127,7 +127,12 @@ class ListeningServer implements RpcServer {
   #closing: Promise<void> | undefined
   #awaitsOwnWork = false
 
-  constructor(provider: Provider, listener: Listener, http: HttpDoor | undefined, options: RpcServerOptions) {
+  constructor(
+    provider: Provider,
+    listener: Listener,
+    http: HttpEndpoint | undefined,
+    options: RpcServerOptions,
+  ) {
     this.#provider = provider
     this.#listener = listener
     this.#http = http
@@ -175,18 +180,22 @@ class ListeningServer implements RpcServer {
     service: string | AnyServiceDefinition,
     implementation: object,
     options: AnyProvideOptions = {},
-  ): Promise<Provision> {
+  ): Promise<ServiceRegistration> {
     if (this.#closing) throw closed()
     const wait = this.#waitOptions(`provide(${shownService(service)})`, options)
     const provided = this.#provider.provide(service, implementation, options)
     try {
       const registration = await this.#announcer?.announce(provided, this.#knownAs, options, wait)
-      const provision: ServerProvision = new ServerProvision(provided, registration, () => {
-        this.#provisions.delete(provision)
-        this.#provider.withdraw(provided)
-      })
-      this.#provisions.add(provision)
-      return provision
+      const handle: ProvidedServiceRegistration = new ProvidedServiceRegistration(
+        provided,
+        registration,
+        () => {
+          this.#services.delete(handle)
+          this.#provider.withdraw(provided)
+        },
+      )
+      this.#services.add(handle)
+      return handle
     } catch (error) {
       this.#provider.withdraw(provided)
       throw error
@@ -201,7 +210,7 @@ class ListeningServer implements RpcServer {
       options.timeoutMs,
       DRAIN_TIMEOUT_MS_DEFAULT,
       0,
-      DELAY_MS_MAX,
+      TIMER_MS_MAX,
     )
     this.#closing ??= this.#drain(timeoutMs, options.ownWork)
     return this.#closing
@@ -220,17 +229,17 @@ class ListeningServer implements RpcServer {
     const workDone = ownWork && Promise.allSettled([ownWork])
     this.#stop.abort(closed())
     this.#provider.announceDrain()
-    const provisions = [...this.#provisions]
+    const services = [...this.#services]
     // Consumers that hear of it later are told by GOAWAY; a registry that is down must not keep a process from stopping.
     await settledWithin(
       ANNOUNCE_MS_MAX,
-      provisions.map((provision) => provision.registration?.update({ state: 'draining' })),
+      services.map((handle) => handle.registration?.update({ state: 'draining' })),
     )
     const leftMs = workDone ? await this.#serveOwnWork(workDone, timeoutMs) : timeoutMs
     this.#provider.drain(leftMs)
     await Promise.all([this.#listener.close({ drainTimeoutMs: leftMs }), this.#http?.close(leftMs)])
     await settledWithin(ANNOUNCE_MS_MAX, [
-      ...provisions.map((provision) => provision.withdraw()),
+      ...services.map((handle) => handle.withdraw()),
       ...(this.#announcer?.announcing ?? []),
     ])
   }
@@ -269,7 +278,7 @@ class ListeningServer implements RpcServer {
         timeoutMs,
         PROVIDE_TIMEOUT_MS_DEFAULT,
         1,
-        DELAY_MS_MAX,
+        TIMER_MS_MAX,
       ),
       // A signal of its own for each: many may wait, and a signal warns of many listeners.
       signal: AbortSignal.any(signal === undefined ? [stop] : [stop, signal]),

@@ -1,6 +1,8 @@
-import { durationSamples, type MetricFamily, type MetricSample, type ServiceTable } from '../core/index.ts'
-import type { LineLoad } from '../load.ts'
-import type { Invoker } from './invoker.ts'
+import type { MetricFamily, MetricSample } from '../../telemetry/index.ts'
+import type { ServiceTable } from '../core/index.ts'
+import { durationSamples } from '../telemetry/index.ts'
+import type { MemoryUsage } from '../transport/memory-usage.ts'
+import type { Invoker } from './call/invoker.ts'
 import type { ProvidedMethodStatus, ProviderGovernance } from './provider-governance.ts'
 
 /** What the server side of a process measures of itself. */
@@ -9,7 +11,7 @@ export function serverMetrics(
   services: ServiceTable,
   governance: ProviderGovernance,
   connections: Readonly<Record<string, number>>,
-  load: LineLoad,
+  load: MemoryUsage,
 ): readonly MetricFamily[] {
   return [
     {
@@ -58,7 +60,7 @@ export function serverMetrics(
   ]
 }
 
-function heldSamples({ unfinishedBytes, unreadBytes, queuedBytes }: LineLoad): readonly MetricSample[] {
+function heldSamples({ unfinishedBytes, unreadBytes, queuedBytes }: MemoryUsage): readonly MetricSample[] {
   const held = { unfinished: unfinishedBytes, unread: unreadBytes, queued: queuedBytes }
   return Object.entries(held).map(([what, value]) => ({ labels: { what }, value }))
 }
@@ -73,7 +75,7 @@ function governanceMetrics(governance: ProviderGovernance): readonly MetricFamil
   const { status, loopDelayMs } = governance
   const adaptive = status.filter((method) => method.adaptive !== undefined)
   const limited = status.filter(({ limit }) => limit !== undefined)
-  const placed = status.filter(({ bulkhead }) => bulkhead !== undefined)
+  const withBulkhead = status.filter(({ bulkhead }) => bulkhead !== undefined)
   return [
     {
       name: 'fenbu_rpc_server_event_loop_delay_seconds',
@@ -115,13 +117,13 @@ function governanceMetrics(governance: ProviderGovernance): readonly MetricFamil
       name: 'fenbu_rpc_server_bulkhead_refused_calls_total',
       help: 'Calls that found no place in a bulkhead.',
       type: 'counter',
-      samples: placed.map((method) => ({ labels: labelsOf(method), value: method.bulkheadRefused })),
+      samples: withBulkhead.map((method) => ({ labels: labelsOf(method), value: method.bulkheadRefused })),
     },
     {
       name: 'fenbu_rpc_server_bulkhead_calls',
       help: 'Calls that are in a bulkhead now; methods that share one show the same.',
       type: 'gauge',
-      samples: placed.flatMap((method) => [
+      samples: withBulkhead.flatMap((method) => [
         { labels: { ...labelsOf(method), state: 'running' }, value: method.bulkhead!.running },
         { labels: { ...labelsOf(method), state: 'queued' }, value: method.bulkhead!.queued },
       ]),

@@ -8,18 +8,18 @@ import {
 } from '../../base/index.ts'
 import type { TlsOptions } from '../../host/index.ts'
 import type { Registry } from '../../registry/index.ts'
-import { type CompressionOptions, resolveCompressionOptions } from '../compression-options.ts'
-import type { MetricSource } from '../core/index.ts'
+import type { MetricSource } from '../../telemetry/index.ts'
 import type { HttpOptions } from '../http/index.ts'
-import type { Authenticate, PrincipalOf } from './authentication.ts'
-import type { Authorize } from './authorization.ts'
+import { type CompressionOptions, resolveCompressionOptions } from '../transport/compression-options.ts'
+import type { Authenticate, PrincipalOf } from './auth/authentication.ts'
+import type { Authorize } from './auth/authorization.ts'
+import type { HandlerFailure } from './call/failure.ts'
 import {
   CONNECTION_LIMIT_NAMES,
   type ConnectionLimits,
-  type LifeLimits,
-  resolveLifeLimits,
-} from './connection-limits.ts'
-import type { HandlerFailure } from './failure.ts'
+  type KeepaliveOptions,
+  resolveKeepaliveOptions,
+} from './connection/connection-limits.ts'
 import { resolveServerLimits, type ServerLimits } from './limits.ts'
 import type { ProviderOptions } from './provider.ts'
 import type { ServerGovernanceOptions } from './provider-governance.ts'
@@ -27,7 +27,7 @@ import type { ServerGovernanceOptions } from './provider-governance.ts'
 export interface RpcServerOptions
   extends ServerLimits,
     ConnectionLimits,
-    LifeLimits,
+    KeepaliveOptions,
     ServerGovernanceOptions {
   /** Where to listen. Default 127.0.0.1; anything wider needs client certificates, `authenticate` or `insecure`. */
   readonly host?: string
@@ -108,7 +108,7 @@ export function resolveProviderOptions(where: string, options: RpcServerOptions)
   const compression = resolveCompressionOptions(where, options.compression)
   return {
     limits,
-    life: resolveLifeLimits(where, options),
+    life: resolveKeepaliveOptions(where, options),
     governance: {
       ...(adaptive !== undefined && { adaptive }),
       ...(shedding !== undefined && { shedding }),

@@ -1,6 +1,6 @@
 import type { Attributes, Context, Histogram, Span } from '@opentelemetry/api'
 import { failSpan, findOpenTelemetry, type OpenTelemetry } from '../../telemetry/index.ts'
-import type { Journey, JourneyAttempt } from '../client/index.ts'
+import type { CallTrace, CallTraceAttempt } from '../client/index.ts'
 import { DURATION_BOUNDS_SECONDS, type Metadata, OK_CODE } from '../core/index.ts'
 import { ATTRIBUTE, peerAttributes, resultAttributes } from './attributes.ts'
 import { type CalledMethod, CalledMethods } from './called-methods.ts'
@@ -11,7 +11,7 @@ import { METADATA_GETTER } from './trace-metadata.ts'
 /** An attempt that did not end the call. */
 const ATTEMPT_EVENT = 'fenbu.attempt'
 
-const NOBODY_PROVIDES: readonly string[] = ['RPC_NO_SUCH_METHOD', 'RPC_NO_SUCH_SERVICE']
+const NOT_PROVIDED: readonly string[] = ['RPC_NO_SUCH_METHOD', 'RPC_NO_SUCH_SERVICE']
 
 /** Undefined where nobody records. */
 export function consumerSpans(): ConsumerSpans | undefined {
@@ -68,34 +68,34 @@ class RecordedCall implements ConsumerSpan {
     calls.telemetry.api.propagation.inject(context, this.carried)
   }
 
-  ended(journey: Journey, error: unknown): void {
-    const { service, group, method, durationMs } = journey
+  ended(trace: CallTrace, error: unknown): void {
+    const { service, group, method, durationMs } = trace
     const { methods, durations } = this.#calls
-    const known = !NOBODY_PROVIDES.includes(journey.result)
+    const known = !NOT_PROVIDED.includes(trace.result)
     const { attributes } = known ? this.#called : methods.unknown(this.#called, service, group)
     if (known) methods.provided(service, group, method, this.#called)
-    const result = resultOf(journey)
+    const result = resultOf(trace)
     try {
       durations?.record(durationMs / 1000, { ...attributes, ...result }, this.#context)
-      if (this.#span.isRecording()) this.#describe(journey, error, result, known)
+      if (this.#span.isRecording()) this.#describe(trace, error, result, known)
     } finally {
       this.#span.end(this.#startMs + durationMs)
     }
   }
 
-  #describe(journey: Journey, error: unknown, result: Attributes, known: boolean): void {
+  #describe(trace: CallTrace, error: unknown, result: Attributes, known: boolean): void {
     const span = this.#span
-    const { service, group, attempts, degraded } = journey
+    const { service, group, attempts, degraded } = trace
     const last = attempts.at(-1)
     if (last !== undefined) span.setAttributes(peerAttributes(last.address))
     span.setAttributes(result)
     if (attempts.length > 1) span.setAttribute(ATTRIBUTE.attempts, attempts.length)
     if (degraded !== undefined) span.setAttribute(ATTRIBUTE.degraded, degraded)
-    for (const attempt of attempts) if (attempt.result !== 'ok') this.#tellOf(attempt)
+    for (const attempt of attempts) if (attempt.result !== 'ok') this.#addAttemptEvent(attempt)
     if (!known) this.#unname(service, group)
     if (result[ATTRIBUTE.errorType] === undefined) return
-    span.setAttribute(ATTRIBUTE.outcome, journey.outcome)
-    failSpan(span, error, this.#startMs + journey.durationMs)
+    span.setAttribute(ATTRIBUTE.outcome, trace.outcome)
+    failSpan(span, error, this.#startMs + trace.durationMs)
   }
 
   #unname(service: string, group: string): void {
@@ -104,7 +104,7 @@ class RecordedCall implements ConsumerSpan {
     this.#span.setAttribute(ATTRIBUTE.methodOriginal, original)
   }
 
-  #tellOf({ attempt, instanceId, address, result, startedMs, durationMs }: JourneyAttempt): void {
+  #addAttemptEvent({ attempt, instanceId, address, result, startedMs, durationMs }: CallTraceAttempt): void {
     this.#span.addEvent(
       ATTEMPT_EVENT,
       {
@@ -119,6 +119,6 @@ class RecordedCall implements ConsumerSpan {
 }
 
 /** A caller that got something else instead saw no error; what the call itself came to is told all the same. */
-function resultOf({ result, degraded }: Journey): Attributes {
+function resultOf({ result, degraded }: CallTrace): Attributes {
   return resultAttributes(result === 'ok' ? OK_CODE : result, result !== 'ok' && degraded === undefined)
 }

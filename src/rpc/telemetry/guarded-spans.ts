@@ -1,5 +1,5 @@
 import { ObserverFailures, SDK } from '../../telemetry/index.ts'
-import type { Journey } from '../client/index.ts'
+import type { CallTrace } from '../client/index.ts'
 import { type Metadata, NO_METADATA } from '../core/index.ts'
 import type { ConsumerSpan, ConsumerSpans, HandledCall, ProviderSpan, ProviderSpans } from './spans.ts'
 
@@ -25,7 +25,7 @@ export class GuardedConsumerSpans implements ConsumerSpans {
       const span = this.#spans.start(service, group, method, inherited, startMs)
       return new GuardedConsumerSpan(span, this.#failures)
     } catch (error) {
-      this.#failures.tell(error)
+      this.#failures.report(error)
       return UNRECORDED
     }
   }
@@ -42,11 +42,11 @@ class GuardedConsumerSpan implements ConsumerSpan {
     this.#failures = failures
   }
 
-  ended(journey: Journey, error: unknown): void {
+  ended(trace: CallTrace, error: unknown): void {
     try {
-      this.#span.ended(journey, error)
+      this.#span.ended(trace, error)
     } catch (failure) {
-      this.#failures.tell(failure)
+      this.#failures.report(failure)
     }
   }
 }
@@ -64,7 +64,7 @@ export class GuardedProviderSpans implements ProviderSpans {
     try {
       return new GuardedProviderSpan(this.#spans.start(call, startMs, active), this.#failures)
     } catch (error) {
-      this.#failures.tell(error)
+      this.#failures.report(error)
       return UNRECORDED
     }
   }
@@ -91,7 +91,7 @@ class GuardedProviderSpan implements ProviderSpan {
     try {
       this.#span.ended(code, durationMs)
     } catch (error) {
-      this.#failures.tell(error)
+      this.#failures.report(error)
     }
   }
 }

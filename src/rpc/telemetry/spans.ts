@@ -1,4 +1,4 @@
-import type { Journey } from '../client/index.ts'
+import type { CallTrace } from '../client/index.ts'
 import type { Metadata } from '../core/index.ts'
 
 /** One call of a consumer that is recorded, from the moment it is made. */
@@ -6,7 +6,7 @@ export interface ConsumerSpan {
   /** What carries the trace on: travels with the call, beside its own metadata. */
   readonly carried: Metadata
   /** The call is over; told once. `error`: what it failed with. */
-  ended(journey: Journey, error: unknown): void
+  ended(trace: CallTrace, error: unknown): void
 }
 
 /** Records the calls that this process makes. */

@@ -1,6 +1,6 @@
 import type { TransactionId } from '../../atomic-commit/index.ts'
 import { checkFunction, checkRecord, invalidOption } from '../../base/index.ts'
-import { runningCall } from '../../rpc/index.ts'
+import { runningCall } from '../../rpc/internal.ts'
 import { txError } from '../errors.ts'
 import type { Transaction } from '../open-transaction.ts'
 import type { CalledParts } from './called-parts.ts'

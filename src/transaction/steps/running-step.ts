@@ -1,4 +1,4 @@
-import { runningCall } from '../../rpc/index.ts'
+import { runningCall } from '../../rpc/internal.ts'
 import { currentContext, inContext } from '../context.ts'
 import type { StepOperation } from '../core/index.ts'
 import { txError } from '../errors.ts'

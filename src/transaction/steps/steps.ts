@@ -1,6 +1,6 @@
 import { channel } from 'node:diagnostics_channel'
 import { checkFunction, checkRecord, invalidOption, shownError, type Timer } from '../../base/index.ts'
-import { outsideCalls } from '../../rpc/index.ts'
+import { outsideCalls } from '../../rpc/internal.ts'
 import {
   type Decision,
   retryDelayMs,

@@ -2,7 +2,7 @@ import { getEventListeners } from 'node:events'
 import { isFenbuError, type Timer, type Timers } from '../../../src/base/index.ts'
 import { processReceiveBudget, processSendBudget } from '../../../src/host/memory-budget.ts'
 import { createRpcClientIn } from '../../../src/rpc/client/index.ts'
-import type { Client, Journey, RpcClient } from '../../../src/rpc/index.ts'
+import type { CallTrace, Client, RpcClient } from '../../../src/rpc/index.ts'
 import type { RpcWorld } from '../../../src/rpc/world.ts'
 import {
   chance,
@@ -48,7 +48,7 @@ export class Simulation {
   readonly #servers: SimulatedServer[] = []
   readonly #current: SimulatedServer[] = []
   readonly #ledgers = new Map<VirtualLink, WireLedger>()
-  readonly #journeys: Journey[] = []
+  readonly #journeys: CallTrace[] = []
   readonly #client: RpcClient
   readonly #service: Client<SimulatedService>
   readonly #pause = pauseIn(this.time)
@@ -94,7 +94,7 @@ export class Simulation {
       keepaliveTimeoutMs: 100,
       maxFrameBytes: MAX_FRAME_BYTES,
       maxQueued: 16,
-      onJourney: (journey) => {
+      onCallTrace: (journey) => {
         this.#journeys.push(journey)
         this.#tell(
           () =>

@@ -1,5 +1,5 @@
 import type { ByteWriter } from '../../../bytes/index.ts'
-import type { CodecName } from '../handshake.ts'
+import type { CodecName } from '../wire/handshake.ts'
 
 /** Containers inside containers, at most: deeper values are refused in both directions. */
 export const DEPTH_MAX = 64

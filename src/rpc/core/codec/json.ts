@@ -1,6 +1,6 @@
 import { builtInTypeOf, type FenbuError, opaqueTypeOf } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../bytes/index.ts'
-import { rpcError } from '../errors.ts'
+import { rpcError } from '../errors/errors.ts'
 import { type Codec, DEPTH_MAX, objectsMax, tooManyObjects } from './codec.ts'
 import { functionInside } from './plain-value.ts'
 import { readText } from './text.ts'
@@ -38,11 +38,11 @@ function refuseLossy(this: unknown, key: string, value: unknown): unknown {
 }
 
 /** Bytes and invalid dates say something of themselves that is not what they are. */
-function refuseLossyObject(original: object, said: unknown): void {
+function refuseLossyObject(original: object, converted: unknown): void {
   if (ArrayBuffer.isView(original)) throw notInJson('it has no bytes')
-  if (said === null && builtInTypeOf(original) === 'Date') throw notInJson('it has no invalid dates')
-  if (typeof said !== 'object' || said === null || Array.isArray(said)) return
-  const type = opaqueTypeOf(said)
+  if (converted === null && builtInTypeOf(original) === 'Date') throw notInJson('it has no invalid dates')
+  if (typeof converted !== 'object' || converted === null || Array.isArray(converted)) return
+  const type = opaqueTypeOf(converted)
   if (type !== undefined) throw notInJson(`it has no ${type}`)
 }
 

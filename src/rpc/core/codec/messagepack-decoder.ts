@@ -1,5 +1,5 @@
 import type { FenbuError } from '../../../base/index.ts'
-import { rpcError } from '../errors.ts'
+import { rpcError } from '../errors/errors.ts'
 import { DEPTH_MAX, HEAVY_OBJECT_COST, OBJECT_COST, objectsMax, tooManyObjects } from './codec.ts'
 import { keysCollide } from './colliding-keys.ts'
 import type { HostTypes } from './host-types.ts'

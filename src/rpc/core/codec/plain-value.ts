@@ -1,5 +1,5 @@
 import { builtInTypeOf, type FenbuError, isFenbuError, opaqueTypeOf } from '../../../base/index.ts'
-import { rpcError } from '../errors.ts'
+import { rpcError } from '../errors/errors.ts'
 
 /** Types that the codec carries. One that reaches `plainRecord` was made in another realm, such as a `vm` context. */
 const CARRIED_TYPES: readonly string[] = ['Date', 'Map', 'Set']

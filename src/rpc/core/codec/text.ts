@@ -1,4 +1,4 @@
-import { rpcError } from '../errors.ts'
+import { rpcError } from '../errors/errors.ts'
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 

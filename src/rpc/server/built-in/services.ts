@@ -9,7 +9,7 @@ import {
   type ServiceDescription,
   type ServiceTable,
 } from '../../core/index.ts'
-import { makeProvidedService } from '../provided-service.ts'
+import { makeProvidedService } from '../schema/provided-service.ts'
 import type { ServingState, ServingStatus } from './serving-state.ts'
 
 export const HEALTH_SERVICE: string = `${BUILT_IN_PREFIX}Health`

@@ -26,30 +26,30 @@ export class ServingState {
 
   /** Something was provided, or withdrawn. */
   changed(): void {
-    for (const tell of this.#watchers) tell()
+    for (const notify of this.#watchers) notify()
   }
 
   /** The status now, and again whenever it is another one, until the server drains or `signal` aborts. */
   async *watch(service: string | undefined, signal: AbortSignal): AsyncGenerator<ServingStatus, void> {
     let wake = (): void => {}
-    const tell = (): void => wake()
-    this.#watchers.add(tell)
-    signal.addEventListener('abort', tell)
+    const notify = (): void => wake()
+    this.#watchers.add(notify)
+    signal.addEventListener('abort', notify)
     try {
-      for (let said: ServingStatus | undefined; !signal.aborted; ) {
+      for (let reported: ServingStatus | undefined; !signal.aborted; ) {
         const status = this.of(service)
         const woken = new Promise<void>((resolve) => {
           wake = resolve
         })
-        if (status !== said) yield status
-        said = status
+        if (status !== reported) yield status
+        reported = status
         // A watch that went on would keep the server from ending.
         if (this.#draining) return
-        if (this.of(service) === said) await woken
+        if (this.of(service) === reported) await woken
       }
     } finally {
-      this.#watchers.delete(tell)
-      signal.removeEventListener('abort', tell)
+      this.#watchers.delete(notify)
+      signal.removeEventListener('abort', notify)
     }
   }
 }

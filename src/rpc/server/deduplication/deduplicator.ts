@@ -10,12 +10,18 @@ import {
 } from '../../core/index.ts'
 import { DeadlineTimer } from '../../deadline-timer.ts'
 import type { RpcWorld } from '../../world.ts'
-import { crossingFailure, type HandlerFailure } from '../failure.ts'
-import type { CallOwner, ServerCall } from '../server-call.ts'
-import { isAsyncIterable, isThenable } from '../thenable.ts'
+import { failureForCaller, type HandlerFailure } from '../call/failure.ts'
+import type { CallOwner, ServerCall } from '../call/server-call.ts'
+import { isAsyncIterable, isThenable } from '../call/thenable.ts'
 import type { DedupeStore } from './dedupe-store.ts'
-import { encodeAnswer, encodeArguments, failureError, givenAgain, standIn } from './kept-answer.ts'
 import { KeyedRun } from './keyed-run.ts'
+import {
+  encodeAnswer,
+  encodeArguments,
+  failureError,
+  placeholderAnswer,
+  replayAnswer,
+} from './stored-answer.ts'
 
 /** How a run ended: with a stream, which is not kept, or with what is; a fresh value need not be read back. */
 type RunEnd =
@@ -53,7 +59,7 @@ class Deduplicator {
   method(method: ProvidedMethod): ProvidedMethod {
     const run = (...args: unknown[]): unknown => {
       const caller = ambientCall()
-      if (caller?.idempotencyKey === undefined || args.some(isTheirs)) return method.run(...args)
+      if (caller?.idempotencyKey === undefined || args.some(isLiveArgument)) return method.run(...args)
       return this.#once(caller, method, args)
     }
     return { ...method, run }
@@ -66,7 +72,7 @@ class Deduplicator {
     const running = this.#running.get(key)
     if (running !== undefined) {
       checkSame(caller, running.digest, digest)
-      return again(caller, await running.join(caller))
+      return asDuplicate(caller, await running.join(caller))
     }
     const { clock } = this.#world
     const run = new KeyedRun(clock, digest, caller, method, args, this.#deadlines, OWNER, (call) =>
@@ -115,7 +121,7 @@ class Deduplicator {
         return { type: 'stream', source: iterableOf(result) }
       return {
         type: 'failure',
-        failure: crossingFailure(error, call.service, call.method, this.#report),
+        failure: failureForCaller(error, call.service, call.method, this.#report),
       }
     }
   }
@@ -123,7 +129,7 @@ class Deduplicator {
   async #keep(call: ServerCall, key: string, ended: Ended): Promise<RunEnd> {
     if (ended.type === 'stream') {
       // At most once holds for it, too: whoever comes again is told that there was one.
-      await this.#answer(call, key, standIn(named(call), 'is a stream, which is not kept'))
+      await this.#answer(call, key, placeholderAnswer(named(call), 'is a stream, which is not kept'))
       return ended
     }
     if (ended.type === 'failure' && neverRan(ended.failure)) {
@@ -149,9 +155,12 @@ class Deduplicator {
     try {
       const bytes = encodeAnswer(ended)
       if (bytes.length <= maxAnswerBytes) return bytes
-      return standIn(named(call), `is too long to be kept: ${bytes.length} bytes, at most ${maxAnswerBytes}`)
+      return placeholderAnswer(
+        named(call),
+        `is too long to be kept: ${bytes.length} bytes, at most ${maxAnswerBytes}`,
+      )
     } catch {
-      return standIn(named(call), 'has no form on the wire')
+      return placeholderAnswer(named(call), 'has no form on the wire')
     }
   }
 }
@@ -194,7 +203,7 @@ const OWNER: CallOwner = {
 }
 
 /** What belongs to one caller, and is not told from that of another. */
-function isTheirs(argument: unknown): boolean {
+function isLiveArgument(argument: unknown): boolean {
   return typeof argument === 'function' || isAsyncIterable(argument)
 }
 
@@ -209,11 +218,11 @@ function iterableOf(source: AsyncIterable<unknown>): AsyncIterable<unknown> {
 
 function asFirst(end: RunEnd): unknown {
   if (end.type === 'stream') return end.source
-  return end.fresh === undefined ? givenAgain(end.bytes) : end.fresh[0]
+  return end.fresh === undefined ? replayAnswer(end.bytes) : end.fresh[0]
 }
 
-function again(caller: AmbientCall, end: RunEnd): unknown {
-  if (end.type === 'kept') return givenAgain(end.bytes)
+function asDuplicate(caller: AmbientCall, end: RunEnd): unknown {
+  if (end.type === 'kept') return replayAnswer(end.bytes)
   throw unanswered(caller, 'answers its caller with a stream, which is not kept')
 }
 

@@ -2,7 +2,7 @@ import type { Clock } from '../../../base/index.ts'
 import type { AmbientCall } from '../../call-context.ts'
 import type { ProvidedMethod } from '../../core/index.ts'
 import type { DeadlineTimer } from '../../deadline-timer.ts'
-import { type CallOwner, ServerCall } from '../server-call.ts'
+import { type CallOwner, ServerCall } from '../call/server-call.ts'
 
 /**
  * The one run of a method under a key. It belongs to nobody who waits for it: a caller that gives up or loses its

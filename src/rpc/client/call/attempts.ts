@@ -1,0 +1,212 @@
+import {
+  type AttemptOutcome,
+  forkingWidth,
+  hedgeDelayMs,
+  mayHedge,
+  patienceMs,
+} from '../../../governance/index.ts'
+import type { Instance, InstanceMethod } from '../discovery/instance.ts'
+import type { CallTraceRecorder } from '../monitoring/call-trace-recorder.ts'
+import { Attempt, type AttemptedCall, type WithdrawReason } from './attempt.ts'
+import { isIdempotentAt } from './request.ts'
+
+const NOTHING_TRIED: readonly Instance[] = []
+const NONE: readonly Attempt[] = []
+
+/** The attempts of one call: those under way, and who was tried in vain. What they are and how they end, it counts. */
+export class Attempts {
+  readonly #call: AttemptedCall
+  readonly #recorder: CallTraceRecorder | undefined
+  #count: number
+  #newest: Attempt | undefined
+  #parallel: readonly Attempt[] = NONE
+  #tried: readonly Instance[] = NOTHING_TRIED
+
+  constructor(call: AttemptedCall, recorder: CallTraceRecorder | undefined) {
+    this.#call = call
+    this.#recorder = recorder
+    this.#count = call.request.earlier
+  }
+
+  /** How many were begun. */
+  get count(): number {
+    return this.#count
+  }
+
+  /** Under way; the newest if there are several. */
+  get newest(): Attempt | undefined {
+    return this.#newest
+  }
+
+  /** Under way beside the newest. */
+  get parallel(): readonly Attempt[] {
+    return this.#parallel
+  }
+
+  get running(): readonly Attempt[] {
+    return this.#newest === undefined ? NONE : [this.#newest, ...this.#parallel]
+  }
+
+  get tried(): readonly Instance[] {
+    return this.#tried
+  }
+
+  /** When the first of those under way is looked after; monotonic ms. */
+  get checkAtMs(): number {
+    if (this.#newest === undefined) return Number.POSITIVE_INFINITY
+    let atMs = this.#newest.checkAtMs
+    for (let i = 0; i < this.#parallel.length; i++) atMs = Math.min(atMs, this.#parallel[i]!.checkAtMs)
+    return atMs
+  }
+
+  /** The next one, not yet sent; undefined if there is no instance for it, or the breakers of all are open. */
+  begin(
+    nowMs: number,
+    random: () => number,
+    fits: ((member: Instance) => boolean) | undefined,
+  ): Attempt | undefined {
+    const last = this.#call.request.sticky?.instanceId
+    const again = last !== undefined && this.#count === 0 ? this.#beginAtLast(last, nowMs, random) : undefined
+    return again ?? this.#begin(nowMs, random, this.#tried, fits, false)
+  }
+
+  /** A further one beside those under way, at an instance that has none of them. */
+  beginParallel(nowMs: number, random: () => number): Attempt | undefined {
+    const { request } = this.#call
+    const busy = this.running.map(({ instance }) => instance)
+    const fits = (member: Instance): boolean => isIdempotentAt(request, member) && !busy.includes(member)
+    return this.#begin(nowMs, random, [...this.#tried, ...busy], fits, true)
+  }
+
+  /** How many forks begin at once, the first included; 1 if that one is over already. */
+  get forkingWidth(): number {
+    const first = this.#newest
+    const { choices, governance } = this.#call.request.policy
+    return first === undefined ? 1 : forkingWidth(choices.forks, governance.members.length, first.idempotent)
+  }
+
+  /** How long the first may take before another begins beside it, ms; infinite where none may. */
+  get hedgeDelayMs(): number {
+    const first = this.#newest
+    const { choices, latencies } = this.#call.request.policy
+    if (first === undefined || choices.hedge === undefined || latencies === undefined)
+      return Number.POSITIVE_INFINITY
+    const { idempotent } = first
+    return hedgeDelayMs({ delay: choices.hedge, idempotent }, latencies) ?? Number.POSITIVE_INFINITY
+  }
+
+  /** Whether those under way are slow enough for one beside them. */
+  mayHedge(nowMs: number, deadlineMs: number): boolean {
+    const busy = this.running
+    if (busy.length === 0) return false
+    const { request } = this.#call
+    const { governance, budget } = request.policy
+    const untried = governance.members.some(
+      (member) => isIdempotentAt(request, member) && !busy.some(({ instance }) => instance === member),
+    )
+    return mayHedge(busy.length, untried, nowMs, deadlineMs, budget)
+  }
+
+  /** Returns how long the instance took, ms. */
+  ended(
+    attempt: Attempt,
+    result: string,
+    outcome: AttemptOutcome,
+    handlerMicros: number | undefined,
+    nowMs: number,
+  ): number {
+    const { policy, sticky } = this.#call.request
+    if (sticky !== undefined && outcome !== 'withdrawn')
+      sticky.instanceId = outcome === 'ok' || outcome === 'error' ? attempt.instance.id : undefined
+    const durationMs = attempt.end(result, outcome, handlerMicros, nowMs)
+    policy.governance.onEnd(attempt.instance, nowMs, durationMs, outcome)
+    if (outcome === 'ok') policy.latencies?.record(nowMs, durationMs)
+    if (attempt !== this.#newest) this.#parallel = this.#parallel.filter((other) => other !== attempt)
+    else if (this.#parallel.length === 0) this.#newest = undefined
+    else {
+      this.#newest = this.#parallel[0]
+      this.#parallel = this.#parallel.slice(1)
+    }
+    if (result !== 'ok') this.#tried = [...this.#tried, attempt.instance]
+    return durationMs
+  }
+
+  /** Somebody else was faster; `winner` if it is still under way. */
+  withdrawOthers(winner: Attempt | undefined, nowMs: number): void {
+    if (this.#newest === undefined || (this.#newest === winner && this.#parallel.length === 0)) return
+    for (const attempt of this.running) {
+      if (attempt === winner) continue
+      attempt.withdraw('aborted')
+      const tookMs = this.ended(attempt, 'withdrawn', 'withdrawn', undefined, nowMs)
+      // A slow one that was overtaken. Without those the percentile would sink with every hedge.
+      if (attempt.attempt < this.#count) this.#call.request.policy.latencies?.record(nowMs, tookMs)
+    }
+  }
+
+  /** Takes every one back, wherever it is. */
+  withdrawAll(reason: WithdrawReason, result: string, outcome: AttemptOutcome, nowMs: number): void {
+    for (const attempt of this.running) {
+      attempt.withdraw(reason)
+      this.ended(attempt, result, outcome, undefined, nowMs)
+    }
+  }
+
+  #beginAtLast(last: string, nowMs: number, random: () => number): Attempt | undefined {
+    return this.#begin(nowMs, random, NOTHING_TRIED, ({ id }) => id === last, false)
+  }
+
+  #begin(
+    nowMs: number,
+    random: () => number,
+    tried: readonly Instance[],
+    fits: ((member: Instance) => boolean) | undefined,
+    parallel: boolean,
+  ): Attempt | undefined {
+    const { target, method, policy, routed, only } = this.#call.request
+    const { breaker: guard } = policy.choices
+    let instance = only ?? target.choose(policy, method, nowMs, random, tried, fits, routed)
+    let named = instance?.methodNamed(method, guard)
+    if (only === undefined && named?.breaker?.wouldPermit(nowMs) === false) {
+      const permitted = (member: Instance): boolean =>
+        member.permits(method, nowMs) && (fits === undefined || fits(member))
+      instance = target.choose(policy, method, nowMs, random, tried, permitted, routed)
+      named = instance?.methodNamed(method, guard)
+    }
+    if (instance === undefined || named === undefined) return undefined
+    return this.#beginAt(instance, named, tried, parallel, nowMs)
+  }
+
+  #beginAt(
+    instance: Instance,
+    named: InstanceMethod,
+    tried: readonly Instance[],
+    parallel: boolean,
+    nowMs: number,
+  ): Attempt {
+    const { request } = this.#call
+    const { target, method, policy, deadlineMs, earlier } = request
+    if (parallel) policy.counters.parallel++
+    else if (this.#count > earlier) policy.counters.retries++
+    const attempt = new Attempt(
+      this.#call,
+      ++this.#count,
+      instance,
+      named,
+      isIdempotentAt(request, instance),
+      named.breaker === undefined ? 0 : named.breaker.acquire(nowMs),
+      nowMs,
+      patienceMs(deadlineMs - nowMs, this.#count - earlier, policy.choices.retries),
+      this.#recorder?.attempt(
+        this.#count,
+        instance,
+        parallel,
+        target.skippedInstances(policy, method, instance, tried, nowMs),
+        nowMs,
+      ),
+    )
+    if (this.#newest !== undefined) this.#parallel = [...this.#parallel, this.#newest]
+    this.#newest = attempt
+    policy.governance.onStart(instance)
+    return attempt
+  }
+}

@@ -1,0 +1,517 @@
+import { type FenbuError, isFenbuError, type Outcome } from '../../../base/index.ts'
+import type { AttemptOutcome, NextStep } from '../../../governance/index.ts'
+import type { DependentCall } from '../../call-context.ts'
+import { type Deadline, OK_CODE, rpcError } from '../../core/index.ts'
+import type { DeadlineTimer } from '../../deadline-timer.ts'
+import { Admission, type AdmissionWaiter } from '../../policy/admission.ts'
+import type { Multiplexer } from '../../transport/multiplexer.ts'
+import { StreamReader } from '../../transport/stream-reader.ts'
+import type { RpcWorld } from '../../world.ts'
+import type { ListWaiter } from '../discovery/service-target.ts'
+import type { CallTrace } from '../monitoring/call-trace.ts'
+import type { CallTraceRecorder } from '../monitoring/call-trace-recorder.ts'
+import type { MethodPolicy } from '../policies.ts'
+import { pushBackOf, refusalOf } from '../retry/refusal.ts'
+import { RetryState } from '../retry/retry-state.ts'
+import { unwatchSignal, watchSignal } from './abort-watch.ts'
+import { type Attempt, type AttemptedCall, outcomeOf } from './attempt.ts'
+import { Attempts } from './attempts.ts'
+import { type StreamSource, suppressUnhandledRejection } from './call.ts'
+import {
+  callTimedOut,
+  isAStream,
+  notAStreamOnRetry,
+  readerStopped,
+  streamTimedOut,
+  streamUnread,
+} from './call-errors.ts'
+import { OpenStream } from './open-stream.ts'
+import { hasLiveArguments, nameOf, type Request } from './request.ts'
+import { Upload, type UploadingCall } from './upload.ts'
+
+/** What all invocations of a client share. */
+export interface InvocationWorld extends Pick<RpcWorld, 'clock' | 'random'> {
+  readonly deadlines: DeadlineTimer<Invocation>
+  /** Makes a call again for which nobody waits. */
+  retryInBackground(request: Request): void
+  /** Streams that are open. */
+  streams: number
+}
+
+/**
+ * One call of a consumer from the moment it is made until it is settled: its turn, its attempts, its one deadline.
+ * Whatever happens to it comes in as one of the methods below; what follows a failed attempt is its mode's to say.
+ */
+export class Invocation
+  implements AttemptedCall, Deadline, DependentCall, ListWaiter, StreamSource, AdmissionWaiter, UploadingCall
+{
+  dueMs = 0
+  slot = -1
+  previous: Deadline | undefined
+  next: Deadline | undefined
+  /** What the caller holds; undefined while it is being made. */
+  promise: Promise<unknown> | undefined
+  readonly request: Request
+  readonly #world: InvocationWorld
+  readonly #resolve: (value: unknown) => void
+  readonly #reject: (error: unknown) => void
+  readonly #recorder: CallTraceRecorder | undefined
+  #admission: Admission | undefined
+  readonly #attempts: Attempts
+  /** Made when an attempt fails, or the call without one. */
+  #retryState: RetryState | undefined
+  #stream: OpenStream | undefined
+  #settled = false
+  #awaitsList = false
+  /** When the next attempt begins after a push-back, or one beside a slow first one. */
+  #retryAtMs: number = Number.POSITIVE_INFINITY
+  #hedgeAtMs: number = Number.POSITIVE_INFINITY
+  #upload: Upload | undefined
+  #startMs = 0
+  #reading = false
+
+  constructor(
+    world: InvocationWorld,
+    request: Request,
+    resolve: (value: unknown) => void,
+    reject: (error: unknown) => void,
+    recorder: CallTraceRecorder | undefined,
+  ) {
+    this.#world = world
+    this.request = request
+    this.#resolve = resolve
+    this.#reject = reject
+    this.#recorder = recorder
+    this.#attempts = new Attempts(this, recorder)
+    if (request.upload !== undefined) this.#upload = new Upload(request.upload, this)
+  }
+
+  get messages(): StreamReader | undefined {
+    return this.#stream?.messages
+  }
+
+  /** Where it lies now. */
+  get #deadlineMs(): number {
+    return this.#stream === undefined ? this.request.deadlineMs : this.#stream.deadlineMs
+  }
+
+  readingStarted(): void {
+    this.#reading = true
+  }
+
+  stop(): void {
+    this.abort(readerStopped(this.request))
+  }
+
+  /** Makes the first attempt: at once if its turn is now and the instances are known. */
+  start(nowMs: number): void {
+    this.#startMs = nowMs
+    this.#followCancellation()
+    if (this.#settled) return
+    const { choices, limits, permits: places } = this.request.policy
+    if (nowMs >= this.#deadlineMs) this.#timeOut()
+    else if (choices.mock !== undefined) this.#resolveDegraded(choices.mock.value, 'mock', undefined)
+    else if (limits === undefined && places === undefined) this.#lookUp(nowMs)
+    else {
+      this.#admission = new Admission(limits, places, this, nameOf(this.request))
+      this.request.policy.counters.checked++
+      if (this.#isAdmitted((admission) => admission.take(nowMs, this.request.key))) this.#lookUp(nowMs)
+      else if (!this.#settled) this.#arm()
+    }
+  }
+
+  admitted(): void {
+    if (this.#settled) return
+    this.#recorder?.admitted()
+    this.#lookUp(this.#now())
+  }
+
+  listed(): void {
+    this.#begin(this.#now())
+  }
+
+  unlisted(reason: unknown): void {
+    this.#giveUp(reason)
+  }
+
+  opened(attempt: Attempt, multiplexer: Multiplexer, callId: number, handlerMicros: number): void {
+    this.#attempts.withdrawOthers(attempt, this.#now())
+    this.#recorder?.opened()
+    attempt.record?.opened(handlerMicros)
+    const before = this.messages
+    const stream = this.#streamOpened(attempt)
+    stream.messages = new StreamReader(multiplexer, callId, { stopped: () => this.#unread() }, before)
+    this.#wakeAt(stream.checkAtMs(this.#reading))
+    if (before !== undefined) return
+    this.#world.streams++
+    if (this.promise !== undefined) suppressUnhandledRejection(this.promise)
+    this.#reject(isAStream(this.request))
+  }
+
+  streamEnded(attempt: Attempt): void {
+    // Whether or not anybody ever reads what is left, it takes no credit from others.
+    this.messages?.detach()
+    const nowMs = this.#now()
+    this.#attempts.ended(attempt, 'ok', 'ok', undefined, nowMs)
+    this.#settle()
+    this.#succeeded(nowMs, 'executed')
+  }
+
+  granted(attempt: Attempt, multiplexer: Multiplexer, callId: number, bytes: number): void {
+    if (this.#upload === undefined)
+      throw rpcError('RPC_PROTOCOL_VIOLATION', `CREDIT for call ${callId}, which sends no stream`)
+    if (!this.#upload.started) this.#wakeAt(this.#streamOpened(attempt).checkAtMs(this.#reading))
+    this.#upload.granted(multiplexer, callId, bytes)
+  }
+
+  uploadUnread(): void {
+    this.#upload?.stop()
+  }
+
+  uploadEnded(): void {
+    this.#attempts.newest?.uploadEnded()
+  }
+
+  uploadFailed(error: unknown): void {
+    if (this.#settled) return
+    this.#attempts.withdrawAll('producerFailed', 'aborted', 'withdrawn', this.#now())
+    this.messages?.abort(error)
+    this.#fail(error)
+  }
+
+  answered(attempt: Attempt, value: unknown, handlerMicros: number): void {
+    if (this.messages !== undefined) {
+      this.answeredError(attempt, notAStreamOnRetry(this.request), handlerMicros)
+      return
+    }
+    const nowMs = attempt.answeredMs
+    this.#attempts.ended(attempt, 'ok', 'ok', handlerMicros, nowMs)
+    this.#attempts.withdrawOthers(undefined, nowMs)
+    this.#settle()
+    this.#succeeded(nowMs, 'executed')
+    this.request.policy.fallback?.keep(nowMs, this.request, value)
+    this.#resolve(value)
+  }
+
+  answeredError(attempt: Attempt, error: FenbuError, handlerMicros: number | undefined): void {
+    const outcome = outcomeOf(error, handlerMicros)
+    const nowMs = this.#now()
+    this.#attempts.ended(attempt, error.code, outcome, handlerMicros, nowMs)
+    if (outcome === 'error') this.#retry().ran()
+    if (outcome === 'ok') {
+      if (this.#attempts.running.some(({ written }) => written)) this.#retry().ran()
+      this.#attempts.withdrawOthers(undefined, nowMs)
+    }
+    // Nobody asks again for it, but whoever runs beside may still answer.
+    if (this.#attempts.newest !== undefined) return
+    if (outcome === 'error') this.#giveUp(error)
+    else this.#fail(error)
+  }
+
+  refused(attempt: Attempt, error: FenbuError): void {
+    const nowMs = this.#now()
+    this.#attempts.ended(attempt, error.code, 'refused', undefined, nowMs)
+    const retryState = this.#retry()
+    const pushBackMs = retryState.pushedBack(attempt.instance, pushBackOf(error), nowMs)
+    const worthwhile = pushBackMs !== undefined || retryState.untried
+    this.#continue(attempt, refusalOf(error), true, worthwhile, pushBackMs)
+  }
+
+  failed(attempt: Attempt, error: FenbuError, surelyNotRun: boolean, outcome: AttemptOutcome): void {
+    this.#attempts.ended(attempt, error.code, outcome, undefined, this.#now())
+    this.#continue(attempt, error, surelyNotRun, true, undefined)
+  }
+
+  /** The caller gave up, or the call on whose behalf this one was made ended. */
+  abort(reason: unknown): void {
+    if (this.#settled) return
+    this.#attempts.withdrawAll('aborted', 'aborted', 'withdrawn', this.#now())
+    this.messages?.abort(reason)
+    this.#fail(reason)
+  }
+
+  /** A moment that was waited for has come. */
+  due(): void {
+    if (this.#settled) return
+    const nowMs = this.#now()
+    if (nowMs >= this.#deadlineMs) this.#timeOut()
+    else if (this.#stream?.open) this.#checkReader(nowMs, this.#stream)
+    else {
+      this.#proceed(nowMs)
+      if (!this.#settled && !this.#stream?.open) this.#arm()
+    }
+  }
+
+  #now(): number {
+    return this.#world.clock.monotonicMs()
+  }
+
+  #proceed(nowMs: number): void {
+    if (this.#admission !== undefined && this.#isAdmitted((admission) => admission.due(nowMs)))
+      this.admitted()
+    if (nowMs >= this.#retryAtMs) {
+      this.#retryAtMs = Number.POSITIVE_INFINITY
+      this.#next(nowMs)
+    }
+    if (nowMs >= this.#hedgeAtMs) this.#hedge(nowMs)
+    if (this.#attempts.newest !== undefined) this.#checkAttempt(this.#attempts.newest, nowMs)
+    for (const attempt of this.#attempts.parallel) this.#checkAttempt(attempt, nowMs)
+  }
+
+  /** True if limits and bulkhead let the call go on now. */
+  #isAdmitted(ask: (admission: Admission) => boolean): boolean {
+    try {
+      return ask(this.#admission!)
+    } catch (refusal) {
+      this.request.policy.counters.refused(refusal)
+      this.#giveUp(refusal)
+      return false
+    }
+  }
+
+  #lookUp(nowMs: number): void {
+    const { target } = this.request
+    if (target.list !== undefined) {
+      this.#begin(nowMs)
+      return
+    }
+    this.#awaitsList = true
+    this.#arm()
+    try {
+      target.awaitList(this)
+    } catch (error) {
+      this.#giveUp(error)
+    }
+  }
+
+  #begin(nowMs: number): void {
+    if (this.#settled) return
+    const { target, policy } = this.request
+    this.#recorder?.lookedUp(target, nowMs)
+    policy.budget?.onCall(nowMs)
+    this.#next(nowMs)
+    if (this.request.only !== undefined || hasLiveArguments(this.request)) return
+    if (policy.choices.mode === 'forking') {
+      const width = this.#attempts.forkingWidth
+      for (let fork = 1; fork < width && !this.#settled; fork++) this.#beginParallel(nowMs)
+    } else if (policy.choices.hedge !== undefined) {
+      this.#hedgeAtMs = nowMs + this.#attempts.hedgeDelayMs
+      if (!this.#settled) this.#arm()
+    }
+  }
+
+  /** Begins the next attempt; without an instance for it the call has failed. */
+  #next(nowMs: number): void {
+    if (this.#settled) return
+    const fits = this.#retryState?.candidates(nowMs)
+    if (this.#send(this.#attempts.begin(nowMs, this.#world.random, fits), nowMs)) return
+    // Routing may leave only those that asked for patience.
+    const retryAtMs = this.#retryState?.earliestRetryAtMs(nowMs) ?? Number.POSITIVE_INFINITY
+    if (retryAtMs < this.#deadlineMs) {
+      this.#retryAtMs = retryAtMs
+      this.#arm()
+      return
+    }
+    const { target, method, policy } = this.request
+    this.#giveUp(this.#retryState?.lastError ?? target.noInstance(policy, method, nowMs))
+  }
+
+  #beginParallel(nowMs: number): void {
+    this.#send(this.#attempts.beginParallel(nowMs, this.#world.random), nowMs)
+  }
+
+  #hedge(nowMs: number): void {
+    this.#hedgeAtMs = Number.POSITIVE_INFINITY
+    if (this.#attempts.mayHedge(nowMs, this.#deadlineMs)) this.#beginParallel(nowMs)
+  }
+
+  /** False if there is nobody to send it to. */
+  #send(attempt: Attempt | undefined, nowMs: number): boolean {
+    if (attempt === undefined) return false
+    this.#stream?.reset()
+    this.#arm()
+    attempt.send(nowMs)
+    return true
+  }
+
+  #retry(): RetryState {
+    this.#retryState ??= new RetryState(this.request, this.#attempts)
+    return this.#retryState
+  }
+
+  /** What the caller sent or was given cannot be taken back. */
+  get #irrevocable(): boolean {
+    return this.#upload?.started === true || (this.messages?.received ?? 0) > 0
+  }
+
+  /** An attempt is over: the mode says what follows, once none is under way beside it. */
+  #continue(
+    attempt: Attempt,
+    error: FenbuError,
+    surelyNotRun: boolean,
+    worthwhile: boolean,
+    pushBackMs: number | undefined,
+  ): void {
+    const retryState = this.#retry()
+    retryState.failed(attempt, error, surelyNotRun)
+    if (this.#attempts.newest !== undefined) return
+    const nowMs = this.#now()
+    const again = worthwhile && !this.#irrevocable && retryState.possible
+    this.#follow(retryState.stepAfter(attempt, surelyNotRun, again, pushBackMs, nowMs), error, nowMs)
+  }
+
+  /** It failed without an attempt that could say so: no turn, no list, no instance, no time. */
+  #giveUp(error: unknown): void {
+    if (this.#settled) return
+    const nowMs = this.#now()
+    this.#follow(this.#retry().stepAtEnd(nowMs), error, nowMs)
+  }
+
+  #follow(step: NextStep, error: unknown, nowMs: number): void {
+    const { policy, target, mayFallBack } = this.request
+    if (step.type === 'retry') {
+      this.#retryAtMs = nowMs + step.afterMs
+      if (step.afterMs > 0) this.#arm()
+      else {
+        this.#retryAtMs = Number.POSITIVE_INFINITY
+        this.#next(nowMs)
+      }
+    } else if (!mayFallBack) this.#fail(error)
+    else if (step.type === 'later' && this.messages === undefined && !hasLiveArguments(this.request)) {
+      const request = { ...this.request, earlier: this.#attempts.count, signal: undefined, parent: undefined }
+      target.failback.schedule(step.afterMs, () => this.#world.retryInBackground(request))
+      this.#resolveDegraded(undefined, 'failback', error)
+    } else if (this.messages !== undefined) this.#fail(error)
+    else if (policy.fallback !== undefined) this.#degrade(policy.fallback, error)
+    else if (step.type === 'fail') this.#fail(error)
+    else this.#resolveDegraded(undefined, policy.choices.mode === 'failback' ? 'failback' : 'failsafe', error)
+  }
+
+  #checkAttempt(attempt: Attempt, nowMs: number): void {
+    if (attempt.finished || nowMs < attempt.checkAtMs || !attempt.checkUnresponsive(nowMs)) return
+    const { written } = attempt
+    if (this.#irrevocable || !this.#retry().mayAbandon(attempt, nowMs)) return
+    attempt.withdraw('silent')
+    this.failed(attempt, attempt.unresponsiveError(nowMs), !written, 'failed')
+  }
+
+  #timeOut(): void {
+    const nowMs = this.#now()
+    const retryState = this.#retry()
+    const { running } = this.#attempts
+    const open = this.#stream?.open === true
+    for (const attempt of running) {
+      if (attempt.written) retryState.ran()
+      attempt.withdraw('deadline')
+      const outcome = open ? 'withdrawn' : attempt.isResponsive() ? 'late' : 'failed'
+      this.#attempts.ended(attempt, 'RPC_DEADLINE_EXCEEDED', outcome, undefined, nowMs)
+    }
+    const error = open
+      ? streamTimedOut(this.request, retryState.mayHaveRun)
+      : callTimedOut(this.request, running[0], retryState.mayHaveRun)
+    this.messages?.abort(error)
+    this.#giveUp(error)
+  }
+
+  #fail(reason: unknown): void {
+    if (this.#settled) return
+    const error = this.#withOverallOutcome(reason)
+    this.#settle()
+    this.#recordFailure(error)
+    if (this.#stream?.messages !== undefined) this.#stream.fail(error)
+    else this.#reject(error)
+  }
+
+  /** The caller gets something else instead of a failure. */
+  #resolveDegraded(value: unknown, how: CallTrace['degraded'], error: unknown): void {
+    this.#settle()
+    this.#recorder?.degraded(how)
+    if (how !== undefined) this.request.policy.counters.countDegraded(how)
+    if (error === undefined) this.#succeeded(this.#now(), 'not-executed')
+    else this.#recordFailure(this.#withOverallOutcome(error))
+    this.#resolve(value)
+  }
+
+  #degrade(fallback: NonNullable<MethodPolicy['fallback']>, reason: unknown): void {
+    const error = this.#withOverallOutcome(reason)
+    this.#settle()
+    this.#recorder?.degraded('fallback')
+    this.request.policy.counters.countDegraded('fallback')
+    this.#recordFailure(error)
+    fallback.answer(this.#now(), this.request, error).then(this.#resolve, this.#reject)
+  }
+
+  #succeeded(nowMs: number, outcome: Outcome): void {
+    this.request.policy.counters.calls.ended(OK_CODE, (nowMs - this.#startMs) * 1000)
+    this.#recorder?.ended('ok', outcome)
+  }
+
+  #recordFailure(error: unknown): void {
+    const code = isFenbuError(error) ? error.code : 'aborted'
+    this.request.policy.counters.calls.ended(code, (this.#now() - this.#startMs) * 1000)
+    if (isFenbuError(error)) this.#recorder?.ended(error.code, error.outcome, error)
+    else this.#recorder?.ended('aborted', 'unknown', error)
+  }
+
+  #streamOpened(attempt: Attempt): OpenStream {
+    this.#stream ??= new OpenStream(this.request)
+    this.#stream.opened(attempt, this.#now())
+    return this.#stream
+  }
+
+  #checkReader(nowMs: number, stream: OpenStream): void {
+    const checkAtMs = stream.checkAtMs(this.#reading)
+    if (nowMs < checkAtMs) this.#wakeAt(checkAtMs)
+    else this.abort(streamUnread(this.request))
+  }
+
+  /** The caller reads no more: for the handler that is a cancellation, for the caller no failure. */
+  #unread(): void {
+    if (this.#settled) return
+    const nowMs = this.#now()
+    this.#attempts.withdrawAll('aborted', 'ok', 'ok', nowMs)
+    this.#settle()
+    this.#succeeded(nowMs, 'executed')
+  }
+
+  #withOverallOutcome(error: unknown): unknown {
+    return this.#retryState === undefined ? error : this.#retryState.withOverallOutcome(error)
+  }
+
+  #settle(): void {
+    this.#settled = true
+    this.#world.deadlines.remove(this)
+    this.#admission?.end()
+    if (this.messages !== undefined) {
+      this.#world.streams--
+      this.#recorder?.streamed(this.messages.received)
+    }
+    this.#upload?.stop()
+    const { target, signal, parent } = this.request
+    if (this.#awaitsList) target.forget(this)
+    if (signal !== undefined) unwatchSignal(signal, this)
+    parent?.detach(this)
+  }
+
+  #followCancellation(): void {
+    const { signal, parent } = this.request
+    if (signal?.aborted) {
+      this.abort(signal.reason)
+      return
+    }
+    if (signal !== undefined) watchSignal(signal, this)
+    parent?.attach(this)
+  }
+
+  /** Wakes at the next moment that anything of it is due. */
+  #arm(): void {
+    let atMs = Math.min(this.#retryAtMs, this.#hedgeAtMs, this.#attempts.checkAtMs)
+    if (this.#admission !== undefined) atMs = Math.min(atMs, this.#admission.dueMs)
+    this.#wakeAt(atMs)
+  }
+
+  #wakeAt(atMs: number): void {
+    this.#world.deadlines.remove(this)
+    this.#world.deadlines.add(this, Math.min(atMs, this.#deadlineMs))
+  }
+}

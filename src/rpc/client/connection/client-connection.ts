@@ -1,0 +1,430 @@
+import { randomBytes } from 'node:crypto'
+import { FenbuError } from '../../../base/index.ts'
+import type { Connection, ConnectionHandler, MemoryBudget } from '../../../host/index.ts'
+import {
+  type Agreement,
+  type AnyFrame,
+  CANCEL_REASON,
+  ClientCalls,
+  type Codec,
+  checkPreface,
+  decodeError,
+  decodeFrame,
+  encodeCall,
+  encodeFrame,
+  FEATURE_BITS,
+  FRAGMENT_BYTES,
+  FRAMES,
+  type Frame,
+  frameCost,
+  frameType,
+  GOAWAY_REASON,
+  type Hello,
+  type LostCalls,
+  PROTOCOL_VERSION_MIN,
+  permittedFrame,
+  rpcError,
+} from '../../core/index.ts'
+import { agreedCodec, transcoded } from '../../transport/codecs.ts'
+import type { ResolvedCompressionOptions } from '../../transport/compression-options.ts'
+import { type MemoryUsage, NO_USAGE } from '../../transport/memory-usage.ts'
+import { Multiplexer } from '../../transport/multiplexer.ts'
+import type { StreamReader } from '../../transport/stream-reader.ts'
+import { ConnectionCallbacks } from '../call/callbacks.ts'
+import type { CallConnection, ChannelCall, DefinedMethod } from './channel-call.ts'
+import { ClientHandshake, type HandshakeOwner } from './client-handshake.ts'
+import type { ClientCredentials } from './credentials.ts'
+import { type AnsweredCalls, IncomingResults } from './incoming-results.ts'
+
+/** What a connection tells the channel that it belongs to. */
+export interface ConnectionOwner {
+  /** The handshake is over: calls may be written. */
+  onReady(connection: ClientConnection): void
+  /** Something arrived: the peer lives. */
+  onAlive(): void
+  /** The server takes no more calls here; those given surely did not run. */
+  onGoAway(connection: ClientConnection, refused: readonly ChannelCall[]): void
+  /** The server goes on, this connection does not; those given surely did not run. */
+  onRetired(connection: ClientConnection, returned: readonly ChannelCall[]): void
+  /** A call ended, so that another has room. */
+  onCapacity(connection: ClientConnection): void
+  onClosed(connection: ClientConnection, reason: FenbuError, lost: LostCalls<ChannelCall>): void
+}
+
+/** What the messages of all connections of a client share. */
+export interface MessageOptions {
+  readonly compression: ResolvedCompressionOptions | undefined
+  readonly messages: MemoryBudget
+}
+
+/** The client's end of one connection: definitions, calls out, and who gets which frame. */
+export class ClientConnection implements CallConnection, ConnectionHandler, HandshakeOwner, AnsweredCalls {
+  readonly #connection: Connection
+  readonly #owner: ConnectionOwner
+  readonly #hello: Hello
+  readonly #codec: Codec
+  readonly #handshake: ClientHandshake
+  readonly #messageOptions: MessageOptions
+  readonly #definitions = new Map<string, number>()
+  #calls: ClientCalls<ChannelCall> = new ClientCalls(0)
+  #agreement: Agreement | undefined
+  #multiplexer: Multiplexer | undefined
+  #results: IncomingResults | undefined
+  #callbacks: ConnectionCallbacks
+  #prefaceSeen = false
+  #goingAway = false
+  #pingedMs: number | undefined
+  /** What the server said when it went away. */
+  #goAwayMessage = ''
+
+  constructor(
+    connection: Connection,
+    owner: ConnectionOwner,
+    hello: Hello,
+    codec: Codec,
+    credentials: ClientCredentials | undefined,
+    messageOptions: MessageOptions,
+  ) {
+    this.#connection = connection
+    this.#owner = owner
+    this.#hello = hello
+    this.#codec = codec
+    this.#callbacks = new ConnectionCallbacks(connection, codec)
+    this.#handshake = new ClientHandshake(connection, hello, credentials, this)
+    this.#messageOptions = messageOptions
+  }
+
+  /** Sends the first words. */
+  open(): void {
+    this.#connection.start(this)
+    this.#handshake.begin()
+  }
+
+  /** The handshake is over. */
+  get established(): boolean {
+    return this.#agreement !== undefined
+  }
+
+  /** Whether another call may be written now. */
+  get acceptsCalls(): boolean {
+    return !this.#goingAway && !this.#calls.full && !this.#connection.choked
+  }
+
+  /** Calls that were written and not settled. */
+  get inFlight(): number {
+    return this.#calls.size
+  }
+
+  get load(): MemoryUsage {
+    return this.#multiplexer?.load ?? NO_USAGE
+  }
+
+  get lastReceivedMs(): number {
+    return this.#connection.statistics.lastReceivedMs
+  }
+
+  /**
+   * Writes a call and returns its id; 0 if this connection can name no further method or number no further call.
+   * Throws `RPC_PAYLOAD_TOO_LARGE`.
+   */
+  send(call: ChannelCall, method: DefinedMethod, timeoutMs: number): number {
+    const max = this.#agreement!.peerMaxFrameBytes
+    const args = transcoded(call.args, this.#multiplexer!.codec)
+    const bytes = args.length + call.metadata.length + CALL_OVERHEAD_BYTES
+    if (bytes > max)
+      throw rpcError(
+        'RPC_PAYLOAD_TOO_LARGE',
+        `a request of ${bytes} bytes; ${this.#connection.remoteAddress} takes ${max}`,
+      )
+    const methodId = this.#definitions.get(method.key) ?? this.#define(method)
+    if (methodId === -1 || this.#calls.closing) return 0
+    if (call.uploads && !this.#multiplexer!.streams)
+      throw rpcError('RPC_STREAMS_UNSUPPORTED', `${this.#connection.remoteAddress} takes no streams`, {
+        outcome: 'not-executed',
+      })
+    if (call.callbacks !== undefined && (this.#multiplexer!.features & FEATURE_BITS.callbacks) === 0)
+      throw rpcError(
+        'RPC_CALLBACKS_UNSUPPORTED',
+        `${this.#connection.remoteAddress} calls no functions of its callers`,
+      )
+    const writer = this.#connection.writer
+    const callId = this.#calls.open(call, this.#connection.writtenBytes)
+    const flags =
+      (call.idempotent ? CALL.idempotent : 0) |
+      (call.uploads ? CALL.upload : 0) |
+      (call.callbacks === undefined ? 0 : CALL.callbacks)
+    const whole = args.length <= FRAGMENT_BYTES || !this.#multiplexer!.streams
+    const packed = whole ? this.#multiplexer!.packNow(args) : undefined
+    const form = !whole ? CALL.fragment : packed === undefined ? 0 : CALL.compressed
+    encodeCall(
+      writer,
+      callId,
+      flags | form,
+      methodId,
+      timeoutMs,
+      call.attempt,
+      call.metadata,
+      whole ? (packed ?? args) : NOTHING,
+    )
+    if (!whole) this.#sendFragmented(call, callId, args)
+    return callId
+  }
+
+  cancel(callId: number, reason: keyof typeof CANCEL_REASON): void {
+    if (this.#calls.settle(callId) === undefined || this.#connection.closed) return
+    this.#forget(callId)
+    encodeFrame(this.#connection.writer, 'CANCEL', callId, 0, { reason: CANCEL_REASON[reason] })
+    this.settled()
+  }
+
+  /** Asks for a sign of life; answers whether one has been missing for longer than `timeoutMs`. */
+  probe(nowMs: number, timeoutMs: number): boolean {
+    if (this.#pingedMs !== undefined && this.lastReceivedMs >= this.#pingedMs) this.#pingedMs = undefined
+    if (this.#pingedMs !== undefined) return nowMs - this.#pingedMs >= timeoutMs
+    if (this.#agreement === undefined) return false
+    this.#pingedMs = nowMs
+    encodeFrame(this.#connection.writer, 'PING', 0, 0, { token: randomBytes(8) })
+    return false
+  }
+
+  /** Takes no further calls; ends once those under way have. */
+  retire(): void {
+    this.#goingAway = true
+    if (this.#calls.size === 0) this.#connection.end()
+  }
+
+  destroy(reason: FenbuError): void {
+    this.#connection.destroy(reason)
+  }
+
+  frame(bytes: Uint8Array, start: number, end: number): void {
+    if (!this.#prefaceSeen) {
+      checkPreface(bytes, start, end)
+      this.#prefaceSeen = true
+    } else if (this.#results !== undefined && frameType(bytes, start) === FRAMES.RESULT.type)
+      this.#results.frame(bytes, start, end)
+    else this.#other(decodeFrame(bytes, start, end))
+  }
+
+  batchEnd(): void {
+    this.#owner.onAlive()
+    this.#multiplexer?.batchEnd()
+  }
+
+  writable(): void {
+    this.#multiplexer?.kick()
+    this.#owner.onCapacity(this)
+  }
+
+  uploadEnded(callId: number): void {
+    if (this.#calls.get(callId) !== undefined) encodeFrame(this.#connection.writer, 'END', callId, 0, {})
+  }
+
+  closed(reason: FenbuError): void {
+    // A connection that its peer ended goes on sending what was written; calls that never left are made elsewhere.
+    this.#connection.destroy()
+    this.#multiplexer?.close()
+    const lost = this.#calls.lost(this.#connection.statistics.bytesSent)
+    this.#owner.onClosed(
+      this,
+      this.#goAwayMessage === '' ? reason : withGoAwayMessage(reason, this.#goAwayMessage),
+      lost,
+    )
+  }
+
+  drain(): void {
+    this.retire()
+  }
+
+  agreed(agreement: Agreement): void {
+    this.#agreement = agreement
+    this.#calls = new ClientCalls(agreement.peerMaxInFlight)
+    const { maxFrameBytes } = this.#hello
+    const { compression, messages } = this.#messageOptions
+    const messageOptions = { maxFrameBytes, compression, incoming: messages, outgoing: undefined }
+    const codec = agreedCodec(agreement)
+    this.#callbacks = new ConnectionCallbacks(this.#connection, codec)
+    this.#multiplexer = new Multiplexer(this.#connection, codec, agreement, messageOptions, () => {})
+    this.#results = new IncomingResults(this, this.#multiplexer, this.#codec)
+    this.#connection.established()
+    this.#owner.onReady(this)
+  }
+
+  pending(name: string, callId: number): ChannelCall | undefined {
+    const call = this.#calls.get(callId)
+    if (call === undefined && !this.#calls.issued(callId))
+      throw rpcError('RPC_PROTOCOL_VIOLATION', `${name} for call ${callId}, which was never made`)
+    return call
+  }
+
+  settle(callId: number): ChannelCall | undefined {
+    const call = this.#calls.settle(callId)
+    if (call === undefined && !this.#calls.issued(callId))
+      throw rpcError('RPC_PROTOCOL_VIOLATION', `an answer to call ${callId}, which was never made`)
+    if (call !== undefined) this.#forget(callId)
+    return call
+  }
+
+  settled(): void {
+    if (this.#goingAway && this.#calls.size === 0) this.#connection.end()
+    else this.#owner.onCapacity(this)
+  }
+
+  answerBegun(callId: number): void {
+    this.#callbacks.answered(callId)
+  }
+
+  #define(method: DefinedMethod): number {
+    const methodId = this.#definitions.size
+    if (methodId >= this.#agreement!.peerMaxDefinitions) return -1
+    this.#definitions.set(method.key, methodId)
+    encodeFrame(this.#connection.writer, 'DEFINE', 0, 0, {
+      methodId,
+      service: method.service,
+      group: method.group,
+      version: method.version,
+      method: method.method,
+    })
+    return methodId
+  }
+
+  #data(multiplexer: Multiplexer, { callId, flags, fields }: Frame<'DATA'>): void {
+    const cost = frameCost(fields.value.length)
+    multiplexer.charge(cost)
+    const call = this.pending('DATA', callId)
+    if (call === undefined) multiplexer.release(cost)
+    else this.#streamOf(call, callId).data(fields.value, flags, cost)
+  }
+
+  #end(callId: number): void {
+    const call = this.pending('END', callId)
+    if (call === undefined) return
+    this.#streamOf(call, callId).end()
+    this.settle(callId)
+    call.streamEnded()
+    this.settled()
+  }
+
+  #credit(multiplexer: Multiplexer, callId: number, bytes: number): void {
+    if (callId === 0) multiplexer.granted(bytes)
+    else this.pending('CREDIT', callId)?.granted(multiplexer, callId, bytes)
+  }
+
+  #streamOf(call: ChannelCall, callId: number): StreamReader {
+    const stream = call.streamAt(callId)
+    if (stream === undefined)
+      throw rpcError('RPC_PROTOCOL_VIOLATION', `a stream for call ${callId}, which has none`)
+    return stream
+  }
+
+  #sendFragmented(call: ChannelCall, callId: number, args: Uint8Array): void {
+    // Before its last piece is written it surely does not run.
+    call.writtenAt = Number.MAX_SAFE_INTEGER
+    const sent = (): void => {
+      call.writtenAt = this.#connection.writtenBytes - 1
+    }
+    this.#multiplexer!.sendBody(callId, args, sent)
+  }
+
+  /** What is under way of a call that is settled. */
+  #forget(callId: number): void {
+    this.#multiplexer?.drop(callId)
+    this.#callbacks.forget(callId)
+    this.#results?.forget(callId)
+  }
+
+  #other(any: AnyFrame): void {
+    if (!this.#handshake.permits(any.name))
+      throw rpcError('RPC_PROTOCOL_VIOLATION', `${any.name} before the handshake was over`)
+    const { agreement } = this.#handshake
+    const frame = permittedFrame(
+      any,
+      'server',
+      agreement?.version ?? PROTOCOL_VERSION_MIN,
+      agreement?.features ?? 0,
+    )
+    if (frame === undefined)
+      throw rpcError(
+        'RPC_FRAME_UNSUPPORTED',
+        `the server sent ${any.name}, of a feature that nobody announced`,
+      )
+    switch (frame.name) {
+      case 'HELLO':
+      case 'CHALLENGE':
+      case 'ADMIT':
+        this.#handshake.frame(frame)
+        return
+      case 'ERROR':
+        this.#error(frame)
+        return
+      case 'PING':
+        encodeFrame(this.#connection.writer, 'PONG', 0, 0, frame.fields)
+        return
+      case 'PONG':
+        return
+      case 'GOAWAY':
+        this.#goAwayMessage = frame.fields.message
+        if (frame.fields.reason === GOAWAY_REASON.unauthenticated)
+          this.destroy(rpcError('RPC_UNAUTHENTICATED', 'the server turned this client away'))
+        else this.#goAway(frame.fields.lastCallId, frame.fields.reason === GOAWAY_REASON.retired)
+        return
+      case 'MORE':
+        this.#results!.more(frame)
+        return
+      case 'DATA':
+        this.#data(this.#multiplexer!, frame)
+        return
+      case 'END':
+        this.#end(frame.callId)
+        return
+      case 'CREDIT':
+        this.#credit(this.#multiplexer!, frame.callId, frame.fields.bytes)
+        return
+      case 'CALLBACK':
+        this.#callbacks.called(frame, this.pending('CALLBACK', frame.callId))
+        return
+      case 'CANCEL':
+        this.pending('CANCEL', frame.callId)?.uploadUnread()
+        return
+      default:
+        // Results take the short way.
+        frame satisfies Frame<'RESULT'>
+    }
+  }
+
+  #error(frame: Frame<'ERROR'>): void {
+    // A malformed one closes the connection, with the call still on it.
+    const error = decodeError(frame.fields, this.#codec)
+    const call = this.settle(frame.callId)
+    if (call === undefined) return
+    if ((frame.flags & FRAMES.ERROR.flags.elsewhere) !== 0) call.refused(error)
+    else call.answeredError(error, frame.fields.handlerMicros)
+    this.settled()
+  }
+
+  #goAway(lastCallId: number, retired: boolean): void {
+    this.#goingAway = true
+    const refused = this.#calls.goAway(lastCallId)
+    for (const call of refused) this.#forget(call.callId)
+    if (retired) this.#owner.onRetired(this, refused)
+    else this.#owner.onGoAway(this, refused)
+    if (this.#calls.size === 0) this.#connection.end()
+  }
+}
+
+function withGoAwayMessage(reason: FenbuError, goAwayMessage: string): FenbuError {
+  return new FenbuError(
+    reason.code,
+    reason.outcome,
+    `${reason.message} (the server said: ${goAwayMessage})`,
+    {
+      cause: reason,
+    },
+  )
+}
+
+const CALL = FRAMES.CALL.flags
+const NOTHING = new Uint8Array(0)
+
+/** Header and fixed fields of a CALL. */
+const CALL_OVERHEAD_BYTES = 19

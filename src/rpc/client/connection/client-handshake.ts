@@ -1,0 +1,107 @@
+import type { FenbuError } from '../../../base/index.ts'
+import type { Connection } from '../../../host/index.ts'
+import {
+  type Agreement,
+  agree,
+  encodeFrame,
+  FEATURE_BITS,
+  type Frame,
+  type FrameName,
+  type Hello,
+  PREFACE,
+  rpcError,
+} from '../../core/index.ts'
+import { type AuthAnswer, answerChallenge, type ClientCredentials, checkUnchallenged } from './credentials.ts'
+
+/** What a handshake tells its connection. */
+export interface HandshakeOwner {
+  /** It is over: both sides agree, and the server admits this client. */
+  agreed(agreement: Agreement): void
+  destroy(reason: FenbuError): void
+}
+
+/** The first words of a client: what both sides can do, and who it is where the server asks. */
+export class ClientHandshake {
+  readonly #connection: Connection
+  readonly #hello: Hello
+  readonly #credentials: ClientCredentials | undefined
+  readonly #owner: HandshakeOwner
+  #agreement: Agreement | undefined
+  #complete = false
+  #challenged = false
+  #answer: AuthAnswer | undefined
+
+  constructor(
+    connection: Connection,
+    hello: Hello,
+    credentials: ClientCredentials | undefined,
+    owner: HandshakeOwner,
+  ) {
+    this.#connection = connection
+    this.#hello = hello
+    this.#credentials = credentials
+    this.#owner = owner
+  }
+
+  /** What both sides agreed, whether or not the server has admitted this client. */
+  get agreement(): Agreement | undefined {
+    return this.#agreement
+  }
+
+  begin(): void {
+    this.#connection.writer.bytes(PREFACE)
+    encodeFrame(this.#connection.writer, 'HELLO', 0, 0, this.#hello)
+  }
+
+  /** Whether the server may send such a frame now. */
+  permits(name: FrameName): boolean {
+    if (this.#complete || name === 'HELLO' || name === 'GOAWAY') return true
+    return this.#agreement !== undefined && (name === 'CHALLENGE' || name === 'ADMIT')
+  }
+
+  /** Throws `RPC_PROTOCOL_VIOLATION`, and whatever keeps both from agreeing. */
+  frame(frame: Frame<'HELLO'> | Frame<'CHALLENGE'> | Frame<'ADMIT'>): void {
+    if (frame.name === 'HELLO') this.#onHello(frame.fields)
+    else if (frame.name === 'CHALLENGE') this.#challenge(new Uint8Array(frame.fields.nonce))
+    else this.#admitted(frame.fields.proof)
+  }
+
+  #onHello(peer: Hello): void {
+    if (this.#agreement !== undefined) throw rpcError('RPC_PROTOCOL_VIOLATION', 'HELLO twice')
+    const agreement = agree(this.#hello, peer, 'client')
+    this.#agreement = agreement
+    if ((agreement.features & FEATURE_BITS.authentication) !== 0) return
+    checkUnchallenged(this.#credentials)
+    this.#end(agreement)
+  }
+
+  #challenge(nonce: Uint8Array): void {
+    if (this.#complete || this.#challenged) throw rpcError('RPC_PROTOCOL_VIOLATION', 'CHALLENGE twice')
+    this.#challenged = true
+    answerChallenge(this.#credentials, nonce).then(
+      (answer) => {
+        if (this.#connection.closed) return
+        this.#answer = answer
+        encodeFrame(this.#connection.writer, 'AUTH', 0, 0, answer.fields)
+      },
+      (error: unknown) => this.#owner.destroy(withoutCredentials(error)),
+    )
+  }
+
+  #admitted(proof: Uint8Array): void {
+    if (this.#complete || this.#agreement === undefined || this.#answer === undefined)
+      throw rpcError('RPC_PROTOCOL_VIOLATION', 'ADMIT without AUTH')
+    this.#answer.check(proof)
+    this.#end(this.#agreement)
+  }
+
+  #end(agreement: Agreement): void {
+    this.#complete = true
+    this.#owner.agreed(agreement)
+  }
+}
+
+function withoutCredentials(cause: unknown): FenbuError {
+  const why = cause instanceof Error ? cause.message : String(cause)
+  return rpcError('RPC_UNAUTHENTICATED', `this client has no credentials to show: ${why}`, { cause })
+}

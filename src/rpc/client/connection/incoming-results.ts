@@ -1,0 +1,136 @@
+import {
+  agreedFlags,
+  asExecuted,
+  type Codec,
+  FRAMES,
+  type Frame,
+  frameCallId,
+  resultFlags,
+  resultHandlerMicros,
+  resultValueStart,
+  rpcError,
+} from '../../core/index.ts'
+import type { Multiplexer } from '../../transport/multiplexer.ts'
+import type { ChannelCall } from './channel-call.ts'
+
+/** The calls of a connection, as their results see them. */
+export interface AnsweredCalls {
+  /** The call that a frame is for; undefined if it is settled. Throws `RPC_PROTOCOL_VIOLATION` if it was never made. */
+  pending(name: string, callId: number): ChannelCall | undefined
+  /** The answer of a call is here; undefined if it is settled. Throws `RPC_PROTOCOL_VIOLATION` if it was never made. */
+  settle(callId: number): ChannelCall | undefined
+  /** Its place is free: another may be written. */
+  settled(): void
+  /** The answer of a call that has functions has begun, and is not whole. */
+  answerBegun(callId: number): void
+}
+
+/** The results that arrive on one connection: whole ones on the short way, long ones piece by piece. */
+export class IncomingResults {
+  readonly #calls: AnsweredCalls
+  readonly #multiplexer: Multiplexer
+  readonly #codec: Codec
+  /** Results that are not whole: what their first frame said of the handler's time. */
+  readonly #partial = new Map<number, number>()
+
+  constructor(calls: AnsweredCalls, multiplexer: Multiplexer, codec: Codec) {
+    this.#calls = calls
+    this.#multiplexer = multiplexer
+    this.#codec = codec
+  }
+
+  /** A RESULT, as its bytes. */
+  frame(bytes: Uint8Array, start: number, end: number): void {
+    const valueStart = resultValueStart(bytes, start, end)
+    if (resultFlags(bytes, start) !== 0) this.#unfinished(bytes, start, valueStart, end)
+    else this.#whole(frameCallId(bytes, start), resultHandlerMicros(bytes, start), bytes, valueStart, end)
+  }
+
+  /** A further piece of one. */
+  more({ callId, flags, fields }: Frame<'MORE'>): void {
+    if (this.#calls.pending('MORE', callId) === undefined) return
+    const multiplexer = this.#multiplexer
+    const fragment = (flags & FRAMES.MORE.flags.fragment) !== 0
+    const body = multiplexer.bodies.add(
+      callId,
+      fields.piece,
+      fragment,
+      (flags & FRAMES.MORE.flags.compressed) !== 0,
+    )
+    if (body === undefined) return
+    multiplexer.finished()
+    const { bytes, compressed } = body
+    const handlerMicros = this.#partial.get(callId)!
+    if (compressed) this.#compressed(callId, handlerMicros, bytes)
+    else this.#whole(callId, handlerMicros, bytes, 0, bytes.length)
+  }
+
+  /** Its call is settled. */
+  forget(callId: number): void {
+    if (this.#partial.size > 0) this.#partial.delete(callId)
+  }
+
+  #whole(callId: number, handlerMicros: number, bytes: Uint8Array, valueStart: number, end: number): void {
+    const call = this.#calls.settle(callId)
+    if (call === undefined) return
+    this.#answered(call, handlerMicros, bytes, valueStart, end)
+    this.#calls.settled()
+  }
+
+  #answered(
+    call: ChannelCall,
+    handlerMicros: number,
+    bytes: Uint8Array,
+    valueStart: number,
+    end: number,
+  ): void {
+    let value: unknown
+    try {
+      value = this.#codec.decode(bytes, valueStart, end)
+    } catch (error) {
+      call.answeredError(asExecuted(error), handlerMicros)
+      return
+    }
+    call.answered(value, handlerMicros)
+  }
+
+  /** It is here, and the call is settled for its connection, also if inflating it takes until later. */
+  #compressed(callId: number, handlerMicros: number, body: Uint8Array): void {
+    const call = this.#calls.settle(callId)
+    if (call === undefined) return
+    call.arrived = true
+    this.#multiplexer.unpack(
+      body,
+      () => !call.finished,
+      (value) => this.#answered(call, handlerMicros, value, 0, value.length),
+      (error) => call.answeredError(asExecuted(error), handlerMicros),
+    )
+    this.#calls.settled()
+  }
+
+  /** The first frame of a long result, that of a stream, or a result that is compressed. */
+  #unfinished(bytes: Uint8Array, start: number, valueStart: number, end: number): void {
+    const callId = frameCallId(bytes, start)
+    const flags = resultFlags(bytes, start)
+    const call = this.#calls.pending('RESULT', callId)
+    const multiplexer = this.#multiplexer
+    const known = flags === RESULT.stream || flags === RESULT.fragment || flags === RESULT.compressed
+    if (!known || (flags & ~agreedFlags('RESULT', multiplexer.features)) !== 0 || this.#partial.has(callId))
+      throw rpcError('RPC_PROTOCOL_VIOLATION', `RESULT with flags ${flags} for call ${callId}`)
+    if (call === undefined) return
+    const handlerMicros = resultHandlerMicros(bytes, start)
+    if (flags === RESULT.stream) {
+      call.opened(multiplexer, callId, handlerMicros)
+      return
+    }
+    if (flags === RESULT.compressed) {
+      this.#compressed(callId, handlerMicros, bytes.subarray(valueStart, end))
+      return
+    }
+    this.#partial.set(callId, handlerMicros)
+    if (call.callbacks !== undefined) this.#calls.answerBegun(callId)
+    multiplexer.bodies.begin(callId, bytes.subarray(valueStart, end))
+  }
+}
+
+const RESULT = FRAMES.RESULT.flags

@@ -1,0 +1,58 @@
+import { type Address, type Connection, dial, formatAddress } from '../../../host/index.ts'
+import type { Instance } from '../../../registry/index.ts'
+import type { ConnectInProcess } from '../../in-process.ts'
+import { rpcProtocol } from '../../transport/protocol.ts'
+import type { ChannelWorld } from './channel-world.ts'
+
+/** A connection, and whether it has no socket. */
+export interface Reached {
+  readonly connection: Connection
+  readonly inProcess: boolean
+}
+
+/**
+ * How the connections to one address are made: without a socket if the server of this process is there. Each is made
+ * anew in this respect: servers come and go while the address is listed.
+ */
+export class Route {
+  /** `host:port`. */
+  readonly address: string
+  readonly #host: Address
+  readonly #world: ChannelWorld
+  /** What was listed there, the latest of each service: if our server provides any of it, it is what is there. */
+  readonly #listed = new Map<string, Instance>()
+
+  constructor(address: Address, world: ChannelWorld) {
+    this.address = formatAddress(address)
+    this.#host = { host: address.host, port: address.port }
+    this.#world = world
+  }
+
+  /** The next connection would have no socket. */
+  get inProcess(): boolean {
+    return this.#own() !== undefined
+  }
+
+  leadsTo(instance: Instance): void {
+    this.#listed.set(JSON.stringify([instance.service, instance.group]), instance)
+  }
+
+  async connect(signal: AbortSignal): Promise<Reached> {
+    const { connectTimeoutMs, maxFrameBytes, tls } = this.#world.options
+    const connection = { maxFrameBytes, handshakeTimeoutMs: connectTimeoutMs }
+    const own = this.#own()
+    if (own !== undefined) return { connection: own(connection), inProcess: true }
+    const options = { connectTimeoutMs, signal, connection, ...(tls !== undefined && { tls }) }
+    return { connection: await dial(this.#host, rpcProtocol, options, this.#world), inProcess: false }
+  }
+
+  #own(): ConnectInProcess | undefined {
+    const server = this.#world.options.server()
+    if (server === undefined) return undefined
+    for (const instance of this.#listed.values()) {
+      const connect = server.inProcess(instance)
+      if (connect !== undefined) return connect
+    }
+    return undefined
+  }
+}

@@ -1,0 +1,206 @@
+import type { FenbuError } from '../../../base/index.ts'
+import { GovernanceRefusal, type RoutedCall, type RuleBook } from '../../../governance/index.ts'
+import type {
+  InstanceList,
+  Instance as ListedInstance,
+  Registry,
+  ServiceWatch,
+} from '../../../registry/index.ts'
+import { rpcError, type VersionRange } from '../../core/index.ts'
+import type { RpcWorld } from '../../world.ts'
+import type { Channels } from '../connection/channels.ts'
+import type { CallTraceSkip } from '../monitoring/call-trace.ts'
+import { type MethodPolicy, Policies } from '../policies.ts'
+import type { ServiceChoices } from '../policy-options.ts'
+import { Failback } from '../retry/failback.ts'
+import { Instance } from './instance.ts'
+
+/** Which instances of a service may be called, and how one is chosen. */
+export interface TargetOptions {
+  readonly service: string
+  readonly group: string
+  readonly range: VersionRange
+  readonly choices: ServiceChoices
+  /** Calls that may wait for the first list. */
+  readonly maxQueued: number
+}
+
+/** A call that waits for the first list; it is told once. */
+export interface ListWaiter {
+  listed(): void
+  unlisted(reason: unknown): void
+}
+
+/** A service as one kind of caller sees it: the instances that fit its group and versions, kept up to date. */
+export class ServiceTarget {
+  readonly service: string
+  readonly group: string
+  readonly range: VersionRange
+  readonly policies: Policies
+  readonly failback: Failback
+  readonly #world: RpcWorld
+  readonly #watch: ServiceWatch
+  readonly #channels: Channels
+  readonly #unsubscribe: () => void
+  readonly #maxQueued: number
+  /** In the order of their arrival. */
+  readonly #waiting = new Set<ListWaiter>()
+  #loading = false
+  #closed: FenbuError | undefined
+  #instances = new Map<string, Instance>()
+
+  constructor(
+    world: RpcWorld,
+    options: TargetOptions,
+    registry: Registry,
+    channels: Channels,
+    book: RuleBook | undefined,
+  ) {
+    this.#world = world
+    this.failback = new Failback(world.upkeep)
+    this.service = options.service
+    this.group = options.group
+    this.range = options.range
+    this.policies = new Policies(options.service, options.group, options.choices, book)
+    this.#maxQueued = options.maxQueued
+    this.#channels = channels
+    this.#watch = registry.watch(options.service)
+    this.#unsubscribe = this.#watch.subscribe((list) => this.#update(list))
+    if (this.#watch.current !== undefined) this.#update(this.#watch.current)
+  }
+
+  /** The newest list; undefined until there is one. */
+  get list(): InstanceList | undefined {
+    return this.#watch.current
+  }
+
+  /** Keeps a call until there is a list; one question to the registry serves all. Throws `RPC_QUEUE_FULL`. */
+  awaitList(waiter: ListWaiter): void {
+    if (this.#closed !== undefined) throw this.#closed
+    if (this.#waiting.size >= this.#maxQueued)
+      throw rpcError(
+        'RPC_QUEUE_FULL',
+        `${this.#waiting.size} calls wait for the first list of the instances of ${this.service}; ` +
+          `maxQueued is ${this.#maxQueued}`,
+      )
+    this.#waiting.add(waiter)
+    if (!this.#loading) void this.#loadList()
+  }
+
+  /** Takes a waiting call back. */
+  forget(waiter: ListWaiter): void {
+    this.#waiting.delete(waiter)
+  }
+
+  /** An instance for one attempt; undefined if none that fits takes calls. */
+  choose(
+    { governance }: MethodPolicy,
+    method: string,
+    nowMs: number,
+    random: () => number,
+    tried: readonly Instance[],
+    fits: ((member: Instance) => boolean) | undefined,
+    routed: RoutedCall | undefined,
+  ): Instance | undefined {
+    this.policies.choosingFor(method)
+    return governance.pick(nowMs, random, tried, fits, routed)
+  }
+
+  /** Who was avoided when that one was chosen, and why; for people. */
+  skippedInstances(
+    { governance }: MethodPolicy,
+    method: string,
+    chosen: Instance,
+    tried: readonly Instance[],
+    nowMs: number,
+  ): readonly CallTraceSkip[] {
+    this.policies.choosingFor(method)
+    return governance.members.flatMap((member) => {
+      if (member === chosen) return []
+      const reason = tried.includes(member) ? 'tried' : governance.doubt(member, nowMs)
+      return reason === undefined ? [] : [{ instanceId: member.id, reason }]
+    })
+  }
+
+  /** Why nobody takes a call of the method: every breaker is open, or else what is listed instead. */
+  noInstance({ governance }: MethodPolicy, method: string, nowMs: number): FenbuError {
+    if (this.#closed !== undefined) return this.#closed
+    const { members } = governance
+    if (members.length === 0 || members.some((member) => member.permits(method, nowMs)))
+      return this.#noneListed()
+    const afterMs = members.reduce(
+      (least, member) => Math.min(least, member.retryAfterMs(method, nowMs)),
+      Number.POSITIVE_INFINITY,
+    )
+    return new GovernanceRefusal(
+      'GOVERNANCE_BREAKER_OPEN',
+      `${this.service}.${method}: the breakers of all ${members.length} instances are open; try again in ${afterMs} ms`,
+      afterMs,
+    )
+  }
+
+  #noneListed(): FenbuError {
+    const listed = this.list?.instances ?? []
+    const others = [...new Set(listed.map((one) => `${one.version} in group ${one.group} (${one.state})`))]
+    const version = this.range.text === '*' ? 'any version' : `version ${this.range.text}`
+    return rpcError(
+      'RPC_NO_INSTANCE',
+      `no instance of service ${this.service} (${version}, group ${this.group}) takes calls; ` +
+        (others.length === 0
+          ? 'the registry lists none: start a provider, or correct the name'
+          : `listed: ${others.slice(0, 5).join(', ')}`),
+    )
+  }
+
+  /** Calls that wait for a list fail with `reason`. */
+  close(reason: FenbuError): void {
+    this.#closed = reason
+    this.#unsubscribe()
+    for (const waiter of this.#takeWaiting()) waiter.unlisted(reason)
+    this.#watch.close()
+    for (const instance of this.#instances.values()) instance.channel.listed(-1)
+    this.#instances.clear()
+    this.failback.close()
+    this.policies.update([])
+  }
+
+  async #loadList(): Promise<void> {
+    this.#loading = true
+    try {
+      const list = await this.#watch.ready()
+      if (this.#waiting.size === 0) return
+      if (this.#instances.size === 0) this.#update(list)
+      for (const waiter of this.#takeWaiting()) waiter.listed()
+    } catch (error) {
+      for (const waiter of this.#takeWaiting()) waiter.unlisted(error)
+    } finally {
+      this.#loading = false
+    }
+  }
+
+  #takeWaiting(): ListWaiter[] {
+    const waiting = [...this.#waiting]
+    this.#waiting.clear()
+    return waiting
+  }
+
+  #update(list: InstanceList): void {
+    const fitting = list.instances.filter(
+      (one) =>
+        this.#channels.acceptsCalls(one) && one.group === this.group && this.range.includes(one.version),
+    )
+    const previous = this.#instances
+    this.#instances = new Map(fitting.map((one) => [one.id, this.#instance(one, previous.get(one.id))]))
+    for (const instance of this.#instances.values()) instance.channel.listed(1)
+    for (const instance of previous.values()) instance.channel.listed(-1)
+    this.policies.update([...this.#instances.values()])
+  }
+
+  #instance(listed: ListedInstance, known: Instance | undefined): Instance {
+    const channel = this.#channels.to(listed)
+    const same =
+      known?.channel === channel && known.weight === listed.weight && known.version === listed.version
+    if (same) return known
+    return new Instance(listed, channel, known?.channel === channel ? known : undefined, this.#world.clock)
+  }
+}

@@ -1,0 +1,170 @@
+import { channel } from 'node:diagnostics_channel'
+import type { Clock, Outcome } from '../../../base/index.ts'
+import type { Metadata } from '../../core/index.ts'
+import type { ConsumerSpan } from '../../telemetry/index.ts'
+import type { Request } from '../call/request.ts'
+import type { Instance } from '../discovery/instance.ts'
+import type { ServiceTarget } from '../discovery/service-target.ts'
+import {
+  CALL_TRACE_CHANNEL,
+  type CallTrace,
+  type CallTraceAttempt,
+  type CallTraceListener,
+  type CallTraceSkip,
+} from './call-trace.ts'
+
+const traces = channel(CALL_TRACE_CHANNEL)
+
+type Mutable<T> = { -readonly [Key in keyof T]: T[Key] }
+
+/** Writes down one attempt while it happens. */
+export class AttemptRecord {
+  readonly #clock: Clock
+  readonly #startMs: number
+  readonly #attempt: Mutable<CallTraceAttempt>
+
+  constructor(clock: Clock, startMs: number, attempt: Mutable<CallTraceAttempt>) {
+    this.#clock = clock
+    this.#startMs = startMs
+    this.#attempt = attempt
+  }
+
+  sent(): void {
+    this.#attempt.sentAfterMs = this.#elapsedMs()
+  }
+
+  opened(handlerMicros: number): void {
+    this.#attempt.handlerMs = handlerMicros / 1000
+  }
+
+  ended(result: string, handlerMicros: number | undefined): void {
+    this.#attempt.durationMs = this.#elapsedMs()
+    if (handlerMicros !== undefined) this.#attempt.handlerMs = handlerMicros / 1000
+    this.#attempt.result = result
+  }
+
+  #elapsedMs(): number {
+    return this.#clock.monotonicMs() - this.#startMs - this.#attempt.startedMs
+  }
+}
+
+/** Writes down one call while it happens. Made only if someone wants to know. */
+export class CallTraceRecorder {
+  readonly #clock: Clock
+  readonly #listener: CallTraceListener | undefined
+  readonly #span: ConsumerSpan | undefined
+  readonly #startMs: number
+  readonly #trace: Mutable<CallTrace> & { attempts: CallTraceAttempt[] }
+
+  private constructor(
+    clock: Clock,
+    listener: CallTraceListener | undefined,
+    span: ConsumerSpan | undefined,
+    startMs: number,
+    trace: CallTrace,
+  ) {
+    this.#clock = clock
+    this.#listener = listener
+    this.#span = span
+    this.#startMs = startMs
+    this.#trace = { ...trace, attempts: [] }
+  }
+
+  /** Undefined while nobody listens. */
+  static start(
+    clock: Clock,
+    listener: CallTraceListener | undefined,
+    span: ConsumerSpan | undefined,
+    request: Request,
+    metadata: Metadata,
+    nowMs: number,
+  ): CallTraceRecorder | undefined {
+    if (listener === undefined && span === undefined && !traces.hasSubscribers) return undefined
+    const { target, method, idempotent, deadlineMs, policy } = request
+    return new CallTraceRecorder(clock, listener, span, nowMs, {
+      service: target.service,
+      method,
+      group: target.group,
+      version: target.range.text,
+      startedMs: clock.wallMs(),
+      durationMs: 0,
+      timeoutMs: Math.round(deadlineMs - nowMs),
+      idempotent,
+      mode: policy.choices.mode,
+      waitedMs: 0,
+      metadata: { ...metadata },
+      lookup: undefined,
+      attempts: [],
+      degraded: undefined,
+      stream: undefined,
+      result: '',
+      outcome: 'not-executed',
+    })
+  }
+
+  /** Limits and bulkhead have let it through, later than at once. */
+  admitted(): void {
+    this.#trace.waitedMs = this.#elapsedMs()
+  }
+
+  lookedUp(target: ServiceTarget, nowMs: number): void {
+    const list = target.list
+    if (list === undefined) return
+    this.#trace.lookup = {
+      revision: list.revision,
+      source: list.source,
+      instances: target.policies.members.length,
+      durationMs: nowMs - this.#startMs,
+    }
+  }
+
+  attempt(
+    attempt: number,
+    instance: Instance,
+    beside: boolean,
+    skipped: readonly CallTraceSkip[],
+    nowMs: number,
+  ): AttemptRecord {
+    const made: CallTraceAttempt = {
+      attempt,
+      instanceId: instance.id,
+      address: instance.channel.name,
+      inProcess: instance.channel.inProcess,
+      version: instance.version,
+      startedMs: nowMs - this.#startMs,
+      durationMs: 0,
+      sentAfterMs: undefined,
+      handlerMs: undefined,
+      result: '',
+      beside,
+      skipped,
+    }
+    this.#trace.attempts.push(made)
+    return new AttemptRecord(this.#clock, this.#startMs, made)
+  }
+
+  opened(): void {
+    this.#trace.stream = { openedAfterMs: this.#elapsedMs(), messages: 0 }
+  }
+
+  streamed(messages: number): void {
+    if (this.#trace.stream) this.#trace.stream = { ...this.#trace.stream, messages }
+  }
+
+  degraded(how: CallTrace['degraded']): void {
+    this.#trace.degraded = how
+  }
+
+  ended(result: string, outcome: Outcome, error?: unknown): void {
+    this.#trace.durationMs = this.#elapsedMs()
+    this.#trace.result = result
+    this.#trace.outcome = outcome
+    this.#span?.ended(this.#trace, error)
+    traces.publish(this.#trace)
+    this.#listener?.notify(this.#trace)
+  }
+
+  #elapsedMs(): number {
+    return this.#clock.monotonicMs() - this.#startMs
+  }
+}

@@ -1,0 +1,81 @@
+import { isFenbuError } from '../../../base/index.ts'
+import { Broadcast } from '../../../governance/index.ts'
+import { rpcError } from '../../core/index.ts'
+import type { RpcWorld } from '../../world.ts'
+import type { Call } from '../call/call.ts'
+import type { Instance } from '../discovery/instance.ts'
+import type { ServiceTarget } from '../discovery/service-target.ts'
+
+/** What one instance answered. */
+export type InstanceAnswer = {
+  readonly instanceId: string
+  /** `host:port`. */
+  readonly address: string
+} & PromiseSettledResult<unknown>
+
+/** Everything a broadcast needs of the call that it repeats. */
+export interface BroadcastCall {
+  readonly world: RpcWorld
+  readonly target: ServiceTarget
+  readonly method: string
+  readonly timeoutMs: number
+  readonly signal: AbortSignal | undefined
+  at(instance: Instance, timeoutMs: number): Call<unknown>
+}
+
+/** Calls a method at every instance that is listed when it begins. Rejects only if that cannot be said, or for none. */
+export async function broadcast(call: BroadcastCall): Promise<readonly InstanceAnswer[]> {
+  const { world, target, method, timeoutMs } = call
+  const startMs = world.clock.monotonicMs()
+  await awaitInstanceList(call)
+  const policy = target.policies.of(method)
+  const { members } = policy.governance
+  const nowMs = world.clock.monotonicMs()
+  if (members.length === 0) throw target.noInstance(policy, method, nowMs)
+  const leftMs = Math.max(1, Math.ceil(timeoutMs - (nowMs - startMs)))
+  const answers = new Broadcast<Instance>(members)
+  await Promise.all(members.map((instance) => answerOf(call.at(instance, leftMs), instance, answers)))
+  return answers.answers.map(({ instance, error, value }) => ({
+    instanceId: instance.id,
+    address: instance.channel.name,
+    ...(error === undefined ? { status: 'fulfilled', value } : { status: 'rejected', reason: error }),
+  }))
+}
+
+async function answerOf(call: Call<unknown>, at: Instance, answers: Broadcast<Instance>): Promise<void> {
+  try {
+    answers.onAnswer(at, await call)
+  } catch (error) {
+    // Nobody will read it.
+    if (isFenbuError(error, 'RPC_IS_A_STREAM')) await call[Symbol.asyncIterator]().return?.()
+    answers.onFailure(at, error ?? new Error('rejected without a reason'))
+  }
+}
+
+/** Waits for the first list of instances. */
+function awaitInstanceList({ world, target, method, timeoutMs, signal }: BroadcastCall): Promise<void> {
+  signal?.throwIfAborted()
+  if (target.list !== undefined) return Promise.resolve()
+  return new Promise((resolve, reject) => {
+    const end = (settle: () => void): void => {
+      timer.cancel()
+      signal?.removeEventListener('abort', aborted)
+      target.forget(waiter)
+      settle()
+    }
+    const waiter = { listed: () => end(resolve), unlisted: (reason: unknown) => end(() => reject(reason)) }
+    const late = rpcError(
+      'RPC_DEADLINE_EXCEEDED',
+      `${target.service}.${method}: no list of instances within ${timeoutMs} ms`,
+      { outcome: 'not-executed' },
+    )
+    const timer = world.timers.after(timeoutMs, () => waiter.unlisted(late))
+    const aborted = (): void => waiter.unlisted(signal?.reason)
+    signal?.addEventListener('abort', aborted)
+    try {
+      target.awaitList(waiter)
+    } catch (error) {
+      waiter.unlisted(error)
+    }
+  })
+}

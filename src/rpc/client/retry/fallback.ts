@@ -1,0 +1,55 @@
+import { LAST_GOOD_DEFAULTS, LastGoodAnswers } from '../../../governance/index.ts'
+import { IDEMPOTENCY_KEY, PRIORITY_KEY, STREAM_TIMEOUT_KEY } from '../../core/index.ts'
+import type { Request } from '../call/request.ts'
+import type { FallbackAnswer } from '../policy-options.ts'
+
+/** Longer arguments have no last good answer: they would be its key, bytes. */
+const KEY_BYTES_MAX = 4 * 1024
+
+/** What degraded calls are answered with. */
+export class Fallback {
+  readonly #answer: FallbackAnswer
+  readonly #lastGood: LastGoodAnswers<unknown> | undefined
+
+  constructor(answer: FallbackAnswer) {
+    this.#answer = answer
+    if (answer.type === 'last-good')
+      this.#lastGood = new LastGoodAnswers(
+        answer.entriesMax ?? LAST_GOOD_DEFAULTS.entriesMax,
+        answer.maxAgeMs ?? LAST_GOOD_DEFAULTS.maxAgeMs,
+      )
+  }
+
+  /** A good answer was given, which may serve later. */
+  keep(nowMs: number, request: Request, answer: unknown): void {
+    if (this.#lastGood !== undefined && request.args.length <= KEY_BYTES_MAX)
+      this.#lastGood.put(nowMs, keyOf(request), answer)
+  }
+
+  /** Resolves with the answer, or rejects: with the error itself where there is none in its place. */
+  async answer(nowMs: number, request: Request, error: unknown): Promise<unknown> {
+    if (this.#answer.type === 'value') return this.#answer.value
+    if (this.#answer.type === 'call') return await this.#answer.call(error, request.originalArgs)
+    const found = this.#lastGood?.get(nowMs, keyOf(request))
+    if (found === undefined) throw error
+    return found.answer
+  }
+}
+
+/** Who calls on behalf of many must not give one of them what another one got: metadata says for whom. */
+function keyOf({ method, key, own, args }: Request): string {
+  const metadata = Object.entries(own.metadata)
+    .filter(([name]) => !PER_CALL_KEYS.includes(name))
+    .sort(([one], [other]) => (one < other ? -1 : 1))
+  const bytes = Buffer.from(args.buffer, args.byteOffset, args.length)
+  return `${JSON.stringify([method, key, metadata])}${bytes.toString('latin1')}`
+}
+
+/** Metadata that differs from call to call, or says how one is made: the answer is the same. */
+const PER_CALL_KEYS: readonly string[] = [
+  'traceparent',
+  'tracestate',
+  IDEMPOTENCY_KEY,
+  PRIORITY_KEY,
+  STREAM_TIMEOUT_KEY,
+]

@@ -1,0 +1,43 @@
+import { rpcError } from '../errors/errors.ts'
+import { type AnyFrame, FRAMES, type FrameName, type FrameSpec } from './frames.ts'
+import { FEATURE_BITS } from './handshake.ts'
+
+/** One of the two ends of a connection. */
+export type Side = Exclude<FrameSpec['from'], 'both'>
+
+type LiveName<Sender extends Side> = {
+  [Name in FrameName]: (typeof FRAMES)[Name] extends { from: Sender | 'both'; state: 'live' } ? Name : never
+}[FrameName]
+
+/** A frame that this side may send in some version that there is. */
+export type FrameFrom<Sender extends Side> = Extract<AnyFrame, { name: LiveName<Sender> }>
+
+/**
+ * What the table says of a frame that `sender` sent. Undefined if it, or one of its flags, belongs to a feature or
+ * version that this connection has not. Throws `RPC_PROTOCOL_VIOLATION` if it is not for that side to send.
+ */
+export function permittedFrame<Sender extends Side>(
+  frame: AnyFrame,
+  sender: Sender,
+  version: number,
+  features: number,
+): FrameFrom<Sender> | undefined {
+  const { from, state, since, feature }: FrameSpec = FRAMES[frame.name]
+  if (from !== 'both' && from !== sender)
+    throw rpcError('RPC_PROTOCOL_VIOLATION', `${frame.name} is not for a ${sender} to send`)
+  const agreed =
+    (feature === undefined || (features & FEATURE_BITS[feature]) !== 0) &&
+    (frame.flags === 0 || (frame.flags & ~agreedFlags(frame.name, features)) === 0)
+  return agreed && state === 'live' && since <= version ? (frame as FrameFrom<Sender>) : undefined
+}
+
+/** The flags of a frame that may be set on a connection with these features. */
+export function agreedFlags(name: FrameName, features: number): number {
+  const { flags, flagFeatures = {} }: FrameSpec = FRAMES[name]
+  let mask = 0
+  for (const [flag, bit] of Object.entries(flags)) {
+    const feature = flagFeatures[flag]
+    if (feature === undefined || (features & FEATURE_BITS[feature]) !== 0) mask |= bit
+  }
+  return mask
+}

@@ -1,0 +1,89 @@
+import { rpcError } from '../errors/errors.ts'
+import type { FeatureName, FrameFields } from './frames.ts'
+
+/** The protocol versions that this code speaks. */
+export const PROTOCOL_VERSION_MIN = 1
+export const PROTOCOL_VERSION_MAX = 1
+
+/** Bits of `features`; a frame of a feature is sent only if both sides announced it. */
+export const FEATURE_BITS: Readonly<Record<FeatureName, number>> = {
+  streams: 0x01,
+  authentication: 0x02,
+  compression: 0x04,
+  callbacks: 0x08,
+  buffers: 0x10,
+}
+
+/** No side may take only shorter frames. */
+const FRAME_BYTES_MIN = 64
+
+/** Everything that this code has. */
+export const FEATURES: number = Object.values(FEATURE_BITS).reduce((all, bit) => all | bit, 0)
+
+/** The features of a side that has those of this list switched off. */
+export function featuresWithout(off: readonly FeatureName[]): number {
+  return off.reduce((left, name) => left & ~FEATURE_BITS[name], FEATURES)
+}
+
+export const CODEC_IDS = { messagepack: 1, json: 2 } as const
+export type CodecName = keyof typeof CODEC_IDS
+
+export type Hello = FrameFields<'HELLO'>
+
+/** The same words of a side that has not this feature. */
+export function helloWithout(hello: Hello, feature: FeatureName): Hello {
+  return { ...hello, features: hello.features & ~FEATURE_BITS[feature] }
+}
+
+/** What both sides hold to, computed alike on both from the two HELLOs. */
+export interface Agreement {
+  readonly version: number
+  readonly codec: CodecName
+  readonly features: number
+  /** Longest frame that the peer takes, length field included. */
+  readonly peerMaxFrameBytes: number
+  /** Calls that the peer takes at once on this connection. */
+  readonly peerMaxInFlight: number
+  readonly peerMaxDefinitions: number
+}
+
+/** A server that takes no call is none, and connecting to it again and again is work for nothing. */
+function checkServer({ maxInFlight, maxDefinitions, maxFrameBytes }: Hello): void {
+  if (maxInFlight === 0 || maxDefinitions === 0 || maxFrameBytes < FRAME_BYTES_MIN)
+    throw rpcError(
+      'RPC_PROTOCOL_VIOLATION',
+      `a server that takes ${maxInFlight} calls of ${maxDefinitions} methods in frames of ${maxFrameBytes} bytes; at least 1, 1 and ${FRAME_BYTES_MIN}`,
+    )
+}
+
+/** The highest common version and the first codec of the client that the server has too. */
+export function agree(own: Hello, peer: Hello, side: 'client' | 'server'): Agreement {
+  const version = Math.min(own.versionMax, peer.versionMax)
+  if (version < own.versionMin || version < peer.versionMin || peer.versionMin > peer.versionMax)
+    throw rpcError(
+      'RPC_VERSION_MISMATCH',
+      `this side speaks versions ${own.versionMin} to ${own.versionMax}, the peer ${peer.versionMin} to ${peer.versionMax}`,
+    )
+  if (side === 'client') checkServer(peer)
+  const [client, server] = side === 'client' ? [own, peer] : [peer, own]
+  const codecId = client.codecs.find((id) => server.codecs.includes(id))
+  const codec = (Object.keys(CODEC_IDS) as CodecName[]).find((name) => CODEC_IDS[name] === codecId)
+  if (codec === undefined)
+    throw rpcError(
+      'RPC_CODEC_MISMATCH',
+      `the client offers codecs [${client.codecs.join(', ')}], the server has [${server.codecs.join(', ')}]`,
+    )
+  return {
+    version,
+    codec,
+    features: usableFeatures(own.features & peer.features),
+    peerMaxFrameBytes: peer.maxFrameBytes,
+    peerMaxInFlight: peer.maxInFlight,
+    peerMaxDefinitions: peer.maxDefinitions,
+  }
+}
+
+/** Long bodies that are compressed go in MORE frames: without those nothing is. */
+function usableFeatures(common: number): number {
+  return (common & FEATURE_BITS.streams) === 0 ? common & ~FEATURE_BITS.compression : common
+}

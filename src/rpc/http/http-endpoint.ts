@@ -1,0 +1,187 @@
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { type Address, HttpListener, type PeerCertificate } from '../../host/index.ts'
+import type { Backend } from './backend.ts'
+import { BodyBudget, checkContentType } from './body.ts'
+import { readCallHead } from './call-head.ts'
+import { allowOrigin, answerPreflight, checkSameOrigin } from './cors.ts'
+import { Exchange, type ExchangeLimits } from './exchange.ts'
+import { checkHost, credentialsOf } from './identity.ts'
+import { type HttpOptions, type ResolvedHttpOptions, resolveHttpOptions } from './options.ts'
+import { Pipeline } from './pipeline.ts'
+import { requestInvalid } from './request-invalid.ts'
+import { answer, answerJson, answerRefusal } from './response.ts'
+import type { ResponseLimits } from './response-limits.ts'
+
+/** Bounds that the door shares with the rest of its server. */
+export interface SharedLimits extends ResponseLimits {
+  readonly maxFrameBytes: number
+  readonly streamStallMs: number
+}
+
+/** The same services as JSON over HTTP/1.1. `docs/guide/http.md` says what is asked how. */
+export class HttpEndpoint {
+  readonly #options: ResolvedHttpOptions
+  readonly #backend: Backend
+  readonly #limits: ExchangeLimits
+  readonly #bodies: BodyBudget
+  readonly #pipelines = new WeakMap<object, Pipeline>()
+  #listener: HttpListener | undefined
+
+  private constructor(options: ResolvedHttpOptions, backend: Backend, shared: SharedLimits) {
+    this.#options = options
+    this.#backend = backend
+    this.#bodies = new BodyBudget(options.maxBodyBytesTotal)
+    this.#limits = {
+      bodyBytesMax: options.maxBodyBytes,
+      answerBytesMax: shared.maxFrameBytes,
+      streamStallMs: shared.streamStallMs,
+      responseLimits: shared,
+    }
+  }
+
+  /** Throws OPTION_*, HOST_EXPOSED, HOST_TLS_INVALID, HOST_ADDRESS_IN_USE and HOST_LISTEN_FAILED. */
+  static async open(given: HttpOptions, backend: Backend, shared: SharedLimits): Promise<HttpEndpoint> {
+    const options = resolveHttpOptions(given)
+    const { host, port, tls, insecure, maxConnections } = options
+    const endpoint = new HttpEndpoint(options, backend, shared)
+    endpoint.#listener = await HttpListener.open(
+      {
+        host,
+        port,
+        insecure,
+        maxConnections,
+        authenticated: backend.requiresAuthentication,
+        ...(tls !== undefined && { tls }),
+      },
+      (request, response, certificate) => endpoint.#handle(request, response, certificate),
+    )
+    return endpoint
+  }
+
+  get address(): Address {
+    return this.#listener!.address
+  }
+
+  /** Sockets open now. */
+  get connections(): number {
+    return this.#listener!.open
+  }
+
+  close(drainTimeoutMs: number): Promise<void> {
+    return this.#listener!.close({ drainTimeoutMs })
+  }
+
+  #handle(
+    request: IncomingMessage,
+    response: ServerResponse,
+    certificate: PeerCertificate | undefined,
+  ): void {
+    // What goes wrong with either is told by the end of the exchange.
+    request.on('error', ignore)
+    response.on('error', ignore)
+    const { socket } = request
+    const pipeline = this.#pipelines.get(socket) ?? new Pipeline(socket)
+    this.#pipelines.set(socket, pipeline)
+    if (!pipeline.add(response, () => this.#serve(request, response, certificate))) socket.destroy()
+  }
+
+  #serve(request: IncomingMessage, response: ServerResponse, certificate: PeerCertificate | undefined): void {
+    if (this.#backend.draining) response.setHeader('connection', 'close')
+    this.#route(request, response, certificate).catch((error: unknown) =>
+      answerRefusal(response, error, this.#limits.responseLimits),
+    )
+  }
+
+  async #route(
+    request: IncomingMessage,
+    response: ServerResponse,
+    certificate: PeerCertificate | undefined,
+  ): Promise<void> {
+    const url = urlOf(request)
+    if (request.method === 'GET' && url.pathname.startsWith('/health')) {
+      this.#health(url, response)
+      return
+    }
+    if (!this.#backend.requiresAuthentication && !this.#options.tls?.requireClientCertificate)
+      checkHost(request, this.#options)
+    const { cors } = this.#options
+    const allowed = cors !== undefined && allowOrigin(request, response, cors)
+    if (request.method === 'OPTIONS' && allowed) {
+      answerPreflight(request, response)
+      return
+    }
+    if (request.method === 'POST' && !allowed) checkSameOrigin(request)
+    const principal = await this.#backend.identify(
+      credentialsOf(request, certificate),
+      this.#options.timeoutMs,
+    )
+    if (request.method === 'GET') this.#show(url, response)
+    else if (request.method === 'POST') await this.#call(request, response, url, principal)
+    else throw methodNotAllowed(request, response)
+  }
+
+  async #call(
+    request: IncomingMessage,
+    response: ServerResponse,
+    url: URL,
+    principal: string | undefined,
+  ): Promise<void> {
+    const head = readCallHead(request, url, principal, this.#options.timeoutMs)
+    checkContentType(request)
+    await new Exchange(request, response, this.#limits).run(this.#backend, head, this.#bodies)
+  }
+
+  /** `/health/live`: the process runs. `/health`, `/health/ready`: it takes calls. */
+  #health({ pathname }: URL, response: ServerResponse): void {
+    const { draining } = this.#backend
+    const { responseLimits: taking } = this.#limits
+    const state = draining ? 'draining' : 'serving'
+    if (pathname === '/health/live') answerJson(response, 200, JSON.stringify({ status: 'live' }), taking)
+    else if (pathname === '/health' || pathname === '/health/ready')
+      answerJson(response, draining ? 503 : 200, JSON.stringify({ status: state }), taking)
+    else throw requestInvalid(404, `${pathname}: there are /health, /health/ready and /health/live`)
+  }
+
+  #show({ pathname }: URL, response: ServerResponse): void {
+    if (pathname === '/')
+      answerJson(
+        response,
+        200,
+        JSON.stringify({ services: this.#backend.services() }),
+        this.#limits.responseLimits,
+      )
+    else if (pathname === '/metrics')
+      answer(
+        response,
+        200,
+        'text/plain; version=0.0.4; charset=utf-8',
+        this.#backend.metrics(),
+        this.#limits.responseLimits,
+      )
+    else {
+      response.setHeader('allow', 'POST')
+      throw requestInvalid(
+        pathname.split('/').length === 3 ? 405 : 404,
+        `GET ${pathname}: calls are POST /service/method; GET has /, /health and /metrics`,
+      )
+    }
+  }
+}
+
+/** Only paths: of `//a/b/c` or `http://a/b/c` a proxy in front and this server could mean different things. */
+function urlOf(request: IncomingMessage): URL {
+  const { url = '' } = request
+  try {
+    if (!url.startsWith('/')) throw new TypeError('no path')
+    return new URL(`http://localhost${url}`)
+  } catch {
+    throw requestInvalid(400, `the target ${JSON.stringify(request.url)} is no path`)
+  }
+}
+
+function methodNotAllowed({ method }: IncomingMessage, response: ServerResponse): Error {
+  response.setHeader('allow', 'GET, POST')
+  return requestInvalid(405, `${method}: this server takes GET and POST`)
+}
+
+function ignore(): void {}

@@ -1,0 +1,3 @@
+// Exports for other modules of fenbu. Not part of the public API.
+export { ambientCall, outsideCalls, runningCall } from './call-context.ts'
+export { codecNamed, UNTAGGED_MESSAGEPACK } from './transport/codecs.ts'

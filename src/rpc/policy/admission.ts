@@ -1,0 +1,146 @@
+import {
+  Bulkhead,
+  GovernanceRefusal,
+  inOrderOfAsking,
+  type KeyedLimiter,
+  type Limiter,
+  makeKeyedLimiter,
+  makeLimiter,
+  type ResolvedBulkheadOptions,
+  type ResolvedLimitOptions,
+  retryAfterMsOf,
+} from '../../governance/index.ts'
+
+/** The rate limits of one policy: a call passes all of them. */
+export class RateLimits {
+  readonly #limits: readonly ResolvedLimitOptions[]
+  readonly #limiters: readonly (Limiter | KeyedLimiter)[]
+
+  constructor(limits: readonly ResolvedLimitOptions[]) {
+    this.#limits = inOrderOfAsking(limits)
+    this.#limiters = this.#limits.map((limit) =>
+      limit.keysMax === undefined ? makeLimiter(limit) : makeKeyedLimiter(limit, limit.keysMax),
+    )
+  }
+
+  /** How long the call has to wait for its turn, ms. Throws `GOVERNANCE_LIMITED`. */
+  take(nowMs: number, key: string, name: string): number {
+    let waitMs = 0
+    for (let i = 0; i < this.#limiters.length; i++) {
+      const limiter = this.#limiters[i]!
+      const admission = 'keys' in limiter ? limiter.take(nowMs, key) : limiter.take(nowMs)
+      if (admission < 0) throw this.#refusal(this.#limits[i]!, key, name, retryAfterMsOf(admission))
+      if (admission > waitMs) waitMs = admission
+    }
+    return waitMs
+  }
+
+  #refusal({ type, keysMax }: ResolvedLimitOptions, key: string, name: string, afterMs: number): Error {
+    const forKey = keysMax === undefined ? '' : ` of ${JSON.stringify(key)}`
+    const reason =
+      afterMs === Number.POSITIVE_INFINITY
+        ? `the ${type} limit${forKey} admits no calls at all`
+        : `the ${type} limit${forKey} is reached; try again in ${afterMs} ms`
+    return new GovernanceRefusal('GOVERNANCE_LIMITED', `${name}: ${reason}`, afterMs)
+  }
+}
+
+/** Places for calls under way, with the bounds that messages name. */
+export class Permits {
+  readonly options: ResolvedBulkheadOptions
+  readonly bulkhead: Bulkhead<Admission>
+
+  constructor(options: ResolvedBulkheadOptions) {
+    this.options = options
+    this.bulkhead = new Bulkhead(options)
+  }
+
+  refusal(name: string, reason: string): GovernanceRefusal {
+    return new GovernanceRefusal('GOVERNANCE_BULKHEAD_FULL', `${name}: ${reason}`)
+  }
+}
+
+/** A call that may have to wait for its turn. */
+export interface AdmissionWaiter {
+  /** Its turn has come, later than at once. */
+  admitted(): void
+}
+
+/** What limits and places have given to one call, to be given back when it ends. Keeps no time: `dueMs` says when to ask. */
+export class Admission {
+  /** When `due` is to be called; monotonic ms. */
+  dueMs: number = Number.POSITIVE_INFINITY
+  readonly #limits: RateLimits | undefined
+  readonly #permits: Permits | undefined
+  readonly #waiter: AdmissionWaiter
+  readonly #name: string
+  #state: 'before' | 'paced' | 'queued' | 'placed' | 'over' = 'before'
+
+  constructor(
+    limits: RateLimits | undefined,
+    permits: Permits | undefined,
+    waiter: AdmissionWaiter,
+    name: string,
+  ) {
+    this.#limits = limits
+    this.#permits = permits
+    this.#waiter = waiter
+    this.#name = name
+  }
+
+  /** True if the call may go on at once. Throws a `GovernanceRefusal`. */
+  take(nowMs: number, key: string): boolean {
+    const waitMs = this.#limits?.take(nowMs, key, this.#name) ?? 0
+    if (waitMs === 0) return this.#enter(nowMs)
+    this.#state = 'paced'
+    this.dueMs = nowMs + waitMs
+    return false
+  }
+
+  /** `dueMs` may have come. True if the call may go on now. Throws a `GovernanceRefusal`. */
+  due(nowMs: number): boolean {
+    if (nowMs < this.dueMs) return false
+    this.dueMs = Number.POSITIVE_INFINITY
+    if (this.#state === 'paced') return this.#enter(nowMs)
+    if (this.#state !== 'queued') return false
+    this.end()
+    const { options } = this.#permits!
+    throw this.#permits!.refusal(this.#name, `no place became free within ${options.maxWaitMs} ms`)
+  }
+
+  /** The call is over, or gave up; idempotent. */
+  end(): void {
+    const state = this.#state
+    this.#state = 'over'
+    if (state === 'queued') this.#permits!.bulkhead.giveUp(this)
+    else if (state === 'placed') this.#leave(this.#permits!)
+  }
+
+  #leave({ bulkhead }: Permits): void {
+    const next = bulkhead.leave()
+    if (next !== undefined) next.#permitGranted()
+  }
+
+  #enter(nowMs: number): boolean {
+    const permits = this.#permits
+    if (permits === undefined || permits.bulkhead.enter()) {
+      this.#state = permits === undefined ? 'over' : 'placed'
+      return true
+    }
+    const { maxConcurrent, maxQueued, maxWaitMs } = permits.options
+    if (!permits.bulkhead.queue(this))
+      throw permits.refusal(this.#name, `${maxConcurrent} calls are under way and ${maxQueued} waiting`)
+    this.#state = 'queued'
+    this.dueMs = nowMs + maxWaitMs
+    return false
+  }
+
+  /** In a turn of its own: a chain of calls that end at once must not grow the stack. */
+  #permitGranted(): void {
+    this.#state = 'placed'
+    this.dueMs = Number.POSITIVE_INFINITY
+    queueMicrotask(() => {
+      if (this.#state === 'placed') this.#waiter.admitted()
+    })
+  }
+}

@@ -1,0 +1,451 @@
+import { type Clock, FenbuError } from '../../../base/index.ts'
+import type { Connection } from '../../../host/index.ts'
+import {
+  type AnyFrame,
+  agreedFlags,
+  CANCEL_REASON,
+  CallView,
+  Definitions,
+  decodeMetadata,
+  encodeFrame,
+  encodeResultHead,
+  FRAMES,
+  type Frame,
+  frameCost,
+  type RemoteFailure,
+  rpcError,
+  ServerCalls,
+  STREAM_WINDOW_BYTES,
+  TIMEOUT_MS_MAX,
+} from '../../core/index.ts'
+import type { Multiplexer } from '../../transport/multiplexer.ts'
+import { StreamReader } from '../../transport/stream-reader.ts'
+import { StreamWriter } from '../../transport/stream-writer.ts'
+import { type CallbackCount, CallerFunctions, checkFunctions } from '../call/caller-function.ts'
+import { cancellation } from '../call/cancellation.ts'
+import { failureOf, streamsUnsupported } from '../call/failure.ts'
+import type { Invoker } from '../call/invoker.ts'
+import type { CallOwner } from '../call/server-call.ts'
+import type { ResolvedServerLimits } from '../limits.ts'
+import type { ProviderState } from '../provider-state.ts'
+import { ConnectionCall } from './connection-call.ts'
+import { ResponseWriter } from './response-writer.ts'
+import { type AnsweringConnection, StreamAnswer } from './stream-answer.ts'
+
+/** Time from the first piece of a request to its last, ms: it has its place in the process meanwhile. */
+const ARRIVAL_MS_MAX = 30_000
+
+/** Of `maxArgumentBytesTotal`, what the calls of one connection may hold: the rest is for the others. */
+const CONNECTION_SHARE = 0.5
+
+const NO_METADATA_BYTES = new Uint8Array(0)
+
+/** The calls of one connection that has shaken hands: from frames to the invoker, from its answers to frames. */
+export class ConnectionCalls implements CallOwner, AnsweringConnection {
+  readonly #connection: Connection
+  readonly #principal: string | undefined
+  readonly #multiplexer: Multiplexer
+  readonly #clock: Clock
+  readonly #limits: ResolvedServerLimits
+  readonly #invoker: Invoker
+  readonly #state: ProviderState
+  readonly #responses: ResponseWriter
+  readonly #calls: ServerCalls<ConnectionCall>
+  readonly #definitions: Definitions
+  readonly #view = new CallView()
+  readonly #agreedFlags: number
+  readonly #callbacks: CallbackCount = { outstanding: 0 }
+  /** Of calls that have not ended. */
+  #argumentBytes = 0
+  readonly #settled: () => void
+  /** Admitted in this batch of frames; run at its end, so that a cancellation in the same batch comes in time. */
+  #starting: ConnectionCall[] = []
+
+  /** `settled`: a call has ended and been answered. */
+  constructor(
+    connection: Connection,
+    principal: string | undefined,
+    multiplexer: Multiplexer,
+    state: ProviderState,
+    settled: () => void,
+  ) {
+    this.#connection = connection
+    this.#principal = principal
+    this.#multiplexer = multiplexer
+    this.#clock = state.world.clock
+    this.#limits = state.limits
+    this.#state = state
+    this.#invoker = state.invoker
+    this.#responses = new ResponseWriter(connection, multiplexer, state.invoker)
+    this.#calls = new ServerCalls(state.limits.maxInFlight)
+    this.#definitions = new Definitions(state.services)
+    this.#agreedFlags = agreedFlags('CALL', multiplexer.features)
+    this.#settled = settled
+  }
+
+  /** None is under way, and all answers have been written. */
+  get idle(): boolean {
+    return this.#calls.inFlight === 0 && this.#multiplexer.idle
+  }
+
+  /** From now on nothing is admitted. Returns the last call id that was. */
+  drain(): number {
+    return this.#calls.drain()
+  }
+
+  /** The connection is gone. */
+  abandon(reason: FenbuError): void {
+    for (const call of this.#calls.abandon()) this.#abort(call, reason)
+    this.#multiplexer.close()
+  }
+
+  /** Runs the handlers of what this batch of frames brought. */
+  startAll(): void {
+    const starting = this.#starting
+    if (starting.length === 0) return
+    this.#starting = []
+    for (const call of starting) if (!call.ended) this.#invoker.invoke(call)
+  }
+
+  /** A CALL frame. */
+  call(bytes: Uint8Array, start: number, end: number): void {
+    const view = this.#view
+    view.move(bytes, start, end)
+    const admission = this.#calls.admit(view.callId)
+    try {
+      if (admission !== 'accepted') throw this.#refusal(admission)
+      this.#invoker.admit(this.#state.isExempt?.(this.#connection))
+      this.#checkFlags(view.flags)
+      const call = this.#readHead(bytes)
+      this.#invoker.begin(call)
+      this.#calls.start(call.callId, call)
+      if (view.fragment) this.#multiplexer.bodies.begin(view.callId, bytes.subarray(view.argsStart, end))
+      else if (view.compressed) this.#unpack(call, bytes.subarray(view.argsStart, end))
+      else this.#take(call, bytes, view.argsStart, end)
+    } catch (error) {
+      if (!(error instanceof FenbuError) || error.code === 'RPC_PROTOCOL_VIOLATION') throw error
+      this.#invoker.refused(error.code)
+      this.#responses.refusal(view.callId, error)
+    }
+  }
+
+  /** The next piece of the arguments of a call. */
+  more({ callId, flags, fields }: Frame<'MORE'>): void {
+    const call = this.#calls.get(callId)
+    if (call === undefined) {
+      this.#checkKnown('MORE', callId)
+      return
+    }
+    const { fragment, compressed } = FRAMES.MORE.flags
+    const args = this.#multiplexer.bodies.add(
+      callId,
+      fields.piece,
+      (flags & fragment) !== 0,
+      (flags & compressed) !== 0,
+    )
+    if (args === undefined) return
+    this.#multiplexer.finished()
+    this.#arrived(call)
+    if (args.compressed) this.#unpack(call, args.bytes)
+    else this.#take(call, args.bytes, 0, args.bytes.length)
+  }
+
+  data(frame: Frame<'DATA'>): void {
+    const cost = frameCost(frame.fields.value.length)
+    this.#multiplexer.charge(cost)
+    const call = this.#callOf(frame, 'upload')
+    if (call === undefined) this.#multiplexer.release(cost)
+    else call.upload!.data(frame.fields.value, frame.flags, cost)
+  }
+
+  uploadEnd(frame: Frame<'END'>): void {
+    this.#callOf(frame, 'upload')?.upload?.end()
+  }
+
+  credit(frame: Frame<'CREDIT'>): void {
+    if (frame.callId === 0) this.#multiplexer.granted(frame.fields.bytes)
+    else this.#callOf(frame, 'stream')?.stream?.granted(frame.fields.bytes)
+  }
+
+  reply(frame: Frame<'REPLY'>): void {
+    const call = this.#calls.get(frame.callId)
+    if (call === undefined) this.#checkKnown('REPLY', frame.callId)
+    else if (call.functions === undefined)
+      throw rpcError('RPC_PROTOCOL_VIOLATION', `REPLY for call ${frame.callId}, which brought no function`)
+    else call.functions.replied(frame)
+  }
+
+  define(frame: Frame<'DEFINE'>): void {
+    this.#definitions.define(frame.fields)
+  }
+
+  cancel({ callId, fields }: Frame<'CANCEL'>): void {
+    const call = this.#calls.cancel(callId)
+    if (call !== undefined) this.#abort(call, cancellation(call, fields.reason))
+    this.#multiplexer.drop(callId)
+    // A long answer that nobody wants may have been the last thing to be written.
+    this.#settled()
+  }
+
+  refuse(callId: number, error: FenbuError): void {
+    this.#responses.refusal(callId, error)
+  }
+
+  /** The deadline of a call has passed, or its stream has waited too long for its consumer. */
+  expire(call: ConnectionCall): void {
+    if (this.#multiplexer.bodies.has(call.callId)) {
+      this.#refuseUnfinished(call)
+      return
+    }
+    const stalled = call.stalledUntilMs !== undefined && call.stalledUntilMs <= call.deadline
+    const name = `${call.service}.${call.method}`
+    const error = stalled
+      ? rpcError(
+          'RPC_STREAM_STALLED',
+          `${name}: no message was taken for ${this.#limits.streamStallMs} ms; streamStallMs allows no more`,
+        )
+      : rpcError('RPC_DEADLINE_EXCEEDED', `${name}: the caller no longer waits`)
+    const wanted = this.#calls.cancel(call.callId) !== undefined
+    this.#abort(call, error)
+    // Who has a stream open may count its time differently.
+    if (wanted && call.stream !== undefined) this.#responses.error(call, 0, failureOf(error))
+  }
+
+  /** The handler takes the call: its caller may send the stream now. */
+  starting(call: ConnectionCall): void {
+    if (call.upload === undefined) return
+    call.args = [...call.args, call.upload]
+    this.#opened(call)
+    this.#multiplexer.credit(call.callId, STREAM_WINDOW_BYTES)
+  }
+
+  ended(call: ConnectionCall): boolean {
+    call.upload?.abort(rpcError('RPC_CANCELLED', 'the call has ended'))
+    call.functions?.end()
+    this.#argumentBytes -= call.argumentBytes
+    const wanted = this.#calls.finish(call.callId)
+    if (!wanted) this.#settled()
+    return wanted && !this.#connection.closed
+  }
+
+  result(call: ConnectionCall, handlerMicros: number, value: unknown): void {
+    this.#responses.result(call, handlerMicros, value)
+    this.#answered()
+  }
+
+  failure(call: ConnectionCall, handlerMicros: number, failure: RemoteFailure): void {
+    this.#responses.error(call, handlerMicros, failure)
+    this.#answered()
+  }
+
+  refused(call: ConnectionCall, refusal: FenbuError): void {
+    this.#multiplexer.drop(call.callId)
+    this.#responses.refusal(call.callId, refusal)
+    this.#settled()
+  }
+
+  /** The call goes on with a stream, unless nobody wants it or the caller takes none. */
+  stream(call: ConnectionCall, source: AsyncIterable<unknown>): void {
+    if (this.#calls.get(call.callId) !== call) {
+      this.#invoker.end(call)
+      return
+    }
+    if (!this.#multiplexer.streams) {
+      const error = streamsUnsupported(call.service, call.method)
+      call.failed(error)
+      this.#invoker.end(call, (micros) => this.failure(call, micros, failureOf(error)))
+      return
+    }
+    encodeResultHead(this.#connection.writer, call.callId, 'stream', call.elapsedMicros())
+    this.#opened(call)
+    const answer = new StreamAnswer(call, this)
+    call.stream = new StreamWriter(this.#multiplexer, call.callId, source, STREAM_WINDOW_BYTES, answer)
+    call.stream.start()
+  }
+
+  stalled(call: ConnectionCall, waiting: boolean): void {
+    call.stalledUntilMs = waiting ? this.#clock.monotonicMs() + this.#limits.streamStallMs : undefined
+    this.#watch(call)
+  }
+
+  streamEnded(call: ConnectionCall): void {
+    if (this.#calls.get(call.callId) === call) encodeFrame(this.#connection.writer, 'END', call.callId, 0, {})
+  }
+
+  streamFailed(call: ConnectionCall, error: unknown): void {
+    call.failed(error)
+    if (this.#calls.cancel(call.callId) === undefined || this.#connection.closed) return
+    this.#responses.error(call, 0, this.#invoker.failureOf(call, error))
+  }
+
+  streamFinished(call: ConnectionCall): void {
+    this.#invoker.end(call)
+    this.#settled()
+  }
+
+  /** An answer that no other can join leaves at once: its caller waits for nothing else. */
+  #answered(): void {
+    if (this.#calls.inFlight === 0) this.#connection.flush()
+    this.#settled()
+  }
+
+  #refusal(admission: 'overloaded' | 'draining'): FenbuError {
+    return admission === 'draining'
+      ? rpcError('RPC_DRAINING', 'this server is about to stop')
+      : rpcError(
+          'RPC_OVERLOADED',
+          `${this.#calls.inFlight} calls in flight on this connection; maxInFlight is ${this.#limits.maxInFlight}`,
+        )
+  }
+
+  #checkFlags(flags: number): void {
+    const { fragment, compressed } = FRAMES.CALL.flags
+    const both = fragment | compressed
+    if ((flags & both) === both)
+      throw rpcError('RPC_PROTOCOL_VIOLATION', 'CALL in fragments and compressed: its MORE frames say that')
+    if ((flags & ~this.#agreedFlags) !== 0)
+      throw rpcError('RPC_FRAME_UNSUPPORTED', 'CALL with a flag of a feature that was not agreed upon')
+  }
+
+  #readHead(bytes: Uint8Array): ConnectionCall {
+    const view = this.#view
+    const provided = this.#definitions.resolve(view.methodId)
+    checkFunctions(provided, view.callbacks)
+    const metadataBytes =
+      view.argsStart === view.metadataStart
+        ? NO_METADATA_BYTES
+        : bytes.subarray(view.metadataStart, view.argsStart)
+    const call = new ConnectionCall(
+      this.#clock,
+      view.callId,
+      provided,
+      view.idempotent,
+      view.attempt,
+      decodeMetadata(metadataBytes),
+      this.#connection.statistics.lastReceivedMs,
+      // 0 would be no time at all: callers round up, so only a broken one sends it.
+      Math.max(1, view.fragment ? Math.min(view.timeoutMs, ARRIVAL_MS_MAX) : view.timeoutMs),
+      this.#connection.remoteAddress,
+      this.#principal,
+      this,
+    )
+    if (view.callbacks)
+      call.functions = new CallerFunctions(call, {
+        connection: this.#connection,
+        callId: view.callId,
+        codec: this.#multiplexer.codec,
+        count: this.#callbacks,
+      })
+    call.timeoutMs = view.timeoutMs
+    if (view.upload)
+      call.upload = new StreamReader(this.#multiplexer, view.callId, { stopped: () => this.#unread(call) })
+    return call
+  }
+
+  /** All arguments are there, as they crossed. Until they are inflated nothing but this call waits for them. */
+  #unpack(call: ConnectionCall, body: Uint8Array): void {
+    this.#multiplexer.unpack(
+      body,
+      () => !call.ended,
+      (args, later) => {
+        this.#take(call, args, 0, args.length, true)
+        if (later) this.startAll()
+      },
+      (error) => this.#refuse(call, error),
+      (inflatedBytes) => this.#hold(call, inflatedBytes),
+    )
+  }
+
+  /** Its arguments count from now on until it has ended. Throws `RPC_OVERLOADED`. */
+  #hold(call: ConnectionCall, bytes: number): void {
+    const maxBytes = Math.floor(this.#limits.maxArgumentBytesTotal * CONNECTION_SHARE)
+    if (this.#argumentBytes + bytes > maxBytes)
+      throw rpcError(
+        'RPC_OVERLOADED',
+        `calls in flight on this connection hold arguments of ${this.#argumentBytes} bytes, this one has ${bytes} more; ${maxBytes} may be held, half of maxArgumentBytesTotal`,
+      )
+    this.#invoker.hold(call, bytes)
+    this.#argumentBytes += bytes
+  }
+
+  /** All arguments are there. `held`: they are counted already. */
+  #take(call: ConnectionCall, bytes: Uint8Array, start: number, end: number, held = false): void {
+    try {
+      if (!held) this.#hold(call, end - start)
+      const args = this.#multiplexer.codec.decode(bytes, start, end)
+      if (!Array.isArray(args)) throw rpcError('RPC_BODY_INVALID', 'the arguments of a call are one array')
+      call.args = call.functions === undefined ? args : call.functions.insert(args)
+    } catch (error) {
+      if (!(error instanceof FenbuError)) throw error
+      this.#refuse(call, error)
+      return
+    }
+    this.#starting.push(call)
+  }
+
+  /** Its arguments cannot be had. */
+  #refuse(call: ConnectionCall, error: FenbuError): void {
+    call.code = error.code
+    this.#invoker.end(call, () => this.refused(call, error))
+  }
+
+  /** All pieces of the arguments have come: from now on the call has the time that its caller gave it. */
+  #arrived(call: ConnectionCall): void {
+    call.deadline = call.arrivedMs + Math.min(call.timeoutMs, TIMEOUT_MS_MAX)
+    // A call that waits for its turn is looked at when that may have come.
+    if (!call.waits) this.#invoker.due(call, call.deadline)
+  }
+
+  /** Whoever sends the pieces of a request too slowly, or not at all, keeps no place from the others. */
+  #refuseUnfinished(call: ConnectionCall): void {
+    const error = rpcError(
+      'RPC_DEADLINE_EXCEEDED',
+      `${call.service}.${call.method}: its arguments did not arrive in time; they have its time-out, ${ARRIVAL_MS_MAX} ms at most`,
+      { outcome: 'not-executed' },
+    )
+    const wanted = this.#calls.cancel(call.callId) !== undefined
+    this.#abort(call, error)
+    if (wanted) this.#responses.refusal(call.callId, error)
+    this.#settled()
+  }
+
+  /** The call that a frame of a stream is for; undefined if it is over. */
+  #callOf({ name, callId }: AnyFrame, stream: 'upload' | 'stream'): ConnectionCall | undefined {
+    const call = this.#calls.get(callId)
+    if (call === undefined) this.#checkKnown(name, callId)
+    else if (call[stream] === undefined)
+      throw rpcError('RPC_PROTOCOL_VIOLATION', `${name} for call ${callId}, which has no such stream`)
+    return call
+  }
+
+  #checkKnown(name: string, callId: number): void {
+    if (!this.#calls.known(callId))
+      throw rpcError('RPC_PROTOCOL_VIOLATION', `${name} for call ${callId}, which was never made`)
+  }
+
+  /** The handler reads no more of what the caller sends. */
+  #unread(call: ConnectionCall): void {
+    if (call.ended || this.#calls.get(call.callId) !== call) return
+    encodeFrame(this.#connection.writer, 'CANCEL', call.callId, 0, { reason: CANCEL_REASON.unread })
+  }
+
+  /** A stream of the call is open: its life is bounded from now on. */
+  #opened(call: ConnectionCall): void {
+    call.opened(this.#clock.monotonicMs())
+    this.#watch(call)
+  }
+
+  #watch(call: ConnectionCall): void {
+    this.#invoker.due(call, Math.min(call.deadline, call.stalledUntilMs ?? Number.POSITIVE_INFINITY))
+  }
+
+  #abort(call: ConnectionCall, reason: FenbuError): void {
+    call.abort(reason)
+    call.upload?.abort(reason)
+    call.stream?.stop()
+    if (call.running) return
+    // No handler will end it: its arguments are not there, or its turn has not come.
+    this.#multiplexer.drop(call.callId)
+    this.#invoker.end(call)
+  }
+}

@@ -1,0 +1,130 @@
+import type { FenbuError } from '../../../base/index.ts'
+import type { Connection } from '../../../host/index.ts'
+import {
+  type Codec,
+  encodeError,
+  encodeResult,
+  encodeResultHead,
+  FRAGMENT_BYTES,
+  type RemoteFailure,
+  resultValueStart,
+  rpcError,
+  unencodableIn,
+  withoutDetails,
+} from '../../core/index.ts'
+import type { Multiplexer } from '../../transport/multiplexer.ts'
+import { failureOf } from '../call/failure.ts'
+import type { Invoker } from '../call/invoker.ts'
+import type { ConnectionCall } from './connection-call.ts'
+
+/** Refusals that another instance may answer differently. */
+const ELSEWHERE: readonly string[] = [
+  'RPC_OVERLOADED',
+  'RPC_DRAINING',
+  'RPC_NO_SUCH_SERVICE',
+  'RPC_NO_SUCH_METHOD',
+  'GOVERNANCE_LIMITED',
+  'GOVERNANCE_BULKHEAD_FULL',
+  'GOVERNANCE_OVERLOADED',
+]
+
+/** Long results that wait for one client to read; above it they are refused. */
+const WAITING_RESULTS_BYTES_MAX: number = 64 * 1024 * 1024
+
+/** What a server says to calls that end with one answer. Whatever a handler gave, something is said. */
+export class ResponseWriter {
+  readonly #connection: Connection
+  readonly #multiplexer: Multiplexer
+  readonly #codec: Codec
+  readonly #bytesMax: number
+  readonly #invoker: Invoker
+
+  constructor(connection: Connection, multiplexer: Multiplexer, invoker: Invoker) {
+    this.#connection = connection
+    this.#multiplexer = multiplexer
+    this.#codec = multiplexer.codec
+    this.#bytesMax = Math.min(multiplexer.peerMaxMessageBytes, multiplexer.maxMessageBytes)
+    this.#invoker = invoker
+  }
+
+  result(call: ConnectionCall, micros: number, value: unknown): void {
+    const writer = this.#connection.writer
+    const start = writer.length
+    try {
+      encodeResult(writer, call.callId, micros, value, this.#codec)
+      const bytes = writer.length - start
+      this.#checkLength(bytes)
+      if (bytes > FRAGMENT_BYTES && this.#multiplexer.streams) this.#fragment(call.callId, micros, start)
+      else if (this.#multiplexer.compresses(bytes)) this.#compress(call.callId, micros, start)
+    } catch (error) {
+      writer.truncate(start)
+      call.failed(error)
+      this.error(call, micros, {
+        ...this.#invoker.failureOf(
+          call,
+          unencodableIn(`the answer of ${call.service}.${call.method}`, error),
+        ),
+        outcome: 'executed',
+      })
+    }
+  }
+
+  error(call: ConnectionCall, micros: number, failure: RemoteFailure): void {
+    this.#write(call.callId, failure, false, micros)
+  }
+
+  /** The call was not taken. */
+  refusal(callId: number, error: FenbuError): void {
+    const failure = { ...failureOf(error), outcome: 'not-executed' as const }
+    this.#write(callId, failure, ELSEWHERE.includes(error.code), 0)
+  }
+
+  /** What was written from `start` on is a RESULT that others shall not have to wait for. */
+  #fragment(callId: number, micros: number, start: number): void {
+    const writer = this.#connection.writer
+    const frame = writer.view(start)
+    const bytes = frame.slice(resultValueStart(frame, 0, frame.length))
+    const waiting = this.#multiplexer.queuedBytes
+    if (waiting + bytes.length > WAITING_RESULTS_BYTES_MAX)
+      throw rpcError(
+        'RPC_OVERLOADED',
+        `${waiting} bytes wait for this client to read them; at most ${WAITING_RESULTS_BYTES_MAX} may`,
+        { outcome: 'executed' },
+      )
+    writer.truncate(start)
+    encodeResultHead(writer, callId, 'fragment', micros)
+    this.#multiplexer.sendBody(callId, bytes, () => {})
+  }
+
+  /** What was written from `start` on is a short RESULT, which may become shorter. */
+  #compress(callId: number, micros: number, start: number): void {
+    const writer = this.#connection.writer
+    const frame = writer.view(start)
+    const packed = this.#multiplexer.packNow(frame.subarray(resultValueStart(frame, 0, frame.length)))
+    if (packed === undefined) return
+    writer.truncate(start)
+    encodeResultHead(writer, callId, 'compressed', micros, packed)
+  }
+
+  #write(callId: number, failure: RemoteFailure, elsewhere: boolean, micros: number): void {
+    const writer = this.#connection.writer
+    const start = writer.length
+    try {
+      encodeError(writer, callId, failure, elsewhere, micros, this.#codec)
+      this.#checkLength(writer.length - start)
+    } catch (error) {
+      // The details cannot cross: the error itself still does.
+      writer.truncate(start)
+      encodeError(writer, callId, withoutDetails(failure, error), elsewhere, micros, this.#codec)
+    }
+  }
+
+  #checkLength(bytes: number): void {
+    if (bytes <= this.#bytesMax) return
+    throw rpcError(
+      'RPC_PAYLOAD_TOO_LARGE',
+      `an answer of ${bytes} bytes; the caller takes ${this.#bytesMax}`,
+      { outcome: 'executed' },
+    )
+  }
+}

@@ -1,0 +1,45 @@
+import { runInCall } from '../../call-context.ts'
+import type { WriterOwner } from '../../transport/stream-writer.ts'
+import type { ConnectionCall } from './connection-call.ts'
+
+/** What the stream of a call tells its connection. */
+export interface AnsweringConnection {
+  stalled(call: ConnectionCall, waiting: boolean): void
+  /** Every message was sent. */
+  streamEnded(call: ConnectionCall): void
+  /** The handler's iterator failed. */
+  streamFailed(call: ConnectionCall, error: unknown): void
+  /** The handler has ended. */
+  streamFinished(call: ConnectionCall): void
+}
+
+/** A stream that a handler answers with: whatever it runs, it runs as its call. */
+export class StreamAnswer implements WriterOwner {
+  readonly #call: ConnectionCall
+  readonly #connection: AnsweringConnection
+
+  constructor(call: ConnectionCall, connection: AnsweringConnection) {
+    this.#call = call
+    this.#connection = connection
+  }
+
+  run<Result>(action: () => Result): Result {
+    return runInCall(this.#call, action)
+  }
+
+  stalled(waiting: boolean): void {
+    this.#connection.stalled(this.#call, waiting)
+  }
+
+  ended(): void {
+    this.#connection.streamEnded(this.#call)
+  }
+
+  failed(error: unknown): void {
+    this.#connection.streamFailed(this.#call, error)
+  }
+
+  finished(): void {
+    this.#connection.streamFinished(this.#call)
+  }
+}

@@ -1,0 +1,110 @@
+import { ambientCall } from '../../call-context.ts'
+import {
+  CallbackSchema,
+  DefinedError,
+  InputInvalid,
+  type Issue,
+  issueText,
+  type MethodDefinition,
+  type ProvidedMethod,
+  type StandardSchema,
+} from '../../core/index.ts'
+import { andThen, validate, validateArguments } from '../../validation.ts'
+import { isAsyncIterable, isThenable } from '../call/thenable.ts'
+import { type CallerFunction, checkedFunction } from './checked-function.ts'
+import { checkedStream } from './checked-stream.ts'
+import { InvalidAnswer } from './invalid-answer.ts'
+
+/**
+ * Runs a method between its schemas: arguments that do not fit never reach it, an answer that does not fit never
+ * leaves. Stays synchronous where schemas and method are.
+ */
+export function checkedMethod(method: ProvidedMethod, definition: MethodDefinition): ProvidedMethod['run'] {
+  const name = `${method.service.service}.${method.name}`
+  const input = definition.input ?? []
+  const takesFunctions = input.some((schema) => schema instanceof CallbackSchema)
+  const answer = (args: readonly unknown[]): unknown => settle(() => method.run(...args), definition)
+  return (...args) => {
+    const checked = validateArguments(input, args)
+    return andThen(checked, (validation) => {
+      if (validation.issues !== undefined) throw inputInvalid(name, validation.issues)
+      // The caller may have given up while a schema was waiting.
+      if (checked instanceof Promise) ambientCall()?.signal.throwIfAborted()
+      return answer(takesFunctions ? withFunctions(validation.value, input, name) : validation.value)
+    })
+  }
+}
+
+function withFunctions(
+  args: readonly unknown[],
+  input: readonly StandardSchema[],
+  method: string,
+): readonly unknown[] {
+  return args.map((argument, at) => {
+    const schema = input[at]
+    if (!(schema instanceof CallbackSchema) || argument === undefined) return argument
+    return checkedFunction(argument as CallerFunction, schema, `argument ${at + 1} of ${method}`)
+  })
+}
+
+/** Whatever it returns or throws, at once or later, goes on through its schema. */
+function settle(run: () => unknown, definition: MethodDefinition): unknown {
+  let result: unknown
+  try {
+    result = run()
+  } catch (error) {
+    return refuse(error)
+  }
+  // A call of another service is both; here it can only be meant as a stream.
+  const later = isThenable(result) && !(definition.stream !== undefined && isAsyncIterable(result))
+  return later
+    ? Promise.resolve(result).then((value) => checkAnswer(value, definition), refuse)
+    : checkAnswer(result, definition)
+}
+
+function checkAnswer(value: unknown, { output, stream }: MethodDefinition): unknown {
+  if (stream !== undefined) return checkedStream(streamOf(value), stream, checkValue, refuse)
+  return output === undefined ? undefined : checkValue(output, value)
+}
+
+function checkValue(schema: StandardSchema, value: unknown): unknown {
+  return andThen(validateAnswer(schema, value), (validation) => {
+    if (validation.issues !== undefined) throw new InvalidAnswer(validation.issues)
+    return validation.value
+  })
+}
+
+function streamOf(value: unknown): AsyncIterable<unknown> {
+  if (isAsyncIterable(value)) return value
+  throw new InvalidAnswer([{ path: [], message: 'not a stream' }])
+}
+
+/** The method ran, also where it is the schema that fails. */
+function validateAnswer(schema: StandardSchema, value: unknown): ReturnType<typeof validate> {
+  const failed = (cause: unknown): never => {
+    throw new InvalidAnswer([{ path: [], message: 'its schema failed' }], { cause })
+  }
+  try {
+    const validation = validate(schema, value)
+    return validation instanceof Promise ? validation.catch(failed) : validation
+  } catch (cause) {
+    return failed(cause)
+  }
+}
+
+/** Throws the error on, unless it is of a kind whose data it does not have: that one is not for callers. */
+function refuse(error: unknown): unknown {
+  const schema = error instanceof DefinedError ? error.definition.schema : undefined
+  if (schema === undefined) throw error
+  return andThen(validate(schema, (error as DefinedError).data), ({ issues }) => {
+    if (issues === undefined) throw error
+    const what = `the data of ${(error as DefinedError).code} does not fit its schema`
+    throw new Error(`${what}: ${issues.map(issueText).join('; ')}`, { cause: error })
+  })
+}
+
+function inputInvalid(method: string, issues: readonly Issue[]): DefinedError {
+  return InputInvalid(`${method} does not take these arguments: ${issues.map(issueText).join('; ')}`, {
+    issues,
+  })
+}

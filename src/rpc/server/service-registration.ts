@@ -1,0 +1,52 @@
+import type { Registration } from '../../registry/index.ts'
+import type { DedupeStatus, Deduplication, ProvidedService } from '../core/index.ts'
+
+/** A service that is being provided. */
+export interface ServiceRegistration {
+  readonly service: string
+  readonly group: string
+  readonly version: string
+  /** Undefined without a registry. */
+  readonly registration: Registration | undefined
+  /** The idempotency keys that are known now; undefined with `deduplicate: false`. */
+  readonly deduplication: DedupeStatus | undefined
+  /** Deregisters, then refuses further calls; idempotent. */
+  withdraw(): Promise<void>
+}
+
+/** Of a server with or without a registry. */
+export class ProvidedServiceRegistration implements ServiceRegistration {
+  readonly service: string
+  readonly group: string
+  readonly version: string
+  readonly registration: Registration | undefined
+  readonly #remove: () => void
+  readonly #deduplication: Deduplication | undefined
+  #withdrawing: Promise<void> | undefined
+
+  constructor(provided: ProvidedService, registration: Registration | undefined, remove: () => void) {
+    this.service = provided.service
+    this.group = provided.group
+    this.version = provided.version
+    this.registration = registration
+    this.#remove = remove
+    this.#deduplication = provided.deduplication
+  }
+
+  get deduplication(): DedupeStatus | undefined {
+    return this.#deduplication?.status
+  }
+
+  withdraw(): Promise<void> {
+    this.#withdrawing ??= this.#withdraw()
+    return this.#withdrawing
+  }
+
+  async #withdraw(): Promise<void> {
+    try {
+      await this.registration?.deregister()
+    } finally {
+      this.#remove()
+    }
+  }
+}

@@ -1,0 +1,112 @@
+import { channel } from 'node:diagnostics_channel'
+import { describe, expect, it } from 'vitest'
+import { CALL_TRACE_CHANNEL, type CallTrace, JOURNEY_CHANNEL } from '../../src/rpc/index.ts'
+import { callFrom, MemoryRegistry, serve } from './fixture.ts'
+
+describe('the trace of a call', () => {
+  it('names the list, the instance, the attempts and where the time went', async () => {
+    const registry = new MemoryRegistry()
+    const server = await serve(registry)
+    await server.provide('slow', {
+      async work() {
+        const until = performance.now() + 50
+        while (performance.now() < until) await new Promise((resolve) => setImmediate(resolve))
+      },
+    })
+    const traces: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace) })
+    const beforeMs = Date.now()
+    await client.invoke('slow', 'work', [], { metadata: { tenant: 'blue' }, version: '^1', timeoutMs: 5_000 })
+    expect(traces).toHaveLength(1)
+    const [trace] = traces
+    expect(trace).toMatchObject({
+      service: 'slow',
+      method: 'work',
+      group: 'default',
+      version: '^1',
+      timeoutMs: 5_000,
+      idempotent: false,
+      metadata: { tenant: 'blue' },
+      lookup: { source: 'live', instances: 1 },
+      attempts: [
+        {
+          attempt: 1,
+          instanceId: 'instance-1',
+          address: `127.0.0.1:${server.address.port}`,
+          version: '1.0.0',
+          result: 'ok',
+        },
+      ],
+      result: 'ok',
+      outcome: 'executed',
+    })
+    expect(trace!.lookup!.revision).toBeGreaterThan(0)
+    expect(trace!.startedMs).toBeGreaterThanOrEqual(beforeMs)
+    const attempt = trace!.attempts[0]!
+    expect(attempt.handlerMs).toBeGreaterThanOrEqual(50)
+    expect(attempt.durationMs).toBeGreaterThan(attempt.handlerMs!)
+    expect(attempt.sentAfterMs).toBeGreaterThan(0)
+    expect(trace!.durationMs).toBeGreaterThanOrEqual(attempt.durationMs)
+  })
+
+  it('shows each attempt with its own result', async () => {
+    const registry = new MemoryRegistry()
+    const old = await serve(undefined)
+    await old.provide('other', { a: () => 1 })
+    registry.list('s', old.address)
+    const server = await serve(registry)
+    await server.provide('s', { a: () => 'found' })
+    const traces: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace) })
+    for (let i = 0; i < 2; i++)
+      expect(await client.invoke('s', 'a', [], { loadBalance: 'round-robin' })).toBe('found')
+    const results = traces.map(({ attempts }) => attempts.map(({ result }) => result))
+    expect(results).toContainEqual(['RPC_NO_SUCH_SERVICE', 'ok'])
+    expect(results).toContainEqual(['ok'])
+  })
+
+  it('ends also for calls that fail, are given up, or find nobody', async () => {
+    const registry = new MemoryRegistry()
+    const server = await serve(registry, { onHandlerFailure: () => {} })
+    await server.provide('s', { fail: () => Promise.reject(new Error('x')) })
+    const traces: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace) })
+    await expect(client.invoke('s', 'fail')).rejects.toThrow()
+    await expect(client.invoke('nobody', 'a')).rejects.toThrow()
+    await expect(client.invoke('s', 'fail', [], { signal: AbortSignal.abort() })).rejects.toThrow()
+    expect(traces).toMatchObject([
+      { result: 'RPC_INTERNAL', outcome: 'unknown', attempts: [{ result: 'RPC_INTERNAL' }] },
+      { result: 'RPC_NO_INSTANCE', outcome: 'not-executed', attempts: [] },
+      { result: 'aborted', attempts: [] },
+    ])
+  })
+
+  it('is published for tools while they listen, and only then', async () => {
+    const registry = new MemoryRegistry()
+    const server = await serve(registry)
+    await server.provide('s', { a: () => 1 })
+    const client = callFrom(registry)
+    const heard: CallTrace[] = []
+    const listen = (message: unknown): void => {
+      heard.push(message as CallTrace)
+    }
+    await client.invoke('s', 'a')
+    channel(CALL_TRACE_CHANNEL).subscribe(listen)
+    await client.invoke('s', 'a')
+    channel(CALL_TRACE_CHANNEL).unsubscribe(listen)
+    await client.invoke('s', 'a')
+    expect(heard).toMatchObject([{ service: 's', method: 'a', result: 'ok' }])
+  })
+})
+
+describe('the deprecated names', () => {
+  it('still deliver traces', async () => {
+    const registry = new MemoryRegistry()
+    const server = await serve(registry)
+    await server.provide('echo', { ping: () => 'pong' })
+    const results: string[] = []
+    await callFrom(registry, { onJourney: ({ result }) => results.push(result) }).invoke('echo', 'ping')
+    expect(results).toEqual(['ok'])
+    expect(JOURNEY_CHANNEL).toBe(CALL_TRACE_CHANNEL)
+  })
+})
