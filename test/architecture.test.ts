@@ -170,7 +170,10 @@ describe('what runs in virtual time', () => {
     ...filesBelow('src/rpc', '.ts').filter(
       (file) => !/\/(?:core|deduplication|telemetry)\/|\/world\.ts$/.test(file),
     ),
-    ...['connection', 'dial', 'inbox', 'linger', 'outbox', 'watchdog'].map((name) => `src/host/${name}.ts`),
+    ...['connection', 'receiver', 'linger', 'sender', 'watchdog'].map(
+      (name) => `src/host/connection/${name}.ts`,
+    ),
+    'src/host/dialling/dial.ts',
   ]
 
   it.each(files)('%s takes time and randomness from its world', (file) => {

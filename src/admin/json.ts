@@ -1,4 +1,4 @@
-/** A record as RabbitMQ's management API writes it: words of names are joined by `_`, tables are objects. */
+/** Serialises a record like RabbitMQ's management API: names in snake case, AMQP tables as objects. */
 export function toJson(value: unknown): string {
   return JSON.stringify(renamed(value))
 }
@@ -15,7 +15,7 @@ function renamed(value: unknown): unknown {
   )
 }
 
-/** A value of an AMQP table: what JSON does not have becomes text. */
+/** Converts a value of an AMQP table. Types that JSON lacks become strings. */
 function plain(value: unknown): unknown {
   if (typeof value === 'bigint') return value.toString()
   if (value instanceof Uint8Array) return Buffer.from(value).toString('base64')

@@ -1,15 +1,19 @@
-/** A message broker that can be looked at. */
+/** The read-only view of a message broker that the management API serves. */
 export interface ManagedBroker {
-  /** What this user may see; undefined if name or password is wrong. */
+  /** Returns the listings that this user may see, or undefined if the name or password is wrong. */
   login(name: string, password: string): ManagedLists | undefined
 }
 
-/** Plain records, whose names become those of RabbitMQ: `messagesReady` is `messages_ready` there. */
+/**
+ * Listings as plain records. Their field names are converted to RabbitMQ's: `messagesReady` becomes `messages_ready`.
+ */
 export interface ManagedLists {
   /** Facts about the broker as a whole. */
   overview(): object
   connections(): readonly object[]
-  /** Of one virtual host, or of all that the user may enter; undefined if the one is none of those. */
+  /**
+   * Queues of one virtual host, or of all that the user may access. Undefined for a host that the user may not access.
+   */
   queues(virtualHost: string | undefined): readonly object[] | undefined
   bindings(virtualHost: string | undefined): readonly object[] | undefined
 }

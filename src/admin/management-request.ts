@@ -2,7 +2,7 @@ import { isLoopback, parseAddress } from '../host/index.ts'
 import { toJson } from './json.ts'
 import type { ManagedBroker, ManagedLists } from './managed-broker.ts'
 
-/** What matters of a request. */
+/** The fields of an HTTP request that the management API uses. */
 export interface ManagementRequest {
   readonly method?: string | undefined
   readonly url?: string | undefined
@@ -14,14 +14,14 @@ export interface ManagementResponse {
   readonly body: string
 }
 
-/** Longer lists would hold up everybody else: then one virtual host at a time. */
+/** Longest listing. A longer one would block the event loop, and must be requested by virtual host. */
 const ITEMS_MAX = 10_000
 const PATH = /^\/api\/(overview|queues|bindings|connections)(?:\/([^/]+))?\/?$/
 
-/** Answers one request. Errors look as RabbitMQ's. */
+/** Answers one request. Errors have RabbitMQ's format. */
 export function answer(broker: ManagedBroker, request: ManagementRequest): ManagementResponse {
   const { method, url = '', headers } = request
-  // A page that was loaded from elsewhere may have a name that leads to this machine by now.
+  // Guards against DNS rebinding: a foreign page's host name may resolve to this machine.
   if (!isOwnName(headers.host)) return refused(403, 'forbidden', 'ask by the name localhost, or by address')
   if (method !== 'GET') return refused(405, 'method_not_allowed', 'there is only GET')
   const lists = loginOf(broker, headers.authorization)
@@ -54,7 +54,7 @@ function isOwnName(host: string | undefined): boolean {
   }
 }
 
-/** What cannot be decoded is the name of nothing. */
+/** Decodes a path segment. An undecodable one is returned as it is, and matches nothing. */
 function decoded(text: string): string {
   try {
     return decodeURIComponent(text)

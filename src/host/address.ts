@@ -2,7 +2,7 @@ import { isIP } from 'node:net'
 import { shown } from '../base/index.ts'
 import { hostError } from './errors.ts'
 
-/** Where something listens. */
+/** A host and a port. */
 export interface Address {
   readonly host: string
   readonly port: number
@@ -29,13 +29,13 @@ export function formatAddress(address: Address): string {
   return address.host.includes(':') ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`
 }
 
-/** Whether a connection can be made to it: `parseAddress` made it, and its port is not 0. */
+/** True if the host is valid and the port is not 0. */
 export function isDialable(address: Address): boolean {
   const { host, port } = address
   return Number.isInteger(port) && port > 0 && port <= PORT_MAX && (isIP(host) !== 0 || isHostName(host))
 }
 
-/** True for addresses that only this machine reaches; a name that merely looks like one is none. */
+/** True for `localhost` and loopback addresses, but not for names that only resemble them. */
 export function isLoopback(host: string): boolean {
   if (host === 'localhost') return true
   const address = withoutMapping(host)
@@ -45,8 +45,8 @@ export function isLoopback(host: string): boolean {
 }
 
 /**
- * Who counts as one peer: an IPv4 address, or the /64 network of an IPv6 address (one machine has 2^64 of those, so
- * a limit per address would be none).
+ * The key under which connections count as one peer: an IPv4 address, or the /64 network of an IPv6 address. One
+ * machine can have 2^64 IPv6 addresses, so a limit for each address would have no effect.
  */
 export function peerGroup(host: string): string {
   const address = withoutMapping(host)

@@ -1,6 +1,6 @@
 import type { Clock, Timer, Timers } from '../base/index.ts'
 
-/** One timer, for the earliest moment at which something is due. */
+/** A single timer for the earliest of several deadlines. */
 export class Alarm {
   readonly #clock: Clock
   readonly #timers: Timers
@@ -8,28 +8,29 @@ export class Alarm {
   #timer: Timer | undefined
   #dueMs = Number.POSITIVE_INFINITY
 
-  /** `ring` is called once after each setting; the clock is the one that settings go by. */
+  /** `ring` is called once for each deadline. Deadlines are monotonic times of `clock`. */
   constructor(clock: Clock, timers: Timers, ring: () => void) {
     this.#clock = clock
     this.#timers = timers
     this.#ring = ring
   }
 
-  /** In place of the former setting; infinity is never. */
+  /** Replaces the deadline. Infinity disables the alarm. */
   setAt(dueMs: number): void {
     this.#timer?.cancel()
     this.#timer = undefined
     this.#dueMs = dueMs
     if (dueMs === Number.POSITIVE_INFINITY) return
     const delayMs = Math.max(0, Math.ceil(dueMs - this.#clock.monotonicMs()))
-    // A late timer runs before the sockets are read: nobody is judged until they have been.
+    // A late timer fires before the event loop reads the sockets. Wait for that, so that no peer is timed out by our
+    // delay.
     this.#timer = this.#timers.after(delayMs, () => {
       this.#dueMs = Number.POSITIVE_INFINITY
       setImmediate(() => this.#ring())
     })
   }
 
-  /** Unless it rings earlier anyway. */
+  /** Sets the deadline, unless the current one is earlier. */
   setBy(dueMs: number): void {
     if (dueMs < this.#dueMs) this.setAt(dueMs)
   }

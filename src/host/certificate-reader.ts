@@ -2,7 +2,7 @@ import { TLSSocket } from 'node:tls'
 import type { ByteStream } from '../base/index.ts'
 import type { PeerCertificate } from './peer-certificate.ts'
 
-/** Undefined without a certificate that was accepted. */
+/** Returns the peer's certificate, or undefined if it has none that was verified. */
 export function peerCertificate(socket: ByteStream): PeerCertificate | undefined {
   if (!(socket instanceof TLSSocket) || !socket.authorized) return undefined
   const certificate = socket.getPeerX509Certificate()
@@ -25,9 +25,8 @@ interface AlternativeName {
 }
 
 /**
- * Reads Node's text of subject alternative names: `DNS:a, URI:"b, DNS:c"`. A value with anything unusual in it is a
- * JSON string there, so that no value can pretend to be further names (CVE-2021-44532). A text that does not follow
- * this names nobody.
+ * Parses Node's list of subject alternative names: `DNS:a, URI:"b, DNS:c"`. Node writes a value with special characters
+ * as a JSON string, so that it cannot pose as further names (CVE-2021-44532). A malformed list yields no names.
  */
 function alternativeNames(text: string): readonly AlternativeName[] {
   const names: AlternativeName[] = []

@@ -39,27 +39,28 @@ export const HOST_ERRORS: ErrorTable<HostErrorCode> = {
     outcome: 'not-executed',
     meaning: 'The operating system refused to listen on the address.',
     remedy:
-      'The cause says why: an address of another machine, a port below 1024 without the right, a wrong key.',
+      'See `cause`. Typical reasons are an address of another machine, a port below 1024 without the privilege, or a wrong key.',
   },
   HOST_EXPOSED: {
     outcome: 'not-executed',
     meaning: 'A server was asked to listen beyond this machine without authentication.',
-    remedy: 'Listen on 127.0.0.1, require client certificates or authentication, or say insecure explicitly.',
+    remedy: 'Listen on 127.0.0.1, require client certificates or authentication, or set insecure explicitly.',
   },
   HOST_CONNECT_FAILED: {
     outcome: 'not-executed',
-    meaning: 'No connection could be made.',
-    remedy: 'Check that the server runs and that host, port and TLS settings are right; the cause says more.',
+    meaning: 'The connection attempt failed.',
+    remedy:
+      'Check that the server is running and that host, port and TLS settings are right. See `cause` for details.',
   },
   HOST_CONNECT_TIMEOUT: {
     outcome: 'not-executed',
-    meaning: 'A connection was not made in time.',
+    meaning: 'The connection attempt timed out.',
     remedy: 'Check that the host answers; raise connectTimeoutMs on slow networks.',
   },
   HOST_CONNECTION_LOST: {
     outcome: 'unknown',
-    meaning: 'The connection broke; what was under way on it may or may not have been done.',
-    remedy: 'Retry what is idempotent; the client reconnects by itself.',
+    meaning: 'The connection was lost. Requests in flight may or may not have been executed.',
+    remedy: 'Retry idempotent requests. The client reconnects by itself.',
   },
   HOST_CONNECTION_CLOSED: {
     outcome: 'not-executed',
@@ -81,7 +82,7 @@ export const HOST_ERRORS: ErrorTable<HostErrorCode> = {
   HOST_TOO_MANY_CONNECTIONS: {
     outcome: 'not-executed',
     meaning:
-      'A listener holds as many sockets as it may, in all or from this peer; this one was closed at once.',
+      'The listener has reached its connection limit, in total or for this peer, and closed the socket.',
     remedy: 'Share connections, or raise maxConnections or maxConnectionsPerPeer of the listener.',
   },
   HOST_FRAME_INVALID: {
@@ -97,7 +98,7 @@ export const HOST_ERRORS: ErrorTable<HostErrorCode> = {
   },
   HOST_FRAME_STALLED: {
     outcome: 'not-executed',
-    meaning: 'A frame was begun and not completed in time.',
+    meaning: 'The peer started a frame and did not complete it in time.',
     remedy: 'The peer hangs or is hostile; raise partialFrameTimeoutMs on very slow networks.',
   },
   HOST_HANDSHAKE_TIMEOUT: {
@@ -108,20 +109,19 @@ export const HOST_ERRORS: ErrorTable<HostErrorCode> = {
   HOST_IDLE: {
     outcome: 'unknown',
     meaning: 'Nothing was received for longer than the idle limit.',
-    remedy: 'The peer or the network between is dead; raise idleTimeoutMs if silence is normal.',
+    remedy: 'The peer or the network is down. Raise idleTimeoutMs if long idle periods are normal.',
   },
   HOST_SLOW_READER: {
     outcome: 'unknown',
-    meaning:
-      'The peer does not read what it is sent: too many bytes wait for it, or nothing left for too long.',
+    meaning: 'The peer reads too slowly: too many bytes are unsent, or it has read nothing for too long.',
     remedy: 'Make the peer read faster or ask for less; raise maxUnsentBytes or unsentTimeoutMs.',
   },
   HOST_OVER_BUDGET: {
     outcome: 'unknown',
     meaning:
-      'The peers of the process together make it hold more bytes than its budget, and this one had held its own longest.',
+      'The buffers of all connections together exceeded the memory budget, and this connection had held its buffer longest.',
     remedy:
-      'Under attack nothing; otherwise raise receiveBudget or sendBudget, or lower the limits per connection.',
+      'Unless this is an attack, raise receiveBudget or sendBudget, or lower the limits for each connection.',
   },
   HOST_UNKNOWN_PROTOCOL: {
     outcome: 'not-executed',
@@ -130,12 +130,12 @@ export const HOST_ERRORS: ErrorTable<HostErrorCode> = {
   },
   HOST_NODE_TOO_OLD: {
     outcome: 'not-executed',
-    meaning: 'This version of Node lacks what fenbu is built on.',
+    meaning: 'This version of Node is too old for fenbu.',
     remedy: 'Install the version that the message names, or a newer one.',
   },
   HOST_INTERNAL: {
     outcome: 'unknown',
-    meaning: 'A bug of ours stopped the work on this connection.',
+    meaning: 'A bug in fenbu ended this connection.',
     remedy: 'Please report it with the cause.',
   },
 }

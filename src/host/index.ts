@@ -1,25 +1,25 @@
 export { type Address, formatAddress, isLoopback, parseAddress } from './address.ts'
 export { Alarm } from './alarm.ts'
-export { Connection } from './connection.ts'
+export { Connection } from './connection/connection.ts'
+export { BudgetShare, MemoryBudget } from './connection/memory-budget.ts'
 export {
   CONNECTION_DEFAULTS,
   type ConnectionOptions,
   type ResolvedConnectionOptions,
-} from './connection-options.ts'
-export type { ConnectionStatistics } from './connection-statistics.ts'
-export { CONNECT_TIMEOUT_MS_DEFAULT, type DialOptions, dial, type TlsVerification } from './dial.ts'
+} from './connection/options.ts'
+export { IN_PROCESS } from './connection/socket-pair.ts'
+export { hasSolePeer } from './connection/sole-peer.ts'
+export type { ConnectionStatistics } from './connection/statistics.ts'
+export { CONNECT_TIMEOUT_MS_DEFAULT, type DialOptions, dial, type TlsVerification } from './dialling/dial.ts'
+export { HostRotation } from './dialling/host-rotation.ts'
 export { HOST_ERRORS, type HostErrorCode, hostError } from './errors.ts'
-export { HostRotation } from './host-rotation.ts'
-export { HttpListener, type HttpListenerOptions } from './http-listener.ts'
-export { Listener, type ListenerCloseOptions } from './listener.ts'
-export { LISTENER_DEFAULTS, type ListenerOptions } from './listener-options.ts'
-export { BudgetShare, MemoryBudget } from './memory-budget.ts'
+export type { ListenerStatistics } from './listening/acceptor.ts'
+export { HttpListener, type HttpListenerOptions } from './listening/http-listener.ts'
+export { Listener, type ListenerCloseOptions } from './listening/listener.ts'
+export { LISTENER_DEFAULTS, type ListenerOptions } from './listening/listener-options.ts'
 export type { PeerCertificate } from './peer-certificate.ts'
 export { type PrefacedProtocol, prefacedProtocol } from './prefaced-protocol.ts'
 export type { ConnectionHandler, Protocol, Service } from './protocol.ts'
-export type { ListenerStatistics } from './reception.ts'
-export { IN_PROCESS } from './socket-pair.ts'
-export { hasSolePeer } from './sole-peer.ts'
 export { checkClientTls, type TlsOptions } from './tls.ts'
 export {
   type ConnectionWorld,

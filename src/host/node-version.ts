@@ -1,6 +1,6 @@
 import { hostError } from './errors.ts'
 
-/** As `engines` of package.json says, which npm only warns of. */
+/** The version in `engines` of package.json, about which npm only warns. */
 const OLDEST = [20, 19] as const
 
 /** Throws `HOST_NODE_TOO_OLD` for a version such as 18.20.8. */

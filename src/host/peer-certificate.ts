@@ -1,4 +1,4 @@
-/** The certificate that a peer proved to hold, and that an authority of ours signed. */
+/** A peer's certificate, verified against a trusted authority. */
 export interface PeerCertificate {
   readonly commonName: string | undefined
   /** Subject alternative names of type URI, such as SPIFFE ids; in the order of the certificate, like the others. */

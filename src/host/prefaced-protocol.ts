@@ -1,7 +1,7 @@
 import { hostError } from './errors.ts'
 import type { Protocol } from './protocol.ts'
 
-/** A protocol whose connections begin with eight bytes of their own, so that it can share a port. */
+/** A protocol whose connections begin with a unique 8-byte preface, so that it can share a port. */
 export interface PrefacedProtocol extends Protocol {
   /** Seven letters and the version of the framing. */
   readonly preface: Uint8Array
@@ -12,11 +12,12 @@ export interface PrefacedProtocol extends Protocol {
 }
 
 const LENGTH_BYTES = 4
-/** Letters read as a length are more than this; no limit of a connection is. */
+/** Largest frame length. The letters of a preface, read as a length, exceed it. */
 const LENGTH_MAX = 0x4000_0000
 
 /**
- * Frames with their length in front (u32, itself not counted), behind a preface of `letters` and `framingVersion`.
+ * Defines a protocol with a preface of `letters` and `framingVersion`, followed by frames with a u32 length prefix that
+ * excludes itself.
  */
 export function prefacedProtocol(
   name: string,

@@ -1,41 +1,44 @@
 import type { FenbuError } from '../base/index.ts'
-import type { Connection } from './connection.ts'
+import type { Connection } from './connection/connection.ts'
 
-/** How the bytes of a protocol fall into frames. */
+/** The framing of a protocol. */
 export interface Protocol {
   /** Shown in errors and statistics. */
   readonly name: string
-  /** Which servers speak it, if not all that fenbu starts: for whoever asks another one. */
+  /** The servers that speak it, if not all fenbu servers do. Used in the advice after a failed connection. */
   readonly servedBy?: string
   /**
-   * Length in bytes of the frame that starts at `start`, its header included: 0 while the bytes in [start, end) do
-   * not yet say it. May exceed what has arrived. Throws a typed error for bytes that can be no frame.
+   * Returns the length in bytes of the frame at `start`, including its header, or 0 while [start, end) is too short to
+   * determine it. The length may exceed the bytes received. Throws a typed error for invalid bytes.
    */
   frameLength(bytes: Uint8Array, start: number, end: number): number
 }
 
-/** What a protocol does with a connection. Calls come in order; after `closed` there are none. */
+/** The protocol's callbacks for one connection. They are called in order, and never after `closed`. */
 export interface ConnectionHandler {
   /** One whole frame in [start, end). The memory is the connection's: copy what outlives the call. */
   frame(bytes: Uint8Array, start: number, end: number): void
-  /** All frames that arrived together were handled: the moment to propose or write as one batch. */
+  /** All frames that arrived together have been handled. The handler can now propose or write them as one batch. */
   batchEnd?(): void
-  /** The peer took what was unsent after the connection had been `choked`, or the last unsent byte left. */
+  /** The connection is no longer `choked`, or its last unsent byte was sent. */
   writable?(): void
-  /** A frame was refused (`frameLength` or `frame` threw a typed error): a last word to the peer may be written. */
+  /** A frame was refused, because `frameLength` or `frame` threw a typed error. The handler may write a final frame. */
   refused?(error: FenbuError): void
-  /** This side is going away: stop accepting work, finish what is under way, then `connection.end()`. */
+  /**
+   * This side is shutting down. The handler stops accepting work, finishes the work in flight, and calls
+   * `connection.end()`.
+   */
   drain?(): void
   /** The connection is gone; `reason.code` says why. */
   closed(reason: FenbuError): void
 }
 
-/** A protocol that a listener serves, and how its connections are taken. */
+/** A protocol that a listener serves, with the factory of its handlers. */
 export interface Service {
   readonly protocol: Protocol
   /**
-   * Whether the first bytes of a connection belong to this protocol; undefined while they do not yet say.
-   * Needed only where one port serves several protocols.
+   * True if the first bytes of a connection belong to this protocol, undefined if more are needed. Required only if the
+   * port serves several protocols.
    */
   recognises?(bytes: Uint8Array): boolean | undefined
   accept(connection: Connection): ConnectionHandler

@@ -19,7 +19,7 @@ export interface TlsOptions {
 const WHERE = 'tls'
 const NAMES: readonly (keyof TlsOptions)[] = ['cert', 'key', 'ca', 'requireClientCertificate', 'serverName']
 
-/** What Node's TLS takes of our options. @internal Node's types stay out of the published declarations. */
+/** The options that are passed to Node's TLS. @internal Node's types stay out of the published declarations. */
 export interface TlsMaterial {
   readonly ca?: string | Buffer
   readonly cert?: string | Buffer

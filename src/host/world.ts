@@ -2,40 +2,38 @@ import { randomBytes } from 'node:crypto'
 import { connect } from 'node:net'
 import { performance } from 'node:perf_hooks'
 import type { ByteStream, Clock, Random, Timer, Timers } from '../base/index.ts'
+import { TIMER_MS_MAX } from '../base/index.ts'
 import type { Address } from './address.ts'
 import { checkNodeVersion } from './node-version.ts'
 
-// Everything that runs on Node comes past here, before it meets what an old one does not have.
+// All code that runs on Node loads this module, so the check precedes any use of an API that an old version lacks.
 checkNodeVersion(process.versions.node)
 
-/** What a connection takes from its surroundings; simulations give their own. */
+/** The environment of a connection. Simulations pass their own. */
 export interface ConnectionWorld {
   readonly clock: Clock
-  /** For upkeep: what waits for these keeps no process alive. */
+  /** Timers that do not keep the process alive. */
   readonly upkeep: Timers
 }
 
-/** What whoever dials takes from its surroundings. */
+/** The environment of a client that opens connections. */
 export interface DialWorld extends ConnectionWorld {
-  /** Begins to connect; the stream says `connect`, or `error` and `close`. */
+  /** Starts connecting. The stream emits `connect`, or `error` and `close`. */
   connect(address: Address): ByteStream
 }
-
-/** The longest delay that setTimeout takes; longer ones are set again. */
-const DELAY_MS_MAX = 2 ** 31 - 1
 
 export const nodeClock: Clock = {
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
 }
 
-/** setTimeout may fire more than a millisecond early by the monotonic clock; these never do. */
+/** Timers that never fire early by the monotonic clock, as `setTimeout` can, and that accept any delay. */
 export const nodeTimers: Timers = { after: (delayMs, action) => set(delayMs, action, true) }
 
-/** The same, but they keep no process alive. */
+/** Like `nodeTimers`, but they do not keep the process alive. */
 export const nodeUpkeep: Timers = { after: (delayMs, action) => set(delayMs, action, false) }
 
-/** The process does not end for want of work until what this returns is called. */
+/** Keeps the process alive until the returned function is called. */
 export function keepAlive(): () => void {
   const timer = setInterval(() => undefined, 3_600_000)
   return () => clearInterval(timer)
@@ -57,7 +55,7 @@ function set(delayMs: number, action: () => void, keepsAlive: boolean): Timer {
   const dueMs = performance.now() + delayMs
   let timer: NodeJS.Timeout
   const arm = (leftMs: number): void => {
-    timer = setTimeout(fire, Math.min(Math.ceil(leftMs), DELAY_MS_MAX))
+    timer = setTimeout(fire, Math.min(Math.ceil(leftMs), TIMER_MS_MAX))
     if (!keepsAlive) timer.unref()
   }
   const fire = (): void => {

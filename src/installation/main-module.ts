@@ -1,12 +1,11 @@
 import { existsSync } from 'node:fs'
 
-/** A module with which a server, or a thread of one, begins: its path below what was compiled. */
+/** Entry module of a server or of one of its threads, as a path below `dist`. */
 export type Main = 'host/disk/disk-thread-main' | 'server/embedded-server-main' | 'server/index'
 
 /**
- * Where it is. The published package has it joined with all that it imports: Node takes half a millisecond for each
- * module that it loads, and a server has more than 150 (`scripts/join.js`, docs/internals/adr/0050-joined-modules.md). Threads run
- * compiled code, also when this file is loaded as TypeScript: Node 20 cannot.
+ * Locates an entry module. The published package has it bundled with its imports, because loading more than 150 modules
+ * dominates a server's start-up (ADR 0050). Threads always run compiled code, because Node 20 cannot load TypeScript.
  */
 export function mainModule(main: Main): URL {
   if (import.meta.url.endsWith('.ts')) return new URL(`../../dist/${main}.js`, import.meta.url)

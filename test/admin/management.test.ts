@@ -66,7 +66,7 @@ describe('the management API', () => {
     expect((await ask(server, '/api/overview')).body).toMatchObject({ product_name: 'fenbu' })
   })
 
-  it('shows nobody more than the virtual hosts that he may enter', async () => {
+  it('shows a user only the virtual hosts that the user may access', async () => {
     const { server } = await start()
     for (const path of ['/api/queues', '/api/bindings', '/api/connections'])
       expect(await ask(server, path, { user: 'shop' })).toEqual({ status: 200, body: [] })
@@ -80,7 +80,7 @@ describe('the management API', () => {
     expect((await ask(server, '/api/users')).status).toBe(404)
     const { answer } = await import('../../src/admin/management-request.ts')
     const login = (): never => {
-      throw new Error('nobody is let in')
+      throw new Error('login must not be reached')
     }
     const request = { method: 'GET', url: '/api/queues', headers: { host: 'evil.example:15672' } }
     expect(answer({ login }, request).status).toBe(403)

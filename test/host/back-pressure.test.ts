@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest'
 import type { ByteStream } from '../../src/base/index.ts'
+import { Sender } from '../../src/host/connection/sender.ts'
 import { MemoryBudget } from '../../src/host/index.ts'
-import { Outbox } from '../../src/host/outbox.ts'
 import { frameOf } from './echo.ts'
 import { openListener, openPair, Recorder, rawPeer, untilEnded, WAITING } from './support.ts'
 
@@ -28,7 +28,7 @@ describe('back-pressure', () => {
     ).toBe(true)
   })
 
-  it('tells the handler that it may write again when half of the bound has left', async () => {
+  it('calls writable when half of the limit has been sent', async () => {
     const { server, handler, peer } = await openPair({ pauseReadingBytes: 16 * MIB })
     const unsentThen: number[] = []
     Object.assign(handler, { writable: () => unsentThen.push(server.choked ? -1 : server.unsentBytes) })
@@ -170,7 +170,7 @@ describe('a slow reader', () => {
         }
       },
     }
-    const outbox = new Outbox(
+    const outbox = new Sender(
       socket as unknown as ByteStream,
       { pauseReadingBytes: MIB, maxUnsentBytes: 64 * MIB },
       { bytesSent: 0, writes: 0 },

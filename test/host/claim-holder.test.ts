@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
-import { type ClaimHolder, isLiving, thisHolder } from '../../src/host/disk/claim-holder.ts'
+import { isRunning, type LockOwner, thisProcess } from '../../src/host/disk/lock-owner.ts'
 
 const OUTERMOST = 'pid:[4026531836]'
-const here: ClaimHolder = { pid: 1, start: '5', boot: 'b', namespace: OUTERMOST, machine: 'host id' }
+const here: LockOwner = { pid: 1, start: '5', boot: 'b', namespace: OUTERMOST, machine: 'host id' }
 const dead = 999_999_999
 
 describe('the holder of a claim', () => {
-  test.each<[string, boolean | undefined, ClaimHolder, ClaimHolder]>([
+  test.each<[string, boolean | undefined, LockOwner, LockOwner]>([
     ['is dead here', false, { ...here, pid: dead }, here],
     ['cannot be seen in another container', undefined, { ...here, pid: dead, namespace: 'other' }, here],
     ['cannot be seen on another machine', undefined, { ...here, boot: 'c', machine: 'other id' }, here],
@@ -24,11 +24,11 @@ describe('the holder of a claim', () => {
       { ...here, machine: 'host ' },
     ],
   ])('%s', (_title, expected, holder, judge) => {
-    expect(isLiving(holder, judge)).toBe(expected)
+    expect(isRunning(holder, judge)).toBe(expected)
   })
 
   test('lives if it is this process, and not if it only has its number', () => {
-    expect(isLiving(thisHolder())).toBe(true)
-    if (process.platform === 'linux') expect(isLiving({ ...thisHolder(), start: '1' })).toBe(false)
+    expect(isRunning(thisProcess())).toBe(true)
+    if (process.platform === 'linux') expect(isRunning({ ...thisProcess(), start: '1' })).toBe(false)
   })
 })

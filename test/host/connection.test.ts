@@ -59,7 +59,7 @@ describe('a connection', () => {
     expect(server.statistics.writes).toBe(2)
   })
 
-  it('tells its handler when the frames that arrived together were handled', async () => {
+  it('calls batchEnd when the frames that arrived together were handled', async () => {
     const { handler, peer } = await openPair()
     const events: string[] = []
     handler.frame = () => void events.push('frame')
@@ -148,7 +148,7 @@ describe('a connection that this side ends', () => {
     expect(await peer.closed).toBe(false)
   })
 
-  it('loses at once what was unsent when it is destroyed, and tells the reason given', async () => {
+  it('discards unsent bytes at once when it is destroyed, and reports the given reason', async () => {
     const { server, handler } = await openPair()
     server.writer.bytes(frameOf('never'))
     server.destroy(new FenbuError('ECHO_ENOUGH', 'unknown', 'enough'))
@@ -266,7 +266,7 @@ describe('a frame that the handler refuses', () => {
     expect(peer.received).toEqual(frameOf('ECHO_REFUSED'))
   })
 
-  it('is told once: ending inside refused changes nothing', async () => {
+  it('is reported once: ending inside refused changes nothing', async () => {
     const { server, handler, peer } = await openPair()
     handler.frame = () => {
       throw new FenbuError('ECHO_REFUSED', 'not-executed', 'refused')
@@ -329,7 +329,7 @@ describe('connection options', () => {
     ],
     [{ receiveBudget: 5 as never }, 'receiveBudget is 5; allowed: a MemoryBudget'],
     [{ maxFramBytes: 1 } as object, 'there is no option "maxFramBytes"'],
-  ])('are checked at the door: %j', async (connection, message) => {
+  ])('are validated: %j', async (connection, message) => {
     await expect(openListener({ connection })).rejects.toThrow(message)
     await expect(openClient({ host: '127.0.0.1', port: 1 }, new Recorder(), { connection })).rejects.toThrow(
       message,

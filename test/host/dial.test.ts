@@ -21,7 +21,7 @@ describe('dialling', () => {
     await handler.until(() => handler.frames.length === 1)
   })
 
-  it('fails with HOST_CONNECT_FAILED where nobody listens, and says so', async () => {
+  it('fails with HOST_CONNECT_FAILED where nothing listens, and says so', async () => {
     const address = await closedPort()
     await expectFailure(address, 'HOST_CONNECT_FAILED', /nothing listens there: is the server running\?/)
   })
@@ -46,7 +46,7 @@ describe('dialling', () => {
   })
 
   it('fails with HOST_CONNECT_FAILED for a name that does not resolve', async () => {
-    const address = { host: 'nobody.invalid', port: 1 }
+    const address = { host: 'unknown.invalid', port: 1 }
     await expectFailure(address, 'HOST_CONNECT_FAILED', /does not resolve|does not answer/)
   })
 
@@ -124,7 +124,7 @@ describe('dialling', () => {
     connection.destroy()
   })
 
-  it('checks its options at the door', async () => {
+  it('validates its options', async () => {
     const address = { host: '127.0.0.1', port: 1 }
     await expect(dial(address, echoProtocol, { connectTimeoutMs: 0 })).rejects.toThrow(
       'dial: connectTimeoutMs is 0; allowed: a whole number from 1',

@@ -14,7 +14,7 @@ import { basename, extname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import type { Files } from '../../src/base/index.ts'
 import { DiskThread } from '../../src/host/disk/disk-thread.ts'
-import { CLAIM_GRACE_MS } from '../../src/host/disk/folder-lock.ts'
+import { LOCK_GRACE_MS } from '../../src/host/disk/folder-lock.ts'
 import { type NodeFiles, nodeFiles } from '../../src/host/disk/index.ts'
 import { seededRandom, VirtualDisk, VirtualTime } from '../../src/sim/index.ts'
 
@@ -218,7 +218,7 @@ describe('a real folder', () => {
   }
 
   function writeClaim(name: string, claim: Record<string, unknown>): void {
-    // In one step, as holders do: nobody who reads meanwhile finds half a claim.
+    // Atomically, like a real owner, so that a concurrent reader finds a whole lock file.
     const complete = join(root, 'complete')
     writeFileSync(complete, JSON.stringify(claim))
     renameSync(complete, join(root, name))
@@ -238,7 +238,7 @@ describe('a real folder', () => {
     })
     const startedMs = performance.now()
     await (await files.lock('.')).release()
-    expect(performance.now() - startedMs).toBeGreaterThan(0.9 * CLAIM_GRACE_MS)
+    expect(performance.now() - startedMs).toBeGreaterThan(0.9 * LOCK_GRACE_MS)
   })
 
   describe.runIf(process.platform === 'linux')('whose holder is in another container of this machine', () => {
@@ -266,14 +266,14 @@ describe('a real folder', () => {
       })
     })
 
-    test('is not claimed at once over another mount, where nobody answers although the holder may live', async () => {
+    test('is not claimed at once over another mount, where the liveness socket refuses although the holder may live', async () => {
       const child = await otherHolder()
       child.kill('SIGKILL')
       await once(child, 'exit')
       moveClaim({ device: '1' })
       const startedMs = performance.now()
       await (await files.lock('.')).release()
-      expect(performance.now() - startedMs).toBeGreaterThan(0.9 * CLAIM_GRACE_MS)
+      expect(performance.now() - startedMs).toBeGreaterThan(0.9 * LOCK_GRACE_MS)
     })
 
     test('is claimed although its path is longer than that of a socket may be', async () => {

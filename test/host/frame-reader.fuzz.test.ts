@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { FrameReader } from '../../src/host/frame-reader.ts'
+import { FrameReader } from '../../src/host/connection/frame-reader.ts'
 import { echoProtocol, frameOf } from './echo.ts'
 
 /** Cuts `bytes` into chunks of the given lengths, over and over. */

@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from 'vitest'
 
 /** As long as a disk that hangs takes for one sync, and several heartbeats. */
 const SYNC_MS = 4_000
-const LOOK_MS = 100
+const POLL_MS = 100
 
 test('a folder is seen to be held while its holder waits for one long sync', async () => {
   const root = mkdtempSync(join(tmpdir(), 'fenbu-heartbeat-'))
@@ -34,6 +34,6 @@ test('a folder is seen to be held while its holder waits for one long sync', asy
   void written.then(() => {
     isWritten = true
   })
-  for (; !isWritten; await delay(LOOK_MS)) claims.add(readFileSync(join(root, 'lock.1'), 'utf8'))
+  for (; !isWritten; await delay(POLL_MS)) claims.add(readFileSync(join(root, 'lock.1'), 'utf8'))
   expect(claims.size, 'claims that a watcher saw').toBeGreaterThanOrEqual(3)
 })

@@ -43,7 +43,7 @@ interface Field {
   readonly listener: Listener
   readonly receiveBudget: MemoryBudget
   /** A bare socket; `attacker` also has the handshake behind it. */
-  stranger(options?: { allowHalfOpen?: boolean }): Promise<RawPeer>
+  rawPeer(options?: { allowHalfOpen?: boolean }): Promise<RawPeer>
   attacker(options?: { allowHalfOpen?: boolean }): Promise<RawPeer>
 }
 
@@ -52,9 +52,8 @@ const FRAME_BYTES_MAX = 64 * KIB
 const LIMITS: ConnectionOptions = { maxFrameBytes: FRAME_BYTES_MAX, pauseReadingBytes: 64 * KIB }
 
 /**
- * What a peer that means harm can do to any server of fenbu: get itself disconnected, with the right code. While it
- * tries, and afterwards, an honest client is served; in the end no memory is held for whoever is gone, and nothing
- * failed inside the server.
+ * Checks that a hostile peer can only get itself disconnected, with the right code. An honest client is served during
+ * and after each attack, and the server keeps no memory for closed connections and has no internal failure.
  */
 export function hostilePeers(facts: HostileFacts): void {
   const { name, handshake, frame, replyBytes, head, nonsense, codes } = facts
@@ -91,7 +90,7 @@ export function hostilePeers(facts: HostileFacts): void {
   })
 
   describe(`${name}: a hostile peer that stalls`, () => {
-    it('inside a frame is closed when the time for it is over', () =>
+    it('inside a frame is closed after the timeout', () =>
       attack({ connection: { partialFrameTimeoutMs: 100 } }, async ({ listener, attacker }) => {
         const peer = await attacker()
         peer.send(head(KIB))
@@ -99,11 +98,11 @@ export function hostilePeers(facts: HostileFacts): void {
         await peer.closed
       }))
 
-    it('before or inside the handshake is closed when the time for it is over', () =>
+    it('before or inside the handshake is closed after the timeout', () =>
       // Honest clients need time for theirs.
-      attack({ connection: { handshakeTimeoutMs: 1_000 } }, async ({ listener, stranger }) => {
-        const mute = await stranger()
-        const halfway = await stranger()
+      attack({ connection: { handshakeTimeoutMs: 1_000 } }, async ({ listener, rawPeer }) => {
+        const mute = await rawPeer()
+        const halfway = await rawPeer()
         halfway.send(handshake.subarray(0, handshake.length - 1))
         await untilEnded(listener, 'HOST_HANDSHAKE_TIMEOUT', 2)
         await Promise.all([mute.closed, halfway.closed])
@@ -139,8 +138,8 @@ export function hostilePeers(facts: HostileFacts): void {
 
   describe(`${name}: a peer of a strange kind`, () => {
     it('that sends byte by byte is served', () =>
-      attack({}, async ({ stranger }) => {
-        const peer = await stranger()
+      attack({}, async ({ rawPeer }) => {
+        const peer = await rawPeer()
         for (const bytes of [handshake, frame]) {
           const before = peer.receivedBytes
           for (const byte of bytes) {
@@ -170,8 +169,8 @@ export function hostilePeers(facts: HostileFacts): void {
       }))
 
     it('that resets its connection, anywhere, leaves nothing behind', () =>
-      attack({}, async ({ listener, stranger, attacker }) => {
-        for (const make of [stranger, attacker])
+      attack({}, async ({ listener, rawPeer, attacker }) => {
+        for (const make of [rawPeer, attacker])
           for (const bytes of [Buffer.alloc(0), handshake, head(KIB)]) {
             const peer = await make()
             peer.socket.write(bytes, () => peer.socket.resetAndDestroy())
@@ -180,9 +179,9 @@ export function hostilePeers(facts: HostileFacts): void {
         await vi.waitFor(() => expect(listener.connections.size).toBe(1), WAITING)
       }))
 
-    it('that floods the port with connections shuts out nobody who is connected', () =>
-      attack({ maxConnections: 20, maxConnectionsPerPeer: 20 }, async ({ listener, stranger }) => {
-        await Promise.all(Array.from({ length: 100 }, () => stranger()))
+    it('that floods the port with connections does not affect connected clients', () =>
+      attack({ maxConnections: 20, maxConnectionsPerPeer: 20 }, async ({ listener, rawPeer }) => {
+        await Promise.all(Array.from({ length: 100 }, () => rawPeer()))
         await untilEnded(listener, 'HOST_TOO_MANY_CONNECTIONS', 81)
         expect(listener.statistics.open).toBeLessThanOrEqual(20)
       }))
@@ -196,8 +195,8 @@ export function hostilePeers(facts: HostileFacts): void {
     }
 
     it('from the start is closed', () =>
-      attack({}, async ({ stranger }) => {
-        const property = fc.asyncProperty(garbage, async (bytes) => sendAndEnd(await stranger(), bytes))
+      attack({}, async ({ rawPeer }) => {
+        const property = fc.asyncProperty(garbage, async (bytes) => sendAndEnd(await rawPeer(), bytes))
         await fc.assert(property, { numRuns: 40 })
       }))
 
@@ -208,7 +207,7 @@ export function hostilePeers(facts: HostileFacts): void {
       }))
 
     it('that looks like the protocol is closed or served', () =>
-      attack({}, async ({ stranger }) => {
+      attack({}, async ({ rawPeer }) => {
         const honest = Buffer.concat([handshake, frame])
         const changes = fc.array(fc.tuple(fc.nat(honest.length - 1), fc.nat(255)), {
           minLength: 1,
@@ -217,7 +216,7 @@ export function hostilePeers(facts: HostileFacts): void {
         const property = fc.asyncProperty(changes, fc.nat(honest.length), async (edits, length) => {
           const bytes = Buffer.from(honest)
           for (const [at, value] of edits) bytes[at] = value
-          await sendAndEnd(await stranger(), bytes.subarray(0, length + 1))
+          await sendAndEnd(await rawPeer(), bytes.subarray(0, length + 1))
         })
         await fc.assert(property, { numRuns: 40 })
       }))
@@ -230,7 +229,7 @@ export function hostilePeers(facts: HostileFacts): void {
         await untilEnded(listener, codes.huge)
       }))
 
-    it('of plain text on a TLS port is closed, and whoever speaks TLS is served', async () => {
+    it('of plain text on a TLS port is closed, and TLS clients are served', async () => {
       const tls = { cert: pem('server.crt'), key: pem('server.key') }
       const { listener } = await facts.listen({ tls })
       const plain = await rawPeer(listener.address)
@@ -260,19 +259,19 @@ async function carryOut(
   const { listener } = server
   const honest = await server.honest()
   const peers: RawPeer[] = []
-  const stranger: Field['stranger'] = async (options) => {
+  const rawPeer: Field['rawPeer'] = async (options) => {
     const peer = await rawPeer(listener.address, options)
     peers.push(peer)
     return peer
   }
   const attacker: Field['attacker'] = async (options) => {
-    const peer = await stranger(options)
+    const peer = await rawPeer(options)
     peer.send(facts.handshake)
     await peer.until(1)
     return peer
   }
   let over = false
-  const attacking = run({ listener, receiveBudget, stranger, attacker }).finally(() => {
+  const attacking = run({ listener, receiveBudget, rawPeer, attacker }).finally(() => {
     over = true
   })
   const served = (async () => {

@@ -51,7 +51,7 @@ describe('a connection of a process with its own listener', () => {
     await vi.waitFor(() => expect(connection.unsentBytes).toBe(0), WAITING)
   })
 
-  it('ends in order: what was written arrives first, and both sides are told', async () => {
+  it('ends in order: what was written arrives first, and both sides are notified', async () => {
     const received = new Recorder()
     const listener = await openListener({}, () => received)
     const { connection, handler } = connectTo(listener)

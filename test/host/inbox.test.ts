@@ -1,9 +1,9 @@
 import { PassThrough } from 'node:stream'
 import { expect, test } from 'vitest'
 import type { ByteStream } from '../../src/base/index.ts'
-import type { ReceiveStatistics } from '../../src/host/connection-statistics.ts'
-import { Inbox } from '../../src/host/inbox.ts'
-import type { BudgetShare } from '../../src/host/memory-budget.ts'
+import type { BudgetShare } from '../../src/host/connection/memory-budget.ts'
+import { Receiver } from '../../src/host/connection/receiver.ts'
+import type { ReceiveStatistics } from '../../src/host/connection/statistics.ts'
 import type { Protocol } from '../../src/host/protocol.ts'
 
 test('large chunks that come in a row share one turn, and the rest is read after others had theirs', async () => {
@@ -11,7 +11,7 @@ test('large chunks that come in a row share one turn, and the rest is read after
   const socket = new PassThrough()
   const nothing = (): void => undefined
   let workedMs = 0
-  const inbox = new Inbox(
+  const inbox = new Receiver(
     socket as unknown as ByteStream,
     { monotonicMs: () => workedMs, wallMs: () => 0 },
     { frameLength: () => frameBytes } as unknown as Protocol,

@@ -6,7 +6,7 @@ import { echo, echoProtocol, frameOf } from './echo.ts'
 import { openClient, openListener, Recorder, rawPeer, untilEnded, WAITING } from './support.ts'
 
 describe('a listener', () => {
-  it('finds a free port for port 0, on loopback unless told otherwise', async () => {
+  it('finds a free port for port 0, on loopback by default', async () => {
     const listener = await openListener()
     expect(listener.address.host).toBe('127.0.0.1')
     expect(listener.address.port).toBeGreaterThan(0)
@@ -62,7 +62,7 @@ describe('a listener', () => {
     [{ maxConnectionsPerPeer: 0 }, 'maxConnectionsPerPeer is 0'],
     [{ insecure: 'yes' as never }, 'insecure is "yes"'],
     [{ prot: 1 } as object, 'there is no option "prot"; options: host, port,'],
-  ])('checks its options at the door: %j', async (options, message) => {
+  ])('validates its options: %j', async (options, message) => {
     await expect(openListener(options)).rejects.toThrow(message)
   })
 
@@ -190,7 +190,7 @@ describe('a port of several services', () => {
 })
 
 describe('closing a listener', () => {
-  it('stops accepting, lets handlers finish, and resolves when every handler was told', async () => {
+  it('stops accepting, lets handlers finish, and resolves when every handler was notified', async () => {
     let drained: Connection | undefined
     const handler = new Recorder()
     const listener = await openListener({}, (connection) => {

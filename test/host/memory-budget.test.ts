@@ -5,7 +5,7 @@ import { frameOf } from './echo.ts'
 import { openPair, WAITING } from './support.ts'
 
 describe('a memory budget', () => {
-  it('gives up whoever has been holding longest, until the rest fits', () => {
+  it('evicts the oldest shares until the rest fits', () => {
     const budget = new MemoryBudget(100)
     const gone: string[] = []
     const [old, middle, young] = ['old', 'middle', 'young'].map((name) =>
@@ -23,7 +23,7 @@ describe('a memory budget', () => {
     expect(budget.heldBytes).toBe(50)
   })
 
-  it('counts a share as young again after it let go', () => {
+  it('resets the age of a share after its release', () => {
     const budget = new MemoryBudget(10)
     const gone: string[] = []
     const a = budget.share(() => void gone.push('a'))
@@ -76,7 +76,7 @@ describe('a memory budget', () => {
 })
 
 describe('the receive budget of connections', () => {
-  it('holds the bytes of unfinished frames, and lets go of them when they complete or the connection closes', async () => {
+  it('holds the bytes of unfinished frames, and releases them when they complete or the connection closes', async () => {
     const receiveBudget = new MemoryBudget(1_000_000)
     const { handler, peer } = await openPair({ receiveBudget })
     const frame = frameOf('x'.repeat(1000))

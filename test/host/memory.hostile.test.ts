@@ -58,7 +58,7 @@ describe('the memory of a server', () => {
   })
 
   it('does not keep the slabs of connections that were busy once', async () => {
-    const { child, address } = await startServer({ ...PATIENT, unsentTimeoutMs: 100 })
+    const { child, address } = await startServer({ ...LONG_TIMEOUTS, unsentTimeoutMs: 100 })
     const before = await report(child)
     const burst = frameOf(Buffer.alloc(60_000))
     for (let i = 0; i < 100; i++) {
@@ -73,11 +73,15 @@ describe('the memory of a server', () => {
   })
 })
 
-/** Patient, so that a slow machine changes nothing. */
-const PATIENT = { handshakeTimeoutMs: 120_000, partialFrameTimeoutMs: 120_000, unsentTimeoutMs: 120_000 }
+/** Long timeouts, so that a slow machine changes nothing. */
+const LONG_TIMEOUTS = {
+  handshakeTimeoutMs: 120_000,
+  partialFrameTimeoutMs: 120_000,
+  unsentTimeoutMs: 120_000,
+}
 
 async function startServer(
-  limits: ConnectionOptions = PATIENT,
+  limits: ConnectionOptions = LONG_TIMEOUTS,
 ): Promise<{ child: ChildProcess; address: Address }> {
   const file = new URL('fixtures/echo-server.mjs', import.meta.url).pathname
   const args = ['--expose-gc', file, JSON.stringify(limits)]

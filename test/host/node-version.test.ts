@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { checkNodeVersion } from '../../src/host/node-version.ts'
 
-test('an older Node than package.json asks for is told so, before it fails on what it does not have', () => {
+test('a Node older than package.json requires gets a clear error before it fails on a missing API', () => {
   const { engines } = JSON.parse(readFileSync('package.json', 'utf8')) as { engines: { node: string } }
   expect(engines.node).toBe('>=20.19')
   for (const version of ['20.19.0', '22.0.0', '26.1.0-nightly']) checkNodeVersion(version)

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { ReceiveBuffer } from '../../src/host/receive-buffer.ts'
+import { ReceiveBuffer } from '../../src/host/connection/receive-buffer.ts'
 
 describe('the receive buffer', () => {
   it('copies what arrives byte by byte a few times at most, into at most twice its memory', () => {

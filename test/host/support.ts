@@ -24,7 +24,7 @@ export async function openListener(
   return listener
 }
 
-/** Writes down what a connection tells its handler. */
+/** Records the callbacks of a connection. */
 export class Recorder implements ConnectionHandler {
   readonly frames: string[] = []
   readonly reasons: FenbuError[] = []
@@ -32,12 +32,12 @@ export class Recorder implements ConnectionHandler {
 
   frame(bytes: Uint8Array, start: number, end: number): void {
     this.frames.push(Buffer.from(bytes.subarray(start + 4, end)).toString())
-    this.#tell()
+    this.#notify()
   }
 
   closed(reason: FenbuError): void {
     this.reasons.push(reason)
-    this.#tell()
+    this.#notify()
   }
 
   /** Resolves with the reason once the connection closed. */
@@ -50,7 +50,7 @@ export class Recorder implements ConnectionHandler {
     while (!condition()) await new Promise<void>((resolve) => this.#changed.push(resolve))
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const resolve of this.#changed.splice(0)) resolve()
   }
 }

@@ -103,7 +103,7 @@ describe('a process that did not run', () => {
   it('reads what came while its event loop was blocked before it judges the peer', async () => {
     const { server, handler, peer } = await openPair({ idleTimeoutMs: 40, partialFrameTimeoutMs: 40 })
     server.established()
-    const frame = frameOf('arrived while nobody looked')
+    const frame = frameOf('arrived during the stall')
     peer.send(frame.subarray(0, 8))
     await vi.waitFor(() => expect(server.statistics.bytesReceived).toBe(8), WAITING)
     // The rest is in the kernel's buffer, three limits go by, and then both timers are due before the next read.
@@ -128,7 +128,7 @@ describe('a process that did not run', () => {
     child.kill('SIGSTOP')
     peer.send(frameOf('meanwhile'))
     const stalling = await rawPeer(address)
-    // By the time a process that runs has judged a peer with twice the limit, every limit is over.
+    // Once a peer with twice the limit has timed out, every limit has expired.
     const other = await openPair({ idleTimeoutMs: 2 * LIMIT_MS })
     other.server.established()
     await other.handler.end()

@@ -11,7 +11,7 @@ const CA = pem('ca.crt')
 const SERVER: TlsOptions = { cert: pem('server.crt'), key: pem('server.key') }
 const MUTUAL: TlsOptions = { ...SERVER, ca: CA, requireClientCertificate: true }
 const CLIENT: TlsOptions = { cert: pem('client.crt'), key: pem('client.key'), ca: CA }
-const STRANGER: TlsOptions = { cert: pem('stranger.crt'), key: pem('stranger.key'), ca: CA }
+const UNTRUSTED: TlsOptions = { cert: pem('stranger.crt'), key: pem('stranger.key'), ca: CA }
 
 describe('TLS', () => {
   it.each(['127.0.0.1', '::1', 'localhost'])('carries frames of any size both ways (%s)', async (host) => {
@@ -105,7 +105,7 @@ describe('TLS', () => {
     await untilEnded(listener, 'HOST_HANDSHAKE_TIMEOUT', 2)
   })
 
-  it('closes a peer that speaks plain text, and nobody else: HOST_TLS_FAILED', async () => {
+  it('closes only the peer that speaks plain text: HOST_TLS_FAILED', async () => {
     const listener = await openListener({ tls: SERVER })
     const handler = new Recorder()
     const client = await openClient(listener.address, handler, { tls: { ca: CA } })
@@ -144,7 +144,7 @@ describe('a TLS client', () => {
 })
 
 describe('mutual TLS', () => {
-  it('lets in whoever has a certificate of the authority, also from beyond this machine', async () => {
+  it('admits a client with a certificate of the authority, also from beyond this machine', async () => {
     const listener = await openListener({ tls: MUTUAL, host: '0.0.0.0' })
     const handler = new Recorder()
     const address = { host: '127.0.0.1', port: listener.address.port }
@@ -155,8 +155,8 @@ describe('mutual TLS', () => {
 
   it.each([
     ['no certificate', { ca: CA }],
-    ['a certificate of another authority', STRANGER],
-  ])('keeps out whoever has %s: HOST_TLS_FAILED', async (_, tls) => {
+    ['a certificate of another authority', UNTRUSTED],
+  ])('refuses a client with %s: HOST_TLS_FAILED', async (_, tls) => {
     const listener = await openListener({ tls: MUTUAL })
     const handler = new Recorder()
     // TLS 1.3 lets the client believe in the connection before the server has refused it.
@@ -177,7 +177,7 @@ describe('TLS options', () => {
     [{ cert: SERVER.cert }, 'tls: key is undefined'],
     [{ ...SERVER, requireClientCertificate: true }, 'tls: ca is undefined'],
     [{ ...SERVER, certificate: 'x' }, 'tls: there is no option "certificate"'],
-  ])('of a server are checked at the door', async (tls, message) => {
+  ])('of a server are validated', async (tls, message) => {
     await expect(openListener({ tls: tls as TlsOptions })).rejects.toThrow(message)
   })
 

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { type TimeLimits, type Vitals, Watchdog } from '../../src/host/watchdog.ts'
+import { type TimeLimits, type Vitals, Watchdog } from '../../src/host/connection/watchdog.ts'
 import type { ConnectionWorld } from '../../src/host/world.ts'
 
 const NO_LIMITS: TimeLimits = {
@@ -54,7 +54,7 @@ describe('the watchdog', () => {
   beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] }))
   afterEach(() => void vi.useRealTimers())
 
-  it('judges a limit that has passed only after a poll, and lets go if the poll brought something', async () => {
+  it('fires an expired timeout only after a poll phase, and not if that brought input', async () => {
     const { seen, codes } = watch({ idleTimeoutMs: 100 })
     timersAfter(100)
     expect(codes).toEqual([])

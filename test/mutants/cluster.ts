@@ -40,7 +40,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'pace: each chunk of a socket is a turn of its own',
-    file: 'src/host/inbox.ts',
+    file: 'src/host/connection/receiver.ts',
     find: ' || this.#burstMs >= BURST_MS_MAX',
     replace: '',
     why: 'A server that catches up would apply 2 MiB of entries before it looks at a timer.',

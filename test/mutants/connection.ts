@@ -7,7 +7,7 @@ const BROKEN_WAY = ['test/rpc/broken-way.test.ts']
 export const CONNECTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'frames wait for the end of a long turn',
-    file: 'src/host/outbox.ts',
+    file: 'src/host/connection/sender.ts',
     find: '    if (--this.#framesLeft < 0) this.#sendAhead()\n',
     replace: '',
     why: 'Client and server would work by turns, and each wait for the other.',
@@ -144,7 +144,7 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'client takes itself for the server',
-    file: 'src/host/dial.ts',
+    file: 'src/host/dialling/dial.ts',
     find: 'localPort !== undefined && localPort === remotePort',
     replace: 'localPort === undefined',
     why: 'A client that dials a dead server again and again would one day talk with itself, and keep its port.',

@@ -47,7 +47,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'context of the caller reaches the handler in process',
-    file: 'src/host/socket-pair.ts',
+    file: 'src/host/connection/socket-pair.ts',
     find: 'AsyncResource.bind(() => this.#deliver())',
     replace: '() => this.#deliver()',
     why: 'A handler would run with the user, tenant or transaction of whoever happened to call first.',
@@ -56,8 +56,8 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'calls in process keep the event loop to themselves',
-    file: 'src/host/socket-pair.ts',
-    find: '++this.pieces <= PIECES_PER_TURN && Date.now() < this.endsMs',
+    file: 'src/host/connection/socket-pair.ts',
+    find: '++this.pieces <= PIECES_PER_SLICE && Date.now() < this.endsMs',
     replace: 'true',
     why: 'A loop of calls to oneself would stop every timer and socket of the process.',
     tests: ['test/rpc/in-process.test.ts'],

@@ -1,14 +1,14 @@
 import { diskOperations } from './disk-operations.ts'
 
-/** More takes so long that waking a thread does not matter. */
+/** Largest direct write. For larger ones, the cost of waking a thread is negligible. */
 const BYTES_MAX = 16 * 1024
-/** After a write that took longer than this the disk is left to its thread for a while. */
+/** After a direct write that took longer than this, the disk thread does all writes for `SLOW_FOR_MS`. */
 const SLOW_MS = 10
 const SLOW_FOR_MS = 1_000
 
 /**
- * Durable writes in the thread that asks for them, which does nothing else meanwhile. To wake the disk thread, and to be woken
- * by it, takes half as long as a sync: that is saved where nobody else waits (docs/internals/adr/0114-direct-writes.md).
+ * Durable writes that block the calling thread. They save the round trip to the disk thread, which costs half as much
+ * as an fsync, when no other client would be delayed (docs/internals/storage.md).
  */
 export class DirectWrites {
   readonly #mayWait: () => boolean

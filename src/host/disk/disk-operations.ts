@@ -17,15 +17,15 @@ import {
 import { dirname } from 'node:path'
 import { fileError } from '../../base/index.ts'
 import {
-  claimFolder,
-  confirmClaims,
-  joinClaim,
-  leaveClaim,
+  joinLock,
+  leaveLock,
+  lockFolder,
   releaseFolder,
-  type WatchedClaim,
+  verifyLocks,
+  type WatchedLock,
 } from './folder-lock.ts'
 
-/** What a disk thread can be asked for; each call blocks that thread alone. Paths are absolute. */
+/** The blocking operations of a disk thread. Paths are absolute. */
 export interface DiskOperations {
   open(path: string, mode: 'read' | 'write' | 'create'): number
   close(descriptor: number): void
@@ -36,21 +36,24 @@ export interface DiskOperations {
   writeDurably(descriptor: number, offset: number, bytes: Uint8Array): void
   truncate(descriptor: number, size: number): void
   list(folder: string): readonly string[]
-  /** The names of the folder and of those above it become durable, as far as they are in `root`; also that of `root`. */
+  /** Creates a directory, and makes its name and those of its parents up to and including `root` durable. */
   makeFolder(folder: string, root: string): void
   rename(from: string, to: string): void
   remove(path: string): void
   syncFolder(folder: string): void
   freeBytes(folder: string): number
-  /** Returns the path of the claim, which `unlock` takes, or a claim that must be watched before it can be judged. */
-  lock(folder: string, lifeline: string, watched?: WatchedClaim): string | WatchedClaim
-  /** For a thread that works in a folder which another thread of this process has claimed. */
-  join(claim: string): void
-  leave(claim: string): void
-  unlock(claim: string): void
+  /**
+   * Locks a directory. Returns the path of the lock file for `unlock`, or an existing lock whose owner's liveness is
+   * unknown.
+   */
+  lock(folder: string, lifeline: string, watched?: WatchedLock): string | WatchedLock
+  /** Registers with this thread a lock that another thread of this process has taken. */
+  join(lock: string): void
+  leave(lock: string): void
+  unlock(lock: string): void
 }
 
-// Without O_NONBLOCK opening a pipe waits for whoever holds its other end: for ever. Windows has no such flag.
+// Without O_NONBLOCK, opening a FIFO would block for ever. Windows has no such flag.
 const AT_ONCE = constants.O_NONBLOCK ?? 0
 const FLAGS = {
   read: constants.O_RDONLY | AT_ONCE,
@@ -60,34 +63,34 @@ const FLAGS = {
 
 export const diskOperations: DiskOperations = {
   open: (path, mode) =>
-    mode === 'read' ? openRegular(path, FLAGS.read) : whileClaimed(() => openRegular(path, FLAGS[mode])),
+    mode === 'read' ? openRegular(path, FLAGS.read) : whileLocked(() => openRegular(path, FLAGS[mode])),
   close: (descriptor) => closeSync(descriptor),
   size: (descriptor) => fstatSync(descriptor).size,
   read: readFully,
-  write: (...given) => whileClaimed(() => writeInPieces(...given)),
+  write: (...given) => whileLocked(() => writeInPieces(...given)),
   datasync: (descriptor) => fdatasyncSync(descriptor),
   writeDurably: (descriptor, ...given) =>
-    whileClaimed(() => {
+    whileLocked(() => {
       writeFully(descriptor, ...given)
       fdatasyncSync(descriptor)
     }),
-  truncate: (descriptor, size) => whileClaimed(() => ftruncateSync(descriptor, size)),
+  truncate: (descriptor, size) => whileLocked(() => ftruncateSync(descriptor, size)),
   list: listNames,
-  makeFolder: (folder, root) => whileClaimed(() => makeFolderDurably(folder, root)),
-  rename: (from, to) => whileClaimed(() => renameSync(from, to)),
-  remove: (path) => whileClaimed(() => rmSync(path)),
+  makeFolder: (folder, root) => whileLocked(() => makeFolderDurably(folder, root)),
+  rename: (from, to) => whileLocked(() => renameSync(from, to)),
+  remove: (path) => whileLocked(() => rmSync(path)),
   syncFolder: syncNames,
   freeBytes(folder) {
     const { bavail, bsize } = statfsSync(folder)
     return bavail * bsize
   },
-  lock: claimFolder,
-  join: joinClaim,
-  leave: leaveClaim,
+  lock: lockFolder,
+  join: joinLock,
+  leave: leaveLock,
   unlock: releaseFolder,
 }
 
-/** For folders that are never opened again: each does what it does elsewhere, and syncs nothing. */
+/** The same operations without fsync, for directories that are never opened again. */
 export const unsyncedOperations: DiskOperations = {
   ...diskOperations,
   datasync: () => undefined,
@@ -96,15 +99,15 @@ export const unsyncedOperations: DiskOperations = {
   syncFolder: () => undefined,
 }
 
-/** Does what changes a folder, and says that it is done, only as long as the folder is this process's. */
-function whileClaimed<Result>(change: () => Result): Result {
-  confirmClaims()
+/** Runs a change, and verifies before and after it that this process still owns its directory locks. */
+function whileLocked<Result>(change: () => Result): Result {
+  verifyLocks()
   const result = change()
-  confirmClaims()
+  verifyLocks()
   return result
 }
 
-/** What is no file may be without an end, or give what another process puts in. */
+/** Opens a regular file. A device or FIFO could be endless, or deliver another process's data. */
 function openRegular(path: string, flags: number): number {
   const descriptor = openSync(path, flags, NEW_FILE_MODE)
   if (fstatSync(descriptor).isFile()) return descriptor
@@ -132,9 +135,8 @@ function writeFully(descriptor: number, offset: number, bytes: Uint8Array): void
 }
 
 /**
- * Linux caches a file in units as large as the writes that made it, and goes through a whole unit for each sector that is changed
- * and synced later: in a segment that was filled with zeros a MiB at a time, that was a third of what a sync computes
- * (docs/internals/adr/0140-fewer-wake-ups-for-a-write.md).
+ * Size of one write call. Linux caches a file in folios as large as the writes that created it, and walks a whole folio
+ * for each sector that is later synced. With zero-fill writes of 1 MiB, that takes a third of an fsync's CPU time.
  */
 const PIECE_BYTES = 64 * 1024
 
@@ -152,7 +154,7 @@ function listNames(folder: string): readonly string[] {
   }
 }
 
-/** Also where it exists: a process that was killed may have made it, and its parents, without syncing the names. */
+/** Syncs the names even if the directory exists: a killed process may have created it without syncing them. */
 function makeFolderDurably(folder: string, root: string): void {
   const first = mkdirSync(folder, { recursive: true })
   const top = first !== undefined && first.length < root.length ? first : root
@@ -161,7 +163,7 @@ function makeFolderDurably(folder: string, root: string): void {
   else if (folder === root) syncNamesOfOthers(dirname(root))
 }
 
-/** A folder that this user may not read is one in which it made nothing. */
+/** Ignores a directory that this user may not read, because this user created nothing in it. */
 function syncNamesOfOthers(folder: string): void {
   try {
     syncNames(folder)

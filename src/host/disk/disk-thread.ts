@@ -1,37 +1,36 @@
 import { Worker } from 'node:worker_threads'
 import { type FenbuError, FILE_ERRORS, type FileErrorCode, fileError } from '../../base/index.ts'
 import { mainModule } from '../../installation/index.ts'
-import { DiskLane } from './disk-lane.ts'
 import type { DiskOperations } from './disk-operations.ts'
+import { SharedWriteBuffer } from './shared-write-buffer.ts'
 
-/** What the thread is started with. */
+/** The `workerData` of a disk thread. */
 export interface DiskThreadData {
-  readonly lane: SharedArrayBuffer
-  /** False: what asks for a sync is answered without one. */
+  readonly memory: SharedArrayBuffer
+  /** False to skip all fsyncs. */
   readonly isDurable: boolean
 }
 
 /**
- * A thread that does blocking file operations in the order they were asked for. What waits for it waits for the
- * disk alone, never for a look-up or a compression that occupies the shared pool (docs/internals/adr/0001-disk-thread.md).
- * It keeps the process alive only while something is asked of it.
+ * A thread that executes blocking file operations in order. Its callers wait only for the disk, never for a DNS look-up
+ * or a compression in Node's shared pool (ADR 0001). It keeps the process alive only while a request is pending.
  */
 export class DiskThread {
   readonly #worker: Worker
-  readonly #lane = new DiskLane()
+  readonly #shared = new SharedWriteBuffer()
   readonly #waiting: Waiting[] = []
   #ended: FenbuError<FileErrorCode> | undefined
 
   constructor(isDurable: boolean) {
-    const given: DiskThreadData = { lane: this.#lane.memory, isDurable }
-    // Flags of the process (`--input-type`, a profiler's) are not for this thread.
+    const given: DiskThreadData = { memory: this.#shared.memory, isDurable }
+    // The process's flags (`--input-type`, a profiler's) must not apply to this thread.
     this.#worker = new Worker(mainModule('host/disk/disk-thread-main'), { execArgv: [], workerData: given })
     this.#worker.on('message', (answer: Answer) => this.#settle(answer))
     this.#worker.on('error', (cause) =>
       this.#end(fileError('FILE_FAILED', 'the disk thread failed', { cause })),
     )
     this.#worker.on('exit', () => this.#end(fileError('FILE_CLOSED', 'the disk was closed by this process')))
-    // After the listeners: adding one for messages holds the process again.
+    // After the listeners, because adding a message listener refs the worker again.
     this.#worker.unref()
   }
 
@@ -39,7 +38,9 @@ export class DiskThread {
     return this.#waiting.length === 0
   }
 
-  /** Bytes among the arguments are handed over, and the caller gives up their buffer, or are in shared memory. */
+  /**
+   * Runs an operation. Byte arrays are transferred, so the caller loses their buffer, unless they are in shared memory.
+   */
   run<Name extends keyof DiskOperations>(
     name: Name,
     ...given: Parameters<DiskOperations[Name]>
@@ -52,12 +53,12 @@ export class DiskThread {
     })
   }
 
-  /** The operation of that name by the shortest way; the caller keeps its bytes. */
+  /** Writes and syncs, through shared memory if possible. The caller keeps its bytes. */
   writeDurably(descriptor: number, offset: number, bytes: Uint8Array): Promise<void> {
-    // Beside other requests its turn would be lost: only they are in order among each other.
-    if (this.#waiting.length > 0 || !DiskLane.fits(bytes.length))
+    // With other requests pending, only a message keeps the order.
+    if (this.#waiting.length > 0 || !SharedWriteBuffer.fits(bytes.length))
       return this.run('writeDurably', descriptor, offset, bytes.slice())
-    return this.#ask(`writeDurably ${descriptor}`, () => this.#lane.put(descriptor, offset, bytes))
+    return this.#ask(`writeDurably ${descriptor}`, () => this.#shared.put(descriptor, offset, bytes))
   }
 
   #ask<Result>(subject: string, send: () => void): Promise<Result> {
@@ -66,11 +67,11 @@ export class DiskThread {
       if (this.#waiting.length === 0) this.#worker.ref()
       this.#waiting.push({ resolve: resolve as (result: unknown) => void, reject, subject })
       send()
-      this.#lane.call()
+      this.#shared.call()
     })
   }
 
-  /** Ends the thread; what waits for it is rejected. */
+  /** Terminates the thread, and rejects its pending requests. */
   async close(): Promise<void> {
     await this.#worker.terminate()
   }
@@ -112,7 +113,7 @@ const CODES: Readonly<Record<string, FileErrorCode>> = {
   EBADF: 'FILE_CLOSED',
 }
 
-/** What a disk operation threw, as callers see it. */
+/** Converts the failure of a disk operation to a `FILE_…` error. */
 export function typedError({ message, code }: Failure, subject: string): FenbuError<FileErrorCode> {
   if (Object.hasOwn(FILE_ERRORS, code)) return fileError(code as FileErrorCode, message)
   const cause = Object.assign(new Error(message), { code })

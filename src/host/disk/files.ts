@@ -11,32 +11,28 @@ import {
 } from '../../base/index.ts'
 import { DirectWrites } from './direct-writes.ts'
 import { DiskThread, type Failure, typedError } from './disk-thread.ts'
-import { CLAIM_GRACE_MS, joinClaim, leaveClaim } from './folder-lock.ts'
-import { Lifeline, lifelineState } from './lifeline.ts'
+import { joinLock, LOCK_GRACE_MS, leaveLock } from './folder-lock.ts'
+import { LivenessSocket, probeLiveness } from './liveness-socket.ts'
 
 export interface NodeFilesOptions {
   /**
-   * Whether syncs are done; without them what is written survives the process and not the power. For folders that are
-   * never opened again. Default true.
+   * False skips all fsyncs, for directories that are never opened again: data then survives a crash of the process, but
+   * not a power cut. Default true.
    */
   readonly durable?: boolean
-  /**
-   * Asked before each durable write: whether this thread may do nothing else for as long as that takes, because nobody would
-   * notice. Default: never.
-   */
+  /** Called before each durable write. If it returns true, the write may block the calling thread. Default: never. */
   readonly mayWait?: () => boolean
 }
 
 /** Files below a folder of a real disk. */
 export interface NodeFiles extends Files, AsyncClosable {
-  /** Ends the disk threads; calls under way are rejected with `FILE_CLOSED`. Closing twice is fine. */
+  /** Terminates the disk threads. Calls in flight are rejected with `FILE_CLOSED`. Idempotent. */
   close(): Promise<void>
 }
 
 /**
- * `Files` over a real disk, below `root` (made when needed). Everything runs in threads of its own, none in the
- * shared pool; `writeDurably`, which is what replies wait for, has a thread to itself, so that it never waits
- * behind a snapshot or a new segment.
+ * `Files` on a real disk, below `root`, which is created if needed. All operations run in dedicated threads.
+ * `writeDurably`, which replies wait for, has its own, so that it never queues behind a snapshot or a new segment.
  */
 export function nodeFiles(
   root: string,
@@ -44,17 +40,17 @@ export function nodeFiles(
 ): NodeFiles {
   const folder = resolve(stringOption('nodeFiles', 'root', root, root))
   const general = new DiskThread(isDurable)
-  // Where nothing is synced nobody waits for it.
+  // Without fsyncs, one thread is enough.
   const durable = isDurable ? new DiskThread(isDurable) : general
   const direct = isDurable && mayWait ? new DirectWrites(mayWait) : undefined
   const at = (path: string): string => absolute(folder, path)
-  const lifelines = new Set<Lifeline>()
-  const letGo = async (lifeline: Lifeline): Promise<void> => {
+  const lifelines = new Set<LivenessSocket>()
+  const closeLiveness = async (lifeline: LivenessSocket): Promise<void> => {
     if (lifelines.delete(lifeline)) await lifeline.close()
   }
   const close = async (): Promise<void> => {
     await Promise.all([general.close(), durable.close()])
-    await Promise.all([...lifelines].map(letGo))
+    await Promise.all([...lifelines].map(closeLiveness))
   }
   return {
     fullPath: at,
@@ -68,25 +64,25 @@ export function nodeFiles(
     syncFolder: (path) => general.run('syncFolder', at(path)),
     freeBytes: (path) => general.run('freeBytes', at(path)),
     async lock(path): Promise<FolderLock> {
-      const lifeline = await Lifeline.hold(at(path))
+      const lifeline = await LivenessSocket.hold(at(path))
       lifelines.add(lifeline)
       try {
-        // Both threads keep it: neither changes anything for a claim that was lost.
-        const claim = await claimed(durable, at(path), lifeline.name)
-        if (general !== durable) await general.run('join', claim)
-        if (direct) joinClaim(claim)
+        // Both threads verify the lock, so that neither changes the directory after it was lost.
+        const lock = await acquireLock(durable, at(path), lifeline.name)
+        if (general !== durable) await general.run('join', lock)
+        if (direct) joinLock(lock)
         const release = async (): Promise<void> => {
           try {
-            if (direct) leaveClaim(claim)
-            if (general !== durable) await general.run('leave', claim)
-            await durable.run('unlock', claim)
+            if (direct) leaveLock(lock)
+            if (general !== durable) await general.run('leave', lock)
+            await durable.run('unlock', lock)
           } finally {
-            await letGo(lifeline)
+            await closeLiveness(lifeline)
           }
         }
         return { release }
       } catch (error) {
-        await letGo(lifeline)
+        await closeLiveness(lifeline)
         throw error
       }
     },
@@ -96,8 +92,8 @@ export function nodeFiles(
 }
 
 /**
- * Reads and plain writes resolve in a later turn of the event loop. Node takes the messages of a thread for as long as they keep
- * coming, so whoever goes through a file piece by piece would otherwise keep timers and sockets waiting until its end.
+ * An open file. Reads and plain writes resolve in a later event-loop iteration: Node processes a worker's messages for
+ * as long as they keep coming, so a sequential scan would otherwise starve timers and sockets.
  */
 class NodeFile implements OpenFile {
   readonly #descriptor: number
@@ -157,12 +153,12 @@ class NodeFile implements OpenFile {
   async close(): Promise<void> {
     if (!this.#open) return
     this.#open = false
-    // Each thread keeps its order: once the one that syncs answers this, what it was asked before is done.
+    // Each thread works in order, so this answer means that the earlier durable writes are complete.
     await this.#durable.run('size', this.#descriptor)
     await this.#general.run('close', this.#descriptor)
   }
 
-  /** A descriptor used after close might be another file's by now. */
+  /** Guards against use after close, when the descriptor may belong to another file. */
   #checked(): number {
     if (!this.#open) throw fileError('FILE_CLOSED', `${this.#path} was closed by this process`)
     return this.#descriptor
@@ -170,23 +166,23 @@ class NodeFile implements OpenFile {
 }
 
 /**
- * Claims a folder. A holder that cannot be seen from here is judged by its lifeline; if that says nothing, its claim
- * is watched until it moves, which is refused, or the grace is over.
+ * Locks a directory. If the current owner's process is not visible from here, its liveness socket decides. Without one,
+ * the lock file is polled: a change means that the owner is alive, and no change for the grace period that it is dead.
  */
-async function claimed(thread: DiskThread, folder: string, lifeline: string): Promise<string> {
+async function acquireLock(thread: DiskThread, folder: string, lifeline: string): Promise<string> {
   let found = await thread.run('lock', folder, lifeline)
   if (typeof found === 'string') return found
-  const verdict = await lifelineState(folder, found.lifeline)
+  const verdict = await probeLiveness(folder, found.lifeline)
   if (verdict !== 'unknown') found = await thread.run('lock', folder, lifeline, { ...found, verdict })
-  for (let watchedMs = CLAIM_LOOK_MS; typeof found !== 'string'; watchedMs += CLAIM_LOOK_MS) {
-    await delay(CLAIM_LOOK_MS)
-    const isOver = watchedMs >= CLAIM_GRACE_MS
-    found = await thread.run('lock', folder, lifeline, { ...found, verdict: isOver ? 'dead' : 'unknown' })
+  for (let watchedMs = LOCK_POLL_MS; typeof found !== 'string'; watchedMs += LOCK_POLL_MS) {
+    await delay(LOCK_POLL_MS)
+    const hasExpired = watchedMs >= LOCK_GRACE_MS
+    found = await thread.run('lock', folder, lifeline, { ...found, verdict: hasExpired ? 'dead' : 'unknown' })
   }
   return found
 }
 
-const CLAIM_LOOK_MS = 500
+const LOCK_POLL_MS = 500
 
 function absolute(root: string, path: string): string {
   const found = resolve(root, path)

@@ -13,66 +13,67 @@ import {
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { type FenbuError, type FileErrorCode, fileError } from '../../base/index.ts'
-import { type ClaimHolder, isLiving, thisHolder } from './claim-holder.ts'
+import { isRunning, type LockOwner, thisProcess } from './lock-owner.ts'
 
-// Node has no flock, so a claim is a file `lock.<number>` that names its process. The highest number counts. It
-// is made by hard-linking a complete temporary file, which fails if the number is taken: of several processes
-// that find the same dead holder exactly one gets the next number. The highest file is never removed, not even on
-// release: the number only goes up, so a slow reader of an old list cannot claim a number twice.
+// The lock of a data directory (ADR 0004). Node has no flock, so the lock is a file `lock.<number>` that identifies its
+// owner; the highest number is the current one. It is created by hard-linking a complete temporary file, which fails if
+// the name exists, so only one of several processes takes over from a dead owner. The highest file is never removed, so
+// a process with a stale listing cannot reuse a number.
 //
-// A holder that can be seen from here (same boot, same PID namespace) is judged at once by its number and start.
-// One in another container under the same kernel is judged by its lifeline, a socket that its claim names: the kernel
-// knows at once whether anyone listens. Any other one, on another machine that shares the disk, is judged by its
-// heart: it rewrites its claim every second, and whoever wants the folder watches the claim for CLAIM_GRACE_MS first.
-// Each disk thread of the holder does so: while one waits for a sync, the other beats. A holder that was stopped for
-// longer than that finds its claim gone before it changes anything again, and its disk threads end.
+// An owner with the same boot and PID namespace is checked by its pid and start time, and one in another container by
+// its liveness socket. Any other is checked by its heartbeat: each of its disk threads rewrites the lock file every
+// second, and a contender waits LOCK_GRACE_MS for a change. An owner that was stopped for longer detects the loss
+// before its next change, and its disk threads end.
 
-/** How long a claim of a holder that cannot be seen stays unchanged before it counts as dead. */
-export const CLAIM_GRACE_MS = 5000
+/** Time without a heartbeat after which an owner that cannot be checked otherwise counts as dead, in ms. */
+export const LOCK_GRACE_MS = 5000
 const BEAT_MS = 1000
-/** Writes that are to be durable look after the claim themselves when the last heartbeat is older. */
+/** A change to the directory verifies the lock itself if the last heartbeat is older than this. */
 const BEAT_LATE_MS = 2 * BEAT_MS
 
 const NAME = /^lock\.(\d{1,15})$/
-/** What belongs to a claim that is not, or no longer, the highest. */
+/** Temporary files and liveness sockets of earlier or competing owners. */
 const PART = /^lock\..*\.(?:new|alive)$/
 const RELEASED = 'released'
 const BEAT_DIGITS = 15
-/** Names of machines and folders are far shorter. */
-const CLAIM_BYTES_MAX = 4096
+/** Largest lock file that is read. Host names are far shorter. */
+const LOCK_BYTES_MAX = 4096
 
-/** The claims of this thread: whom each names, and how often it was rewritten. */
-const held = new Map<string, { readonly claim: Claim; beats: number }>()
+/** The locks of this thread, by path, with their heartbeat counts. */
+const held = new Map<string, { readonly lock: LockFile; beats: number }>()
 let lastBeatMs = 0
 
-/** What a claim says: its holder, the name of its lifeline, and the file system that the holder found the folder on. */
-interface Claim extends ClaimHolder {
+/**
+ * Content of a lock file: the owner, the name of its liveness socket, and the file system on which it found the
+ * directory.
+ */
+interface LockFile extends LockOwner {
   readonly lifeline: string
   readonly device: string
 }
 
-/** A claim whose holder may live or not; whoever watches it passes it in again with a verdict. */
-export interface WatchedClaim {
+/** An existing lock whose owner's liveness is unknown. The caller finds out, and passes it in again with a verdict. */
+export interface WatchedLock {
   readonly content: string
-  /** Of the holder's lifeline, if what it says can be trusted here; else empty. */
+  /** Name of the owner's liveness socket, or empty if it cannot be trusted from here. */
   readonly lifeline: string
   readonly verdict: 'unknown' | 'alive' | 'dead'
 }
 
 /**
- * Claims a folder for this process, whose lifeline has that name, and returns the claim's path, or a claim that must
- * be watched. Throws `FILE_LOCKED` while a living process holds it.
+ * Locks a directory for this process. Returns the path of the lock file, or an existing lock whose owner the caller
+ * must check. Throws `FILE_LOCKED` if a running process owns it.
  */
-export function claimFolder(folder: string, lifeline: string, watched?: WatchedClaim): string | WatchedClaim {
+export function lockFolder(folder: string, lifeline: string, watched?: WatchedLock): string | WatchedLock {
   const highest = highestNumber(folder)
   if (highest > 0) {
-    const doubt = judge(folder, join(folder, nameOf(highest)), watched)
-    if (doubt) return doubt
+    const undecided = judge(folder, join(folder, nameOf(highest)), watched)
+    if (undecided) return undecided
   }
   const path = join(folder, nameOf(highest + 1))
   const complete = join(folder, `lock.${randomUUID()}.new`)
-  const claim = { ...thisHolder(), lifeline, device: deviceOf(folder) }
-  writeFileSync(complete, contentOf(claim, 0))
+  const lock = { ...thisProcess(), lifeline, device: deviceOf(folder) }
+  writeFileSync(complete, contentOf(lock, 0))
   try {
     linkSync(complete, path)
   } catch (error) {
@@ -83,63 +84,63 @@ export function claimFolder(folder: string, lifeline: string, watched?: WatchedC
     rmSync(complete, { force: true })
   }
   removeOld(folder, highest + 1, lifeline)
-  hold(path, claim)
+  hold(path, lock)
   return path
 }
 
 /**
- * Keeps a claim of this process in this thread too: it beats while the thread that made it waits for a sync, and
- * changes nothing in the folder once that is another's. Throws `FILE_LOCKED` if it is already.
+ * Registers a lock of this process with this thread too, which then sends heartbeats and stops changing the directory
+ * if the lock is lost. Throws `FILE_LOCKED` if it is already lost.
  */
-export function joinClaim(path: string): void {
-  const claim = isLost(path) ? undefined : claimIn(claimText(path))
-  if (claim === undefined) throw lost(path)
-  hold(path, claim)
+export function joinLock(path: string): void {
+  const lock = isLost(path) ? undefined : parseLockFile(readLockFile(path))
+  if (lock === undefined) throw lost(path)
+  hold(path, lock)
 }
 
-/** The thread that made the claim goes on to keep it, or gives it back. */
-export function leaveClaim(path: string): void {
+/** Unregisters a lock from this thread. The thread that took it keeps or releases it. */
+export function leaveLock(path: string): void {
   held.delete(path)
 }
 
 export function releaseFolder(path: string): void {
   const own = held.get(path)
   held.delete(path)
-  if (own && !isLost(path)) overwrite(path, RELEASED.padEnd(contentOf(own.claim, 0).length))
+  if (own && !isLost(path)) overwrite(path, RELEASED.padEnd(contentOf(own.lock, 0).length))
 }
 
 /**
- * Throws `FILE_LOCKED` if this process was stopped for so long that another one has taken a folder of this thread.
- * Before a change it keeps the folder as its new holder wants it; after one it keeps from telling that it was made.
+ * Throws `FILE_LOCKED` if another process has taken over a directory while this one was stopped. Called before a
+ * change, it protects the new owner's files; called after one, it prevents the acknowledgement.
  */
-export function confirmClaims(): void {
+export function verifyLocks(): void {
   if (held.size > 0 && sinceBeatMs() > BEAT_LATE_MS) beat()
 }
 
 /**
- * Rewrites the claims of this thread when it is time, and returns in how many ms it is again. What it throws ends
- * the thread: nothing is written any more to what is not ours.
+ * Sends a heartbeat if one is due, and returns the time until the next, in ms. If a lock was lost it throws, which ends
+ * the thread.
  */
-export function keepClaims(): number {
+export function renewLocks(): number {
   if (held.size === 0) return Number.POSITIVE_INFINITY
   if (sinceBeatMs() >= BEAT_MS) beat()
   return BEAT_MS - sinceBeatMs()
 }
 
-/** Also after the clock was set back: then it is time. */
+/** An absolute value, so that a heartbeat is also due after the clock was set back. */
 function sinceBeatMs(): number {
   return Math.abs(Date.now() - lastBeatMs)
 }
 
-function hold(path: string, claim: Claim): void {
-  held.set(path, { claim, beats: 0 })
+function hold(path: string, lock: LockFile): void {
+  held.set(path, { lock, beats: 0 })
   lastBeatMs = Date.now()
 }
 
 function beat(): void {
   for (const [path, own] of held) {
     if (isLost(path)) throw lost(path)
-    overwrite(path, contentOf(own.claim, ++own.beats))
+    overwrite(path, contentOf(own.lock, ++own.beats))
     if (isLost(path)) throw lost(path)
   }
   lastBeatMs = Date.now()
@@ -154,11 +155,11 @@ function lost(path: string): FenbuError<FileErrorCode> {
   const folder = dirname(path)
   return fileError(
     'FILE_LOCKED',
-    `${folder} was taken over by another process: this one was stopped for over ${CLAIM_GRACE_MS} ms`,
+    `${folder} was taken over by another process: this one was stopped for over ${LOCK_GRACE_MS} ms`,
   )
 }
 
-/** In place and of the same length: whoever reads it meanwhile finds a claim. */
+/** Overwrites in place with the same length, so that a concurrent reader finds a valid lock file. */
 function overwrite(path: string, content: string): void {
   const descriptor = openSync(path, 'r+')
   try {
@@ -175,37 +176,37 @@ function overtaken(folder: string): FenbuError<FileErrorCode> {
   )
 }
 
-function judge(folder: string, path: string, watched: WatchedClaim | undefined): WatchedClaim | undefined {
+function judge(folder: string, path: string, watched: WatchedLock | undefined): WatchedLock | undefined {
   const content = contentAt(folder, path)
   if (content.startsWith(RELEASED)) return undefined
-  const claim = claimIn(content)
-  const isAlive = claim && isLiving(claim)
+  const lock = parseLockFile(content)
+  const isAlive = lock && isRunning(lock)
   if (isAlive === false) return undefined
   if (isAlive === undefined && watched === undefined)
-    return { content, lifeline: trustedLifeline(folder, claim), verdict: 'unknown' }
+    return { content, lifeline: trustedLifeline(folder, lock), verdict: 'unknown' }
   if (isAlive === undefined && watched?.content === content && watched.verdict !== 'alive')
     return watched.verdict === 'dead' ? undefined : watched
   throw fileError(
     'FILE_LOCKED',
-    `${folder} is in use by process ${claim?.pid} on ${claim?.machine.split(' ')[0]} (${path}); ` +
+    `${folder} is in use by process ${lock?.pid} on ${lock?.machine.split(' ')[0]} (${path}); ` +
       'stop that process or use another folder',
   )
 }
 
-/** Whoever took the next number has removed the claim that this process has just seen. */
+/** Reads a lock file. If it is gone, another process has just taken the next number. */
 function contentAt(folder: string, path: string): string {
   try {
-    return claimText(path)
+    return readLockFile(path)
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'ENOENT') throw overtaken(folder)
     throw error
   }
 }
 
-/** No more than a claim has, and nothing of what is no file: it may never end. Such a thing is nobody's claim. */
-function claimText(path: string): string {
+/** Reads a bounded amount, and nothing from a device or FIFO, which could be endless. */
+function readLockFile(path: string): string {
   if (!statSync(path).isFile()) return ''
-  const bytes = new Uint8Array(CLAIM_BYTES_MAX)
+  const bytes = new Uint8Array(LOCK_BYTES_MAX)
   const descriptor = openSync(path, 'r')
   try {
     return new TextDecoder().decode(bytes.subarray(0, readSync(descriptor, bytes)))
@@ -215,25 +216,25 @@ function claimText(path: string): string {
 }
 
 /**
- * Under one kernel, and while the holder lives, a number names one file system: so the socket that is found here is
- * the holder's. Over another mount of the same disk the kernel would find nobody behind it.
+ * The liveness socket is meaningful only under the same kernel and on the same file system. Through another mount of
+ * the same disk, it would refuse connections although its owner is alive.
  */
-function trustedLifeline(folder: string, claim: Claim | undefined): string {
-  const isSameKernel = claim !== undefined && claim.boot !== '' && claim.boot === thisHolder().boot
-  return isSameKernel && claim.device === deviceOf(folder) ? claim.lifeline : ''
+function trustedLifeline(folder: string, lock: LockFile | undefined): string {
+  const isSameKernel = lock !== undefined && lock.boot !== '' && lock.boot === thisProcess().boot
+  return isSameKernel && lock.device === deviceOf(folder) ? lock.lifeline : ''
 }
 
 function deviceOf(folder: string): string {
   return String(statSync(folder, { bigint: true }).dev)
 }
 
-/** All of one holder have the same length. */
-function contentOf(claim: Claim, beats: number): string {
-  return JSON.stringify({ ...claim, beat: String(beats).padStart(BEAT_DIGITS, '0') })
+/** All contents of one owner have the same length. */
+function contentOf(lock: LockFile, beats: number): string {
+  return JSON.stringify({ ...lock, beat: String(beats).padStart(BEAT_DIGITS, '0') })
 }
 
-/** Undefined if the file is not a claim; a power cut may have left it so. */
-function claimIn(content: string): Claim | undefined {
+/** Parses a lock file. Returns undefined if it is invalid, as it may be after a power cut. */
+function parseLockFile(content: string): LockFile | undefined {
   try {
     const found = JSON.parse(content) as Record<string, unknown>
     const { pid, start, boot, namespace, machine, lifeline, device } = found
@@ -264,7 +265,10 @@ function highestNumber(folder: string): number {
   return Math.max(0, ...readdirSync(folder).map(numberOf))
 }
 
-/** Lower numbers, and what processes left that died or still try; one that does finds its file gone. */
+/**
+ * Removes older lock files and the leftovers of other processes. A competing process then finds its temporary file
+ * gone.
+ */
 function removeOld(folder: string, number: number, lifeline: string): void {
   for (const name of readdirSync(folder))
     if (name !== lifeline && (PART.test(name) || (NAME.test(name) && numberOf(name) < number)))

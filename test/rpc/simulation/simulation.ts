@@ -1,6 +1,6 @@
 import { getEventListeners } from 'node:events'
 import { isFenbuError, type Timer, type Timers } from '../../../src/base/index.ts'
-import { processReceiveBudget, processSendBudget } from '../../../src/host/memory-budget.ts'
+import { processReceiveBudget, processSendBudget } from '../../../src/host/connection/memory-budget.ts'
 import { createRpcClientIn } from '../../../src/rpc/client/index.ts'
 import type { CallTrace, Client, RpcClient } from '../../../src/rpc/index.ts'
 import type { RpcWorld } from '../../../src/rpc/world.ts'

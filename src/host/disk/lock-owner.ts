@@ -1,22 +1,22 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
 import { hostname } from 'node:os'
 
-/** A process as a claim names it. What the system does not say is empty. */
-export interface ClaimHolder {
+/** Identity of the process that owns a directory lock. Fields that the system does not report are empty. */
+export interface LockOwner {
   readonly pid: number
-  /** When it started, in ticks since the boot: a later process with its number has another one. */
+  /** Start time in ticks since boot, which distinguishes processes with the same pid. */
   readonly start: string
   readonly boot: string
-  /** The PID namespace: process numbers of two containers mean nothing to each other. */
+  /** The PID namespace. Pids are not comparable between containers. */
   readonly namespace: string
   /** Host name and machine id. */
   readonly machine: string
 }
 
-/** The namespace of processes that are in no container; the kernel gives it this number at every boot. */
+/** The initial PID namespace, outside any container. It has this number on every boot. */
 const OUTERMOST_NAMESPACE = 'pid:[4026531836]'
 
-export function thisHolder(): ClaimHolder {
+export function thisProcess(): LockOwner {
   return {
     pid: process.pid,
     start: startOf(process.pid) ?? '',
@@ -26,8 +26,8 @@ export function thisHolder(): ClaimHolder {
   }
 }
 
-/** Whether the holder lives, from what the system says of it; undefined if it cannot be known from here. */
-export function isLiving(holder: ClaimHolder, here: ClaimHolder = thisHolder()): boolean | undefined {
+/** True if the owner is running, false if it is dead, undefined if this process cannot find out. */
+export function isRunning(holder: LockOwner, here: LockOwner = thisProcess()): boolean | undefined {
   if (!isVisible(holder, here)) return wasBeforeBoot(holder, here) ? false : undefined
   if (!isAlive(holder.pid)) return false
   if (holder.start === '') return true
@@ -35,14 +35,17 @@ export function isLiving(holder: ClaimHolder, here: ClaimHolder = thisHolder()):
   return start === undefined ? undefined : start === holder.start
 }
 
-/** Process numbers mean the same to both. */
-function isVisible(holder: ClaimHolder, here: ClaimHolder): boolean {
+/** True if both processes see the same pids. */
+function isVisible(holder: LockOwner, here: LockOwner): boolean {
   if (holder.boot !== here.boot || holder.namespace !== here.namespace) return false
   return here.boot !== '' || holder.machine === here.machine
 }
 
-/** Both outside of containers, where a machine's id is its own, and this machine was started anew since. */
-function wasBeforeBoot(holder: ClaimHolder, here: ClaimHolder): boolean {
+/**
+ * True if this machine has rebooted since the owner ran. Both must be outside containers, where the machine id is
+ * reliable.
+ */
+function wasBeforeBoot(holder: LockOwner, here: LockOwner): boolean {
   const isOutermost = [holder, here].every(({ namespace }) => namespace === OUTERMOST_NAMESPACE)
   const hasId = !here.machine.endsWith(' ')
   return isOutermost && hasId && holder.machine === here.machine && holder.boot !== here.boot
@@ -58,8 +61,8 @@ function isAlive(pid: number): boolean {
 }
 
 /**
- * A dead process whose parent has not noticed can still be signalled. It is dead only when all of its threads are:
- * one of them may be finishing a write to this folder.
+ * True for a zombie, which can still be signalled. All its threads must have ended, because one may be finishing a
+ * write to the directory.
  */
 function isDefunct(pid: number): boolean {
   if (process.platform !== 'linux') return false
@@ -79,7 +82,10 @@ function startOf(pid: number): string | undefined {
   }
 }
 
-/** The fields after the name, which stands in brackets and may hold anything: state first, start time 20th. */
+/**
+ * The fields of /proc/…/stat after the name, which is in parentheses and may contain anything. State is first, start
+ * time 20th.
+ */
 function statOf(path: string): readonly string[] {
   return readFileSync(path, 'latin1').split(') ').at(-1)?.split(' ') ?? []
 }

@@ -1,10 +1,10 @@
 import { assert } from '../../base/index.ts'
 
-/** Larger writes go as messages: beside their bytes, what a message costs is little. */
+/** Largest write in shared memory. Larger ones are sent as messages, whose overhead is then negligible. */
 const BYTES_MAX = 1 << 20
 const HEAD_BYTES = 32
 
-// The head: three words for `Atomics` and where the write goes.
+// Header layout: three 32-bit words for `Atomics`, then the file offset as a float.
 const CALLS = 0
 const LENGTH = 1
 const DESCRIPTOR = 2
@@ -12,18 +12,18 @@ const OFFSET = 2
 const EMPTY = -1
 
 /** A durable write as the disk thread sees it; the bytes are shared until it is answered. */
-export interface LaneWrite {
+export interface SharedWrite {
   readonly descriptor: number
   readonly offset: number
   readonly bytes: Uint8Array
 }
 
 /**
- * Memory that a disk thread shares with the one that asks it. It has room for one durable write, so that a batch
- * crosses without a message and without a new buffer, and it wakes the thread, which sleeps in `sleep` and not in an
- * event loop. A message of 64 KiB costs as much as the sync that it asks for (docs/internals/adr/0005-shared-lane.md).
+ * Memory that a disk thread shares with its caller. It holds one durable write, so that a batch needs no message and no
+ * allocation (a message of 64 KiB costs as much as the fsync). It also wakes the thread, which waits in `sleep` instead
+ * of an event loop.
  */
-export class DiskLane {
+export class SharedWriteBuffer {
   readonly memory: SharedArrayBuffer
   readonly #words: Int32Array
   readonly #offset: Float64Array
@@ -37,12 +37,12 @@ export class DiskLane {
     if (Atomics.load(this.#words, CALLS) === 0) Atomics.store(this.#words, LENGTH, EMPTY)
   }
 
-  /** Whether a write of this many bytes can go this way; only while the thread has been asked for nothing else. */
+  /** True if a write of this size fits. The buffer may be used only while the thread has no other request. */
   static fits(bytes: number): boolean {
     return bytes <= BYTES_MAX
   }
 
-  /** Puts a write in; `call` follows. The caller keeps its bytes. */
+  /** Copies a write into the buffer. `call` must follow. */
   put(descriptor: number, offset: number, bytes: Uint8Array): void {
     assert(Atomics.load(this.#words, LENGTH) === EMPTY, 'the write before was taken')
     this.#bytes.set(bytes)
@@ -57,13 +57,16 @@ export class DiskLane {
     Atomics.notify(this.#words, CALLS)
   }
 
-  /** What the thread passes to `sleep`, read before it looks for work: a call in between is not slept through. */
+  /**
+   * Wake-up counter. The thread reads it before it checks for work and passes it to `sleep`, so that it misses no
+   * wake-up.
+   */
   get calls(): number {
     return Atomics.load(this.#words, CALLS)
   }
 
-  /** The write, once. */
-  take(): LaneWrite | undefined {
+  /** Removes and returns the pending write. */
+  take(): SharedWrite | undefined {
     const length = Atomics.load(this.#words, LENGTH)
     if (length === EMPTY) return undefined
     Atomics.store(this.#words, LENGTH, EMPTY)
@@ -74,7 +77,7 @@ export class DiskLane {
     }
   }
 
-  /** Until there is a call after `calls`, or for `ms`. */
+  /** Blocks until the counter differs from `calls`, for at most `ms`. */
   sleep(calls: number, ms: number): void {
     Atomics.wait(this.#words, CALLS, calls, ms)
   }

@@ -1,15 +1,21 @@
-import { checkKnownOptions, invalidOption, wholeNumberOption } from '../base/index.ts'
+import { checkKnownOptions, invalidOption, TIMER_MS_MAX, wholeNumberOption } from '../../base/index.ts'
 import { MemoryBudget, processReceiveBudget, processSendBudget } from './memory-budget.ts'
 
-/** Limits of one connection. A peer that passes one is disconnected, and nobody else notices. */
+/** Limits of one connection. A peer that exceeds one is disconnected; other peers are not affected. */
 export interface ConnectionOptions {
-  /** Longest frame, bytes. Default 4 MiB. Too small refuses honest messages, too large lets a peer fill memory. */
+  /**
+   * Longest frame, in bytes. Default 4 MiB. If it is too small, valid messages are refused; if too large, a peer can
+   * fill memory.
+   */
   readonly maxFrameBytes?: number
-  /** Time for the rest of a frame once its first byte is here, ms; 0 unlimited. Default 10 000. */
+  /** Time allowed for the rest of a frame after its first byte, in ms. 0 is unlimited. Default 10 000. */
   readonly partialFrameTimeoutMs?: number
-  /** Time until the protocol says `established()`, ms. Default 5 000. Also the time for a TLS handshake. */
+  /** Time allowed for the protocol's handshake, in ms. A TLS handshake gets the same time again. Default 5 000. */
   readonly handshakeTimeoutMs?: number
-  /** Silence after which the peer counts as dead, ms; 0 never. Default 300 000. */
+  /**
+   * Idle timeout: the connection is closed after receiving nothing for this long, in ms. 0 disables it. Default 300
+   * 000.
+   */
   readonly idleTimeoutMs?: number
   /**
    * Unsent bytes above which this side stops reading requests from the peer. Default 1 MiB, or `maxUnsentBytes` if
@@ -18,7 +24,7 @@ export interface ConnectionOptions {
   readonly pauseReadingBytes?: number
   /** Unsent bytes above which the peer is disconnected as a slow reader. Default 64 MiB. */
   readonly maxUnsentBytes?: number
-  /** Time in which the peer must take at least one of the writes that wait, ms; 0 unlimited. Default 30 000. */
+  /** Time within which the peer must read at least one pending write, in ms. 0 is unlimited. Default 30 000. */
   readonly unsentTimeoutMs?: number
   /** Bounds the unfinished frames of all connections that share it. Default: one of 256 MiB for the process. */
   readonly receiveBudget?: MemoryBudget
@@ -41,8 +47,6 @@ export const CONNECTION_DEFAULTS: ResolvedConnectionOptions = {
 }
 
 const WHERE = 'connection'
-/** The longest delay of setTimeout. */
-const TIMEOUT_MS_MAX = 2 ** 31 - 1
 
 export function resolveConnectionOptions(options: ConnectionOptions = {}): ResolvedConnectionOptions {
   const d = CONNECTION_DEFAULTS
@@ -52,9 +56,9 @@ export function resolveConnectionOptions(options: ConnectionOptions = {}): Resol
   const maxUnsentBytes = number('maxUnsentBytes', d.maxUnsentBytes, 1)
   return {
     maxFrameBytes: number('maxFrameBytes', d.maxFrameBytes, 64),
-    partialFrameTimeoutMs: number('partialFrameTimeoutMs', d.partialFrameTimeoutMs, 0, TIMEOUT_MS_MAX),
-    handshakeTimeoutMs: number('handshakeTimeoutMs', d.handshakeTimeoutMs, 1, TIMEOUT_MS_MAX),
-    idleTimeoutMs: number('idleTimeoutMs', d.idleTimeoutMs, 0, TIMEOUT_MS_MAX),
+    partialFrameTimeoutMs: number('partialFrameTimeoutMs', d.partialFrameTimeoutMs, 0, TIMER_MS_MAX),
+    handshakeTimeoutMs: number('handshakeTimeoutMs', d.handshakeTimeoutMs, 1, TIMER_MS_MAX),
+    idleTimeoutMs: number('idleTimeoutMs', d.idleTimeoutMs, 0, TIMER_MS_MAX),
     pauseReadingBytes: number(
       'pauseReadingBytes',
       Math.min(d.pauseReadingBytes, maxUnsentBytes),
@@ -62,7 +66,7 @@ export function resolveConnectionOptions(options: ConnectionOptions = {}): Resol
       maxUnsentBytes,
     ),
     maxUnsentBytes,
-    unsentTimeoutMs: number('unsentTimeoutMs', d.unsentTimeoutMs, 0, TIMEOUT_MS_MAX),
+    unsentTimeoutMs: number('unsentTimeoutMs', d.unsentTimeoutMs, 0, TIMER_MS_MAX),
     receiveBudget: budgetOption('receiveBudget', options.receiveBudget, d.receiveBudget),
     sendBudget: budgetOption('sendBudget', options.sendBudget, d.sendBudget),
   }

@@ -1,6 +1,6 @@
-import type { Protocol } from './protocol.ts'
+import type { Protocol } from '../protocol.ts'
 
-/** Says why no connection was made, and what to do about it. */
+/** Describes a failed connection attempt, with advice. */
 export function describeConnectFailure(cause: Error): string {
   const causes = cause instanceof AggregateError ? (cause.errors as Error[]) : [cause]
   const messages = [...new Set(causes.map((error) => error.message))].join('; ')
@@ -12,10 +12,10 @@ export function describeConnectFailure(cause: Error): string {
 const UNKNOWN_AUTHORITY = 'pass the authority that signed the server certificate as tls.ca'
 const NO_TLS = 'does the server speak TLS on this port? if not, leave tls out'
 
-/** Of a plain connection that the server ended without a word: what a TLS server does to the first bytes. */
+/** Advice for a plain connection that the server closed without a reply, as a TLS server does. */
 const WANTS_TLS = 'does the server speak TLS on this port? then set tls'
 
-/** What to look at if the server ends a connection without a word; undefined if there is nothing to say. */
+/** Advice for a connection that the server closed without sending anything, if there is any. */
 export function silentEndAdvice(
   { name, servedBy }: Pick<Protocol, 'name' | 'servedBy'>,
   isPlain: boolean,
@@ -25,7 +25,7 @@ export function silentEndAdvice(
   return advice.length === 0 ? undefined : advice.join(' ')
 }
 
-/** By the codes of Node and OpenSSL. */
+/** Advice by error code of Node and OpenSSL. */
 const ADVICE: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'nothing listens there: is the server running?',
   ENOTFOUND: 'the host name does not resolve',

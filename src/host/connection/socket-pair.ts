@@ -1,21 +1,22 @@
 import { AsyncResource } from 'node:async_hooks'
 import { EventEmitter } from 'node:events'
-import { assert, type ByteStream } from '../base/index.ts'
+import { assert, type ByteStream } from '../../base/index.ts'
 
-/** Shown as the host of the peer; pairs are told from each other by numbers in place of ports. */
+/** Host name of an in-process peer. A serial number takes the role of the port. */
 export const IN_PROCESS = 'in-process'
 let pairs = 0
 
 /**
- * What is delivered before the event loop looks at everyone else: so many pieces of all pairs together, for so long, of
- * at most so many bytes. A call and its answer take two.
+ * Limits of delivery without yielding to the event loop: the number of pieces of all pairs, the time, and the size of a
+ * piece. A call and its answer are two pieces.
  */
-const PIECES_PER_TURN = 64
-const TURN_MS_MAX = 5
-const PIECE_BYTES_HASTY = 32 * 1024
+const PIECES_PER_SLICE = 64
+const SLICE_MS_MAX = 5
+const PIECE_BYTES_MAX = 32 * 1024
 
 /**
- * Two ends of a connection within this process: what one writes the other reads, without a system call. It is delivered later than the write, never inside of it, and while the reader pauses it is not taken.
+ * Creates the two ends of an in-process byte stream, which needs no system call. Delivery is always asynchronous, and
+ * waits while the reader is paused.
  */
 export function socketPair(): readonly [ByteStream, ByteStream] {
   const number = ++pairs
@@ -26,14 +27,14 @@ export function socketPair(): readonly [ByteStream, ByteStream] {
   return [one, other]
 }
 
-/** The turn that all pairs of the process share. */
-const turn = {
+/** The time slice that all pairs of the process share. */
+const timeSlice = {
   pieces: 0,
-  /** On a clock that may be set: a jump only makes one turn shorter or longer. */
+  /** Wall-clock time. A clock jump only changes the length of one slice. */
   endsMs: 0,
   goesOn(): boolean {
-    if (this.pieces === 0) this.endsMs = Date.now() + TURN_MS_MAX
-    return ++this.pieces <= PIECES_PER_TURN && Date.now() < this.endsMs
+    if (this.pieces === 0) this.endsMs = Date.now() + SLICE_MS_MAX
+    return ++this.pieces <= PIECES_PER_SLICE && Date.now() < this.endsMs
   },
   afterOthers(deliver: () => void): void {
     setImmediate(() => {
@@ -43,7 +44,7 @@ const turn = {
   },
 }
 
-/** Small writes are copied, as a kernel does, so that their writer may fill the same memory again, bytes. */
+/** Writes up to this size are copied, as a kernel does, so that the writer can reuse its buffer. */
 const COPIED_BYTES_MAX = 16 * 1024
 const NOTHING = new Uint8Array(0)
 
@@ -54,21 +55,24 @@ class PairedSocket extends EventEmitter implements ByteStream {
   allowHalfOpen = true
   /** Set once, when the pair is made. */
   peer!: PairedSocket
-  /** Copies under way to the peer, before the piece. */
+  /** Copied bytes in transit to the peer. They precede `#piece`. */
   #copies = NOTHING
   #copied = 0
-  /** The peer reads the copies right now. */
+  /** True while the peer reads `#copies`. */
   #lent = false
-  /** Under way to the peer. */
+  /** Uncopied bytes in transit to the peer. */
   #piece: Uint8Array | undefined
   #taken: () => void = () => {}
   #flowing = false
   #ended = false
-  /** The peer heard of the end. */
-  #endTold = false
+  /** True once the peer has received the `end` event. */
+  #endDelivered = false
   #closed = false
   #scheduled = false
-  /** A socket is read in the context that it was made in: that of whoever writes must not reach the reader. */
+  /**
+   * Delivers in the async context in which the pair was created, like a socket, so that the writer's context does not
+   * reach the reader.
+   */
   readonly #inItsContext = AsyncResource.bind(() => this.#deliver())
 
   constructor(number: number) {
@@ -76,7 +80,7 @@ class PairedSocket extends EventEmitter implements ByteStream {
     this.remotePort = number
   }
 
-  /** Nobody asks before the handshake of a socket is over, and this one has none. */
+  /** Only read during a handshake, which this socket does not have. */
   get bytesRead(): number {
     return 0
   }
@@ -131,8 +135,8 @@ class PairedSocket extends EventEmitter implements ByteStream {
   #schedule(): void {
     if (this.#scheduled || (this.#copied === 0 && this.#piece === undefined && !this.#ended)) return
     this.#scheduled = true
-    if (this.writableLength <= PIECE_BYTES_HASTY && turn.goesOn()) process.nextTick(this.#inItsContext)
-    else turn.afterOthers(this.#inItsContext)
+    if (this.writableLength <= PIECE_BYTES_MAX && timeSlice.goesOn()) process.nextTick(this.#inItsContext)
+    else timeSlice.afterOthers(this.#inItsContext)
   }
 
   #deliver(): void {
@@ -152,12 +156,12 @@ class PairedSocket extends EventEmitter implements ByteStream {
       peer.emit('data', piece)
       this.#piece = undefined
       if (!this.#closed) this.#taken()
-      // What was just taken may have made room for more, and the reader may pause.
+      // The callback may have written more, and the reader may have paused.
       this.#schedule()
-    } else if (this.#ended && !this.#endTold) {
-      this.#endTold = true
+    } else if (this.#ended && !this.#endDelivered) {
+      this.#endDelivered = true
       peer.emit('end')
-      if (peer.#endTold) this.destroy()
+      if (peer.#endDelivered) this.destroy()
       else if (!peer.allowHalfOpen) peer.end()
     }
   }

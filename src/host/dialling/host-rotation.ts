@@ -1,10 +1,13 @@
-import type { Random } from '../base/index.ts'
-import type { Address } from './address.ts'
+import { backoffMs, type Random } from '../../base/index.ts'
+import type { Address } from '../address.ts'
 
-/** Pause after the first round of failures, and the spread of the very first attempt after a loss. */
+/** Initial backoff, and the range of the jitter before the first attempt, in ms. */
 const DELAY_MS_MIN = 50
 
-/** Goes round the hosts in a shuffled order, so that clients spread over the servers, and paces the attempts. */
+/**
+ * Chooses the next host to connect to, round-robin in a shuffled order so that clients spread over the servers, and the
+ * backoff before the attempt.
+ */
 export class HostRotation {
   readonly #hosts: readonly Address[]
   readonly #random: Random
@@ -23,14 +26,13 @@ export class HostRotation {
     return host
   }
 
-  /** The pause after `failures` failed attempts in a row: doubles with each round, between half and the whole. */
+  /** Delay after `failures` consecutive failures, in ms. It doubles with each pass over the hosts, with jitter. */
   delayMs(failures: number): number {
     const fraction = this.#random.uint32() / 2 ** 32
     const round = Math.floor(failures / this.#hosts.length)
-    // Within the first round the next host is tried at once, but not by all clients in the same millisecond.
+    // The first pass has no backoff, only jitter, so that clients do not all arrive in the same millisecond.
     if (round === 0) return Math.min(DELAY_MS_MIN, this.#delayMsMax) * fraction
-    const full = Math.min(this.#delayMsMax, DELAY_MS_MIN * 2 ** Math.min(round, 30))
-    return full * (0.5 + fraction / 2)
+    return backoffMs(DELAY_MS_MIN, this.#delayMsMax, round, 1 - fraction)
   }
 }
 

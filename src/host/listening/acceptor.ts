@@ -1,31 +1,31 @@
 import type { Socket } from 'node:net'
 import { createServer as createTlsServer, type Server as TlsServer } from 'node:tls'
-import type { ByteStream } from '../base/index.ts'
+import type { ByteStream } from '../../base/index.ts'
+import { Connection } from '../connection/connection.ts'
+import { socketPair } from '../connection/socket-pair.ts'
+import { hostError } from '../errors.ts'
+import type { Protocol, Service } from '../protocol.ts'
+import { serverTlsMaterial, type TlsOptions } from '../tls.ts'
 import { Admission } from './admission.ts'
-import { Arrival } from './arrival.ts'
-import { Connection } from './connection.ts'
-import { hostError } from './errors.ts'
 import type { ResolvedListenerOptions } from './listener-options.ts'
-import type { Protocol, Service } from './protocol.ts'
+import { PendingConnection } from './pending-connection.ts'
 import { recogniseService } from './recognise.ts'
-import { socketPair } from './socket-pair.ts'
-import { serverTlsMaterial, type TlsOptions } from './tls.ts'
 
 export interface ListenerStatistics {
   /** Sockets accepted so far. */
   readonly accepted: number
   /** Sockets open now. */
   readonly open: number
-  /** How many ended, by the code of the reason: connections that closed and sockets that never became one. */
+  /** Number of closed connections and refused sockets, by error code. */
   readonly ended: ReadonlyMap<string, number>
 }
 
-/** Takes sockets in: counts them, secures them, finds their protocol, and makes connections of them. */
-export class Reception {
+/** Turns accepted sockets into connections: admission control, TLS handshake and protocol detection. */
+export class Acceptor {
   readonly connections: Set<Connection> = new Set()
   readonly #options: ResolvedListenerOptions
   readonly #admission: Admission
-  readonly #arrivals = new Map<string, Arrival>()
+  readonly #pending = new Map<string, PendingConnection>()
   readonly #ended = new Map<string, number>()
   readonly #tls: TlsServer | undefined
   #accepted = 0
@@ -52,20 +52,20 @@ export class Reception {
       return
     }
     const { handshakeTimeoutMs } = this.#options.connection
-    const arrival = new Arrival(socket, this.#tls !== undefined, handshakeTimeoutMs, (code) =>
+    const pending = new PendingConnection(socket, this.#tls !== undefined, handshakeTimeoutMs, (code) =>
       this.#count(code),
     )
     const key = endpoints(socket)
-    this.#arrivals.set(key, arrival)
+    this.#pending.set(key, pending)
     socket.once('close', () => {
-      this.#arrivals.delete(key)
+      this.#pending.delete(key)
       this.#checkEmpty()
     })
     if (this.#tls) this.#tls.emit('connection', socket)
-    else this.#recognise(socket, arrival)
+    else this.#recognise(socket, pending)
   }
 
-  /** A connection of this process with itself, once it is made. Throws `HOST_CONNECT_FAILED` while this drains. */
+  /** Creates an in-process connection and returns the client's end. Throws `HOST_CONNECT_FAILED` during a drain. */
   acceptInProcess(protocol: Protocol): ByteStream {
     const service = this.#options.services.find((one) => one.protocol === protocol)
     if (service === undefined || this.#draining)
@@ -78,14 +78,14 @@ export class Reception {
     return theirs
   }
 
-  /** Connections finish what is under way; who is no connection yet becomes none. */
+  /** Refuses pending connections, and asks the established ones to finish their work. */
   drain(): void {
     this.#draining = true
-    for (const arrival of this.#arrivals.values()) arrival.refuse('HOST_CONNECTION_CLOSED')
+    for (const pending of this.#pending.values()) pending.refuse('HOST_CONNECTION_CLOSED')
     for (const connection of this.connections) connection.drain()
   }
 
-  /** Resolves once all sockets are gone and all handlers were told. */
+  /** Resolves once all sockets have closed and all handlers were notified. */
   empty(): Promise<void> {
     return new Promise((resolve) => {
       this.#onEmpty = resolve
@@ -93,38 +93,38 @@ export class Reception {
     })
   }
 
-  cut(): void {
+  abort(): void {
     for (const connection of this.connections) connection.destroy()
     for (const socket of this.#admission.sockets) socket.destroy()
   }
 
-  /** Does the handshakes of sockets that this listener accepted; it never listens itself. */
+  /** Creates a TLS server that never listens, and only performs the handshakes of the accepted sockets. */
   #tlsServer(tls: TlsOptions): TlsServer {
     const required = tls.requireClientCertificate ?? false
     const server = createTlsServer({
       ...serverTlsMaterial(tls),
-      // Where there is an authority for clients, one that has a certificate may show it.
+      // With a client authority configured, a client may present a certificate even if none is required.
       requestCert: required || tls.ca !== undefined,
       rejectUnauthorized: required,
     })
     server.on('secureConnection', (socket) => {
-      const arrival = this.#arrivals.get(endpoints(socket))
-      arrival?.secured(socket)
-      if (arrival) this.#recognise(socket, arrival)
+      const pending = this.#pending.get(endpoints(socket))
+      pending?.secured(socket)
+      if (pending) this.#recognise(socket, pending)
       else socket.destroy()
     })
     server.on('tlsClientError', (_error, socket) => socket.destroy())
     return server
   }
 
-  #recognise(socket: Socket, arrival: Arrival): void {
+  #recognise(socket: Socket, pending: PendingConnection): void {
     recogniseService(socket, this.#options.services, {
       found: (service, firstBytes) => {
-        if (arrival.arrived()) this.#connect(socket, service, firstBytes)
+        if (pending.promote()) this.#connect(socket, service, firstBytes)
       },
       unknown: (error) => {
         if (error !== undefined) process.emitWarning(error instanceof Error ? error : String(error))
-        arrival.refuse(error === undefined ? 'HOST_UNKNOWN_PROTOCOL' : 'HOST_INTERNAL')
+        pending.refuse(error === undefined ? 'HOST_UNKNOWN_PROTOCOL' : 'HOST_INTERNAL')
       },
     })
   }
@@ -153,7 +153,7 @@ export class Reception {
   }
 }
 
-/** Names a socket among those of one listener; a TLS socket and the plain one below it have the same. */
+/** Key of a socket within one listener. A TLS socket and its underlying socket have the same key. */
 function endpoints(socket: Socket): string {
   return `${socket.remoteAddress} ${socket.remotePort} ${socket.localAddress}`
 }

@@ -1,9 +1,9 @@
 const NOTHING: Uint8Array<ArrayBuffer> = new Uint8Array(0)
 
 /**
- * Bytes that arrived and are not delivered yet. Pieces are copied in, so that a byte of a frame never pins the
- * 64 KiB block it was read into, and a frame that comes byte by byte costs what it weighs. Memory is at most twice
- * what has arrived, never what a length field claims; growth by doubling keeps copying linear.
+ * Received bytes that are not delivered yet. They are copied in, so that a few bytes do not pin the 64 KiB block of
+ * their read. The buffer is at most twice the bytes received, whatever a length field declares, and doubles so that
+ * copying stays linear.
  */
 export class ReceiveBuffer {
   #bytes = NOTHING
@@ -14,19 +14,19 @@ export class ReceiveBuffer {
     return this.#end - this.#start
   }
 
-  /** `neededBytes`: no more will be here before some is consumed, if that is known. */
+  /** Appends bytes. `neededBytes`, if known, is the most that the buffer must hold before some is consumed. */
   add(piece: Uint8Array, neededBytes?: number): void {
     if (this.#end + piece.length > this.#bytes.length) this.#grow(piece.length, neededBytes)
     this.#bytes.set(piece, this.#end)
     this.#end += piece.length
   }
 
-  /** What is here, sharing memory: valid until the next `add`. */
+  /** The buffered bytes, sharing memory: valid until the next `add`. */
   view(): Uint8Array {
     return this.#bytes.subarray(this.#start, this.#end)
   }
 
-  /** Forgets the first `length` bytes and gives back the memory that the rest does not need. */
+  /** Discards the first `length` bytes, and frees the memory that the rest does not need. */
   consume(length: number): void {
     this.#start += length
     if (this.#start === this.#end) this.clear()

@@ -1,50 +1,53 @@
 import { createServer, type Server } from 'node:net'
-import { wholeNumberOption } from '../base/index.ts'
-import { type Address, formatAddress } from './address.ts'
-import { Connection } from './connection.ts'
-import type { ConnectionOptions } from './connection-options.ts'
-import { hostError } from './errors.ts'
+import { wholeNumberOption } from '../../base/index.ts'
+import { type Address, formatAddress } from '../address.ts'
+import { Connection } from '../connection/connection.ts'
+import type { ConnectionOptions } from '../connection/options.ts'
+import { hostError } from '../errors.ts'
+import type { Protocol } from '../protocol.ts'
+import { Acceptor, type ListenerStatistics } from './acceptor.ts'
 import { type ListenerOptions, resolveListenerOptions } from './listener-options.ts'
-import type { Protocol } from './protocol.ts'
-import { type ListenerStatistics, Reception } from './reception.ts'
 
 export interface ListenerCloseOptions {
-  /** Time for what is under way, ms; then the rest is cut. Default 10 000. */
+  /** Time for the work in flight to finish, in ms. Then the remaining connections are aborted. Default 10 000. */
   readonly drainTimeoutMs?: number
 }
 
 const DRAIN_TIMEOUT_MS_DEFAULT = 10_000
 
-/** The one listener: accepts connections of one or several protocols on a port, and drains them. */
+/**
+ * The TCP listener of all fenbu servers. It accepts connections of one or several protocols on a port, and drains them
+ * on close.
+ */
 export class Listener {
   readonly address: Address
   readonly #server: Server
-  readonly #reception: Reception
+  readonly #acceptor: Acceptor
   #closing: Promise<void> | undefined
 
-  private constructor(address: Address, server: Server, reception: Reception) {
+  private constructor(address: Address, server: Server, acceptor: Acceptor) {
     this.address = address
     this.#server = server
-    this.#reception = reception
+    this.#acceptor = acceptor
   }
 
   /** Throws OPTION_*, HOST_EXPOSED, HOST_TLS_INVALID, HOST_ADDRESS_IN_USE and HOST_LISTEN_FAILED. */
   static async open(options: ListenerOptions): Promise<Listener> {
     const resolved = resolveListenerOptions(options)
-    const reception = new Reception(resolved)
-    const server = createServer({ noDelay: true }, reception.accept)
+    const acceptor = new Acceptor(resolved)
+    const server = createServer({ noDelay: true }, acceptor.accept)
     await listen(server, resolved)
     const bound = server.address()
     const port = bound !== null && typeof bound === 'object' ? bound.port : resolved.port
-    return new Listener({ host: resolved.host, port }, server, reception)
+    return new Listener({ host: resolved.host, port }, server, acceptor)
   }
 
   get connections(): ReadonlySet<Connection> {
-    return this.#reception.connections
+    return this.#acceptor.connections
   }
 
   get statistics(): ListenerStatistics {
-    return this.#reception.statistics
+    return this.#acceptor.statistics
   }
 
   /**
@@ -53,12 +56,12 @@ export class Listener {
    * this closes, OPTION_*.
    */
   connectInProcess(protocol: Protocol, options: ConnectionOptions = {}): Connection {
-    return new Connection(this.#reception.acceptInProcess(protocol), protocol, options)
+    return new Connection(this.#acceptor.acceptInProcess(protocol), protocol, options)
   }
 
   /**
-   * Stops accepting, lets every connection finish what is under way, and cuts those that take longer than
-   * `drainTimeoutMs`. Sockets that are no connection yet are closed at once. Resolves when all are gone.
+   * Stops accepting, lets each connection finish its work in flight, and aborts those that exceed `drainTimeoutMs`.
+   * Pending connections are closed at once. Resolves when all have closed.
    */
   close(options: ListenerCloseOptions = {}): Promise<void> {
     const { drainTimeoutMs } = options
@@ -73,11 +76,11 @@ export class Listener {
 
   async #drain(limitMs: number): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    this.#reception.drain()
-    const cut = setTimeout(() => this.#reception.cut(), limitMs)
+    this.#acceptor.drain()
+    const cut = setTimeout(() => this.#acceptor.abort(), limitMs)
     try {
       await closed
-      await this.#reception.empty()
+      await this.#acceptor.empty()
     } finally {
       clearTimeout(cut)
     }
@@ -95,7 +98,7 @@ export function listen(server: Server, address: Address): Promise<void> {
     server.once('error', failed)
     server.listen(address.port, address.host, () => {
       server.off('error', failed)
-      // Accepting failed once (such as for want of file descriptors): the listener goes on.
+      // A failed accept (for example, no file descriptor) does not stop the listener.
       server.on('error', (error) => process.emitWarning(error))
       resolve()
     })

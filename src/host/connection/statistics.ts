@@ -1,4 +1,4 @@
-/** Counted by the inbox. */
+/** Counters of the receiving side. */
 export interface ReceiveStatistics {
   bytesReceived: number
   framesReceived: number
@@ -6,9 +6,9 @@ export interface ReceiveStatistics {
   lastReceivedMs: number
 }
 
-/** Counted by the outbox. */
+/** Counters of the sending side. */
 export interface SendStatistics {
-  /** Bytes handed to the socket, and in how many writes. */
+  /** Bytes passed to the socket. `writes` counts the calls. */
   bytesSent: number
   writes: number
 }

@@ -1,8 +1,8 @@
-import { hostError } from './errors.ts'
-import type { Protocol } from './protocol.ts'
+import { hostError } from '../errors.ts'
+import type { Protocol } from '../protocol.ts'
 import { ReceiveBuffer } from './receive-buffer.ts'
 
-/** Takes one frame in [start, end); false stops the reader after it, `resume` goes on. */
+/** Receives one frame in [start, end). Returning false stops the reader until `resume`. */
 export type TakeFrame = (bytes: Uint8Array, start: number, end: number) => boolean
 
 /** Cuts a stream of bytes into the frames of a protocol. Frames that lie whole in a chunk are not copied. */
@@ -10,7 +10,7 @@ export class FrameReader {
   readonly #protocol: Protocol
   readonly #frameBytesMax: number
   readonly #pending = new ReceiveBuffer()
-  /** Length of the frame that `#pending` starts with, once its header says it; 0 before. */
+  /** Length of the first pending frame. 0 until its header is complete. */
   #needed = 0
   #stopped = false
   #closed = false
@@ -24,7 +24,7 @@ export class FrameReader {
     return this.#pending.length
   }
 
-  /** Whole frames may be waiting because the taker stopped. */
+  /** True if the callback stopped the reader. Complete frames may be pending. */
   get stopped(): boolean {
     return this.#stopped
   }
@@ -42,7 +42,7 @@ export class FrameReader {
     if (!this.#closed) this.#pending.consume(used)
   }
 
-  /** Drops what is pending and all that comes; the taker may call this. */
+  /** Discards pending and future input. It may be called from the callback. */
   close(): void {
     this.#closed = true
     this.#stopped = true
@@ -58,7 +58,7 @@ export class FrameReader {
     return chunk.subarray(used)
   }
 
-  /** Hands out the whole frames of `bytes`; returns the offset of the first byte not handed out. */
+  /** Delivers the complete frames in `bytes`, and returns the offset of the first undelivered byte. */
   #cut(bytes: Uint8Array, take: TakeFrame): number {
     const end = bytes.length
     let at = 0
@@ -83,7 +83,7 @@ export class FrameReader {
     const { name } = this.#protocol
     if (!Number.isSafeInteger(length) || length < 0)
       throw hostError('HOST_FRAME_INVALID', `${name} frame announces a length of ${length} bytes`)
-    // A header that never ends is a frame without a bound.
+    // A header that never completes counts against the frame limit too.
     const bytes = length === 0 ? arrived : length
     if (bytes > this.#frameBytesMax)
       throw hostError(

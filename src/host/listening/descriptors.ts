@@ -1,14 +1,17 @@
 import { readFileSync } from 'node:fs'
 
-/** The share of a process's descriptors that peers may take: the rest is for files, threads and own connections. */
+/**
+ * Share of the file descriptors that inbound sockets may use. The rest is for files, threads and outbound connections.
+ */
 const PEERS_SHARE = 0.75
-/** What a server needs itself: Node, its two disk threads, the log, snapshots. A fresh server has 35. */
+/** Descriptors reserved for Node, the disk threads, the log and snapshots. A fresh server uses 35. */
 const OWN_DESCRIPTORS = 80
 const LIMIT_LINE = /^Max open files\s+(\d+)/m
 
 /**
- * Sockets that all listeners of this process may hold together. A process without a free descriptor cannot open the
- * next segment of its log, so a peer that only connects could end it. Unlimited where the system does not say.
+ * Limit of the sockets of all listeners in this process. Without a free descriptor the log cannot open its next
+ * segment, so a peer could otherwise stop a server just by connecting. Unlimited if the system does not report its
+ * limit.
  */
 export const peerSocketsMax: number = peersShareOf(descriptorsMax())
 
@@ -22,7 +25,7 @@ function descriptorsMax(): number {
   try {
     return Number(LIMIT_LINE.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1] ?? Number.POSITIVE_INFINITY)
   } catch {
-    // Without /proc nothing is known of the limit; `maxConnections` still holds.
+    // Without /proc the limit is unknown. `maxConnections` still applies.
     return Number.POSITIVE_INFINITY
   }
 }

@@ -1,14 +1,14 @@
 import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http'
 import { createServer as createTlsServer } from 'node:https'
 import type { Server, Socket } from 'node:net'
-import { wholeNumberOption } from '../base/index.ts'
-import type { Address } from './address.ts'
+import { wholeNumberOption } from '../../base/index.ts'
+import type { Address } from '../address.ts'
+import { peerCertificate } from '../certificate-reader.ts'
+import type { PeerCertificate } from '../peer-certificate.ts'
+import { serverTlsMaterial, type TlsOptions } from '../tls.ts'
 import { Admission, peerShareOf } from './admission.ts'
-import { peerCertificate } from './certificate-reader.ts'
 import { type ListenerCloseOptions, listen } from './listener.ts'
 import { checkExposure, LISTENER_DEFAULTS } from './listener-options.ts'
-import type { PeerCertificate } from './peer-certificate.ts'
-import { serverTlsMaterial, type TlsOptions } from './tls.ts'
 
 export interface HttpListenerOptions {
   /** Default 127.0.0.1. Anything wider needs client certificates, `authenticated`, or `insecure`. */
@@ -16,7 +16,7 @@ export interface HttpListenerOptions {
   /** 0 chooses a free port. */
   readonly port: number
   readonly tls?: TlsOptions
-  /** Who handles the requests authenticates every peer. Default false. */
+  /** True if the request handler authenticates every peer. Default false. */
   readonly authenticated?: boolean
   /** Listen beyond this machine without authentication. Default false. */
   readonly insecure?: boolean
@@ -24,11 +24,11 @@ export interface HttpListenerOptions {
   readonly maxConnections?: number
 }
 
-/** Bounds of what a peer may do before its request is handed out. Times in ms. */
+/** Limits that apply to a request before the handler gets it. Times are in ms. */
 const HTTP_LIMITS = {
-  /** Of all header lines together; longer ones are answered 431. */
+  /** Size of all header lines together. More is answered with 431. */
   headerBytes: 16 * 1024,
-  /** More are answered 431. */
+  /** Number of headers. More are answered with 431. */
   headers: 100,
   tlsHandshakeMs: 10_000,
   /** From the first byte of a request to the last of its headers; then 408. */
@@ -37,7 +37,7 @@ const HTTP_LIMITS = {
   requestMs: 30_000,
   /** Between two requests of a connection. */
   keepAliveMs: 5_000,
-  /** How often those times are looked at. */
+  /** Interval at which Node checks these timeouts. */
   checkEveryMs: 1_000,
 } as const
 
@@ -49,8 +49,8 @@ export type HttpRequestHandler = (
 ) => void
 
 /**
- * Listens for HTTP/1.1 with Node's own parser, within the bounds that the one listener has: sockets in all and per
- * peer, time for each part of a request, exposure only with authentication.
+ * An HTTP/1.1 listener on Node's parser, with the same protections as `Listener`: socket limits in total and for each
+ * peer, timeouts for each part of a request, and no exposure without authentication.
  */
 export class HttpListener {
   readonly address: Address
@@ -76,7 +76,7 @@ export class HttpListener {
     )
     const admission = new Admission(maxConnections, peerShareOf(maxConnections))
     const server = makeServer(options.tls, (request, response) => {
-      // Node drops those above its own bound without a word: one of them may have been a condition.
+      // Node silently drops headers above its limit, and one of them may be a precondition.
       if (request.rawHeaders.length > 2 * HTTP_LIMITS.headers)
         response.writeHead(431, { connection: 'close' }).end()
       else handle(request, response, peerCertificate(request.socket))
@@ -95,7 +95,7 @@ export class HttpListener {
     return this.#admission.sockets.size
   }
 
-  /** Stops accepting, lets requests under way finish, cuts those that take longer. Resolves when all are gone. */
+  /** Stops accepting, waits for the requests in flight, and aborts those that exceed the drain timeout. */
   close({ drainTimeoutMs = 10_000 }: ListenerCloseOptions = {}): Promise<void> {
     this.#closing ??= this.#close(drainTimeoutMs)
     return this.#closing

@@ -1,17 +1,17 @@
 import type { Socket } from 'node:net'
-import type { HostErrorCode } from './errors.ts'
-import { Watchdog } from './watchdog.ts'
-import { nodeDialWorld } from './world.ts'
+import { Watchdog } from '../connection/watchdog.ts'
+import type { HostErrorCode } from '../errors.ts'
+import { nodeDialWorld } from '../world.ts'
 
 /**
- * A socket between its acceptance and its becoming a connection: TLS handshake, then the first bytes that tell its
- * protocol. It ends in exactly one of `arrived` and `refuse`.
+ * An accepted socket that is not a connection yet: it is in the TLS handshake, or has not sent the bytes that identify
+ * its protocol. It ends with exactly one call of `promote` or `refuse`.
  */
-export class Arrival {
+export class PendingConnection {
   readonly #socket: Socket
   readonly #watchdog: Watchdog
   readonly #refused: (code: HostErrorCode) => void
-  #over = false
+  #ended = false
   #secured: boolean
 
   constructor(socket: Socket, tls: boolean, timeoutMs: number, refused: (code: HostErrorCode) => void) {
@@ -27,27 +27,27 @@ export class Arrival {
     this.#watch(socket)
   }
 
-  /** The TLS handshake is done; `socket` is what the protocol speaks over. */
+  /** Records that the TLS handshake has completed. `socket` is the encrypted socket. */
   secured(socket: Socket): void {
     this.#secured = true
     this.#watch(socket)
   }
 
-  /** The socket is a connection now. False if it was refused meanwhile. */
-  arrived(): boolean {
-    if (this.#over) return false
+  /** Ends the pending state because the socket becomes a connection. Returns false if it was already refused. */
+  promote(): boolean {
+    if (this.#ended) return false
     this.#end()
     return true
   }
 
   refuse(code: HostErrorCode): void {
-    if (this.#over) return
+    if (this.#ended) return
     this.#end()
     this.#socket.destroy()
     this.#refused(code)
   }
 
-  /** Whatever happens to the socket concerns this peer alone. */
+  /** Any error or end of the socket refuses only this peer. */
   #watch(socket: Socket): void {
     const lost = (): void => this.refuse(this.#secured ? 'HOST_CONNECTION_LOST' : 'HOST_TLS_FAILED')
     socket.on('error', lost)
@@ -56,7 +56,7 @@ export class Arrival {
   }
 
   #end(): void {
-    this.#over = true
+    this.#ended = true
     this.#watchdog.stop()
   }
 }

@@ -1,18 +1,18 @@
 import type { Socket } from 'node:net'
-import type { Service } from './protocol.ts'
+import type { Service } from '../protocol.ts'
 
-/** No protocol needs more than this to be told from the others. */
+/** Most bytes that are read to identify a protocol. */
 const RECOGNISE_BYTES_MAX = 64
 
 export interface Recognition {
   found(service: Service, firstBytes: Uint8Array | undefined): void
-  /** No service speaks this, or one failed to say. */
+  /** No service speaks this protocol, or a `recognises` threw. */
   unknown(error?: unknown): void
 }
 
 /**
- * Reads the first bytes of a connection until one service says that they are its own, or none can. Where there is
- * one service only, nothing is read.
+ * Protocol detection: reads the first bytes of a connection until one service recognises them, or none can. With a
+ * single service it reads nothing.
  */
 export function recogniseService(socket: Socket, services: readonly Service[], answer: Recognition): void {
   const only = services[0]

@@ -1,53 +1,53 @@
-import type { ByteStream } from '../base/index.ts'
-import { ByteWriter } from '../bytes/index.ts'
-import type { SendStatistics } from './connection-statistics.ts'
+import type { ByteStream } from '../../base/index.ts'
+import { ByteWriter } from '../../bytes/index.ts'
 import type { BudgetShare } from './memory-budget.ts'
+import type { SendStatistics } from './statistics.ts'
 
-/** A slab of this size leaves between two frames, before the turn ends. */
+/** A slab of this size is flushed between two frames, before the tick ends. */
 const SLAB_BYTES_MAX = 64 * 1024
 /**
- * The socket holds one write at a time, of at most this size: every one that leaves is progress that a time limit can
- * see. A slab that grew larger is written in pieces, and its memory is not used again.
+ * Largest single socket write. Only one is in flight, so that each completion is progress that the watchdog can see. A
+ * larger slab is written in pieces, and its memory is not reused.
  */
 const WRITE_BYTES_MAX = 256 * 1024
 /**
- * So many frames leave before a turn ends, and then twice as many each time, so that the peer works on them while this
- * side writes the next. Fewer would cost more in system calls than that gains.
+ * Number of frames after which a long tick flushes early, doubling each time, so that the peer works on them while this
+ * side writes more. With fewer, the system calls would cost more than that gains.
  */
 const FRAMES_AHEAD = 32
 
-export interface OutboxLimits {
+export interface SenderLimits {
   readonly pauseReadingBytes: number
   readonly maxUnsentBytes: number
 }
 
-export interface OutboxEvents {
-  /** `choked` changed, or the last unsent byte left. */
+export interface SenderEvents {
+  /** `choked` has changed, or the last unsent byte was sent. */
   changed(): void
   /** More than `maxUnsentBytes` are unsent. */
   overflowed(unsentBytes: number): void
 }
 
 /**
- * The way out: what is written during a turn of the event loop gathers in one slab and leaves in one system call; while
- * the peer does not read, it waits in order. Counts what waits, and says when the peer should not be read from.
+ * The sending side of a connection. It collects the writes of one tick in a buffer (the slab) and sends them with one
+ * system call. It queues them while the peer does not read, and reports backpressure.
  */
-export class Outbox {
+export class Sender {
   readonly #socket: ByteStream
-  readonly #limits: OutboxLimits
+  readonly #limits: SenderLimits
   readonly #statistics: SendStatistics
   readonly #share: BudgetShare
-  readonly #events: OutboxEvents
+  readonly #events: SenderEvents
   readonly #slab = new ByteWriter(0)
-  /** Full slabs that wait for the socket; empty while it holds nothing. */
+  /** Full slabs that wait for the socket. Empty while no write is in flight. */
   readonly #queue: Uint8Array[] = []
   #queuedBytes = 0
   /** Bytes that the socket holds. */
   #heldBytes = 0
-  /** Of the slab that those are a piece of, what has left before them: its memory goes only with its last piece. */
+  /** Bytes already sent of the slab that is being written. Its memory is freed only with its last piece. */
   #goneBytes = 0
   #scheduled = false
-  /** Frames that this turn may still write before they leave. */
+  /** Number of frames until the next early flush. */
   #framesLeft = FRAMES_AHEAD
   #framesAhead = FRAMES_AHEAD
   #waiting = false
@@ -56,10 +56,10 @@ export class Outbox {
 
   constructor(
     socket: ByteStream,
-    limits: OutboxLimits,
+    limits: SenderLimits,
     statistics: SendStatistics,
     share: BudgetShare,
-    events: OutboxEvents,
+    events: SenderEvents,
   ) {
     this.#socket = socket
     this.#limits = limits
@@ -69,9 +69,8 @@ export class Outbox {
   }
 
   /**
-   * The slab, which will leave by itself: after the current poll phase if `polling` (replies that promises give a
-   * little later join it), otherwise once the running callbacks and promises are done. Asked for once for each frame:
-   * when many have gathered, they leave before.
+   * Returns the slab and schedules its flush: after the current poll phase if `polling`, so that asynchronous replies
+   * join it, and otherwise after the current callbacks and promises. Call it once for each frame.
    */
   writer(polling: boolean): ByteWriter {
     if (--this.#framesLeft < 0) this.#sendAhead()
@@ -87,22 +86,22 @@ export class Outbox {
     return this.#queuedBytes + this.#heldBytes + (this.#ended ? 0 : this.#slab.length)
   }
 
-  /** Bytes of the stream that were written so far, wherever they are: the offset of the next one. */
+  /** Stream offset of the next byte to be written. */
   get writtenBytes(): number {
     return this.#statistics.bytesSent + this.#queuedBytes + this.#slab.length
   }
 
-  /** Bytes that the operating system has taken. */
+  /** Bytes that the operating system has accepted. */
   get takenBytes(): number {
     return this.#statistics.bytesSent - this.#heldBytes
   }
 
-  /** From more than `pauseReadingBytes` unsent until half of them left. */
+  /** True once more than `pauseReadingBytes` are unsent, until half of them are sent. */
   get choked(): boolean {
     return this.#choked
   }
 
-  /** Called between two frames: a full slab leaves now, so that many replies in one turn need no large slab. */
+  /** Flushes a full slab. Called between two frames, so that many replies in one tick do not need a large slab. */
   relieve(): void {
     if (this.#slab.length >= SLAB_BYTES_MAX) this.flush()
   }
@@ -121,7 +120,7 @@ export class Outbox {
     }
   }
 
-  /** What was written until now leaves, then this side of the socket ends; what is written later is dropped. */
+  /** Sends what was written, then ends this side of the socket. Later writes are discarded. */
   end(): void {
     if (this.#ended) return
     this.flush()
@@ -141,12 +140,12 @@ export class Outbox {
     this.#share.release()
   }
 
-  /** Gives back the memory of the slab of a connection that is quiet. */
+  /** Frees the slab of an idle connection. */
   shrink(): void {
     if (this.#slab.length === 0) this.#slab.take(0)
   }
 
-  /** In the middle of a turn: the frame that follows is in the slab when `flush` comes, which tells what has changed. */
+  /** Flushes early, within a tick. The scheduled `flush` still follows, and updates the counts. */
   #sendAhead(): void {
     this.#framesAhead *= 2
     this.#framesLeft = this.#framesAhead - 1
@@ -161,7 +160,7 @@ export class Outbox {
       return
     }
     this.#write(this.#slab.view())
-    // Nothing held: the kernel has copied the slab, and it can be filled again.
+    // The kernel has copied the whole slab, so it can be reused.
     if (this.#heldBytes === 0) this.#slab.reset()
     else this.#slab.take(Math.min(length, SLAB_BYTES_MAX))
   }
@@ -191,11 +190,11 @@ export class Outbox {
     this.#statistics.bytesSent += bytes.length
     this.#statistics.writes++
     this.#goneBytes = bytes.byteOffset
-    this.#socket.write(bytes, this.#left)
+    this.#socket.write(bytes, this.#onFlushed)
     this.#heldBytes = this.#socket.writableLength
   }
 
-  readonly #left = (): void => {
+  readonly #onFlushed = (): void => {
     if (this.#heldBytes === 0) return
     this.#heldBytes = this.#socket.writableLength
     this.#pump()

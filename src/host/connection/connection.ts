@@ -1,26 +1,26 @@
-import { assert, type ByteStream, type FenbuError, isFenbuError, shownError } from '../base/index.ts'
-import type { ByteWriter } from '../bytes/index.ts'
-import { peerCertificate } from './certificate-reader.ts'
+import { assert, type ByteStream, type FenbuError, isFenbuError, shownError } from '../../base/index.ts'
+import type { ByteWriter } from '../../bytes/index.ts'
+import { peerCertificate } from '../certificate-reader.ts'
+import { type HostErrorCode, hostError } from '../errors.ts'
+import type { PeerCertificate } from '../peer-certificate.ts'
+import type { ConnectionHandler, Protocol } from '../protocol.ts'
+import { type ConnectionWorld, nodeDialWorld } from '../world.ts'
+import { linger } from './linger.ts'
 import {
   type ConnectionOptions,
   type ResolvedConnectionOptions,
   resolveConnectionOptions,
-} from './connection-options.ts'
-import type { ConnectionStatistics } from './connection-statistics.ts'
-import { type HostErrorCode, hostError } from './errors.ts'
-import { Inbox } from './inbox.ts'
-import { linger } from './linger.ts'
-import { Outbox } from './outbox.ts'
-import type { PeerCertificate } from './peer-certificate.ts'
-import type { ConnectionHandler, Protocol } from './protocol.ts'
+} from './options.ts'
+import { Receiver } from './receiver.ts'
+import { Sender } from './sender.ts'
+import type { ConnectionStatistics } from './statistics.ts'
 import { describeExpiry, type Vitals, Watchdog } from './watchdog.ts'
-import { type ConnectionWorld, nodeDialWorld } from './world.ts'
 
 /**
- * The one framed connection: every protocol of fenbu runs on it, as server and as client, over TCP, TLS or within this process.
- * It cuts the byte stream into frames under limits of size and time, gathers what is written during a turn of the
- * event loop into one slab and one system call, stops reading from a peer that does not read, and ends in exactly
- * one call of `closed`. See docs/internals/connection.md.
+ * The framed connection on which every protocol of fenbu runs, as server and as client, over TCP, TLS or in process. It
+ * splits the byte stream into frames under size and time limits, batches the writes of one event-loop iteration into
+ * one system call, applies backpressure to a peer that does not read, and ends with exactly one call of `closed`. See
+ * docs/internals/connection.md.
  */
 export class Connection {
   readonly statistics: ConnectionStatistics
@@ -31,18 +31,19 @@ export class Connection {
   readonly #world: ConnectionWorld
   readonly #protocol: Protocol
   readonly #options: ResolvedConnectionOptions
-  readonly #inbox: Inbox
-  readonly #outbox: Outbox
+  readonly #receiver: Receiver
+  readonly #sender: Sender
   readonly #watchdog: Watchdog
   readonly #silentEndAdvice: string | undefined
   #handler: ConnectionHandler | undefined
-  /** `ending`: this side said its last word and reads no more; the handler is told once the socket is gone. */
+  /**
+   * `ending`: this side has written its last frame and discards input. The handler is notified once the socket has
+   * closed.
+   */
   #state: 'open' | 'ending' | 'closed' = 'open'
   #closeReason: FenbuError | undefined
 
-  /**
-   * `silentEndAdvice` is what to look at if the peer ends without having sent a byte.
-   */
+  /** `silentEndAdvice` is added to the error if the peer closes without having sent a byte. */
   constructor(
     socket: ByteStream,
     protocol: Protocol,
@@ -65,21 +66,21 @@ export class Connection {
       lastReceivedMs: world.clock.monotonicMs(),
     }
     const { receiveBudget, sendBudget } = this.#options
-    this.#outbox = new Outbox(
+    this.#sender = new Sender(
       socket,
       this.#options,
       this.statistics,
       sendBudget.share(() => this.#overBudget('sendBudget', sendBudget.maxBytes)),
       { changed: () => this.#sendingChanged(), overflowed: (bytes) => this.#overflowed(bytes) },
     )
-    this.#inbox = new Inbox(
+    this.#receiver = new Receiver(
       socket,
       world.clock,
       protocol,
       this.#options.maxFrameBytes,
       this.statistics,
       receiveBudget.share(() => this.#overBudget('receiveBudget', receiveBudget.maxBytes)),
-      this.#outbox,
+      this.#sender,
       (error) => this.#refuse(error),
     )
     this.#watchdog = new Watchdog(
@@ -87,23 +88,23 @@ export class Connection {
       this.#options,
       () => this.#vitals(),
       (code, limitMs) => this.#destroyAs(code, describeExpiry(code, limitMs)),
-      () => this.#outbox.shrink(),
+      () => this.#sender.shrink(),
     )
     this.#attach(socket)
   }
 
   /**
-   * Starts delivering frames, first of all those in `firstBytes`, which were read to recognise the protocol.
-   * Called once. On a connection that is already gone, `closed` follows in the next turn.
+   * Starts delivering frames, beginning with those in `firstBytes`, which were read to identify the protocol. Call it
+   * once. If the connection is already closed, `closed` is called in the next tick.
    */
   start(handler: ConnectionHandler, firstBytes?: Uint8Array): void {
     assert(this.#handler === undefined, 'a connection is started once')
     this.#handler = handler
-    if (this.#state === 'closed') process.nextTick(() => this.#tellClosed())
-    else this.#inbox.start(handler, firstBytes)
+    if (this.#state === 'closed') process.nextTick(() => this.#notifyClosed())
+    else this.#receiver.start(handler, firstBytes)
   }
 
-  /** The handshake is over: the handshake time-out no longer applies. `idleTimeoutMs` may be set anew. */
+  /** Ends the handshake timeout, and optionally sets a new idle timeout. */
   established(idleTimeoutMs?: number): void {
     if (this.#state === 'open') this.#watchdog.established(idleTimeoutMs)
   }
@@ -112,54 +113,57 @@ export class Connection {
     return this.#state === 'closed'
   }
 
-  /** Why the connection closed; undefined while it has not. */
+  /** Reason for the close. Undefined while the connection is open. */
   get closeReason(): FenbuError | undefined {
     return this.#closeReason
   }
 
-  /** The certificate that the peer proved to hold; undefined without one that was accepted. */
+  /** The peer's verified certificate, if it has one. */
   get peerCertificate(): PeerCertificate | undefined {
     return peerCertificate(this.#socket)
   }
 
-  /** Bytes written by the protocol that the operating system has not taken yet. */
+  /** Bytes that the protocol has written and the operating system has not accepted yet. */
   get unsentBytes(): number {
-    return this.#outbox.unsentBytes
+    return this.#sender.unsentBytes
   }
 
-  /** Where the next byte that is written stands in the stream; one below `statistics.bytesSent` was handed over. */
+  /** Stream offset of the next byte to be written. Offsets below `statistics.bytesSent` were passed to the socket. */
   get writtenBytes(): number {
-    return this.#outbox.writtenBytes
-  }
-
-  /** True from more than `pauseReadingBytes` unsent until half of them left; then the handler is told `writable`. */
-  get choked(): boolean {
-    return this.#outbox.choked
-  }
-
-  /** After the present frame no other is delivered until `resume`: the handler has as much as it can take. */
-  pause(): void {
-    this.#inbox.hold(true)
-  }
-
-  resume(): void {
-    this.#inbox.hold(false)
+    return this.#sender.writtenBytes
   }
 
   /**
-   * The write slab: append whole frames, nothing else, and ask for it anew for each. It leaves by itself at the end of
-   * the turn, and before that when many have gathered. After the connection ended, what is written is dropped.
+   * True once more than `pauseReadingBytes` are unsent, until half of them are sent. The handler's `writable` is called
+   * then.
+   */
+  get choked(): boolean {
+    return this.#sender.choked
+  }
+
+  /** Stops delivering frames after the current one, until `resume`. */
+  pause(): void {
+    this.#receiver.hold(true)
+  }
+
+  resume(): void {
+    this.#receiver.hold(false)
+  }
+
+  /**
+   * The write buffer. Append only whole frames, and read this property again for each frame. The buffer is flushed at
+   * the end of the tick, or earlier when it holds many frames. Writes after the end of the connection are discarded.
    */
   get writer(): ByteWriter {
-    return this.#outbox.writer(this.#inbox.delivering)
+    return this.#sender.writer(this.#receiver.delivering)
   }
 
-  /** Sends the slab now instead of at the end of the turn. */
+  /** Sends the write buffer now instead of at the end of the tick. */
   flush(): void {
-    this.#outbox.flush()
+    this.#sender.flush()
   }
 
-  /** Asks the handler to finish what is under way; it ends the connection. */
+  /** Asks the handler to finish its work in flight and then end the connection. */
   drain(): void {
     if (this.#state !== 'open') return
     if (this.#handler?.drain) this.#guard(() => this.#handler?.drain?.())
@@ -174,11 +178,11 @@ export class Connection {
     if (this.#state !== 'open') return
     this.#stopReading()
     this.#watchdog.ending()
-    this.#outbox.end()
-    if (this.#outbox.unsentBytes === 0) this.#linger()
+    this.#sender.end()
+    if (this.#sender.unsentBytes === 0) this.#linger()
   }
 
-  /** Closes because a handler threw where no frame can be refused: a bug, told to the operator. */
+  /** Closes the connection after an unexpected exception of the handler, and emits a process warning. */
   fail(error: unknown): void {
     this.#reportBug(error)
     const what = `${this.#protocol.name} handler failed: ${shownError(error)}`
@@ -188,7 +192,7 @@ export class Connection {
   /** Closes at once; unsent bytes are lost. `closed` is called with the error before this returns. */
   destroy(error?: FenbuError): void {
     this.#socket.destroy()
-    this.#outbox.close()
+    this.#sender.close()
     this.#close(
       error ?? hostError('HOST_CONNECTION_CLOSED', `${this.#protocol.name} connection closed by this side`),
     )
@@ -199,23 +203,23 @@ export class Connection {
     // Otherwise Node ends our side with the peer's, before the replies to its last frames have left.
     socket.allowHalfOpen = true
     socket.on('error', (cause: Error) => this.#lost(cause))
-    socket.on('end', () => this.#inbox.peerEnded(() => this.#peerEnded()))
+    socket.on('end', () => this.#receiver.peerEnded(() => this.#peerEnded()))
     socket.on('close', () => {
       this.#lost(undefined)
-      this.#outbox.close()
+      this.#sender.close()
     })
   }
 
   #sendingChanged(): void {
     if (this.#state === 'ending') {
-      if (this.#outbox.unsentBytes === 0) this.#linger()
-    } else if (this.#state === 'open' && !this.#inbox.delivering) {
-      this.#inbox.settle()
-      if (!this.#outbox.choked) this.#tellWritable()
+      if (this.#sender.unsentBytes === 0) this.#linger()
+    } else if (this.#state === 'open' && !this.#receiver.delivering) {
+      this.#receiver.settle()
+      if (!this.#sender.choked) this.#notifyWritable()
     }
   }
 
-  #tellWritable(): void {
+  #notifyWritable(): void {
     try {
       this.#handler?.writable?.()
     } catch (error) {
@@ -223,18 +227,18 @@ export class Connection {
     }
   }
 
-  /** Frames that come from now on are dropped; they are still read, see `linger`. */
+  /** Discards further input. It is still read from the socket; `linger` explains why. */
   #stopReading(): void {
     this.#state = 'ending'
-    this.#inbox.close()
+    this.#receiver.close()
     this.#socket.resume()
   }
 
-  /** The peer sent its last byte. What was answered already leaves; a peer that waits for more is gone to us. */
+  /** Handles the peer's FIN. Replies that are already written are sent; later ones are not. */
   #peerEnded(): void {
-    const partial = this.#inbox.pendingBytes > 0
+    const partial = this.#receiver.pendingBytes > 0
     if (this.#state !== 'open') return
-    this.#sayLastWord(
+    this.#closeGracefully(
       () => {},
       this.#lossOf(partial ? 'closed by the peer inside a frame' : 'closed by the peer'),
     )
@@ -242,20 +246,20 @@ export class Connection {
 
   #refuse(error: unknown): void {
     if (!isFenbuError(error)) this.fail(error)
-    else if (this.#state === 'open') this.#sayLastWord(() => this.#handler?.refused?.(error), error)
+    else if (this.#state === 'open') this.#closeGracefully(() => this.#handler?.refused?.(error), error)
   }
 
-  /** What is written by now still leaves if the peer reads it; the handler is told at once. */
-  #sayLastWord(speak: () => void, reason: FenbuError): void {
+  /** Calls `speak` to write final frames, flushes them if the peer reads, and notifies the handler at once. */
+  #closeGracefully(speak: () => void, reason: FenbuError): void {
     this.#stopReading()
     this.#guard(speak)
-    this.#outbox.end()
+    this.#sender.end()
     this.#linger()
     this.#close(reason)
   }
 
   #linger(): void {
-    linger(this.#socket, () => this.#outbox.takenBytes, this.#world.upkeep)
+    linger(this.#socket, () => this.#sender.takenBytes, this.#world.upkeep)
   }
 
   #lost(cause: Error | undefined): void {
@@ -290,16 +294,16 @@ export class Connection {
     this.#state = 'closed'
     this.#closeReason = reason
     this.#watchdog.stop()
-    this.#inbox.close()
-    this.#tellClosed()
+    this.#receiver.close()
+    this.#notifyClosed()
   }
 
-  #tellClosed(): void {
+  #notifyClosed(): void {
     const handler = this.#handler
     if (handler && this.#closeReason) this.#guard(() => handler.closed(this.#closeReason!))
   }
 
-  /** For calls of the handler whose failure changes nothing any more. */
+  /** Calls the handler where an exception can only be reported. */
   #guard(action: () => void): void {
     try {
       action()
@@ -320,10 +324,10 @@ export class Connection {
     return {
       bytesReceived: this.statistics.bytesReceived,
       framesReceived: this.statistics.framesReceived,
-      awaitingFrame: this.#inbox.pendingBytes > 0,
-      readingPaused: this.#inbox.paused,
-      takenBytes: this.#outbox.takenBytes,
-      unsentBytes: this.#outbox.unsentBytes,
+      awaitingFrame: this.#receiver.pendingBytes > 0,
+      readingPaused: this.#receiver.paused,
+      takenBytes: this.#sender.takenBytes,
+      unsentBytes: this.#sender.unsentBytes,
     }
   }
 }

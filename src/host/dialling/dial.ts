@@ -6,16 +6,16 @@ import {
   type StreamEvent,
   shown,
   wholeNumberOption,
-} from '../base/index.ts'
-import { type Address, formatAddress, isDialable } from './address.ts'
+} from '../../base/index.ts'
+import { type Address, formatAddress, isDialable } from '../address.ts'
+import { Connection } from '../connection/connection.ts'
+import { type ConnectionOptions, resolveConnectionOptions } from '../connection/options.ts'
+import { Watchdog } from '../connection/watchdog.ts'
+import { hostError } from '../errors.ts'
+import type { Protocol } from '../protocol.ts'
+import { clientTlsMaterial, type TlsMaterial, type TlsOptions } from '../tls.ts'
+import { type DialWorld, nodeDialWorld } from '../world.ts'
 import { describeConnectFailure, silentEndAdvice } from './connect-failure.ts'
-import { Connection } from './connection.ts'
-import { type ConnectionOptions, resolveConnectionOptions } from './connection-options.ts'
-import { hostError } from './errors.ts'
-import type { Protocol } from './protocol.ts'
-import { clientTlsMaterial, type TlsMaterial, type TlsOptions } from './tls.ts'
-import { Watchdog } from './watchdog.ts'
-import { type DialWorld, nodeDialWorld } from './world.ts'
 
 /** Checks of the server's certificate: chain of trust and host name, only the chain (no SNI is sent), or none. */
 export type TlsVerification = 'full' | 'chain' | 'none'
@@ -84,9 +84,9 @@ interface Attempt {
   readonly event: StreamEvent
   readonly limitMs: number
   readonly signal: AbortSignal | undefined
-  /** What is connected to what, for messages. */
+  /** Protocol and address, for messages. */
   readonly target: string
-  /** Takes the socket over in the very turn of the event: an error a moment later must find a listener. */
+  /** Wraps the socket synchronously in the event, so that an error right after it has a listener. */
   readonly made: () => Connection
 }
 
@@ -118,7 +118,12 @@ function connected(socket: ByteStream, attempt: Attempt): Promise<Connection> {
     socket.on('close', onClose)
     socket.once(attempt.event, () => {
       if (isOwnPeer(socket)) {
-        fail(hostError('HOST_CONNECT_FAILED', `${target}: nothing listens there; the socket met itself`))
+        fail(
+          hostError(
+            'HOST_CONNECT_FAILED',
+            `${target}: nothing listens there; the socket connected to itself`,
+          ),
+        )
         return
       }
       finish()
@@ -128,8 +133,9 @@ function connected(socket: ByteStream, attempt: Attempt): Promise<Connection> {
 }
 
 /**
- * Where nobody listens, the system may give a socket the very port that it asks for, and TCP connects it to itself
- * (RFC 9293 §3.5, simultaneous open). It would hear its own words, and keep the port from the server that comes back.
+ * Detects a TCP self-connect. If nothing listens on a local port, the system may choose that port as the source, and
+ * the socket connects to itself (RFC 9293 §3.5, simultaneous open). It would read its own bytes, and block the port for
+ * a restarting server.
  */
 function isOwnPeer({ localPort, remotePort, localAddress, remoteAddress }: ByteStream): boolean {
   return localPort !== undefined && localPort === remotePort && localAddress === remoteAddress
@@ -141,7 +147,7 @@ function openTls(
   material: TlsMaterial,
   verification: TlsVerification,
 ): Socket {
-  // An IP address is no server name (RFC 6066 §3); the certificate is checked against it all the same.
+  // An IP address is not a valid server name (RFC 6066 §3). The certificate is still checked against it.
   const serverName = tls.serverName ?? (isIP(host) || verification === 'chain' ? undefined : host)
   return connectTls({
     ...material,

@@ -6,12 +6,12 @@ import { connect, createServer, type Server } from 'node:net'
 const NAME = /^lock\.[0-9a-f-]{36}\.alive$/
 
 /**
- * A socket in a claimed folder. The kernel answers on it from before the claim until the last thread of its holder
- * has ended, whatever the holder does, and refuses from then on: so a process in another container knows at once
- * whether the holder lives. Nothing is said over it.
+ * A Unix socket in a locked directory that shows whether the owner is alive. The kernel accepts connections on it until
+ * the owner's last thread has ended, even if the owner is frozen, and refuses them afterwards. That works across
+ * containers. No data is sent.
  */
-export class Lifeline {
-  /** The file's; empty if the system has no such sockets, or the disk takes none. */
+export class LivenessSocket {
+  /** File name of the socket. Empty if the system or the disk does not support Unix sockets. */
   readonly name: string
   readonly #server: Server | undefined
   readonly #folder: number | undefined
@@ -22,9 +22,9 @@ export class Lifeline {
     this.#folder = folder
   }
 
-  /** Without one, a holder is judged by its heartbeat alone: slower, and as safe. */
-  static async hold(folder: string): Promise<Lifeline> {
-    if (process.platform !== 'linux') return new Lifeline('')
+  /** Creates the socket. If that fails, contenders use the owner's heartbeat, which is slower but as safe. */
+  static async hold(folder: string): Promise<LivenessSocket> {
+    if (process.platform !== 'linux') return new LivenessSocket('')
     const name = `lock.${randomUUID()}.alive`
     const descriptor = openSync(folder, 'r')
     const server = createServer((socket) => socket.destroy())
@@ -34,13 +34,13 @@ export class Lifeline {
       await once(server, 'listening')
     } catch {
       closeSync(descriptor)
-      return new Lifeline('')
+      return new LivenessSocket('')
     }
     server.unref()
-    return new Lifeline(name, server, descriptor)
+    return new LivenessSocket(name, server, descriptor)
   }
 
-  /** Only when nothing writes to the folder any more. */
+  /** Closes the socket. Call it only after the last write to the directory. */
   async close(): Promise<void> {
     const ended = this.#server && once(this.#server, 'close')
     this.#server?.close()
@@ -50,10 +50,10 @@ export class Lifeline {
 }
 
 /**
- * What the kernel says of a lifeline in a folder; `unknown` if the name is none, or its file is gone. True only of
- * holders under this kernel that reached the folder through the same file system (`st_dev`).
+ * Probes a liveness socket. Returns `unknown` if the name is invalid or the file is gone. The result is valid only for
+ * owners under this kernel that use the same file system (`st_dev`).
  */
-export async function lifelineState(folder: string, name: string): Promise<'alive' | 'dead' | 'unknown'> {
+export async function probeLiveness(folder: string, name: string): Promise<'alive' | 'dead' | 'unknown'> {
   if (!NAME.test(name)) return 'unknown'
   const descriptor = openSync(folder, 'r')
   const socket = connect(shortPath(descriptor, name))

@@ -1,70 +1,76 @@
-import type { ByteStream, Clock } from '../base/index.ts'
-import type { ReceiveStatistics } from './connection-statistics.ts'
+import type { ByteStream, Clock } from '../../base/index.ts'
+import type { ConnectionHandler, Protocol } from '../protocol.ts'
 import { FrameReader } from './frame-reader.ts'
 import type { BudgetShare } from './memory-budget.ts'
-import type { ConnectionHandler, Protocol } from './protocol.ts'
-import { fellSilent, spoke } from './sole-peer.ts'
+import { forgetPeer, recordInput } from './sole-peer.ts'
+import type { ReceiveStatistics } from './statistics.ts'
 
-/** After this many frames of one peer the others of the process get their turn. */
-const FRAMES_PER_TURN = 2048
-/** Nor does one peer keep the process to itself for longer: a few bytes can ask for much work. */
-const TURN_MS_MAX = 3
-/** About how long all those that wait for another turn keep the process from everybody else, ms. */
+/** Most frames that one connection delivers before it yields to the event loop. */
+const FRAMES_PER_SLICE = 2048
+/** Longest time slice of one connection, in ms. A few bytes can request much work. */
+const SLICE_MS_MAX = 3
+/** Target duration of one round over all connections with pending frames, in ms. */
 const ROUND_MS = 50
-const TURN_MS_MIN = 1
-/** The clock is read once per so many frames: reading it costs a share of what a small frame does. */
-const FRAMES_PER_LOOK = 4
+const SLICE_MS_MIN = 1
+/** The clock is read only once for this many frames, because it is costly compared to a small frame. */
+const FRAMES_PER_CLOCK_READ = 4
 /**
- * After a chunk of this size Node may hand over the next one at once, 2 MiB in a row, without a look at timers or other sockets:
- * such chunks share one turn.
+ * Chunks of this size share one time slice. After one, Node may deliver up to 2 MiB more without serving timers or
+ * other sockets.
  */
 const BURST_CHUNK_BYTES = 16 * 1024
-/** That turn is a short one: as much again may follow before the timers, and then the write of it all to the disk. */
+/**
+ * Length of that shared slice, in ms. It is short because another can follow before the timers run, and then the disk
+ * write.
+ */
 const BURST_MS_MAX = 1
 
-/** Peers whose frames wait for another turn, in all of this thread. */
+/** Number of connections in this thread that wait for another time slice. */
 let waitingPeers = 0
 
-/** The more peers wait, the shorter: a hundred that flood must not make the others wait a hundred long turns. */
-function turnMs(): number {
-  return Math.min(TURN_MS_MAX, Math.max(TURN_MS_MIN, ROUND_MS / (waitingPeers + 1)))
+/**
+ * Length of a time slice. It shrinks with the number of waiting connections, so that many busy peers do not delay a
+ * quiet one for long.
+ */
+function sliceMs(): number {
+  return Math.min(SLICE_MS_MAX, Math.max(SLICE_MS_MIN, ROUND_MS / (waitingPeers + 1)))
 }
 
-/** What the inbox needs of the way out: whose replies find no room is not read from. */
-export interface ReplyRoom {
+/** The backpressure signal of the sending side. A connection whose replies pile up is not read. */
+export interface Backpressure {
   readonly choked: boolean
   /** Called after every frame. */
   relieve(): void
 }
 
 /**
- * The way in: cuts what arrives into frames and hands them to the handler, so many per turn, and reads no more while
- * the handler or the way out have enough.
+ * The receiving side of a connection. It splits input into frames and delivers them in fair time slices. It stops
+ * reading while the handler has paused it or the sending side is choked.
  */
-export class Inbox {
+export class Receiver {
   readonly #socket: ByteStream
   readonly #clock: Clock
   readonly #reader: FrameReader
   readonly #statistics: ReceiveStatistics
   readonly #share: BudgetShare
-  readonly #replies: ReplyRoom
+  readonly #replies: Backpressure
   readonly #failed: (error: unknown) => void
   #handler: ConnectionHandler | undefined
   #open = true
   #delivering = false
-  #framesThisTurn = 0
+  #framesThisSlice = 0
   /** Monotonic ms. */
-  #turnEndsMs = 0
-  /** What large chunks have taken since others last had their turn for sure. */
+  #sliceEndsMs = 0
+  /** Time spent on large chunks since this connection last yielded, in ms. */
   #burstMs = 0
   #paused = false
   /** The handler asked for no more frames. */
   #held = false
-  #nextTurn: NodeJS.Immediate | undefined
-  /** Told when the frames that came before the peer's end had their turns. */
+  #nextSlice: NodeJS.Immediate | undefined
+  /** Callback for when all frames before the peer's FIN have been delivered. */
   #onLastFrame: (() => void) | undefined
 
-  /** `failed` is told what a frame, or its handler, threw. */
+  /** `failed` receives the exceptions of the framing and of the handler. */
   constructor(
     socket: ByteStream,
     clock: Clock,
@@ -72,7 +78,7 @@ export class Inbox {
     maxFrameBytes: number,
     statistics: ReceiveStatistics,
     share: BudgetShare,
-    replies: ReplyRoom,
+    replies: Backpressure,
     failed: (error: unknown) => void,
   ) {
     this.#socket = socket
@@ -105,13 +111,13 @@ export class Inbox {
     if (firstBytes !== undefined && firstBytes.length > 0) this.#receive(firstBytes)
   }
 
-  /** Whether the handler takes no more frames after the present one. */
+  /** Pauses or resumes delivery on behalf of the handler. */
   hold(held: boolean): void {
     this.#held = held
     this.settle()
   }
 
-  /** Reads on, or stops reading while the peer does not read or while its frames wait for their turn. */
+  /** Pauses or resumes the socket, and schedules the next time slice if frames are pending. */
   settle(): void {
     if (!this.#open || this.#delivering) return
     const waiting = this.#reader.stopped || this.#burstMs >= BURST_MS_MAX
@@ -121,26 +127,26 @@ export class Inbox {
       if (paused) this.#socket.pause()
       else this.#socket.resume()
     }
-    if (waiting && !this.#stalled && this.#nextTurn === undefined) {
-      this.#nextTurn = setImmediate(this.#takeTurn)
+    if (waiting && !this.#stalled && this.#nextSlice === undefined) {
+      this.#nextSlice = setImmediate(this.#runSlice)
       waitingPeers++
     }
   }
 
   /**
-   * The peer sent its last byte: calls `done` once the frames before it are delivered. The socket may say so while
-   * they wait for their turn, also to one that does not read.
+   * Calls `done` once the frames before the peer's FIN are delivered. The socket may report its end while they are
+   * still pending.
    */
   peerEnded(done: () => void): void {
     if (this.#open && this.#reader.stopped) this.#onLastFrame = done
     else done()
   }
 
-  /** Nothing is delivered any more. */
+  /** Stops delivery for good. */
   close(): void {
     this.#open = false
-    fellSilent(this)
-    this.#turnTaken()
+    forgetPeer(this)
+    this.#unschedule()
     this.#reader.close()
     this.#share.release()
   }
@@ -153,15 +159,15 @@ export class Inbox {
     this.#deliver(chunk, nowMs)
   }
 
-  /** One turn of this peer: frames of the chunk, or of what an earlier turn left. */
+  /** Runs one time slice, on a new chunk or on the frames that the previous slice left. */
   #deliver(chunk: Uint8Array | undefined, nowMs: number): void {
     this.#delivering = true
-    this.#framesThisTurn = 0
-    this.#turnEndsMs = nowMs + turnMs()
+    this.#framesThisSlice = 0
+    this.#sliceEndsMs = nowMs + sliceMs()
     try {
       if (chunk === undefined) this.#reader.resume(this.#take)
       else this.#reader.add(chunk, this.#take)
-      if (this.#framesThisTurn > 0 && this.#open) this.#handler?.batchEnd?.()
+      if (this.#framesThisSlice > 0 && this.#open) this.#handler?.batchEnd?.()
     } catch (error) {
       this.#failed(error)
     } finally {
@@ -169,9 +175,9 @@ export class Inbox {
     }
     if (chunk === undefined) this.#burstMs = 0
     else if (chunk.length >= BURST_CHUNK_BYTES) this.#burstMs += this.#clock.monotonicMs() - nowMs
-    spoke(this, this.#framesThisTurn, nowMs)
+    recordInput(this, this.#framesThisSlice, nowMs)
     if (!this.#open) return
-    if (this.#framesThisTurn > 0) this.#share.release()
+    if (this.#framesThisSlice > 0) this.#share.release()
     this.#share.hold(this.#reader.pendingBytes)
     this.settle()
     if (!this.#reader.stopped) this.#onLastFrame?.()
@@ -179,31 +185,33 @@ export class Inbox {
 
   readonly #take = (bytes: Uint8Array, start: number, end: number): boolean => {
     this.#statistics.framesReceived++
-    this.#framesThisTurn++
+    this.#framesThisSlice++
     this.#handler!.frame(bytes, start, end)
     this.#replies.relieve()
-    return this.#open && !this.#turnOver && !this.#stalled
+    return this.#open && !this.#sliceExhausted && !this.#stalled
   }
 
-  get #turnOver(): boolean {
-    if (this.#framesThisTurn >= FRAMES_PER_TURN) return true
-    return this.#framesThisTurn % FRAMES_PER_LOOK === 0 && this.#clock.monotonicMs() >= this.#turnEndsMs
+  get #sliceExhausted(): boolean {
+    if (this.#framesThisSlice >= FRAMES_PER_SLICE) return true
+    return (
+      this.#framesThisSlice % FRAMES_PER_CLOCK_READ === 0 && this.#clock.monotonicMs() >= this.#sliceEndsMs
+    )
   }
 
-  /** Frames are not to be delivered: their replies would find no room, or their handler none for them. */
+  /** True if delivery must wait, because the handler has paused it or the replies pile up. */
   get #stalled(): boolean {
     return this.#held || this.#replies.choked
   }
 
-  #turnTaken(): void {
-    if (this.#nextTurn === undefined) return
-    clearImmediate(this.#nextTurn)
-    this.#nextTurn = undefined
+  #unschedule(): void {
+    if (this.#nextSlice === undefined) return
+    clearImmediate(this.#nextSlice)
+    this.#nextSlice = undefined
     waitingPeers--
   }
 
-  readonly #takeTurn = (): void => {
-    this.#turnTaken()
+  readonly #runSlice = (): void => {
+    this.#unschedule()
     if (this.#open && !this.#stalled) this.#deliver(undefined, this.#clock.monotonicMs())
   }
 }

@@ -1,11 +1,11 @@
 /**
- * A bound on the bytes that a process holds for all its peers together: limits per connection multiply with the
- * number of connections, this one does not. When it is passed, the share that has been held longest is given up:
- * honest peers complete what they began and let go, whoever stalls grows old.
+ * A limit on the bytes that a process buffers for all its peers together, because limits for each connection multiply
+ * with their number. When it is exceeded, the share that has been held longest is evicted: a healthy peer completes its
+ * frames and releases them, so the oldest share belongs to one that stalls.
  */
 export class MemoryBudget {
   readonly maxBytes: number
-  /** In the order in which the shares began to hold something, or had got on with as much. */
+  /** Shares that hold memory, oldest first. */
   readonly #holding = new Set<BudgetShare>()
   #heldBytes = 0
 
@@ -17,7 +17,7 @@ export class MemoryBudget {
     return this.#heldBytes
   }
 
-  /** A share that holds nothing yet; `giveUp` must free the memory. */
+  /** Creates an empty share. `giveUp` is called on eviction, and must free the memory. */
   share(giveUp: () => void): BudgetShare {
     return new BudgetShare(this, giveUp)
   }
@@ -44,12 +44,12 @@ export class MemoryBudget {
   }
 }
 
-/** What one connection holds of a budget. */
+/** The part of a budget that one connection holds. */
 export class BudgetShare {
   readonly giveUp: () => void
   readonly #budget: MemoryBudget
   #bytes = 0
-  /** Got on since it was last the youngest. */
+  /** Bytes processed since this share's age was last reset. */
   #advancedBytes = 0
 
   constructor(budget: MemoryBudget, giveUp: () => void) {
@@ -70,8 +70,8 @@ export class BudgetShare {
   }
 
   /**
-   * So much of what it held got on. Once that is as much as it holds, it counts as the youngest: who holds much must get
-   * on with much, and nobody keeps what stalls by finishing something small now and then.
+   * Records progress. The share's age is reset once it has processed as many bytes as it holds, so that a peer cannot
+   * keep a large stalled buffer by completing something small now and then.
    */
   advance(bytes: number): void {
     this.#advancedBytes += bytes
@@ -88,5 +88,5 @@ export class BudgetShare {
 /** Unfinished frames of all connections of the process. */
 export const processReceiveBudget: MemoryBudget = new MemoryBudget(256 * 1024 * 1024)
 
-/** Bytes that peers of the process have not taken yet. */
+/** Unsent bytes of all connections of the process. */
 export const processSendBudget: MemoryBudget = new MemoryBudget(512 * 1024 * 1024)

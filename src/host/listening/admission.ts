@@ -1,18 +1,20 @@
 import type { Socket } from 'node:net'
-import { peerGroup } from './address.ts'
+import { peerGroup } from '../address.ts'
 import { peerSocketsMax } from './descriptors.ts'
 
 const PEER_SHARE = 0.25
 
-/** Sockets that one peer may have, of so many and of those that the process has descriptors for: others find some left. */
+/**
+ * Default socket limit of one peer: a share of `socketsMax`, or of the available file descriptors if those are fewer.
+ */
 export function peerShareOf(socketsMax: number): number {
   return Math.ceil(PEER_SHARE * Math.min(socketsMax, peerSocketsMax))
 }
 
-/** Of all listeners of the process. */
+/** Number of sockets of all listeners in this process. */
 let socketsOfProcess = 0
 
-/** The sockets that a listener holds, and the bounds on their number. */
+/** Admission control: counts the sockets of a listener, and enforces the limits in total and for each peer. */
 export class Admission {
   readonly #socketsMax: number
   readonly #socketsPerPeerMax: number
@@ -24,7 +26,7 @@ export class Admission {
     this.#socketsPerPeerMax = socketsPerPeerMax
   }
 
-  /** Sockets from acceptance to their end: handshakes, connections, and those that say their last word. */
+  /** All open sockets: those in a handshake, established connections, and those that are closing. */
   get sockets(): ReadonlySet<Socket> {
     return this.#sockets
   }

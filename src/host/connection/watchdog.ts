@@ -1,21 +1,28 @@
-import type { Timer } from '../base/index.ts'
-import type { HostErrorCode } from './errors.ts'
-import type { ConnectionWorld } from './world.ts'
+import type { Timer } from '../../base/index.ts'
+import type { HostErrorCode } from '../errors.ts'
+import type { ConnectionWorld } from '../world.ts'
 
-/** Checks are this coarse: a limit may be passed by a quarter and an eighth of that. */
+/**
+ * Number of checks in each timeout period. A timeout may fire late by a quarter of its length, plus an eighth of that.
+ */
 const CHECKS_PER_LIMIT = 4
-/** The moments in an interval at which all connections look: thousands that are quiet wake the process a few times only. */
+/**
+ * Checks are aligned to this many points in an interval, so that thousands of idle connections cause only a few
+ * wake-ups.
+ */
 const MOMENTS = 8
-/** How often input that keeps coming in after a limit was passed is waited for: enough for full kernel buffers. */
+/**
+ * Most poll phases for which an expired timeout waits while input keeps arriving: enough to empty the kernel's buffers.
+ */
 const GRACE_POLLS = 8
 
-/** What the watchdog sees of a connection when it looks. */
+/** The counters of a connection that the watchdog samples. */
 export interface Vitals {
   readonly bytesReceived: number
   readonly framesReceived: number
   /** A frame was begun and its rest is missing. */
   readonly awaitingFrame: boolean
-  /** This side does not read at the moment: the silence is its own. */
+  /** True while this side does not read, which is not counted against the peer. */
   readonly readingPaused: boolean
   readonly takenBytes: number
   readonly unsentBytes: number
@@ -42,17 +49,18 @@ interface Limit {
   readonly code: HostErrorCode
   limitMs: number
   elapsedMs: number
-  /** Whether nothing happened between two looks that the limit waits for. */
+  /** True if two samples show no progress of the kind that this timeout waits for. */
   readonly waits: (now: Vitals, before: Vitals) => boolean
 }
 
 /**
- * Time limits of one connection, with one timer. Only time in which this process ran counts, and no peer is judged
- * before a poll of the event loop has read what it sent: a process that was stopped or blocked first catches up.
+ * Enforces all timeouts of one connection with one timer. It counts only time in which this process was running, and
+ * lets the event loop read pending input before a timeout fires, so that a stall of this process does not disconnect
+ * its peers.
  */
 export class Watchdog {
   readonly #world: ConnectionWorld
-  readonly #look: () => Vitals
+  readonly #sample: () => Vitals
   readonly #expired: (code: HostErrorCode, limitMs: number) => void
   readonly #quiet: () => void
   #limits: Limit[]
@@ -62,24 +70,24 @@ export class Watchdog {
   #timer: Timer | undefined
   #stopped = false
 
-  /** `quiet` is called when nothing was received or sent between two looks. */
+  /** `quiet` is called when nothing was received or sent between two samples. */
   constructor(
     world: ConnectionWorld,
     limits: TimeLimits,
-    look: () => Vitals,
+    sample: () => Vitals,
     expired: (code: HostErrorCode, limitMs: number) => void,
     quiet: () => void = () => {},
   ) {
     this.#world = world
-    this.#look = look
+    this.#sample = sample
     this.#expired = expired
     this.#quiet = quiet
     this.#limits = limitsOf(limits)
-    this.#before = look()
+    this.#before = sample()
     this.#arm()
   }
 
-  /** Watches nothing but that something is established, and the bytes received meanwhile. */
+  /** Creates a watchdog with only the handshake timeout. */
   static ofHandshake(
     world: ConnectionWorld,
     limitMs: number,
@@ -92,23 +100,23 @@ export class Watchdog {
       unsentTimeoutMs: 0,
       idleTimeoutMs: 0,
     }
-    const look = (): Vitals => ({ ...NOTHING_YET, bytesReceived: bytesReceived() })
-    return new Watchdog(world, limits, look, expired)
+    const sample = (): Vitals => ({ ...NOTHING_YET, bytesReceived: bytesReceived() })
+    return new Watchdog(world, limits, sample, expired)
   }
 
-  /** The handshake is over. */
+  /** Ends the handshake timeout, and optionally sets a new idle timeout. */
   established(idleTimeoutMs?: number): void {
     this.#limits = this.#limits.filter((limit) => limit.code !== 'HOST_HANDSHAKE_TIMEOUT')
     const idle = this.#limits.find((limit) => limit.code === 'HOST_IDLE')
     if (idle && idleTimeoutMs !== undefined) {
       idle.limitMs = idleTimeoutMs
-      // What was quiet before the limit was set is no silence.
+      // Idle time before the timeout was set does not count.
       idle.elapsedMs = 0
     }
     this.#arm()
   }
 
-  /** The connection is ending: nothing is expected of the peer but that it takes what is left. */
+  /** Keeps only the slow-reader timeout, for a connection that is ending. */
   ending(): void {
     this.#limits = this.#limits.filter((limit) => limit.code === 'HOST_SLOW_READER')
     this.#arm()
@@ -138,26 +146,26 @@ export class Watchdog {
     const nowMs = this.#world.clock.monotonicMs()
     const passedMs = nowMs - this.#lastCheckMs
     this.#lastCheckMs = nowMs
-    // Later than a whole interval: this process did not run, and what it missed is not the peer's silence.
+    // If this process was stalled, count only one interval against the peer.
     this.#observe(passedMs > 2 * this.#intervalMs ? this.#intervalMs : passedMs)
     if (this.#overdue() === undefined) this.#wait()
-    else setImmediate(() => this.#judge(GRACE_POLLS))
+    else setImmediate(() => this.#decide(GRACE_POLLS))
   }
 
-  /** After a poll: input that was waiting has been read by now. */
-  #judge(pollsLeft: number): void {
+  /** Decides after a poll phase, when pending input has been read. */
+  #decide(pollsLeft: number): void {
     if (this.#stopped) return
     const received = this.#before.bytesReceived
     this.#observe(0)
     const overdue = this.#overdue()
     if (overdue === undefined) this.#arm()
     else if (this.#before.bytesReceived !== received && pollsLeft > 0)
-      setImmediate(() => this.#judge(pollsLeft - 1))
+      setImmediate(() => this.#decide(pollsLeft - 1))
     else this.#expired(overdue.code, overdue.limitMs)
   }
 
   #observe(passedMs: number): void {
-    const now = this.#look()
+    const now = this.#sample()
     const before = this.#before
     for (const limit of this.#limits)
       limit.elapsedMs = limit.waits(now, before) ? limit.elapsedMs + passedMs : 0
@@ -170,7 +178,7 @@ export class Watchdog {
   }
 }
 
-/** Says in an error what a peer did not do. */
+/** Describes an expired timeout, for the error message. */
 export function describeExpiry(code: HostErrorCode, limitMs: number): string {
   if (code === 'HOST_HANDSHAKE_TIMEOUT') return `no handshake within ${limitMs} ms`
   if (code === 'HOST_FRAME_STALLED') return `a frame was begun and not completed within ${limitMs} ms`

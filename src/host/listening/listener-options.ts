@@ -4,17 +4,17 @@ import {
   invalidOption,
   stringOption,
   wholeNumberOption,
-} from '../base/index.ts'
-import { isLoopback } from './address.ts'
-import { peerShareOf } from './admission.ts'
+} from '../../base/index.ts'
+import { isLoopback } from '../address.ts'
 import {
   type ConnectionOptions,
   type ResolvedConnectionOptions,
   resolveConnectionOptions,
-} from './connection-options.ts'
-import { hostError } from './errors.ts'
-import type { Service } from './protocol.ts'
-import type { TlsOptions } from './tls.ts'
+} from '../connection/options.ts'
+import { hostError } from '../errors.ts'
+import type { Service } from '../protocol.ts'
+import type { TlsOptions } from '../tls.ts'
+import { peerShareOf } from './admission.ts'
 
 export interface ListenerOptions {
   /** Default 127.0.0.1. Anything wider needs client certificates, `authenticated`, or `insecure`. */
@@ -84,7 +84,7 @@ export function resolveListenerOptions(options: ListenerOptions): ResolvedListen
   )
   return {
     host,
-    // There is no default port: undefined is refused like any other value that is no number.
+    // There is no default port, so undefined is invalid.
     port: wholeNumberOption(WHERE, 'port', options.port ?? null, 0, 0, 65_535),
     services: servicesOption(options.services),
     tls: options.tls,
@@ -114,7 +114,7 @@ function servicesOption(services: readonly Service[]): readonly Service[] {
   return services
 }
 
-/** A server that anyone can reach and nobody has to identify to is a decision, not a default. Throws HOST_EXPOSED. */
+/** Throws HOST_EXPOSED for a listener beyond loopback without authentication, unless `insecure` is set. */
 export function checkExposure(
   host: string,
   options: Pick<ListenerOptions, 'tls' | 'authenticated' | 'insecure'>,

@@ -1,0 +1,28 @@
+import type { ByteStream, Timers } from '../../base/index.ts'
+
+/** Time in which the peer must read some of the remaining bytes, or close its side if none remain, in ms. */
+const LINGER_MS = 1_000
+
+/**
+ * Lingering close: gives the peer time to read the last bytes and close its side. The owner of the socket keeps reading
+ * meanwhile, because closing a socket with unread input resets it and destroys the bytes in transit (RFC 1122
+ * §4.2.2.13).
+ */
+export function linger(socket: ByteStream, takenBytes: () => number, upkeep: Timers): void {
+  let before = takenBytes()
+  let closed = false
+  // Checks after the poll phase, because this process itself may have been delayed.
+  const scheduleCheck = (): void => void setImmediate(check)
+  const check = (): void => {
+    const now = takenBytes()
+    if (closed) return
+    if (now === before) socket.destroy()
+    else timer = upkeep.after(LINGER_MS, scheduleCheck)
+    before = now
+  }
+  let timer = upkeep.after(LINGER_MS, scheduleCheck)
+  socket.once('close', () => {
+    closed = true
+    timer.cancel()
+  })
+}
