@@ -145,11 +145,11 @@ async function waitForAll(
   await Promise.all(waits)
 }
 
-/** Resolves when the registry has answered, or when `cachePatienceMs` has passed and cached lists are available. */
+/** Resolves when the registry has answered, or when `cacheTimeoutMs` has passed and cached lists are available. */
 async function registryUsable(registry: Registry, options: ResolvedConnectOptions): Promise<void> {
   const { signal, timeoutMs, registry: own } = options
   const startable = registry.status().cache === 'filled'
-  const cacheTimeoutMs = own.cachePatienceMs ?? REGISTRY_DEFAULTS.cachePatienceMs
+  const cacheTimeoutMs = own.cacheTimeoutMs ?? own.cachePatienceMs ?? REGISTRY_DEFAULTS.cacheTimeoutMs
   try {
     await registry.ready({
       timeoutMs: startable ? Math.max(1, cacheTimeoutMs) : timeoutMs,

@@ -10,7 +10,7 @@ export interface Finding {
 }
 
 /** Asks a database; rows as objects. */
-export type Ask = <Row>(text: string) => Promise<readonly Row[]>
+export type RunQuery = <Row>(text: string) => Promise<readonly Row[]>
 
 /** What keeps fenbu from using it, and what to do; undefined if nothing does. */
 export function whyUnfit(findings: readonly Finding[]): string | undefined {

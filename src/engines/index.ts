@@ -13,17 +13,18 @@ export {
   type TlsOptions,
 } from '../host/index.ts'
 export type { BrokerEngine } from './broker.ts'
+export { type Diagnosis, examine, isExaminable } from './diagnosis.ts'
 export type { Engine, EngineCallOptions, EngineHealth, EngineRole } from './engine.ts'
 export { engineUrl } from './engine-url.ts'
 export { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
-export { type EtcdEngine, openEtcd } from './etcd.ts'
-export { type Examination, examine, isExaminable } from './examination.ts'
+export { type EtcdEngine, openEtcd } from './etcd/etcd.ts'
 export { type Finding, whyUnfit } from './finding.ts'
 export { parseHosts } from './hosts.ts'
-export { mysqlQuery, openMysqlPool } from './mysql.ts'
-export { mysqlDiskFindings, mysqlFindings } from './mysql-findings.ts'
-export { mysqlErrnoOf, mysqlRows, mysqlStatement } from './mysql-statements.ts'
+export { mysqlDiskFindings, mysqlFindings } from './mysql/findings.ts'
+export { mysqlQuery, openMysqlPool } from './mysql/mysql.ts'
+export { mysqlErrnoOf, mysqlRows, mysqlStatement } from './mysql/statements.ts'
 export { openCoordinationEngine, openMqEngine } from './open-engine.ts'
+export { postgresFindings } from './postgres/findings.ts'
 export {
   isPostgresRefusal,
   openPostgres,
@@ -31,12 +32,12 @@ export {
   POSTGRES_ON_DISK,
   type PostgresClient,
   type PostgresEngine,
-} from './postgres.ts'
-export { postgresFindings } from './postgres-findings.ts'
-export { openRedis, type RedisEngine, type RedisScript, redisScript } from './redis.ts'
-export type { RedisClient } from './redis-connection.ts'
-export { redisSetting } from './redis-findings.ts'
+} from './postgres/postgres.ts'
+export type { RedisClient } from './redis/connection.ts'
+export { redisSetting } from './redis/findings.ts'
+export { openRedis, type RedisEngine, type RedisScript, redisScript } from './redis/redis.ts'
 export { canServeAs, type Scheme, schemeOf } from './schemes.ts'
+export { sqliteObstacles } from './sqlite/findings.ts'
 export {
   isSqliteBroken,
   isSqliteBusy,
@@ -47,6 +48,5 @@ export {
   type SqliteResult,
   sqliteOf,
   sqlitePathOf,
-} from './sqlite.ts'
-export { sqliteObstacles } from './sqlite-findings.ts'
-export type { ZooKeeperEngine } from './zookeeper.ts'
+} from './sqlite/sqlite.ts'
+export type { ZooKeeperEngine } from './zookeeper/zookeeper.ts'

@@ -3,7 +3,7 @@ import type { MqClientOptions } from '../mq/client/index.ts'
 import type { BrokerEngine } from './broker.ts'
 import { engineError } from './errors.ts'
 import { schemeOf } from './schemes.ts'
-import type { ZooKeeperEngine } from './zookeeper.ts'
+import type { ZooKeeperEngine } from './zookeeper/zookeeper.ts'
 
 /**
  * Opens the engine of a URL; its driver is loaded by the first use. No I/O with the engine yet.
@@ -16,7 +16,7 @@ export async function openCoordinationEngine(
   switch (schemeOf(url, 'coordination')) {
     case 'zookeeper':
     case 'fenbu': {
-      const { openZooKeeper } = await import('./zookeeper.ts')
+      const { openZooKeeper } = await import('./zookeeper/zookeeper.ts')
       return openZooKeeper(url, options)
     }
     case 'embedded':

@@ -78,12 +78,12 @@ function unavailable(scheme: string, url: string, role: EngineRole): Error {
     )
   return engineError(
     'ENGINE_SCHEME_UNKNOWN',
-    `${role} ${shownUrl(url)}: there is no engine ${scheme}:;${meant(url)} as ${role} it takes ${examples(role)}`,
+    `${role} ${shownUrl(url)}: there is no engine ${scheme}:;${schemeHint(url)} as ${role} it takes ${examples(role)}`,
   )
 }
 
 /** Of an address without a scheme, its host looks like one. */
-function meant(url: string): string {
+function schemeHint(url: string): string {
   return /^[\w.-]+:\d+$/.test(url) ? ` for a fenbu server there write fenbu://${url};` : ''
 }
 

@@ -18,7 +18,7 @@ export interface FixedWorkerOptions {
 
 export function fixedWorkers({ number, file }: FixedWorkerOptions): Workers {
   const take = async (): Promise<Worker> => {
-    const release = await claim(file)
+    const release = await lockFile(file)
     try {
       return new FixedWorker(number, file, await readReserved(file), release)
     } catch (error) {
@@ -30,7 +30,7 @@ export function fixedWorkers({ number, file }: FixedWorkerOptions): Workers {
 }
 
 /** A process that is started while the one before it still runs would make the same ids. */
-async function claim(file: string): Promise<() => Promise<void>> {
+async function lockFile(file: string): Promise<() => Promise<void>> {
   const folder = `${file}.lock`
   await mkdir(folder).catch((cause: NodeJS.ErrnoException) => {
     if (cause.code !== 'EEXIST') throw idError('ID_SOURCE_FAILED', `${folder} cannot be written`, { cause })

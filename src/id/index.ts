@@ -6,13 +6,13 @@ export {
   type IdErrorCode,
   type IdForm,
   type IdForms,
-  idError,
   type ObjectIdParts,
   type SnowflakeLayout,
   type SnowflakeParts,
   splitObjectId,
   splitUuid,
 } from './core/index.ts'
+export * from './deprecated.ts'
 export type { FixedWorkerOptions } from './fixed-worker.ts'
 export type { Ids, IdsStatus, NamedIdsStatus, ReadyIds, TakeOptions } from './ids.ts'
 export { type InspectedId, inspectId } from './inspect.ts'

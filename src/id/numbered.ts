@@ -1,7 +1,7 @@
-import { type Halves, idError } from './core/index.ts'
+import { idError, type Uint64 } from './core/index.ts'
 
 /** The words of a number that a counter gave. */
-export function halvesOf(number: number): Halves {
+export function uint64Of(number: number): Uint64 {
   if (!Number.isSafeInteger(number))
     throw idError('ID_SOURCE_FAILED', `the counter is beyond 2^53: ${number}`)
   return { high: Math.floor(number / 2 ** 32), low: number % 2 ** 32 }

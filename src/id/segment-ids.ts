@@ -2,10 +2,10 @@ import { shownError } from '../base/index.ts'
 import type { SharedCounter } from '../lock/index.ts'
 import { type IdFormat, type IdRange, idError, Segment, type SegmentOptions } from './core/index.ts'
 import type { IdsStatus, ReadyIds, TakeOptions } from './ids.ts'
-import { halvesOf } from './numbered.ts'
-import { WatchedCounter } from './rewinding.ts'
+import { uint64Of } from './numbered.ts'
 import type { Sealing } from './sealing.ts'
 import { type IdWorld, within } from './waiting.ts'
+import { WatchedCounter } from './watched-counter.ts'
 
 export interface SegmentSetup<Id> extends SegmentOptions {
   readonly name: string
@@ -39,7 +39,7 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
     const number = this.#segment.take()
     const wanted = this.#segment.wanted()
     if (wanted > 0) this.#loading ??= this.#load(wanted)
-    if (number !== undefined) return this.#setup.format.write(halvesOf(number))
+    if (number !== undefined) return this.#setup.format.write(uint64Of(number))
     throw idError(
       'ID_BUFFER_EMPTY',
       `ids ${this.#setup.name}: the next range is not here yet; take() waits for it`,

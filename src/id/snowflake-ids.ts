@@ -1,4 +1,4 @@
-import { isFenbuError, shownError, type Timer } from '../base/index.ts'
+import { isFenbuError, shownError, sleep, type Timer } from '../base/index.ts'
 import {
   type IdErrorCode,
   type IdFormat,
@@ -9,16 +9,16 @@ import {
   splitSnowflake,
 } from './core/index.ts'
 import type { IdsStatus, ReadyIds, TakeOptions } from './ids.ts'
-import { rewoundError } from './rewinding.ts'
 import type { Sealing } from './sealing.ts'
-import { type IdWorld, pause, within } from './waiting.ts'
+import { type IdWorld, within } from './waiting.ts'
+import { rewoundError } from './watched-counter.ts'
 import type { Worker, Workers } from './worker.ts'
 
 /** In a reservation its holder asks so often for more. */
 const EXTENSIONS = 30
 const EXTEND_MS_MIN = 100
 /** How soon it is tried again what waits for a clock or for an engine. */
-const AGAIN_MS = 5
+const RETRY_MS = 5
 
 const NO_WORKER = 'the engine does not answer, or every worker number is in use or reserved beyond this clock'
 
@@ -44,7 +44,7 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
   readonly #core: Snowflake
   readonly #end = new AbortController()
   #worker: Worker
-  #upkeep: Timer | undefined
+  #extensionTimer: Timer | undefined
   /** Of the number and its time; one change after the other. */
   #changing: Promise<void> = Promise.resolve()
   #isReplacing = false
@@ -93,7 +93,7 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
 
   async take(options: TakeOptions = {}): Promise<Id> {
     const { name, world } = this.#setup
-    let obstacle: unknown
+    let lastError: unknown
     const wait = async (end: AbortSignal): Promise<Id> => {
       for (;;) {
         end.throwIfAborted()
@@ -101,12 +101,12 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
           return this.next()
         } catch (error) {
           if (!TRANSIENT.some((code) => isFenbuError(error, code))) throw error
-          obstacle = error
+          lastError = error
         }
-        await pause(world, AGAIN_MS)
+        await sleep(world.timers, RETRY_MS)
       }
     }
-    return within(`ids ${name}`, options, world, wait, () => shownError(obstacle))
+    return within(`ids ${name}`, options, world, wait, () => shownError(lastError))
   }
 
   /** When an id was made, by which worker, and which it was within its step of time. */
@@ -135,8 +135,8 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
   async close(): Promise<void> {
     if (this.#end.signal.aborted) return await this.#changing
     this.#end.abort(idError('ID_CLOSED', `ids ${this.#setup.name}: closed`))
-    this.#upkeep?.cancel()
-    this.#changing = this.#changing.then(() => leave(this.#worker, this.#core.usedUntilMs))
+    this.#extensionTimer?.cancel()
+    this.#changing = this.#changing.then(() => releaseWorker(this.#worker, this.#core.usedUntilMs))
     await this.#changing
   }
 
@@ -147,7 +147,7 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
   #schedule(): void {
     if (this.#end.signal.aborted) return
     const delayMs = Math.max(EXTEND_MS_MIN, this.#workers.reserveMs / EXTENSIONS)
-    this.#upkeep = this.#setup.world.timers.after(delayMs, () => {
+    this.#extensionTimer = this.#setup.world.timers.after(delayMs, () => {
       this.#change(() => this.#extend())
       void this.#changing.then(() => this.#schedule())
     })
@@ -185,7 +185,7 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
     this.#isExtending = true
     this.#change(() => this.#extend())
     void this.#changing.then(async () => {
-      await pause(this.#setup.world, EXTEND_MS_MIN)
+      await sleep(this.#setup.world.timers, EXTEND_MS_MIN)
       this.#isExtending = false
     })
   }
@@ -213,7 +213,7 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
     }
     this.#worker = worker
     this.#core.change(timeOf(worker), next)
-    await leave(former, usedUntilMs)
+    await releaseWorker(former, usedUntilMs)
   }
 }
 
@@ -225,7 +225,7 @@ async function takeWorker(workers: Workers, { clock }: IdWorld, signal: AbortSig
       signal.throwIfAborted()
       return worker
     } catch (error) {
-      await leave(worker, worker.freeFromMs)
+      await releaseWorker(worker, worker.freeFromMs)
       // Somebody whose clock is ahead has found the number free.
       if (!isFenbuError(error, 'LOCK_LOST')) throw error
     }
@@ -241,7 +241,7 @@ function timeOf({ number, freeFromMs, reservedUntilMs }: Worker): {
 }
 
 /** Where nobody hears that its time is free again, it is when it is over. */
-async function leave(worker: Worker, usedUntilMs: number): Promise<void> {
+async function releaseWorker(worker: Worker, usedUntilMs: number): Promise<void> {
   await worker.giveBack(usedUntilMs).catch(() => {})
   await worker.close()
 }

@@ -2,10 +2,10 @@ import { shownError } from '../base/index.ts'
 import type { SharedCounter } from '../lock/index.ts'
 import { type IdFormat, idError } from './core/index.ts'
 import type { Ids, TakeOptions } from './ids.ts'
-import { halvesOf } from './numbered.ts'
-import { WatchedCounter } from './rewinding.ts'
+import { uint64Of } from './numbered.ts'
 import type { Sealing } from './sealing.ts'
 import { type IdWorld, within } from './waiting.ts'
+import { WatchedCounter } from './watched-counter.ts'
 
 export interface StrictSetup<Id> {
   readonly name: string
@@ -14,9 +14,9 @@ export interface StrictSetup<Id> {
   readonly world: IdWorld
 }
 
-interface Asked {
-  readonly given: (number: number) => void
-  readonly failed: (error: unknown) => void
+interface PendingTake {
+  readonly resolve: (number: number) => void
+  readonly reject: (error: unknown) => void
 }
 
 /**
@@ -26,8 +26,8 @@ interface Asked {
 export class StrictIds<Id> implements Ids<Id> {
   readonly #setup: StrictSetup<Id>
   readonly #counter: WatchedCounter
-  #asked: Asked[] = []
-  #asking: Promise<void> | undefined
+  #pending: PendingTake[] = []
+  #fetching: Promise<void> | undefined
   #isClosed = false
 
   constructor(setup: StrictSetup<Id>, counter: SharedCounter) {
@@ -39,9 +39,9 @@ export class StrictIds<Id> implements Ids<Id> {
     const { name, world, format } = this.#setup
     return within(`ids ${name}`, options, world, async () => {
       if (this.#isClosed) throw idError('ID_CLOSED', `ids ${name}: closed`)
-      const number = new Promise<number>((given, failed) => this.#asked.push({ given, failed }))
-      this.#asking ??= this.#ask()
-      return format.write(halvesOf(await number))
+      const number = new Promise<number>((resolve, reject) => this.#pending.push({ resolve, reject }))
+      this.#fetching ??= this.#request()
+      return format.write(uint64Of(await number))
     })
   }
 
@@ -55,27 +55,27 @@ export class StrictIds<Id> implements Ids<Id> {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#asking
+    await this.#fetching
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
 
-  async #ask(): Promise<void> {
-    while (this.#asked.length > 0) {
-      const batch = this.#asked
-      this.#asked = []
+  async #request(): Promise<void> {
+    while (this.#pending.length > 0) {
+      const batch = this.#pending
+      this.#pending = []
       try {
         const sum = await this.#counter.add(batch.length)
-        for (const [index, { given }] of batch.entries()) given(sum - batch.length + 1 + index)
+        for (const [index, { resolve }] of batch.entries()) resolve(sum - batch.length + 1 + index)
       } catch (cause) {
         const { name } = this.#setup
         const error =
           this.#counter.rewound ?? idError('ID_SOURCE_FAILED', `ids ${name}: ${shownError(cause)}`, { cause })
-        for (const { failed } of batch) failed(error)
+        for (const { reject } of batch) reject(error)
       }
     }
-    this.#asking = undefined
+    this.#fetching = undefined
   }
 }

@@ -1,5 +1,12 @@
 import { randomInt } from 'node:crypto'
-import { type Clock, checkWaitOptions, type Timers, wholeNumberOption } from '../base/index.ts'
+import {
+  type Clock,
+  checkWaitOptions,
+  onAbort,
+  TIMER_MS_MAX,
+  type Timers,
+  wholeNumberOption,
+} from '../base/index.ts'
 import { keepAlive, nodeClock, nodeUpkeep } from '../engines/index.ts'
 import { idError } from './core/index.ts'
 import type { TakeOptions } from './ids.ts'
@@ -23,7 +30,6 @@ export const NODE_WORLD: IdWorld = {
 }
 
 const TAKE_TIMEOUT_MS = 10_000
-const TIMEOUT_MS_MAX = 2 ** 31 - 1
 
 /** Waits for a promise until the time or the signal of whoever asked is over; `why` then says what it was waiting for. */
 export function within<Value>(
@@ -35,25 +41,20 @@ export function within<Value>(
 ): Promise<Value> {
   checkWaitOptions(what, options)
   const { timeoutMs, signal } = options
-  const limitMs = wholeNumberOption(what, 'timeoutMs', timeoutMs, TAKE_TIMEOUT_MS, 1, TIMEOUT_MS_MAX)
+  const limitMs = wholeNumberOption(what, 'timeoutMs', timeoutMs, TAKE_TIMEOUT_MS, 1, TIMER_MS_MAX)
   signal?.throwIfAborted()
   const end = new AbortController()
-  const letGo = world.keepAlive()
+  const stopKeepAlive = world.keepAlive()
   const timer = world.timers.after(limitMs, () =>
     end.abort(idError('ID_TIMEOUT', `${what}: there was no id within ${limitMs} ms: ${why()}`)),
   )
-  const onAbort = (): void => end.abort(signal?.reason)
-  signal?.addEventListener('abort', onAbort)
+  const removeListener = onAbort(signal, (reason) => end.abort(reason))
   return new Promise<Value>((resolve, reject) => {
     end.signal.addEventListener('abort', () => reject(end.signal.reason))
     wait(end.signal).then(resolve, reject)
   }).finally(() => {
-    letGo()
+    stopKeepAlive()
     timer.cancel()
-    signal?.removeEventListener('abort', onAbort)
+    removeListener()
   })
-}
-
-export function pause({ timers }: IdWorld, ms: number): Promise<void> {
-  return new Promise((resolve) => timers.after(ms, resolve))
 }

@@ -14,7 +14,7 @@ export interface Workers {
   take(signal: AbortSignal): Promise<Worker>
 }
 
-export interface WantedWorker {
+export interface WorkerRequest {
   /** Numbers go from 0 to one less. */
   readonly count: number
   /** The same for all who ever take one of the space. */
@@ -24,7 +24,7 @@ export interface WantedWorker {
 
 /** What ids need of an engine: its locks, or `StoredNumbers`. */
 export interface Numbers {
-  workerNumber(space: string, wanted: WantedWorker): Promise<Worker>
+  workerNumber(space: string, wanted: WorkerRequest): Promise<Worker>
   counter(name: string): SharedCounter
   close(): Promise<void>
 }

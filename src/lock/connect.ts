@@ -8,15 +8,15 @@ import {
   schemeOf,
   type TlsOptions,
 } from '../engines/index.ts'
-import { EtcdLocks } from './etcd/etcd-locks.ts'
+import { EtcdLocks } from './engines/etcd/etcd-locks.ts'
+import { PostgresLocks } from './engines/postgres/postgres-locks.ts'
+import { RedisLocks } from './engines/redis/redis-locks.ts'
+import { ZooKeeperLocks } from './engines/zookeeper/zookeeper-locks.ts'
 import type { FencedLease, Lease } from './lease.ts'
-import type { LockEngine } from './lock-session.ts'
 import type { Locks } from './locks.ts'
 import { type LocksOptions, resolveLocksOptions } from './options.ts'
-import { PostgresLocks } from './postgres/postgres-locks.ts'
-import { QueueLocks } from './queue-locks.ts'
-import { RedisLocks } from './redis/redis-locks.ts'
-import { ZooKeeperLocks } from './zookeeper/zookeeper-locks.ts'
+import { QueueLocks } from './recipes/queue-locks.ts'
+import type { LockEngine } from './session/lock-session.ts'
 
 /** What keeps the locks: a URL, or a client that you have, which is not closed. */
 export type LocksTarget =

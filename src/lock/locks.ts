@@ -2,7 +2,7 @@ import type { AsyncClosable } from '../base/index.ts'
 import type { SharedCounter } from './core/index.ts'
 import type { Lease } from './lease.ts'
 import type { LockOptions } from './options.ts'
-import type { WorkerNumber, WorkerOptions } from './worker-number.ts'
+import type { WorkerNumber, WorkerOptions } from './worker-id/worker-number.ts'
 
 /** Several locks that are held together. */
 export interface JointLease<Each extends Lease = Lease> extends Lease {

@@ -1,4 +1,4 @@
-import { checkKnownOptions, wholeNumberOption } from '../base/index.ts'
+import { checkKnownOptions, TIMER_MS_MAX, wholeNumberOption } from '../base/index.ts'
 import type { TlsOptions } from '../engines/index.ts'
 
 export interface LocksOptions {
@@ -43,8 +43,6 @@ export interface ResolvedLocksOptions {
 
 export const LOCK_DEFAULTS: ResolvedLocksOptions = { ttlMs: 10_000, timeoutMs: 10_000, tls: undefined }
 
-const DURATION_MS_MAX = 2 ** 31 - 1
-
 export function resolveLocksOptions(options: LocksOptions = {}): ResolvedLocksOptions {
   checkKnownOptions('lock', options, Object.keys(LOCK_DEFAULTS))
   return { ...durations('lock', options, LOCK_DEFAULTS), tls: options.tls }
@@ -66,7 +64,7 @@ function durations(
   defaults: { readonly ttlMs: number; readonly timeoutMs: number },
 ): { readonly ttlMs: number; readonly timeoutMs: number } {
   return {
-    ttlMs: wholeNumberOption(what, 'ttlMs', given.ttlMs, defaults.ttlMs, 1, DURATION_MS_MAX),
-    timeoutMs: wholeNumberOption(what, 'timeoutMs', given.timeoutMs, defaults.timeoutMs, 0, DURATION_MS_MAX),
+    ttlMs: wholeNumberOption(what, 'ttlMs', given.ttlMs, defaults.ttlMs, 1, TIMER_MS_MAX),
+    timeoutMs: wholeNumberOption(what, 'timeoutMs', given.timeoutMs, defaults.timeoutMs, 0, TIMER_MS_MAX),
   }
 }

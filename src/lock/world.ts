@@ -9,7 +9,7 @@ export interface LockWorld {
   /** What waits for these keeps no process alive. */
   readonly timers: Timers
   /** A whole number from 0 to below `count`, by chance. */
-  draw(count: number): number
+  randomInt(count: number): number
   /** The process does not end for want of work until what this returns is called. */
   keepAlive(): () => void
 }
@@ -17,14 +17,10 @@ export interface LockWorld {
 export const NODE_WORLD: LockWorld = {
   clock: nodeClock,
   timers: nodeUpkeep,
-  draw: (count) => randomInt(count),
+  randomInt: (count) => randomInt(count),
   keepAlive,
 }
 
 export function momentOf({ clock }: LockWorld): Moment {
   return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() }
-}
-
-export function pause({ timers }: LockWorld, ms: number): Promise<void> {
-  return new Promise((resolve) => timers.after(ms, resolve))
 }

@@ -2,14 +2,13 @@ import { createHash, randomBytes } from 'node:crypto'
 import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
+import { TIMER_MS_MAX } from '../base/index.ts'
 import { type CachedLists, type CacheOwner, decodeCache, encodeCache, type Instance } from './core/index.ts'
 import { registryError } from './errors.ts'
 import { Repeater } from './repeater.ts'
 
 /** Changes of this long are written together, ms. */
 const WRITE_GAP_MS = 200
-/** No retry by itself: the next change of a list writes again. */
-const NEVER_MS = 2 ** 31 - 1
 /** Services in the file; beyond that, those go whose lists have not changed for longest. */
 const SERVICES_MAX = 256
 
@@ -17,7 +16,7 @@ const SERVICES_MAX = 256
 const FILE_BYTES_MAX = 64 << 20
 
 /** Told, not thrown: an application runs well without its cache. */
-export type CacheTrouble = (error: Error | undefined) => void
+export type CacheErrorListener = (error: Error | undefined) => void
 
 /**
  * The lists of an application as a file, so that it can start while the registry is away. It is replaced as a
@@ -27,7 +26,7 @@ export type CacheTrouble = (error: Error | undefined) => void
 export class CacheFile {
   readonly path: string
   readonly #owner: CacheOwner
-  readonly #trouble: CacheTrouble
+  readonly #onError: CacheErrorListener
   readonly #folder: string
   /** What this process saw, in the order of the last changes; empty for a service that is to leave the file. */
   readonly #own = new Map<string, readonly Instance[]>()
@@ -39,18 +38,18 @@ export class CacheFile {
   /** What was reported already: it is met again when the file is written. */
   #damagedText: string | undefined
 
-  private constructor(folder: string, owner: CacheOwner, trouble: CacheTrouble) {
+  private constructor(folder: string, owner: CacheOwner, onError: CacheErrorListener) {
     const hash = createHash('sha256').update(`${owner.registry}\n${owner.app}`).digest('hex').slice(0, 16)
     this.#folder = folder
     this.#owner = owner
-    this.#trouble = trouble
+    this.#onError = onError
     this.path = join(folder, `${encodeURIComponent(owner.app).slice(0, 60)}-${hash}.json`)
     this.#repeater = new Repeater(() => this.#write(), WRITE_GAP_MS)
   }
 
   /** Reads the file if there is one; a damaged one is reported and ignored. */
-  static async open(folder: string, owner: CacheOwner, trouble: CacheTrouble): Promise<CacheFile> {
-    const cache = new CacheFile(folder, owner, trouble)
+  static async open(folder: string, owner: CacheOwner, onError: CacheErrorListener): Promise<CacheFile> {
+    const cache = new CacheFile(folder, owner, onError)
     cache.#loaded = new Map(newest(await cache.#read()))
     cache.#filled = cache.#loaded.size > 0
     return cache
@@ -97,7 +96,7 @@ export class CacheFile {
 
   #damaged(text: string, detail: string): void {
     this.#damagedText = text
-    this.#trouble(registryError('REGISTRY_CACHE_CORRUPT', `cache file ${this.path} is ignored: ${detail}`))
+    this.#onError(registryError('REGISTRY_CACHE_CORRUPT', `cache file ${this.path} is ignored: ${detail}`))
   }
 
   async #readText(): Promise<string | undefined> {
@@ -120,17 +119,17 @@ export class CacheFile {
       await mkdir(this.#folder, { recursive: true, mode: 0o700 })
       await writeFile(temporary, encodeCache(this.#owner, lists), { mode: 0o600 })
       await rename(temporary, this.path)
-      this.#trouble(undefined)
+      this.#onError(undefined)
     } catch (cause) {
       this.#failed('write', cause)
       await rm(temporary, { force: true }).catch((error: unknown) => this.#failed('remove', error))
     }
-    return NEVER_MS
+    return TIMER_MS_MAX
   }
 
   #failed(what: string, cause: unknown): void {
     const why = cause instanceof Error ? cause.message : String(cause)
-    this.#trouble(
+    this.#onError(
       registryError('REGISTRY_CACHE_FAILED', `cannot ${what} the cache file ${this.path}: ${why}`, { cause }),
     )
   }

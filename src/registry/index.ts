@@ -1,5 +1,6 @@
 export { defaultCacheFolder } from './cache-file.ts'
-export { REGISTRY_ERRORS, type RegistryErrorCode, registryError } from './errors.ts'
+export * from './deprecated.ts'
+export { REGISTRY_ERRORS, type RegistryErrorCode } from './errors.ts'
 export { openRegistry } from './open-registry.ts'
 export { REGISTRY_DEFAULTS, type RegistryOptions } from './options.ts'
 export type {

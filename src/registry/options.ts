@@ -1,4 +1,10 @@
-import { checkKnownOptions, invalidOption, stringOption, wholeNumberOption } from '../base/index.ts'
+import {
+  checkKnownOptions,
+  invalidOption,
+  stringOption,
+  TIMER_MS_MAX,
+  wholeNumberOption,
+} from '../base/index.ts'
 import { type CoordinationClient, checkClientTls, type TlsOptions } from '../engines/index.ts'
 import { DEFAULT_ROOT } from './core/index.ts'
 
@@ -8,6 +14,8 @@ export interface RegistryOptions {
   /** Folder of the cache file, or false for none. Default: `fenbu` in the user's cache folder. */
   readonly cacheFolder?: string | false
   /** How long a start waits for the registry before it goes on with the cached list, ms. Default 500. */
+  readonly cacheTimeoutMs?: number
+  /** @deprecated Use `cacheTimeoutMs`, which wins if both are given. */
   readonly cachePatienceMs?: number
   /** First folder in the tree. Default `fenbu`. Applications with different roots do not see each other. */
   readonly root?: string
@@ -32,6 +40,8 @@ export interface RegistryOptions {
 export interface ResolvedRegistryOptions {
   readonly app: string | undefined
   readonly cacheFolder: string | false | undefined
+  readonly cacheTimeoutMs: number
+  /** @deprecated Use `cacheTimeoutMs`. */
   readonly cachePatienceMs: number
   readonly root: string
   readonly coalesceMs: number
@@ -47,6 +57,7 @@ export interface ResolvedRegistryOptions {
 export const REGISTRY_DEFAULTS: ResolvedRegistryOptions = {
   app: undefined,
   cacheFolder: undefined,
+  cacheTimeoutMs: 500,
   cachePatienceMs: 500,
   root: DEFAULT_ROOT,
   coalesceMs: 100,
@@ -59,8 +70,6 @@ export const REGISTRY_DEFAULTS: ResolvedRegistryOptions = {
   coordination: undefined,
 }
 
-/** Longer delays do not fit a timer; as good as never, 24 days. */
-export const DURATION_MS_MAX: number = 2 ** 31 - 1
 const ROOT = /^[A-Za-z0-9_-]{1,100}$/
 
 export function resolveRegistryOptions(options: RegistryOptions = {}): ResolvedRegistryOptions {
@@ -68,17 +77,22 @@ export function resolveRegistryOptions(options: RegistryOptions = {}): ResolvedR
   const d = REGISTRY_DEFAULTS
   checkKnownOptions(where, options, Object.keys(d))
   const duration = (name: keyof RegistryOptions & `${string}Ms`, min: number): number =>
-    wholeNumberOption(where, name, options[name], d[name], min, DURATION_MS_MAX)
+    wholeNumberOption(where, name, options[name], d[name], min, TIMER_MS_MAX)
   const root = stringOption(where, 'root', options.root, d.root)
   if (!ROOT.test(root)) throw invalidOption(where, 'root', root, 'letters, digits, - and _')
   const { coordination, tls } = options
   if (coordination !== undefined && typeof coordination?.onState !== 'function')
     throw invalidOption(where, 'coordination', coordination, 'a client of fenbu/coordination')
   if (tls !== undefined) checkClientTls(tls)
+  const cacheTimeoutMs = duration(
+    options.cacheTimeoutMs === undefined ? 'cachePatienceMs' : 'cacheTimeoutMs',
+    0,
+  )
   return {
     app: options.app === undefined ? undefined : stringOption(where, 'app', options.app, ''),
     cacheFolder: options.cacheFolder === false ? false : folderOption(options.cacheFolder),
-    cachePatienceMs: duration('cachePatienceMs', 0),
+    cacheTimeoutMs,
+    cachePatienceMs: cacheTimeoutMs,
     root,
     coalesceMs: duration('coalesceMs', 0),
     verifyMs: duration('verifyMs', 1),
@@ -93,7 +107,7 @@ export function resolveRegistryOptions(options: RegistryOptions = {}): ResolvedR
 
 /** The time limit of one call. */
 export function timeoutOption(where: string, timeoutMs: number | undefined, fallbackMs: number): number {
-  return wholeNumberOption(where, 'timeoutMs', timeoutMs, fallbackMs, 1, DURATION_MS_MAX)
+  return wholeNumberOption(where, 'timeoutMs', timeoutMs, fallbackMs, 1, TIMER_MS_MAX)
 }
 
 function folderOption(folder: unknown): string | undefined {

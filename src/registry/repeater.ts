@@ -42,9 +42,9 @@ export class Repeater {
   #start(): void {
     this.#kicked = false
     this.#startedMs = performance.now()
-    this.#running = this.#work().then((pauseMs) => {
+    this.#running = this.#work().then((delayMs) => {
       this.#running = undefined
-      if (!this.#stopped) this.#schedule(this.#kicked ? 0 : pauseMs)
+      if (!this.#stopped) this.#schedule(this.#kicked ? 0 : delayMs)
     })
   }
 }

@@ -118,7 +118,7 @@ class Watch implements ServiceWatch {
   deliver(list: InstanceList): void {
     this.#refused = undefined
     for (const waiter of [...this.#waiters]) waiter.resolve(list)
-    for (const listener of [...this.#listeners]) tell(listener, list)
+    for (const listener of [...this.#listeners]) notify(listener, list)
     this.#wake()
   }
 
@@ -166,7 +166,7 @@ class Watch implements ServiceWatch {
 }
 
 /** What a listener throws is its own affair: an uncaught exception, and the others hear the list. */
-function tell(listener: (list: InstanceList) => void, list: InstanceList): void {
+function notify(listener: (list: InstanceList) => void, list: InstanceList): void {
   try {
     listener(list)
   } catch (error) {

@@ -1,3 +1,5 @@
+import { onAbort } from '../base/index.ts'
+
 /**
  * Waits at most `timeoutMs`: `wait` gets a signal that aborts then, and when `signal` does. Fails with what `late`
  * makes, with the signal's reason, or with what `wait` fails with.
@@ -9,9 +11,7 @@ export async function withinTime<Value>(
 ): Promise<Value> {
   const limit = new AbortController()
   const timeout = new Error(`nothing came within ${timeoutMs} ms`)
-  const onAbort = (): void => limit.abort(signal?.reason)
-  if (signal?.aborted) onAbort()
-  signal?.addEventListener('abort', onAbort)
+  const removeListener = onAbort(signal, (reason) => limit.abort(reason))
   const timer = setTimeout(() => limit.abort(timeout), timeoutMs)
   try {
     return await wait(limit.signal)
@@ -20,6 +20,6 @@ export async function withinTime<Value>(
     throw cause
   } finally {
     clearTimeout(timer)
-    signal?.removeEventListener('abort', onAbort)
+    removeListener()
   }
 }

@@ -5,7 +5,7 @@ import { govern, ruleStore, rulesFromFile, rulesFromTree } from '../../src/gover
 import { connect as connectIds, fixedSnowflakes } from '../../src/id/index.ts'
 import { type App, connect } from '../../src/index.ts'
 import { connect as connectMap } from '../../src/kv/index.ts'
-import { connect as connectLocks, fenceMetadata, isCovered } from '../../src/lock/index.ts'
+import { connect as connectLocks, fenceMetadata, isTokenCurrent } from '../../src/lock/index.ts'
 import { connect as connectMq } from '../../src/mq/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import {
@@ -155,7 +155,7 @@ describe('an argument that would fail later, or do something else', () => {
     ['a definition', () => defineService('a', undefined as Anything), /allowed: an object/],
     [
       'no token to a fence',
-      () => isCovered(undefined, undefined as Anything),
+      () => isTokenCurrent(undefined, undefined as Anything),
       /the token of a lease that has one/,
     ],
     ['no token to a call', () => fenceMetadata(undefined as Anything), /the token of a lease that has one/],

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { type Finding, mysqlFindings, postgresFindings } from '../../src/engines/index.ts'
-import { redisFindings } from '../../src/engines/redis-findings.ts'
+import { redisFindings } from '../../src/engines/redis/findings.ts'
 
 const POSTGRES = {
   version: 15,

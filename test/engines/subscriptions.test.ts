@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
-import { keepWatching } from '../../src/engines/etcd-watch.ts'
+import { keepWatching } from '../../src/engines/etcd/watch.ts'
 import { Subscriptions } from '../../src/engines/subscriptions.ts'
 
 describe('a subscription', () => {

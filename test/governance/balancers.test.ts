@@ -1,15 +1,14 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { BALANCER_NAMES, type PickContext } from '../../src/governance/index.ts'
 import {
   BALANCER_DEFAULT,
-  BALANCER_NAMES,
   type Balancer,
-  type Draw,
   LATENCY_FORGET_MS,
   LOAD_BOUND,
   type Member,
   makeBalancer,
-} from '../../src/governance/index.ts'
+} from '../../src/governance/internal.ts'
 import { draw, member, members, tally } from './members.ts'
 import { seededRandom } from './random.ts'
 
@@ -307,7 +306,7 @@ it('a choice among 100 looks the same to every balancer whatever garbage the dra
     for (const drawn of [0, 2 ** 31, 2 ** 32 - 1]) {
       const balancer = makeBalancer<Member>(name)
       balancer.update?.(choices)
-      const inputs: Draw = draw(choices, () => drawn)
+      const inputs: PickContext = draw(choices, () => drawn)
       expect(choices).toContain(balancer.pick(choices, inputs))
     }
   }

@@ -16,7 +16,7 @@ import {
   mayHedge,
   Race,
   type RetryAllowance,
-} from '../../src/governance/index.ts'
+} from '../../src/governance/internal.ts'
 
 const NEVER = Number.POSITIVE_INFINITY
 

@@ -1,4 +1,5 @@
-import { type Draw, Health, Load, type Member } from '../../src/governance/index.ts'
+import type { PickContext } from '../../src/governance/index.ts'
+import { Health, Load, type Member } from '../../src/governance/internal.ts'
 
 export type NewMember = Partial<Omit<Member, 'id' | 'health' | 'load'>>
 
@@ -21,7 +22,11 @@ export function members(count: number, rest: NewMember = {}): readonly Member[] 
   return Array.from({ length: count }, (_, i) => member(`m${i}`, rest.weight ?? 100, rest))
 }
 
-export function draw(choices: readonly Member[], random: () => number, rest: Partial<Draw> = {}): Draw {
+export function draw(
+  choices: readonly Member[],
+  random: () => number,
+  rest: Partial<PickContext> = {},
+): PickContext {
   const weightMax = Math.max(...choices.map(({ weight }) => weight))
   return { nowMs: 0, random, warmUpMs: 0, weightMax, hashKey: undefined, ...rest }
 }

@@ -1,15 +1,14 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { type AttemptOutcome, HEALTH_POLL_MS } from '../../src/governance/index.ts'
 import {
-  type AttemptOutcome,
   EJECT_AFTER_FAILURES,
   EJECT_MS,
   EJECT_SHARE_MAX,
-  LOOK_MS,
   type Member,
   makeBalancer,
   ServiceGovernance,
-} from '../../src/governance/index.ts'
+} from '../../src/governance/internal.ts'
 import { members } from './members.ts'
 import { seededRandom } from './random.ts'
 
@@ -37,7 +36,7 @@ describe('an instance that answers with nothing but failures', () => {
     end(0, 0, outcome)
     expect(picks(0)).toEqual(new Set(['m1', 'm2']))
     expect(picks(EJECT_MS - 1)).toEqual(new Set(['m1', 'm2']))
-    expect(picks(EJECT_MS - 1 + LOOK_MS)).toEqual(new Set(['m0', 'm1', 'm2']))
+    expect(picks(EJECT_MS - 1 + HEALTH_POLL_MS)).toEqual(new Set(['m0', 'm1', 'm2']))
   })
 
   it('stays if one call in between is answered', () => {

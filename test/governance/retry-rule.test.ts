@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { mayRetry, PATIENCE_MS_MIN, patienceMs } from '../../src/governance/core/index.ts'
+import { ATTEMPT_TIMEOUT_MS_MIN, attemptTimeoutMs, mayRetry } from '../../src/governance/core/index.ts'
 
 it('tries a call again only if it surely did not run, or running it twice does no harm', () => {
   const attempt = 1
@@ -18,11 +18,11 @@ it('tries a call no more often than it was told to', () => {
 })
 
 it('gives every attempt that is left its share of the time that is left', () => {
-  expect(patienceMs(900, 1, 2)).toBe(300)
-  expect(patienceMs(600, 2, 2)).toBe(300)
-  expect(patienceMs(300, 3, 2)).toBe(300)
-  expect(patienceMs(90, 1, 2)).toBe(50)
-  expect(patienceMs(20, 1, 2)).toBe(20)
+  expect(attemptTimeoutMs(900, 1, 2)).toBe(300)
+  expect(attemptTimeoutMs(600, 2, 2)).toBe(300)
+  expect(attemptTimeoutMs(300, 3, 2)).toBe(300)
+  expect(attemptTimeoutMs(90, 1, 2)).toBe(50)
+  expect(attemptTimeoutMs(20, 1, 2)).toBe(20)
 })
 
 it('never waits longer for an instance than there is time, and leaves all of it to the last attempt', () => {
@@ -33,9 +33,9 @@ it('never waits longer for an instance than there is time, and leaves all of it 
       (timeoutMs, retries) => {
         let leftMs = timeoutMs
         for (let attempt = 1; attempt <= retries + 1; attempt++) {
-          const share = patienceMs(leftMs, attempt, retries)
+          const share = attemptTimeoutMs(leftMs, attempt, retries)
           expect(share).toBeLessThanOrEqual(leftMs)
-          expect(share).toBeGreaterThanOrEqual(Math.min(leftMs, PATIENCE_MS_MIN))
+          expect(share).toBeGreaterThanOrEqual(Math.min(leftMs, ATTEMPT_TIMEOUT_MS_MIN))
           leftMs -= share
         }
         expect(leftMs).toBeCloseTo(0)

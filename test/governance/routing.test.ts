@@ -1,15 +1,15 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { HEALTH_POLL_MS } from '../../src/governance/index.ts'
 import {
   checkRoutingRules,
   EJECT_AFTER_FAILURES,
   type GovernanceOptions,
-  LOOK_MS,
   type Member,
   makeBalancer,
   type RoutedCall,
   ServiceGovernance,
-} from '../../src/governance/index.ts'
+} from '../../src/governance/internal.ts'
 import { member, tally } from './members.ts'
 import { seededRandom } from './random.ts'
 
@@ -19,7 +19,7 @@ function governed(members: readonly Member[], options: GovernanceOptions<Member>
   const random = seededRandom(1)
   let nowMs = 0
   const picks = (call?: RoutedCall, count = 200): Map<string, number> => {
-    nowMs += LOOK_MS
+    nowMs += HEALTH_POLL_MS
     return tally(
       Array.from(
         { length: count },

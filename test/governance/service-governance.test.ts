@@ -1,14 +1,14 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { HEALTH_POLL_MS } from '../../src/governance/index.ts'
 import {
   AVOID_MS_MAX,
   AVOID_MS_MIN,
   Health,
-  LOOK_MS,
   type Member,
   makeBalancer,
   ServiceGovernance,
-} from '../../src/governance/index.ts'
+} from '../../src/governance/internal.ts'
 import { member } from './members.ts'
 import { seededRandom } from './random.ts'
 
@@ -63,7 +63,7 @@ describe('the choice of an instance', () => {
     governance.onStart(named('a'))
     governance.onEnd(named('a'), 1_000, 1, 'failed')
     named('a').health.alive()
-    expect(picks(1_001 + LOOK_MS)).toEqual(new Set(['a', 'b']))
+    expect(picks(1_001 + HEALTH_POLL_MS)).toEqual(new Set(['a', 'b']))
   })
 
   it('gives retries no turn, so that calls do not all begin at the one that refuses them', () => {

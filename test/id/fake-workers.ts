@@ -1,5 +1,5 @@
 import type { Worker, Workers } from '../../src/id/worker.ts'
-import { lockError } from '../../src/lock/index.ts'
+import { lockError } from '../../src/lock/core/index.ts'
 
 /** Gives out worker numbers as an engine does, and can be away. */
 export class FakeWorkers implements Workers {

@@ -4,7 +4,7 @@ import { IdSources, type SnowflakeIds, type SnowflakeOptions } from '../../src/i
 import type { Store } from '../../src/id/stores/store.ts'
 import { StoredNumbers } from '../../src/id/stores/stored-numbers.ts'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
-import { QueueLocks } from '../../src/lock/queue-locks.ts'
+import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
 import { below, chance, pick, seededRandom, VirtualTime } from '../../src/sim/index.ts'
 import { effort, firstSeed } from '../effort.ts'
 import { SimulatedEngine } from '../lock/simulated-engine.ts'

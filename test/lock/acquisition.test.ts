@@ -1,27 +1,33 @@
 import { setImmediate as settle } from 'node:timers/promises'
 import { expect, it } from 'vitest'
-import { acquire } from '../../src/lock/acquisition.ts'
-import type { Place } from '../../src/lock/core/index.ts'
-import { Ending } from '../../src/lock/ending.ts'
-import type { KeptSession } from '../../src/lock/kept-session.ts'
-import { Patience } from '../../src/lock/patience.ts'
+import type { QueueEntry } from '../../src/lock/core/index.ts'
+import { acquire } from '../../src/lock/recipes/acquisition.ts'
+import { CancellationToken } from '../../src/lock/recipes/cancellation-token.ts'
+import { WaitLimit } from '../../src/lock/recipes/wait-limit.ts'
+import type { KeepAliveSession } from '../../src/lock/session/keep-alive-session.ts'
 import { NODE_WORLD } from '../../src/lock/world.ts'
 
-const permit = (id: string, permits = 2): Place => ({ id, kind: 'permit', permits })
+const permit = (id: string, permits = 2): QueueEntry => ({ id, kind: 'permit', permits })
 const OWN = permit('own')
 
 /** Enters a queue that the engine answers with these places; `told` is what the engine has confirmed since. */
-function entering(places: readonly Place[]): { acquired: Promise<unknown>; told: string[] } {
+function entering(entries: readonly QueueEntry[]): { acquired: Promise<unknown>; told: string[] } {
   const told: string[] = []
   const session = {
-    engine: { enter: async () => ({ places }) },
+    engine: { enqueue: async () => ({ entries }) },
     onEnd: () => () => {},
-    pass: async () => void told.push('pass'),
-    leave: async () => void told.push(await settle('leave')),
-  } as unknown as KeptSession
-  const patience = new Patience(NODE_WORLD, Number.POSITIVE_INFINITY, new Ending(), [], () => new Error())
-  const wish = { what: 'permit printer', queue: 'printer', place: OWN, onQueued: undefined }
-  return { acquired: acquire(session, wish, patience, NODE_WORLD), told }
+    markGranted: async () => void told.push('pass'),
+    dequeue: async () => void told.push(await settle('leave')),
+  } as unknown as KeepAliveSession
+  const waitLimit = new WaitLimit(
+    NODE_WORLD,
+    Number.POSITIVE_INFINITY,
+    new CancellationToken(),
+    [],
+    () => new Error(),
+  )
+  const request = { what: 'permit printer', queue: 'printer', entry: OWN, onQueued: undefined }
+  return { acquired: acquire(session, request, waitLimit, NODE_WORLD), told }
 }
 
 it('who learns late that it has a permit wakes the one behind it, who may have seen it waiting', async () => {

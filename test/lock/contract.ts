@@ -6,7 +6,7 @@ import { examine } from '../../src/engines/index.ts'
 import { openEngine } from '../../src/lock/connect.ts'
 import { connect, type FencedLease, type Lease, type Locks, type LocksOptions } from '../../src/lock/index.ts'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
-import { QueueLocks } from '../../src/lock/queue-locks.ts'
+import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
 import { startRelay } from '../engines/relay.ts'
 import { redisClientOf } from './redis-client.mjs'
 
@@ -237,27 +237,27 @@ export function describeLocks(
     })
 
     it('elects one leader, and the next when it resigns or is gone', async () => {
-      const office = name()
+      const leaderLock = name()
       const [a, b] = [open(), open({ ttlMs: 9_000 })]
       const terms: string[] = []
       let elected: () => void = () => {}
       const inOffice = new Promise<void>((resolve) => {
         elected = resolve
       })
-      const first = a.lead(office, async (term) => {
+      const first = a.lead(leaderLock, async (term) => {
         terms.push('a')
         elected()
         await new Promise((resolve) => term.signal.addEventListener('abort', resolve))
         term.signal.throwIfAborted()
       })
       await inOffice
-      const second = b.lead(office, async () => terms.push('b'))
+      const second = b.lead(leaderLock, async () => terms.push('b'))
       const ended = failure(first)
       await a.close()
       expect(await second).toBe(2)
       expect(await ended).toMatchObject({ code: 'LOCK_CLOSED' })
       expect(terms).toEqual(['a', 'b'])
-      expect(await failure(b.lead(office, () => Promise.reject(new Error('cannot'))))).toMatchObject({
+      expect(await failure(b.lead(leaderLock, () => Promise.reject(new Error('cannot'))))).toMatchObject({
         message: 'cannot',
       })
     })
@@ -307,12 +307,12 @@ export function describeLocks(
       const held = await open().lock(sku)
       const engine = openEngine(target(), undefined)
       const openSession = engine.open.bind(engine)
-      const departed = () => {
+      const waitFor = () => {
         // The release comes after the waiter has read the queue.
         void held.close()
         return new Promise(() => {})
       }
-      engine.open = async (ttlMs) => Object.assign(await openSession(ttlMs), { departed })
+      engine.open = async (ttlMs) => Object.assign(await openSession(ttlMs), { waitFor })
       const waiter = new QueueLocks(engine, LOCK_DEFAULTS)
       opened.push(waiter)
       await (await waiter.lock(sku, { timeoutMs: 50_000 })).close()

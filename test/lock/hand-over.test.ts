@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import type { Lease } from '../../src/lock/index.ts'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
-import { QueueLocks } from '../../src/lock/queue-locks.ts'
+import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
 import { seededRandom, VirtualTime } from '../../src/sim/index.ts'
 import { SimulatedEngine } from './simulated-engine.ts'
 import { SimulatedProcess } from './simulated-process.ts'

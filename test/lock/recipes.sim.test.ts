@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { Random } from '../../src/base/index.ts'
 import { type FencingToken, type Lease, type Locks, MemoryFence } from '../../src/lock/index.ts'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
-import { QueueLocks } from '../../src/lock/queue-locks.ts'
+import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
 import { below, chance, pick, seededRandom, VirtualTime } from '../../src/sim/index.ts'
 import { effort } from '../effort.ts'
 import { SimulatedEngine } from './simulated-engine.ts'
@@ -55,7 +55,7 @@ class Story {
     // The sessions live on: whatever is still there would keep others out for as long as they do.
     this.engine.faults = 0
     await this.#until(new Promise<void>((resolve) => this.time.after(4 * TTL_MS, resolve)))
-    expect(this.engine.places, 'places that nobody has').toEqual([])
+    expect(this.engine.entries, 'places that nobody has').toEqual([])
     await this.#until(Promise.all(this.locks.map((locks) => locks.close())))
   }
 

@@ -1,11 +1,11 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { openPostgres, openRedis, redisScript } from '../../src/engines/index.ts'
-import type { LockSession } from '../../src/lock/lock-session.ts'
-import { lockSchemaOf } from '../../src/lock/postgres/lock-tables.ts'
-import { PostgresLockSession } from '../../src/lock/postgres/postgres-session.ts'
-import { lockStatements } from '../../src/lock/postgres/statements.ts'
-import { Sweeper } from '../../src/lock/postgres/sweeper.ts'
-import { RedisLockSession } from '../../src/lock/redis/redis-session.ts'
+import { lockSchemaOf } from '../../src/lock/engines/postgres/lock-tables.ts'
+import { PostgresLockSession } from '../../src/lock/engines/postgres/postgres-session.ts'
+import { lockStatements } from '../../src/lock/engines/postgres/statements.ts'
+import { Sweeper } from '../../src/lock/engines/postgres/sweeper.ts'
+import { RedisLockSession } from '../../src/lock/engines/redis/redis-session.ts'
+import type { LockSession } from '../../src/lock/session/lock-session.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
 
@@ -82,9 +82,9 @@ describe.each([
       await session.renew()
       return reply
     }
-    await session.enter('sku', PLACE)
+    await session.enqueue('sku', PLACE)
     await age(0.7 * TTL_MS)
-    expect(await session.look('sku')).toMatchObject([PLACE])
+    expect(await session.list('sku')).toMatchObject([PLACE])
     await age(TTL_MS)
     await expect(session.renew()).rejects.toMatchObject({ code: 'LOCK_LOST' })
   })

@@ -1,11 +1,11 @@
 import type { FenbuError, Random } from '../../src/base/index.ts'
-import type { Departure, KeptRecord, Place, Records } from '../../src/lock/core/index.ts'
-import { lockError } from '../../src/lock/index.ts'
-import type { Entry, LockEngine, LockSession } from '../../src/lock/lock-session.ts'
+import type { EntryEvent, QueueEntry, RecordStore, VersionedRecord } from '../../src/lock/core/index.ts'
+import { lockError } from '../../src/lock/core/index.ts'
+import type { Enqueued, LockEngine, LockSession } from '../../src/lock/session/lock-session.ts'
 import type { VirtualTime } from '../../src/sim/index.ts'
 import type { SimulatedProcess } from './simulated-process.ts'
 
-interface KeptPlace extends Place {
+interface StoredEntry extends QueueEntry {
   readonly session: SimulatedSession
   readonly token: bigint
   passed: boolean
@@ -14,7 +14,7 @@ interface KeptPlace extends Place {
 interface Watch {
   readonly queue: string
   readonly ids: readonly string[]
-  readonly how: Departure
+  readonly event: EntryEvent
   wake(): void
 }
 
@@ -34,9 +34,9 @@ export class SimulatedEngine {
   requests = 0
   uncertain = 0
   expired = 0
-  readonly #queues = new Map<string, KeptPlace[]>()
+  readonly #queues = new Map<string, StoredEntry[]>()
   readonly #watches = new Set<Watch>()
-  readonly #records = new Map<string, KeptRecord>()
+  readonly #records = new Map<string, VersionedRecord>()
   #tokens = 0n
 
   constructor(time: VirtualTime, random: Random) {
@@ -45,7 +45,7 @@ export class SimulatedEngine {
   }
 
   /** Everybody who holds or waits for anything. */
-  get places(): readonly Place[] {
+  get entries(): readonly QueueEntry[] {
     return [...this.#queues.values()].flat()
   }
 
@@ -67,18 +67,18 @@ export class SimulatedEngine {
     return (['request lost', 'reply lost', 'late'] as const)[this.random.uint32() % 3]!
   }
 
-  enter(session: SimulatedSession, queue: string, place: Place): Entry {
-    const places = this.#queues.get(queue) ?? []
-    this.#queues.set(queue, places)
-    let own = places.find(({ id }) => id === place.id)
+  enqueue(session: SimulatedSession, queue: string, entry: QueueEntry): Enqueued {
+    const entries = this.#queues.get(queue) ?? []
+    this.#queues.set(queue, entries)
+    let own = entries.find(({ id }) => id === entry.id)
     if (own === undefined) {
-      own = { ...place, session, token: ++this.#tokens, passed: false }
-      places.push(own)
+      own = { ...entry, session, token: ++this.#tokens, passed: false }
+      entries.push(own)
     }
-    return { places: this.look(queue), token: own.token }
+    return { entries: this.list(queue), token: own.token }
   }
 
-  look(queue: string): readonly Place[] {
+  list(queue: string): readonly QueueEntry[] {
     return (this.#queues.get(queue) ?? []).map(({ id, kind, permits }) => ({ id, kind, permits }))
   }
 
@@ -87,22 +87,22 @@ export class SimulatedEngine {
     this.#tell()
   }
 
-  pass(queue: string, id: string): void {
-    const place = this.#queues.get(queue)?.find((each) => each.id === id)
-    if (place) place.passed = true
+  markGranted(queue: string, id: string): void {
+    const entry = this.#queues.get(queue)?.find((each) => each.id === id)
+    if (entry) entry.passed = true
     this.#tell()
   }
 
-  leave(isLeaving: (place: KeptPlace) => boolean): void {
-    for (const [queue, places] of this.#queues)
+  dequeue(isLeaving: (entry: StoredEntry) => boolean): void {
+    for (const [queue, entries] of this.#queues)
       this.#queues.set(
         queue,
-        places.filter((place) => !isLeaving(place)),
+        entries.filter((entry) => !isLeaving(entry)),
       )
     this.#tell()
   }
 
-  load(key: string): KeptRecord | undefined {
+  load(key: string): VersionedRecord | undefined {
     return this.#records.get(key)
   }
 
@@ -115,10 +115,10 @@ export class SimulatedEngine {
 
   #tell(): void {
     for (const watch of [...this.#watches]) {
-      const { queue, ids, how, wake } = watch
-      const places = this.#queues.get(queue) ?? []
+      const { queue, ids, event, wake } = watch
+      const entries = this.#queues.get(queue) ?? []
       const stays = (id: string): boolean =>
-        places.some((place) => place.id === id && !(how === 'passed' && place.passed))
+        entries.some((entry) => entry.id === id && !(event === 'granted' && entry.passed))
       if (ids.every(stays)) continue
       this.#watches.delete(watch)
       wake()
@@ -130,7 +130,7 @@ export class SimulatedEngine {
 class SimulatedSession implements LockSession {
   readonly ttlMs: number
   readonly tokenDomain = 'simulated'
-  readonly records: Records = {
+  readonly records: RecordStore = {
     load: (key) => this.#ask(() => this.#engine.load(key)),
     store: (key, text, version) => this.#ask(() => this.#engine.store(key, text, version)),
   }
@@ -149,35 +149,35 @@ class SimulatedSession implements LockSession {
     this.#expireLater()
   }
 
-  enter(queue: string, place: Place): Promise<Entry> {
-    return this.#ask(() => this.#engine.enter(this, queue, place))
+  enqueue(queue: string, entry: QueueEntry): Promise<Enqueued> {
+    return this.#ask(() => this.#engine.enqueue(this, queue, entry))
   }
 
-  look(queue: string): Promise<readonly Place[]> {
-    return this.#ask(() => this.#engine.look(queue))
+  list(queue: string): Promise<readonly QueueEntry[]> {
+    return this.#ask(() => this.#engine.list(queue))
   }
 
-  async departed(
+  async waitFor(
     queue: string,
-    places: readonly Place[],
-    how: Departure,
+    entries: readonly QueueEntry[],
+    event: EntryEvent,
     signal: AbortSignal,
   ): Promise<void> {
-    const ids = places.map(({ id }) => id)
+    const ids = entries.map(({ id }) => id)
     const moved = new Promise<void>((resolve, reject) => {
       signal.addEventListener('abort', () => reject(signal.reason))
       const wake = (): void => void this.#engine.time.after(this.#delayMs(), () => this.#process.run(resolve))
-      this.#ask(() => this.#engine.watch({ queue, ids, how, wake })).catch(reject)
+      this.#ask(() => this.#engine.watch({ queue, ids, event, wake })).catch(reject)
     })
     await moved
   }
 
-  pass(queue: string, { id }: Place): Promise<void> {
-    return this.#ask(() => this.#engine.pass(queue, id))
+  markGranted(queue: string, { id }: QueueEntry): Promise<void> {
+    return this.#ask(() => this.#engine.markGranted(queue, id))
   }
 
-  leave(_queue: string, { id }: Place): Promise<void> {
-    return this.#ask(() => this.#engine.leave((place) => place.id === id))
+  dequeue(_queue: string, { id }: QueueEntry): Promise<void> {
+    return this.#ask(() => this.#engine.dequeue((entry) => entry.id === id))
   }
 
   renew(): Promise<void> {
@@ -189,7 +189,7 @@ class SimulatedSession implements LockSession {
   }
 
   async close(): Promise<void> {
-    await this.#ask(() => this.#engine.leave((place) => place.session === this)).catch(() => {})
+    await this.#ask(() => this.#engine.dequeue((entry) => entry.session === this)).catch(() => {})
   }
 
   #ask<Reply>(action: () => Reply): Promise<Reply> {
@@ -228,7 +228,7 @@ class SimulatedSession implements LockSession {
       if (time.nowMs < this.#heardAtMs + this.ttlMs) return this.#expireLater()
       this.#over = true
       this.#engine.expired++
-      this.#engine.leave((place) => place.session === this)
+      this.#engine.dequeue((entry) => entry.session === this)
     })
   }
 

@@ -46,7 +46,7 @@ export class SimulatedProcess implements LockWorld {
     else action()
   }
 
-  draw(count: number): number {
+  randomInt(count: number): number {
     return this.#random.uint32() % count
   }
 

@@ -54,7 +54,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
   {
     id: 'governance takes a queue of its own making for usual',
     file: 'src/governance/core/capacity/adaptive-concurrency.ts',
-    find: 'else if (!filled || meanMs < this.#usualMs)',
+    find: 'else if (!filled || meanMs < this.#baselineMs)',
     replace: 'else',
     why: 'Under lasting overload the limit would grow to its maximum.',
     tests: ['test/governance/capacity.test.ts'],
@@ -161,7 +161,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
   {
     id: 'governance guard lets the slower of two go on',
     file: 'src/governance/guard/guard.ts',
-    find: '      call.rival?.overtake()\n',
+    find: '      call.sibling?.supersede()\n',
     replace: '',
     why: 'Each hedge would keep its place and its work until both calls have ended.',
     tests: ['test/governance/hedged-guard.test.ts'],
@@ -169,7 +169,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
   {
     id: 'governance guard takes hedged calls for fast',
     file: 'src/governance/guard/hooks/hedge-hook.ts',
-    find: "outcome === 'success' || call.overtaken",
+    find: "outcome === 'success' || call.superseded",
     replace: "outcome === 'success'",
     why: 'The percentile would sink with each hedge, until twice as many calls are made beside others.',
     tests: ['test/governance/hedged-guard.test.ts'],

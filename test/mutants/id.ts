@@ -129,7 +129,7 @@ export const ID_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'ids: a rewound counter is believed',
-    file: 'src/id/rewinding.ts',
+    file: 'src/id/watched-counter.ts',
     find: 'sum - by < this.#sum',
     replace: 'sum < this.#sum',
     why: 'The last range would be given twice.',
@@ -137,7 +137,7 @@ export const ID_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'ids: a rewound counter is asked again',
-    file: 'src/id/rewinding.ts',
+    file: 'src/id/watched-counter.ts',
     find: 'if (this.rewound) throw this.rewound',
     replace: '',
     why: 'The ids of other processes would come again.',
@@ -146,7 +146,7 @@ export const ID_MUTANTS: readonly Mutant[] = [
   {
     id: 'ids: a rewound reservation is believed',
     file: 'src/lock/core/reservation.ts',
-    find: 'reservedUntilMs(found) < this.#leastMs',
+    find: 'reservedUntilMs(found) < this.#floorMs',
     replace: 'false',
     why: 'Two processes could have one worker number at the same time.',
     tests: ['test/id/rewinding.test.ts'],

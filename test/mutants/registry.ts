@@ -22,15 +22,15 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
   {
     id: 'registry believes a reading that began within the grace',
     file: 'src/registry/core/list-guard.ts',
-    find: 'begunMs >= this.#doubtUntilMs(begunMs, nowMs, out)',
-    replace: 'nowMs >= this.#doubtUntilMs(begunMs, nowMs, out)',
+    find: 'begunMs >= this.#confirmAtMs(begunMs, nowMs, out)',
+    replace: 'nowMs >= this.#confirmAtMs(begunMs, nowMs, out)',
     why: 'A slow answer of a registry that has just restarted would take every provider away.',
     tests: GUARD,
   },
   {
     id: 'registry goes on with the grace of an earlier connection',
     file: 'src/registry/core/list-guard.ts',
-    find: 'doubt.untilMs = undefined\n',
+    find: 'confirmation.untilMs = undefined\n',
     replace: '',
     why: 'Providers would have no time to come back after a second loss of the registry.',
     tests: GUARD,
@@ -38,7 +38,7 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
   {
     id: 'registry speaks for ever of a registration that is gone',
     file: 'src/registry/zookeeper/zookeeper-registry.ts',
-    find: 'this.#context.report(this.#leftovers, error)',
+    find: 'this.#context.report(this.#orphans, error)',
     replace: 'this.#context.report(ended, error)',
     why: 'The status would name a problem that is over, and each attempt to register would leave something in memory.',
     tests: ['test/registry/embedded.long.test.ts'],

@@ -308,7 +308,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'transaction in a file goes on after SQLite has rolled it back',
     file: 'src/transaction/sqlite/writer.ts',
-    find: 'if (!connection.isAtWork) throw this.#whyEnded()',
+    find: 'if (!connection.inTransaction) throw this.#whyEnded()',
     replace: '',
     why: 'Each further statement would commit by itself.',
     tests: ['test/transaction/sqlite-losses.test.ts'],

@@ -29,7 +29,7 @@ const FAST: RegistryOptions = {
   coalesceMs: 20,
   verifyMs: 60_000,
   confirmGraceMs: 1_500,
-  cachePatienceMs: 100,
+  cacheTimeoutMs: 100,
 }
 
 /** What every registry in a tree does for those who announce and those who look. */

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { TransactionId } from '../../src/atomic-commit/index.ts'
-import { SqliteConnection, sqliteOf } from '../../src/engines/sqlite.ts'
+import { SqliteConnection, sqliteOf } from '../../src/engines/sqlite/sqlite.ts'
 import { databaseOf } from '../../src/transaction/handle.ts'
 import { Wal } from '../../src/transaction/sqlite/wal.ts'
 import { add, openFileBank } from './file-bank.ts'

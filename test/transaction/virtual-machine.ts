@@ -116,8 +116,8 @@ export class FileProcess {
         return real.query(this.#admitted(text, real), given)
       },
       close,
-      get isAtWork() {
-        return closings.has(close) && real.isAtWork
+      get inTransaction() {
+        return closings.has(close) && real.inTransaction
       },
     }
     return connection as SqliteConnection
@@ -132,7 +132,7 @@ export class FileProcess {
       /^(insert|update|commit)/.test(text) &&
       chance(this.#random, 0.3)
     ) {
-      if (real.isAtWork) real.exec('rollback')
+      if (real.inTransaction) real.exec('rollback')
       throw Object.assign(new Error('database or disk is full'), { code: 'SQLITE_FULL' })
     }
     return text.replaceAll(NOW_MS, String(Math.floor(this.#time.clock.wallMs())))

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { Command } from 'commander'
-import type { Examination, Finding } from '../../engines/index.ts'
+import type { Diagnosis, Finding } from '../../engines/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printJson } from '../output.ts'
@@ -61,7 +61,7 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
     )
 }
 
-function described({ url, version = 'no answer', findings }: Examination): readonly string[] {
+function described({ url, version = 'no answer', findings }: Diagnosis): readonly string[] {
   const lines = findings.flatMap(({ severity, what, todo }) => [
     `  ${HEADS[severity].padEnd(7)} ${what}`,
     `  ${'do'.padEnd(7)} ${todo}`,

@@ -1,7 +1,5 @@
-import { checkKnownOptions, optionError, shown } from '../../base/index.ts'
+import { checkKnownOptions, optionError, shown, TIMER_MS_MAX } from '../../base/index.ts'
 
-/** Largest duration that fits a timer, ms; as good as never, 24 days. */
-export const DURATION_MS_MAX: number = 2 ** 31 - 1
 const RATE_MAX = 1e9
 
 /**
@@ -36,7 +34,7 @@ export class Fields {
   }
 
   durationMs(name: string, fallback: number | undefined, min = 1): number {
-    return this.wholeNumber(name, fallback, min, DURATION_MS_MAX)
+    return this.wholeNumber(name, fallback, min, TIMER_MS_MAX)
   }
 
   number(name: string, fallback: number | undefined, min: number, max: number = RATE_MAX): number {

@@ -1,3 +1,5 @@
+import { backoffMs } from '../../base/index.ts'
+
 /** How long an instance is avoided after its first failure, ms; each further one doubles it. */
 export const AVOID_MS_MIN = 1_000
 export const AVOID_MS_MAX = 30_000
@@ -32,7 +34,7 @@ export class Health {
   /** No connection, a lost one, or silence. A burst of calls that fail together counts once. */
   failed(nowMs: number): void {
     if (this.#failures > 0 && nowMs < this.#avoidUntilMs) return
-    this.#avoidUntilMs = nowMs + Math.min(AVOID_MS_MIN * 2 ** this.#failures, AVOID_MS_MAX)
+    this.#avoidUntilMs = nowMs + backoffMs(AVOID_MS_MIN, AVOID_MS_MAX, this.#failures)
     this.#failures++
   }
 

@@ -1,11 +1,11 @@
 export type { AttemptOutcome } from './attempt-outcome.ts'
-export type { Balancer, Draw } from './balancers/balancer.ts'
+export type { Balancer, PickContext } from './balancers/balancer.ts'
 export { BALANCER_DEFAULT, BALANCER_NAMES, type BalancerName, makeBalancer } from './balancers/balancers.ts'
 export { LOAD_BOUND } from './balancers/consistent-hash.ts'
 export {
   Breaker,
-  type BreakerFigures,
   type BreakerState,
+  type BreakerStats,
   type BreakerTicket,
   type CallOutcome,
 } from './breaker/breaker.ts'
@@ -49,12 +49,12 @@ export {
   type GovernanceRefusalCode,
   governanceError,
 } from './errors.ts'
-export { DURATION_MS_MAX, Fields } from './fields.ts'
+export { Fields } from './fields.ts'
 export { AVOID_MS_MAX, AVOID_MS_MIN, Health } from './health.ts'
 export { KeyedLimiter } from './limits/keyed-limiter.ts'
 export {
   COLD_FACTOR_DEFAULT,
-  inOrderOfAsking,
+  inCheckOrder,
   LIMIT_KEYS_MAX,
   LIMIT_TYPES,
   type LimitOptions,
@@ -93,10 +93,10 @@ export {
 } from './modes/failback.ts'
 export { failfastStep } from './modes/failfast.ts'
 export {
+  ATTEMPT_TIMEOUT_MS_MIN,
+  attemptTimeoutMs,
   failoverStep,
   mayRetry,
-  PATIENCE_MS_MIN,
-  patienceMs,
   RETRIES_DEFAULT,
   RETRIES_MAX,
 } from './modes/failover.ts'
@@ -137,7 +137,7 @@ export {
   type RouteTarget,
   type RoutingRule,
 } from './routing/routing-rule.ts'
-export { LOOK_MS, ZONE_OVERPROVISION } from './routing/subset.ts'
+export { HEALTH_POLL_MS, ZONE_OVERPROVISION } from './routing/subset.ts'
 export {
   type EffectiveRules,
   type FallbackRule,
@@ -153,5 +153,5 @@ export {
 export { RuleBook } from './rules/rule-book.ts'
 export { diffRules } from './rules/rule-diff.ts'
 export { RULES_CHARACTERS_MAX, type RuleProblem, RulesError } from './rules/rule-document.ts'
-export { type Doubt, type GovernanceOptions, ServiceGovernance } from './service-governance.ts'
+export { type GovernanceOptions, ServiceGovernance, type UnhealthyReason } from './service-governance.ts'
 export { INSTANCE_WARM_UP_MS, WARM_UP_SHARE_MIN } from './warm-up.ts'

@@ -1,5 +1,5 @@
 import type { AttemptOutcome } from './attempt-outcome.ts'
-import type { Balancer, Draw } from './balancers/balancer.ts'
+import type { Balancer, PickContext } from './balancers/balancer.ts'
 import { PowerOfTwoBalancer } from './balancers/power-of-two.ts'
 import type { Member } from './member.ts'
 import { OutlierEjection } from './outlier-ejection.ts'
@@ -22,7 +22,7 @@ export interface GovernanceOptions<Choice extends Member> {
 }
 
 /** Why an instance is avoided: by its connection, its answers, or a breaker. */
-export type Doubt = 'suspected' | 'ejected' | 'breaker-open'
+export type UnhealthyReason = 'suspected' | 'ejected' | 'breaker-open'
 
 /**
  * Chooses the instance for each attempt of the calls to one service: its lane and rules, less those that are
@@ -38,7 +38,7 @@ export class ServiceGovernance<Choice extends Member> {
   readonly #permits: ((member: Choice, nowMs: number) => boolean) | undefined
   readonly #prefers: ((member: Choice) => boolean) | undefined
   /** One for all choices, so that a call makes no garbage. */
-  readonly #draw: { -readonly [Key in keyof Draw]: Draw[Key] }
+  readonly #context: { -readonly [Key in keyof PickContext]: PickContext[Key] }
   #rules: readonly RoutingRule[]
   #members: readonly Choice[] = []
   #preferred: Choice | undefined
@@ -52,7 +52,7 @@ export class ServiceGovernance<Choice extends Member> {
     this.#rules = options.rules ?? []
     this.#router = new Router<Choice>([], this.#rules, this.#zone)
     const warmUpMs = options.warmUpMs ?? INSTANCE_WARM_UP_MS
-    this.#draw = { nowMs: 0, random: () => 0, warmUpMs, weightMax: 0, hashKey: undefined }
+    this.#context = { nowMs: 0, random: () => 0, warmUpMs, weightMax: 0, hashKey: undefined }
   }
 
   get members(): readonly Choice[] {
@@ -103,11 +103,11 @@ export class ServiceGovernance<Choice extends Member> {
     if (preferred !== undefined && subset.members.includes(preferred) && this.#admits(preferred, nowMs))
       return preferred
     if (subset.isFresh(nowMs)) {
-      const choice = this.#balancer.pick(subset.preferred(random), this.#draw)
-      if (subset.hopeless || this.#admits(choice, nowMs)) return choice
+      const choice = this.#balancer.pick(subset.preferred(random), this.#context)
+      if (subset.allUnhealthy || this.#admits(choice, nowMs)) return choice
     }
-    subset.look(nowMs, (member) => this.#admits(member, nowMs))
-    return this.#balancer.pick(subset.preferred(random), this.#draw)
+    subset.refresh(nowMs, (member) => this.#admits(member, nowMs))
+    return this.#balancer.pick(subset.preferred(random), this.#context)
   }
 
   onStart(member: Choice): void {
@@ -124,11 +124,11 @@ export class ServiceGovernance<Choice extends Member> {
   }
 
   #prepare(subset: Subset<Choice>, nowMs: number, random: () => number, call: RoutedCall | undefined): void {
-    const draw = this.#draw
-    draw.nowMs = nowMs
-    draw.random = random
-    draw.hashKey = call?.hashKey
-    draw.weightMax = subset.weightMax * warmUpShare(subset.oldestMs, nowMs, draw.warmUpMs)
+    const context = this.#context
+    context.nowMs = nowMs
+    context.random = random
+    context.hashKey = call?.hashKey
+    context.weightMax = subset.weightMax * warmUpShare(subset.oldestMs, nowMs, context.warmUpMs)
   }
 
   /** A further attempt looks in every zone, at those that are well. */
@@ -143,14 +143,19 @@ export class ServiceGovernance<Choice extends Member> {
     const healthy = fresh.filter((member) => this.#admits(member, nowMs))
     // Tried but healthy beats untried but suspected only when nothing untried is left.
     const choices = healthy.length > 0 ? healthy : fresh.length > 0 ? fresh : fitting
-    return choices.length === 0 ? undefined : this.#retryBalancer.pick(choices, this.#draw)
+    return choices.length === 0 ? undefined : this.#retryBalancer.pick(choices, this.#context)
   }
 
   /** Why calls avoid the member now, for people; undefined if they do not. */
-  doubt(member: Choice, nowMs: number): Doubt | undefined {
+  unhealthyReason(member: Choice, nowMs: number): UnhealthyReason | undefined {
     if (!member.health.eligible(nowMs)) return 'suspected'
     if (!this.#outliers.admits(member, nowMs)) return 'ejected'
     return this.#permits === undefined || this.#permits(member, nowMs) ? undefined : 'breaker-open'
+  }
+
+  /** @deprecated Use `unhealthyReason`. */
+  doubt(member: Choice, nowMs: number): UnhealthyReason | undefined {
+    return this.unhealthyReason(member, nowMs)
   }
 
   #admits(member: Choice, nowMs: number): boolean {

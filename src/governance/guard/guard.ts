@@ -3,7 +3,7 @@ import {
   type CallOutcome,
   GovernanceRefusal,
   governanceError,
-  inOrderOfAsking,
+  inCheckOrder,
   mayHedge,
   PRIORITIES,
   type Priority,
@@ -15,13 +15,13 @@ import { type GuardCounters, type GuardEvent, type GuardStatus, newCounters } fr
 import { type GuardOptions, type ResolvedGuardOptions, resolveGuardOptions } from './guard-options.ts'
 import { type GuardWorld, nodeGuardWorld } from './guard-world.ts'
 import { GuardedCall } from './guarded-call.ts'
+import { hedgedRace } from './hedged-race.ts'
 import { BreakerHooks } from './hooks/breaker-hooks.ts'
 import { BulkheadHook } from './hooks/bulkhead-hook.ts'
 import { HedgeHook } from './hooks/hedge-hook.ts'
 import type { Hook } from './hooks/hook.ts'
 import { LimitHook } from './hooks/limit-hook.ts'
 import { AdaptiveHook, SheddingHook } from './hooks/overload-hooks.ts'
-import { raceOfTwo } from './race-of-two.ts'
 import { Retrier } from './retrier.ts'
 
 export interface RunOptions {
@@ -102,12 +102,12 @@ class HookedGuard<Answer> implements Guard<Answer> {
     this.#world = world
     const { name, policy, retry, hedge, fallback } = options
     const { limits, bulkhead, adaptive, breaker, shedding } = policy
-    this.#limits = inOrderOfAsking(limits).map((limit) => new LimitHook(name, limit, world))
+    this.#limits = inCheckOrder(limits).map((limit) => new LimitHook(name, limit, world))
     this.#bulkhead = bulkhead && new BulkheadHook(name, bulkhead, world)
     this.#adaptive = adaptive && new AdaptiveHook(name, adaptive)
     this.#breaker =
       breaker &&
-      new BreakerHooks(name, breaker, world, (from, to) => this.#tell({ type: 'breaker', from, to }))
+      new BreakerHooks(name, breaker, world, (from, to) => this.#emit({ type: 'breaker', from, to }))
     if (retry || hedge) this.#budget = new RetryBudget(retry?.budget ?? RETRY_BUDGET_DEFAULTS)
     this.#retrier = retry && new Retrier(retry, this.#budget!, world)
     this.#hedge = hedge && new HedgeHook(hedge, world)
@@ -135,7 +135,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
       if (!this.#fallback || options.signal?.aborted || !this.#options.fallbackWhen(error)) throw error
       const answer = await this.#fallback.answer(this.#now(), key, error)
       this.#counters.fallbacks++
-      this.#tell({ type: 'fallback', key, error })
+      this.#emit({ type: 'fallback', key, error })
       return answer
     }
   }
@@ -180,10 +180,10 @@ class HookedGuard<Answer> implements Guard<Answer> {
       } catch (error) {
         const afterMs = signal?.aborted ? undefined : this.#retryAfterMs(call, attempt, error, endMs)
         if (afterMs === undefined) throw error
-        const next = (call.rival ?? call).attempt + 1
+        const next = (call.sibling ?? call).attempt + 1
         this.#counters.retries++
-        this.#tell({ type: 'retry', key: call.key, attempt: next, afterMs, error })
-        await this.#retrier!.pause(afterMs, signal)
+        this.#emit({ type: 'retry', key: call.key, attempt: next, afterMs, error })
+        await this.#retrier!.sleep(afterMs, signal)
         call = this.#call(options, next)
       }
     }
@@ -195,22 +195,22 @@ class HookedGuard<Answer> implements Guard<Answer> {
     options: RunOptions,
     endMs: number,
   ): Promise<Awaited<Result>> {
-    return raceOfTwo(
+    return hedgedRace(
       call,
       (one) => this.#governed(fn, one, options.signal, endMs),
-      () => this.#beside(call, options, endMs),
+      () => this.#newHedge(call, options, endMs),
     )
   }
 
   /** The attempt beside one that is slow; undefined where time or budget do not allow it. */
-  #beside(slow: GuardedCall, options: RunOptions, endMs: number): GuardedCall | undefined {
+  #newHedge(slow: GuardedCall, options: RunOptions, endMs: number): GuardedCall | undefined {
     if (!mayHedge(1, true, this.#now(), endMs, this.#budget)) return undefined
-    const beside = this.#call(options, slow.attempt + 1)
-    slow.rival = beside
-    beside.rival = slow
+    const hedge = this.#call(options, slow.attempt + 1)
+    slow.sibling = hedge
+    hedge.sibling = slow
     this.#counters.hedges++
-    this.#tell({ type: 'hedge', key: slow.key, attempt: beside.attempt })
-    return beside
+    this.#emit({ type: 'hedge', key: slow.key, attempt: hedge.attempt })
+    return hedge
   }
 
   /** Undefined if it is not made again: what this guard refused, or cut off, never is. */
@@ -248,14 +248,14 @@ class HookedGuard<Answer> implements Guard<Answer> {
       }
       const running = this.#begin(fn, call)
       const result = await (timer || signal || this.#hedge ? call.result(running) : running)
-      if (call.overtaken) call.throwIfAborted()
-      call.rival?.overtake()
+      if (call.superseded) call.throwIfAborted()
+      call.sibling?.supersede()
       this.#ended(call, 'success', false)
       this.#counters.succeeded++
       return result
     } catch (error) {
       if (call.began) this.#failed(call, error, signal)
-      else this.#notMade(call, error, signal)
+      else this.#notStarted(call, error, signal)
       throw error
     } finally {
       timer?.cancel()
@@ -285,7 +285,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
   }
 
   #failed(call: GuardedCall, error: unknown, signal: AbortSignal | undefined): void {
-    if (call.overtaken) {
+    if (call.superseded) {
       this.#ended(call, 'ignored', false)
       return
     }
@@ -296,17 +296,17 @@ class HookedGuard<Answer> implements Guard<Answer> {
   }
 
   /** Takes back what the hooks have given to a call that was not made. */
-  #notMade(call: GuardedCall, error: unknown, signal: AbortSignal | undefined): void {
+  #notStarted(call: GuardedCall, error: unknown, signal: AbortSignal | undefined): void {
     const nowMs = this.#now()
     for (const hook of this.#hooks.slice(0, call.admissions)) {
       hook.onEnd?.(call, nowMs, 'ignored', false)
       hook.onSettled?.()
     }
-    if (call.overtaken || this.#abortedOrTimedOut(call, error, signal) || signal?.aborted) return
+    if (call.superseded || this.#abortedOrTimedOut(call, error, signal) || signal?.aborted) return
     if (!(error instanceof GovernanceRefusal)) return
     const { code, retryAfterMs } = error
     this.#counters.refused[code]++
-    this.#tell({ type: 'refused', code, key: call.key, retryAfterMs })
+    this.#emit({ type: 'refused', code, key: call.key, retryAfterMs })
   }
 
   /** Counts; true if its own time was over. */
@@ -317,13 +317,13 @@ class HookedGuard<Answer> implements Guard<Answer> {
     }
     if (!call.abortedWith(error)) return false
     this.#counters.timedOut++
-    this.#tell({ type: 'timed-out', key: call.key })
+    this.#emit({ type: 'timed-out', key: call.key })
     return true
   }
 
   #timeout(call: GuardedCall, timeoutMs: number): Error {
     const { name } = this.#options
-    return call.began || call.rival?.began
+    return call.began || call.sibling?.began
       ? governanceError('GOVERNANCE_TIMEOUT', `${name}: it did not end within ${timeoutMs} ms`)
       : governanceError('GOVERNANCE_TIMEOUT', `${name}: its turn did not come within ${timeoutMs} ms`, {
           outcome: 'not-executed',
@@ -345,7 +345,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
     }
   }
 
-  #tell(event: GuardEvent): void {
+  #emit(event: GuardEvent): void {
     try {
       this.#options.on?.(event)
     } catch (bug) {

@@ -20,9 +20,9 @@ export class GuardedCall {
   onSlow: (() => void) | undefined
   slowTimer: Timer | undefined
   /** The one made beside it. */
-  rival: GuardedCall | undefined
+  sibling: GuardedCall | undefined
   /** Its rival has answered, or ended both. */
-  overtaken = false
+  superseded = false
   /** Told of an abort; whatever the call waits for at the moment, which is never more than one thing. */
   onAbort: ((reason: unknown) => void) | undefined
   /** In a box, as the reason may be anything. */
@@ -50,13 +50,13 @@ export class GuardedCall {
   abort(reason: unknown): void {
     if (this.#abort) return
     this.#end(reason)
-    this.rival?.overtake()
+    this.sibling?.supersede()
   }
 
   /** Nobody needs it any more: the other one has answered, or what ended that one ends both. */
-  overtake(): void {
+  supersede(): void {
     if (this.#abort) return
-    this.overtaken = true
+    this.superseded = true
     this.#end(new DOMException('the attempt beside this one was faster', 'AbortError'))
   }
 

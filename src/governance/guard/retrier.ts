@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/index.ts'
 import {
   Fields,
   pushBackMs,
@@ -9,7 +10,7 @@ import {
   resolveRetryBudgetOptions,
 } from '../core/index.ts'
 import type { GuardWorld } from './guard-world.ts'
-import { surelyNotRun } from './race-of-two.ts'
+import { surelyNotRun } from './hedged-race.ts'
 
 /** Further attempts of a call whose function failed. */
 export interface RetryOptions {
@@ -62,14 +63,14 @@ export class Retrier {
   afterMs(attempt: number, error: unknown, nowMs: number, endMs: number): number | undefined {
     const { retries, when, delayMs } = this.#options
     if (attempt > retries || !when(error)) return undefined
-    const delay = delayMs * 2 ** (attempt - 1) * (1 - this.#world.random() / 2)
+    const delay = backoffMs(delayMs, Number.POSITIVE_INFINITY, attempt - 1, this.#world.random())
     const afterMs = Math.max(delay, pushBackMs(error) ?? 0)
     if (nowMs + afterMs >= endMs || afterMs === Number.POSITIVE_INFINITY) return undefined
     return this.#budget.takeRetry(nowMs) ? afterMs : undefined
   }
 
   /** Resolves after so long; rejects with the signal's reason if that is aborted before. */
-  pause(afterMs: number, signal: AbortSignal | undefined): Promise<void> {
+  sleep(afterMs: number, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
       const end = (settle: () => void): void => {
         timer.cancel()

@@ -39,7 +39,7 @@ class FileRuleSource extends RuleHolder {
     super(`file ${path}`)
     this.#path = path
     this.#pollMs = pollMs
-    this.#reading = this.#look()
+    this.#reading = this.#poll()
   }
 
   protected async stop(): Promise<void> {
@@ -47,7 +47,7 @@ class FileRuleSource extends RuleHolder {
     await this.#reading
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     try {
       await this.#readIfChanged()
     } catch (error) {
@@ -56,7 +56,7 @@ class FileRuleSource extends RuleHolder {
     }
     if (this.closed) return
     this.#timer = setTimeout(() => {
-      this.#reading = this.#look()
+      this.#reading = this.#poll()
     }, this.#pollMs)
     this.#timer.unref()
   }

@@ -46,18 +46,18 @@ export abstract class RuleHolder implements RuleSource {
         done()
         reject(reason)
       }
-      const look = (): void => {
+      const check = (): void => {
         if (this.#current === undefined && this.#problem === undefined && !this.#closed) return
         done()
         if (this.#current) resolve(this.#current)
         else reject(this.#problem ?? closedError(this.name))
       }
       const onAbort = (): void => fail(signal?.reason)
-      const timer = setTimeout(() => fail(silence(this.name, timeoutMs)), timeoutMs)
-      const unsubscribe = this.subscribe(look)
+      const timer = setTimeout(() => fail(timeoutError(this.name, timeoutMs)), timeoutMs)
+      const unsubscribe = this.subscribe(check)
       signal?.addEventListener('abort', onAbort, { once: true })
       if (signal?.aborted) onAbort()
-      else look()
+      else check()
     })
   }
 
@@ -65,7 +65,7 @@ export abstract class RuleHolder implements RuleSource {
     if (this.#closed) return
     this.#closed = true
     await this.stop()
-    this.#tell()
+    this.#notify()
     this.#listeners.clear()
   }
 
@@ -81,7 +81,7 @@ export abstract class RuleHolder implements RuleSource {
     try {
       this.#current = { version, book: book() }
       this.#problem = undefined
-      this.#tell()
+      this.#notify()
     } catch (error) {
       this.failed(error)
     }
@@ -91,7 +91,7 @@ export abstract class RuleHolder implements RuleSource {
   protected unchanged(): void {
     if (this.#problem === undefined) return
     this.#problem = undefined
-    this.#tell()
+    this.#notify()
   }
 
   protected failed(error: unknown): void {
@@ -101,10 +101,10 @@ export abstract class RuleHolder implements RuleSource {
         : governanceError('GOVERNANCE_RULES_UNREACHABLE', `${this.name} cannot be read`, { cause: error })
     if (this.#problem?.message === problem.message) return
     this.#problem = problem
-    this.#tell()
+    this.#notify()
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of [...this.#listeners]) {
       try {
         listener(this)
@@ -122,6 +122,6 @@ export function closedError(name: string): FenbuError {
   return governanceError('GOVERNANCE_CLOSED', `${name} was closed`)
 }
 
-function silence(name: string, timeoutMs: number): FenbuError {
+function timeoutError(name: string, timeoutMs: number): FenbuError {
   return governanceError('GOVERNANCE_RULES_UNREACHABLE', `${name} gave no rules within ${timeoutMs} ms`)
 }

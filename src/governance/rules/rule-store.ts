@@ -39,7 +39,7 @@ export function ruleStore(
   return new TreeRuleStore(client, rulePaths('ruleStore', options.root), options.wallMs ?? Date.now)
 }
 
-const COMES_TOO_LATE = ['COORDINATION_BAD_VERSION', 'COORDINATION_NODE_EXISTS', 'COORDINATION_NO_NODE']
+const CONFLICT_CODES = ['COORDINATION_BAD_VERSION', 'COORDINATION_NODE_EXISTS', 'COORDINATION_NO_NODE']
 
 class TreeRuleStore implements RuleStore {
   readonly #client: CoordinationClient
@@ -109,7 +109,7 @@ class TreeRuleStore implements RuleStore {
     try {
       await this.#client.multi(operations)
     } catch (error) {
-      if (error instanceof FenbuError && COMES_TOO_LATE.includes(error.code))
+      if (error instanceof FenbuError && CONFLICT_CODES.includes(error.code))
         throw changed(before, undefined, error)
       throw error
     }

@@ -58,11 +58,11 @@ class TreeRuleSource extends RuleHolder {
   #read(): void {
     if (this.closed) return
     this.#again = this.#reading !== undefined
-    this.#reading ??= this.#readOnce().then((pauseMs) => {
+    this.#reading ??= this.#readOnce().then((delayMs) => {
       this.#reading = undefined
       clearTimeout(this.#timer)
       if (this.closed) return
-      this.#timer = setTimeout(() => this.#read(), this.#again ? 0 : pauseMs)
+      this.#timer = setTimeout(() => this.#read(), this.#again ? 0 : delayMs)
       this.#timer.unref()
     })
   }

@@ -1,5 +1,5 @@
 import { idError } from './errors.ts'
-import type { Halves } from './halves.ts'
+import type { Uint64 } from './uint64.ts'
 
 /**
  * Digits in the order of their bytes: texts of one length sort as their numbers do, in databases too. Base 32 is
@@ -11,7 +11,7 @@ export const BASE62 = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstu
 const BASE32_DIGITS = 13
 export const BASE62_DIGITS = 11
 
-export function toBase32({ high, low }: Readonly<Halves>): string {
+export function toBase32({ high, low }: Readonly<Uint64>): string {
   let text = ''
   for (let shift = 28; shift >= 3; shift -= 5) text += BASE32[(high >>> shift) & 31]
   text += BASE32[((high & 7) << 2) | (low >>> 30)]
@@ -19,7 +19,7 @@ export function toBase32({ high, low }: Readonly<Halves>): string {
   return text
 }
 
-export function fromBase32(text: string): Halves {
+export function fromBase32(text: string): Uint64 {
   const id = parse(text.toLowerCase(), BASE32, BASE32_DIGITS)
   if (id === undefined) throw invalid(text, `${BASE32_DIGITS} digits of Crockford's base 32`)
   return id
@@ -28,14 +28,14 @@ export function fromBase32(text: string): Halves {
 /** 62^5 */
 const FIVE_DIGITS = 916_132_832
 
-export function toBase62(id: Readonly<Halves>): string {
+export function toBase62(id: Readonly<Uint64>): string {
   const rest = { ...id }
   const low = divide(rest, FIVE_DIGITS)
   const high = rest.high * 2 ** 32 + rest.low
   return digits(high, BASE62_DIGITS - 5) + digits(low, 5)
 }
 
-export function fromBase62(text: string): Halves {
+export function fromBase62(text: string): Uint64 {
   const id = parse(text, BASE62, BASE62_DIGITS)
   if (id === undefined) throw invalid(text, `${BASE62_DIGITS} letters and digits`)
   return id
@@ -51,7 +51,7 @@ function digits(value: number, count: number): string {
 }
 
 /** Leaves the quotient, returns the remainder. In steps of 16 bits, so that a number holds each of them. */
-function divide(id: Halves, by: number): number {
+function divide(id: Uint64, by: number): number {
   const parts = [id.high >>> 16, id.high & 0xffff, id.low >>> 16, id.low & 0xffff]
   let remainder = 0
   const quotient = parts.map((part) => {
@@ -65,7 +65,7 @@ function divide(id: Halves, by: number): number {
 }
 
 /** Undefined for what is no text of that many digits, or larger than 64 bits. */
-function parse(text: string, alphabet: string, length: number): Halves | undefined {
+function parse(text: string, alphabet: string, length: number): Uint64 | undefined {
   if (text.length !== length) return undefined
   let high = 0
   let low = 0

@@ -1,6 +1,5 @@
 export { ID_ERRORS, type IdErrorCode, idError } from './errors.ts'
 export { ID_FORMATS, ID_FORMS, type IdForm, type IdFormat, type IdForms } from './forms.ts'
-export type { Halves } from './halves.ts'
 export { type ObjectIdParts, ObjectIds, splitObjectId } from './object-id.ts'
 export { SEAL_KEYS_MAX, Seal, type SealKey } from './seal.ts'
 export { countOf, type IdRange, Segment, type SegmentOptions } from './segment.ts'
@@ -15,4 +14,5 @@ export {
   type SnowflakeParts,
   splitSnowflake,
 } from './snowflake-layout.ts'
+export type { Uint64 } from './uint64.ts'
 export { type RandomWord, splitUuid, UuidV7, uuidV4 } from './uuid.ts'

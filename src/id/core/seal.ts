@@ -1,8 +1,8 @@
 import { assert } from '../../base/index.ts'
 import { BASE62, BASE62_DIGITS, fromBase62, toBase62 } from './digits.ts'
 import { idError } from './errors.ts'
-import type { Halves } from './halves.ts'
 import { Speck } from './speck.ts'
+import type { Uint64 } from './uint64.ts'
 
 /** A key by its place in the list, which never changes: new keys go to the end. */
 export interface SealKey {
@@ -29,14 +29,14 @@ export class Seal {
   }
 
   /** With the newest key. Fails with `ID_INVALID`. */
-  seal(id: Readonly<Halves>): string {
+  seal(id: Readonly<Uint64>): string {
     if (id.high >= HIGH_END) throw idError('ID_INVALID', 'what has more than 63 bits is no id')
     const newest = this.#ciphers.length - 1
     return (BASE62[newest] as string) + toBase62((this.#ciphers[newest] as Speck).encrypt(id))
   }
 
   /** Fails with `ID_INVALID` or `ID_KEY_UNKNOWN`. */
-  open(sealed: string): Halves {
+  open(sealed: string): Uint64 {
     if (typeof sealed !== 'string' || sealed.length !== BASE62_DIGITS + 1)
       throw idError('ID_INVALID', `a sealed id has ${BASE62_DIGITS + 1} letters and digits`)
     const cipher = this.#ciphers[BASE62.indexOf(sealed[0] as string)]

@@ -27,7 +27,7 @@ export class Segment {
   /** The next id of the current range. */
   #next = 0
   #step: number
-  #askedMs: number | undefined
+  #fetchedMs: number | undefined
 
   constructor(options: SegmentOptions) {
     this.#options = options
@@ -69,8 +69,8 @@ export class Segment {
 
   #adapt(nowMs: number): void {
     const { stepMin, stepMax, lastsMs } = this.#options
-    const lastedMs = this.#askedMs === undefined ? lastsMs : nowMs - this.#askedMs
-    this.#askedMs = nowMs
+    const lastedMs = this.#fetchedMs === undefined ? lastsMs : nowMs - this.#fetchedMs
+    this.#fetchedMs = nowMs
     if (lastedMs < lastsMs) this.#step = Math.min(stepMax, this.#step * 2)
     else if (lastedMs > 2 * lastsMs) this.#step = Math.max(stepMin, Math.ceil(this.#step / 2))
   }

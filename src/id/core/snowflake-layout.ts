@@ -1,5 +1,5 @@
 import { assert, checkKnownOptions, invalidOption, wholeNumberOption } from '../../base/index.ts'
-import type { Halves } from './halves.ts'
+import type { Uint64 } from './uint64.ts'
 
 /**
  * How a snowflake is put together, from the highest bit: time since `epochMs` in steps of `unitMs`, number of the worker,
@@ -68,7 +68,7 @@ export interface SnowflakeParts {
   readonly sequence: number
 }
 
-export function splitSnowflake({ high, low }: Readonly<Halves>, layout: SnowflakeLayout): SnowflakeParts {
+export function splitSnowflake({ high, low }: Readonly<Uint64>, layout: SnowflakeLayout): SnowflakeParts {
   const below = bitsBelow(layout)
   const step = high * 2 ** (32 - below) + Math.floor(low / 2 ** below)
   const rest = low % 2 ** below
@@ -80,7 +80,7 @@ export function splitSnowflake({ high, low }: Readonly<Halves>, layout: Snowflak
 }
 
 /** The id of a moment, but for its sequence: what `joinStep` writes is the first of the step. */
-export function joinStep(step: number, worker: number, layout: SnowflakeLayout, id: Halves): void {
+export function joinStep(step: number, worker: number, layout: SnowflakeLayout, id: Uint64): void {
   assert(step >= 0 && worker < 2 ** layout.workerBits, 'a snowflake has room for what is put into it')
   const below = bitsBelow(layout)
   const timesInWord = 2 ** (32 - below)

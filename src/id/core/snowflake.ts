@@ -1,7 +1,7 @@
 import { assert } from '../../base/index.ts'
 import { idError } from './errors.ts'
-import type { Halves } from './halves.ts'
 import { joinStep, type SnowflakeLayout } from './snowflake-layout.ts'
+import type { Uint64 } from './uint64.ts'
 
 /**
  * A worker number and the time for which it is nobody else's: [fromMs, untilMs) of the wall clock. Whoever gives out
@@ -18,7 +18,7 @@ export interface WorkerTime {
  * and runs ahead where more ids are wanted than a step has, by `aheadMsMax` at most. Since no id is made outside of the
  * time that was reserved before, a clock that is set back, a restart or a process that wakes up late repeats none.
  */
-export class Snowflake implements Readonly<Halves> {
+export class Snowflake implements Readonly<Uint64> {
   /** The words of the newest id. */
   high = 0
   low = 0
@@ -26,7 +26,7 @@ export class Snowflake implements Readonly<Halves> {
   readonly #aheadSteps: number
   readonly #lastSequence: number
   readonly #firstSequences: number
-  readonly #first: Halves = { high: 0, low: 0 }
+  readonly #first: Uint64 = { high: 0, low: 0 }
   #worker: number
   /** Steps that may be used: from #step, exclusively, to #endStep, exclusively. */
   #step: number

@@ -1,5 +1,5 @@
 import { assert } from '../../base/index.ts'
-import type { Halves } from './halves.ts'
+import type { Uint64 } from './uint64.ts'
 
 /** Speck64/128 (Beaulieu et al., "The Simon and Speck Families of Lightweight Block Ciphers", 2013, §4). */
 const ROUNDS = 27
@@ -23,7 +23,7 @@ export class Speck {
     }
   }
 
-  encrypt({ high, low }: Readonly<Halves>): Halves {
+  encrypt({ high, low }: Readonly<Uint64>): Uint64 {
     let x = high
     let y = low
     for (const key of this.#roundKeys) {
@@ -33,7 +33,7 @@ export class Speck {
     return { high: x, low: y }
   }
 
-  decrypt({ high, low }: Readonly<Halves>): Halves {
+  decrypt({ high, low }: Readonly<Uint64>): Uint64 {
     let x = high
     let y = low
     for (let round = ROUNDS - 1; round >= 0; round--) {

@@ -1,6 +1,7 @@
+import { sleep } from '../../base/index.ts'
 import { openRedis, type RedisClient, redisScript, redisSetting } from '../../engines/index.ts'
 import { idError } from '../core/index.ts'
-import { NODE_WORLD, pause } from '../waiting.ts'
+import { NODE_WORLD } from '../waiting.ts'
 import { CALL_MS, type Store } from './store.ts'
 
 /**
@@ -8,12 +9,12 @@ import { CALL_MS, type Store } from './store.ts'
  * them, so a Redis that has forgotten is not taken for a new one.
  */
 const HASH = 'fenbu:id'
-const IF_FOUNDED = `if redis.call('hget', KEYS[1], 'format') ~= '1' then return false end
+const IF_INITIALIZED = `if redis.call('hget', KEYS[1], 'format') ~= '1' then return false end
 local found = redis.call('hget', KEYS[1], ARGV[1]) or ''`
 /** Key. Both give what was there. */
-const READ = redisScript(`${IF_FOUNDED} return found`)
+const READ = redisScript(`${IF_INITIALIZED} return found`)
 /** Key, text before, text. */
-const SWAP = redisScript(`${IF_FOUNDED}
+const SWAP = redisScript(`${IF_INITIALIZED}
 if found == ARGV[2] then redis.call('hset', KEYS[1], ARGV[1], ARGV[3]) end return found`)
 
 /** With these a write is on disk before it is answered. */
@@ -29,7 +30,7 @@ const SETTINGS = {
  * a routine one. So what it answers during any is asked again.
  */
 const REWRITING = /^aof_rewrite_(in_progress|scheduled):1/m
-const AGAIN_MS = 50
+const RETRY_MS = 50
 
 /** Fails with `ID_SOURCE_UNSAFE` whenever the server could forget a write, or has. */
 export async function openRedisStore(to: string | RedisClient): Promise<Store> {
@@ -40,7 +41,7 @@ export async function openRedisStore(to: string | RedisClient): Promise<Store> {
     if (found !== needed) throw unsafe(`${name} is ${found}; run it with "${name} ${needed}"`)
   }
   const runSafely = async (script: typeof READ, values: string[]): Promise<unknown> => {
-    for (let waitedMs = 0; waitedMs < CALL_MS; waitedMs += AGAIN_MS) {
+    for (let waitedMs = 0; waitedMs < CALL_MS; waitedMs += RETRY_MS) {
       // Each time, in one round trip: the name may lead to another server by now.
       const checks = Object.entries(SETTINGS).map(checkSetting)
       const [info, found] = await Promise.all([engine.info(), engine.run(script, [HASH], values), ...checks])
@@ -48,7 +49,7 @@ export async function openRedisStore(to: string | RedisClient): Promise<Store> {
       if (redisSetting(info, 'repl_backlog_active') !== '0' || redisSetting(info, 'role') !== 'master')
         throw unsafe('it replicates, and a fail-over loses writes; give the ids a Redis without replicas')
       if (!REWRITING.test(info)) return found
-      await pause(NODE_WORLD, AGAIN_MS)
+      await sleep(NODE_WORLD.timers, RETRY_MS)
     }
     throw unsafe('it is rewriting its append-only file; wait, or give the ids a Redis with less data')
   }

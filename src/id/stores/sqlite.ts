@@ -1,8 +1,9 @@
+import { sleep } from '../../base/index.ts'
 import { isSqliteBusy, type SqliteResult, sqliteOf } from '../../engines/index.ts'
-import { NODE_WORLD, pause } from '../waiting.ts'
+import { NODE_WORLD } from '../waiting.ts'
 import { CALL_MS, type Store } from './store.ts'
 
-const AGAIN_MS = 5
+const RETRY_MS = 5
 /** `extra` syncs a commit in every mode of the journal; after `exclusive` nothing has to wait for others. */
 const BEGIN = `pragma synchronous = extra; begin exclusive;
 create table if not exists fenbu_id (name text primary key, text text not null)`
@@ -11,17 +12,17 @@ create table if not exists fenbu_id (name text primary key, text text not null)`
 export async function openSqliteStore(url: string): Promise<Store> {
   const connection = (await sqliteOf(url)).connect()
   const run = async (text: string, ...values: string[]): Promise<SqliteResult<{ text: string }>> => {
-    for (let waitedMs = 0; ; waitedMs += AGAIN_MS) {
+    for (let waitedMs = 0; ; waitedMs += RETRY_MS) {
       try {
         connection.exec(BEGIN)
         const result = connection.query<{ text: string }>(text, values)
         connection.exec('commit')
         return result
       } catch (error) {
-        if (connection.isAtWork) connection.exec('rollback')
+        if (connection.inTransaction) connection.exec('rollback')
         if (!isSqliteBusy(error) || waitedMs >= CALL_MS) throw error
       }
-      await pause(NODE_WORLD, AGAIN_MS)
+      await sleep(NODE_WORLD.timers, RETRY_MS)
     }
   }
   return {

@@ -1,24 +1,24 @@
 import { randomUUID } from 'node:crypto'
-import { isFenbuError, shownError } from '../../base/index.ts'
+import { isFenbuError, shownError, sleep } from '../../base/index.ts'
 import {
   type Additions,
   agreeOnLayout,
   checkName,
   RecordCounter,
-  type Records,
+  type RecordStore,
   Reservation,
   reservedUntilMs,
   type SharedCounter,
 } from '../../lock/core/index.ts'
 import { idError } from '../core/index.ts'
-import { type IdWorld, pause } from '../waiting.ts'
-import type { Numbers, WantedWorker, Worker } from '../worker.ts'
+import type { IdWorld } from '../waiting.ts'
+import type { Numbers, Worker, WorkerRequest } from '../worker.ts'
 import type { Store } from './store.ts'
 
 /** What is reserved with the number itself, ms: until its holder reserves more, that keeps others away. */
-const FIRST_MS = 1_000
+const INITIAL_RESERVE_MS = 1_000
 /** How often all numbers are tried again while none is free. */
-const ROUND_PAUSE_MS = 200
+const RESCAN_DELAY_MS = 200
 
 /**
  * Worker numbers and counters without locks. The reservation is the lease: a number is free when its reserved time is over,
@@ -32,13 +32,13 @@ export class StoredNumbers implements Numbers {
   #store: Promise<Store> | undefined
   #closing: Promise<void> | undefined
   /** A text is its own version: a counter only grows, and a reservation names its holder. */
-  readonly #records: Records = {
+  readonly #records: RecordStore = {
     load: async (key) => {
-      const text = await this.#ask(key, (store) => store.read(key))
+      const text = await this.#request(key, (store) => store.read(key))
       return text === undefined ? undefined : { text, version: text }
     },
     store: async (key, text, version) =>
-      (await this.#ask(key, (store) => store.swap(key, version, text))) ? text : undefined,
+      (await this.#request(key, (store) => store.swap(key, version, text))) ? text : undefined,
   }
 
   constructor(open: () => Promise<Store>, world: IdWorld) {
@@ -47,7 +47,7 @@ export class StoredNumbers implements Numbers {
   }
 
   /** Tries the numbers from a random one on, so that those who come together seldom meet. */
-  async workerNumber(space: string, { count, layout, signal }: WantedWorker): Promise<Worker> {
+  async workerNumber(space: string, { count, layout, signal }: WorkerRequest): Promise<Worker> {
     checkName('ids', space)
     await agreeOnLayout(this.#records, space, layout)
     const first = this.#world.draw(count)
@@ -55,7 +55,7 @@ export class StoredNumbers implements Numbers {
       signal.throwIfAborted()
       const worker = await this.#tryNumber(space, (first + step) % count)
       if (worker) return worker
-      if (step % count === 0) await pause(this.#world, ROUND_PAUSE_MS)
+      if (step % count === 0) await sleep(this.#world.timers, RESCAN_DELAY_MS)
     }
   }
 
@@ -75,7 +75,7 @@ export class StoredNumbers implements Numbers {
     if (freeFromMs > nowMs) return undefined
     const reservation = new Reservation(this.#records, key, randomUUID(), found)
     try {
-      await reservation.extend(nowMs + FIRST_MS)
+      await reservation.extend(nowMs + INITIAL_RESERVE_MS)
     } catch (error) {
       if (isFenbuError(error, 'LOCK_LOST')) return undefined
       throw error
@@ -92,7 +92,7 @@ export class StoredNumbers implements Numbers {
     }
   }
 
-  async #ask<Result>(key: string, action: (store: Store) => Promise<Result>): Promise<Result> {
+  async #request<Result>(key: string, action: (store: Store) => Promise<Result>): Promise<Result> {
     if (this.#closing) throw idError('ID_CLOSED', `${key}: the sources of ids were closed`)
     this.#store ??= this.#open().catch((error: unknown) => {
       this.#store = undefined
@@ -100,7 +100,7 @@ export class StoredNumbers implements Numbers {
     })
     const call = this.#store.then(action)
     this.#calls.add(call)
-    const letGo = this.#world.keepAlive()
+    const stopKeepAlive = this.#world.keepAlive()
     try {
       return await call
     } catch (cause) {
@@ -108,7 +108,7 @@ export class StoredNumbers implements Numbers {
         ? cause
         : idError('ID_SOURCE_FAILED', `${key}: ${shownError(cause)}`, { cause })
     } finally {
-      letGo()
+      stopKeepAlive()
       this.#calls.delete(call)
     }
   }

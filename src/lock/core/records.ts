@@ -1,13 +1,13 @@
 /** A small text that an engine keeps whoever is there. */
-export interface KeptRecord {
+export interface VersionedRecord {
   readonly text: string
   /** Another one after each change. */
   readonly version: string
 }
 
 /** Records that change only for those who know their last version. Calls end and fail as those of a `LockSession`. */
-export interface Records {
-  load(key: string): Promise<KeptRecord | undefined>
+export interface RecordStore {
+  load(key: string): Promise<VersionedRecord | undefined>
   /**
    * Writes the record if it has that version, or does not exist where that is undefined. Gives the new version once it
    * is durable; undefined if somebody else has written it.

@@ -1,6 +1,6 @@
 import { isFenbuError, shownError } from '../../base/index.ts'
 import { lockError } from './errors.ts'
-import type { KeptRecord, Records } from './records.ts'
+import type { RecordStore, VersionedRecord } from './records.ts'
 
 const ATTEMPTS_MAX = 3
 
@@ -12,7 +12,7 @@ interface Reserved {
 }
 
 /** The part of the record that a new holder needs. */
-export function reservedUntilMs(record: KeptRecord | undefined): number {
+export function reservedUntilMs(record: VersionedRecord | undefined): number {
   return record === undefined ? 0 : (JSON.parse(record.text) as Reserved).untilMs
 }
 
@@ -21,16 +21,16 @@ export function reservedUntilMs(record: KeptRecord | undefined): number {
  * then on the former holder cannot: it does not know the version.
  */
 export class Reservation {
-  readonly #records: Records
+  readonly #records: RecordStore
   readonly #key: string
   readonly #holder: string
   #version: string | undefined
   #untilMs: number
   /** The record never says less, whoever writes it: successors begin where this holder has ended. */
-  #leastMs = 0
+  #floorMs = 0
   #writing: Promise<void> = Promise.resolve()
 
-  constructor(records: Records, key: string, holder: string, found: KeptRecord | undefined) {
+  constructor(records: RecordStore, key: string, holder: string, found: VersionedRecord | undefined) {
     this.#records = records
     this.#key = key
     this.#holder = holder
@@ -70,15 +70,15 @@ export class Reservation {
     const text = JSON.stringify({ holder: this.#holder, untilMs } satisfies Reserved)
     let cause: unknown
     // Time may be given back though no reply says so.
-    this.#leastMs = Math.min(this.#leastMs, untilMs)
+    this.#floorMs = Math.min(this.#floorMs, untilMs)
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       try {
         const version = await this.#records.store(this.#key, text, this.#version)
-        if (version === undefined) await this.#findOwn()
+        if (version === undefined) await this.#reloadVersion()
         else {
           this.#version = version
           this.#untilMs = untilMs
-          this.#leastMs = untilMs
+          this.#floorMs = untilMs
           return
         }
       } catch (error) {
@@ -94,10 +94,10 @@ export class Reservation {
   }
 
   /** Somebody has written the record: this holder, by an attempt whose reply was lost, or its successor. */
-  async #findOwn(): Promise<void> {
+  async #reloadVersion(): Promise<void> {
     const found = await this.#records.load(this.#key)
-    if (reservedUntilMs(found) < this.#leastMs) {
-      const text = `${this.#key} was reserved until ${this.#leastMs}, and the engine now says ${reservedUntilMs(found)}`
+    if (reservedUntilMs(found) < this.#floorMs) {
+      const text = `${this.#key} was reserved until ${this.#floorMs}, and the engine now says ${reservedUntilMs(found)}`
       throw lockError('LOCK_RECORD_LOST', text)
     }
     if (found === undefined || (JSON.parse(found.text) as Reserved).holder !== this.#holder)

@@ -1,6 +1,6 @@
 import { isFenbuError, shownError, wholeNumberOption } from '../../base/index.ts'
 import { lockError } from './errors.ts'
-import type { KeptRecord, Records } from './records.ts'
+import type { RecordStore, VersionedRecord } from './records.ts'
 
 /** A whole number that all processes share, that only grows, and that no crash takes back. */
 export interface SharedCounter {
@@ -29,12 +29,12 @@ const FAILURES_MAX = 3
  * under way, so that it does not compete with itself; what comes meanwhile goes into the next one together.
  */
 export class RecordCounter implements SharedCounter {
-  readonly #records: Records
+  readonly #records: RecordStore
   readonly #key: string
   readonly #additions: Additions
-  #known: KeptRecord | undefined
+  #known: VersionedRecord | undefined
 
-  constructor(records: Records, key: string, additions: Additions) {
+  constructor(records: RecordStore, key: string, additions: Additions) {
     this.#records = records
     this.#key = key
     this.#additions = additions

@@ -12,8 +12,8 @@ export interface FencingToken {
 }
 
 /** Whether who saw `seen` may accept `token`. Equal: the same holder writes once more. */
-export function isCovered(seen: FencingToken | undefined, token: FencingToken): boolean {
-  checkToken('isCovered', token)
+export function isTokenCurrent(seen: FencingToken | undefined, token: FencingToken): boolean {
+  checkToken('isTokenCurrent', token)
   return seen === undefined || (seen.domain === token.domain && seen.value <= token.value)
 }
 

@@ -22,12 +22,12 @@ export function encodeInstance(instance: Instance): Uint8Array {
 }
 
 /** Reads what a node holds. Anyone can write there, so whatever is wrong with it comes back as a reason. */
-export function decodeInstance(bytes: Uint8Array, place: { service: string; id: string }): DecodedRecord {
+export function decodeInstance(bytes: Uint8Array, location: { service: string; id: string }): DecodedRecord {
   if (bytes.length > RECORD_BYTES_MAX) return ignored('too-large', `${bytes.length} bytes`)
   const decoded = readInstance(parse(bytes))
   if (decoded.type === 'ignored') return decoded
   const { service, id } = decoded.instance
-  if (service !== place.service || id !== place.id)
+  if (service !== location.service || id !== location.id)
     return ignored('wrong-place', `says service ${service}, id ${id}`)
   return decoded
 }

@@ -33,7 +33,7 @@ interface GoodList {
 }
 
 /** A list is being doubted. */
-interface Doubt {
+interface Confirmation {
   /** A reading from then on decides; undefined until the first reading of the present connection. */
   untilMs: number | undefined
   /** Connected since then while in doubt; undefined while the connection is away. */
@@ -59,7 +59,7 @@ export class ListGuard {
   readonly #options: ListGuardOptions
   #good: GoodList | undefined
   #published: { readonly instances: readonly Instance[]; readonly source: ListSource } | undefined
-  #doubt: Doubt | undefined
+  #confirmation: Confirmation | undefined
   /** Gone without a farewell within the last grace, believed: a partition takes instances one after the other. */
   #lost: { readonly instance: Instance; readonly goneMs: number }[] = []
 
@@ -79,7 +79,7 @@ export class ListGuard {
         this.#disturbed(input.nowMs, out)
         break
       case 'connected':
-        if (this.#doubt) this.#doubt.connectedSinceMs ??= input.nowMs
+        if (this.#confirmation) this.#confirmation.connectedSinceMs ??= input.nowMs
         break
     }
   }
@@ -91,11 +91,11 @@ export class ListGuard {
   }
 
   #disturbed(nowMs: number, out: ListGuardOutput): void {
-    const doubt = this.#doubt
-    if (doubt) {
-      doubt.earlierMs += nowMs - (doubt.connectedSinceMs ?? nowMs)
-      doubt.connectedSinceMs = undefined
-      doubt.untilMs = undefined
+    const confirmation = this.#confirmation
+    if (confirmation) {
+      confirmation.earlierMs += nowMs - (confirmation.connectedSinceMs ?? nowMs)
+      confirmation.connectedSinceMs = undefined
+      confirmation.untilMs = undefined
     }
     if (this.#published?.source === 'live') this.#publish(this.#published.instances, 'kept', out)
   }
@@ -104,7 +104,7 @@ export class ListGuard {
     this.#forgetLost(instances, nowMs)
     const good = this.#good
     if (good === undefined || !this.#looksLikeLoss(good, instances)) this.#accept(instances, nowMs, out)
-    else if (begunMs >= this.#doubtUntilMs(begunMs, nowMs, out)) this.#believe(instances, out)
+    else if (begunMs >= this.#confirmAtMs(begunMs, nowMs, out)) this.#confirm(instances, out)
     else this.#publish(union([...this.#lostInstances(), ...good.instances], instances), 'kept', out)
   }
 
@@ -116,28 +116,31 @@ export class ListGuard {
   }
 
   /** The second reading agreed: what is gone is gone. */
-  #believe(instances: readonly Instance[], out: ListGuardOutput): void {
+  #confirm(instances: readonly Instance[], out: ListGuardOutput): void {
     this.#lost = []
     this.#take(instances, out)
   }
 
   #take(instances: readonly Instance[], out: ListGuardOutput): void {
     this.#good = { instances, cached: false }
-    this.#doubt = undefined
+    this.#confirmation = undefined
     this.#publish(instances, 'live', out)
   }
 
   /** When the reading that decides may begin. Doubt begins, or goes on with a new connection, here. */
-  #doubtUntilMs(begunMs: number, nowMs: number, out: ListGuardOutput): number {
+  #confirmAtMs(begunMs: number, nowMs: number, out: ListGuardOutput): number {
     const { confirmGraceMs } = this.#options
-    this.#doubt ??= { untilMs: undefined, connectedSinceMs: nowMs, earlierMs: 0 }
-    const doubt = this.#doubt
-    if (doubt.untilMs !== undefined) return doubt.untilMs
-    doubt.connectedSinceMs ??= nowMs
-    const leftMs = confirmGraceMs * GRACES_MAX - doubt.earlierMs
-    doubt.untilMs = Math.min(nowMs + confirmGraceMs, doubt.connectedSinceMs + Math.max(0, leftMs))
-    if (begunMs < doubt.untilMs) out.readAgainAt(doubt.untilMs)
-    return doubt.untilMs
+    this.#confirmation ??= { untilMs: undefined, connectedSinceMs: nowMs, earlierMs: 0 }
+    const confirmation = this.#confirmation
+    if (confirmation.untilMs !== undefined) return confirmation.untilMs
+    confirmation.connectedSinceMs ??= nowMs
+    const leftMs = confirmGraceMs * GRACES_MAX - confirmation.earlierMs
+    confirmation.untilMs = Math.min(
+      nowMs + confirmGraceMs,
+      confirmation.connectedSinceMs + Math.max(0, leftMs),
+    )
+    if (begunMs < confirmation.untilMs) out.readAgainAt(confirmation.untilMs)
+    return confirmation.untilMs
   }
 
   #looksLikeLoss(good: GoodList, instances: readonly Instance[]): boolean {
@@ -151,7 +154,7 @@ export class ListGuard {
   #forgetLost(instances: readonly Instance[], nowMs: number): void {
     if (this.#lost.length === 0) return
     // While a list is doubted, those that were lost before it wait for the same decision.
-    const sinceMs = this.#doubt ? Number.NEGATIVE_INFINITY : nowMs - this.#options.confirmGraceMs
+    const sinceMs = this.#confirmation ? Number.NEGATIVE_INFINITY : nowMs - this.#options.confirmGraceMs
     const isIn = lookup(instances)
     this.#lost = this.#lost.filter((one) => one.goneMs > sinceMs && !isIn(one.instance))
   }

@@ -1,4 +1,6 @@
 import { randomBytes } from 'node:crypto'
+import { sleep } from '../../base/index.ts'
+import { nodeTimers } from '../../engines/index.ts'
 import {
   encodeInstance,
   foldersOf,
@@ -14,15 +16,15 @@ import type { Registration, WaitOptions } from '../registry.ts'
 import { Repeater } from '../repeater.ts'
 import { withinTime } from '../time-limit.ts'
 import { Waiter } from '../waiter.ts'
-import type { Leftovers } from './leftovers.ts'
+import type { OrphanedNodes } from './orphaned-nodes.ts'
 import type { RegistryContext } from './registry-context.ts'
 import { isRefusal, unlessExisting, unlessMissing } from './tree-errors.ts'
 
 /** Repairs within one check: more in a row means that someone else fights for the node. */
 const REPAIRS_MAX = 5
 /** Consumers get the time of so many readings to see a farewell. */
-const FAREWELL_READINGS = 2
-const NOTHING: Uint8Array = new Uint8Array(0)
+const DRAIN_READS = 2
+const EMPTY: Uint8Array = new Uint8Array(0)
 
 /**
  * One registration that keeps itself true. Nothing that was written once is taken for granted: on every
@@ -46,15 +48,15 @@ export class OwnRegistration implements Registration {
   /** Ends the repair under way when the registration leaves. */
   readonly #end = new AbortController()
   #leaving: Promise<void> | undefined
-  readonly #leftovers: Leftovers
+  readonly #orphans: OrphanedNodes
   readonly #left: () => void
 
-  constructor(context: RegistryContext, instance: Instance, leftovers: Leftovers, left: () => void) {
+  constructor(context: RegistryContext, instance: Instance, orphans: OrphanedNodes, left: () => void) {
     this.instance = instance
     this.#wanted = instance
     this.#context = context
     this.#path = providerPath(context.options.root, instance.service, instance.id)
-    this.#leftovers = leftovers
+    this.#orphans = orphans
     this.#left = left
     this.#repeater = new Repeater(() => this.#check())
     this.#repeater.kick()
@@ -160,7 +162,7 @@ export class OwnRegistration implements Registration {
     const { client } = this.#context
     const made = await unlessMissing(unlessExisting(client.create(this.#path, data, { mode: 'ephemeral' })))
     if (made !== undefined) return
-    for (const folder of foldersOf(this.#path)) await unlessExisting(client.create(folder, NOTHING))
+    for (const folder of foldersOf(this.#path)) await unlessExisting(client.create(folder, EMPTY))
   }
 
   async #leave(): Promise<void> {
@@ -181,27 +183,28 @@ export class OwnRegistration implements Registration {
     // Without a session there is no node: there never was one, or it went with the session.
     if (client.session === undefined || client.state === 'closed') return
     const signal = AbortSignal.timeout(options.changeTimeoutMs)
-    if (this.#verifiedSession !== undefined && this.#wanted.state === 'up') await this.#sayGoodbye(signal)
+    if (this.#verifiedSession !== undefined && this.#wanted.state === 'up')
+      await this.#announceDraining(signal)
     for (let attempt = 0; ; attempt++) {
       try {
         await unlessMissing(client.delete(this.#path, { signal }))
         return
       } catch (cause) {
         if (signal.aborted || isRefusal(cause)) {
-          this.#leftovers.add(this.#path)
+          this.#orphans.add(this.#path)
           throw registryError(
             'REGISTRY_UNREACHABLE',
             `${url} did not confirm the removal of ${this.#path} within ${options.changeTimeoutMs} ms; it is removed when the registry is back, or ends with the session`,
             { cause },
           )
         }
-        await pause(retryDelayMs(attempt, randomBytes(4).readUInt32BE()))
+        await sleep(nodeTimers, retryDelayMs(attempt, randomBytes(4).readUInt32BE()))
       }
     }
   }
 
   /** Consumers that see it drain do not take its end for a loss of the registry. Without it they notice later. */
-  async #sayGoodbye(signal: AbortSignal): Promise<void> {
+  async #announceDraining(signal: AbortSignal): Promise<void> {
     const { client, options } = this.#context
     const leaving = encodeInstance({ ...this.#wanted, state: 'draining' })
     try {
@@ -211,7 +214,7 @@ export class OwnRegistration implements Registration {
       this.#context.report(this, error)
       return
     }
-    await pause(options.coalesceMs * FAREWELL_READINGS)
+    await sleep(nodeTimers, options.coalesceMs * DRAIN_READS)
   }
 
   #refuseWaiters(error: unknown): void {
@@ -226,8 +229,4 @@ export class OwnRegistration implements Registration {
 
 function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && a.every((byte, at) => byte === b[at])
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms))
 }

@@ -103,7 +103,7 @@ export class ServiceSubscription {
       this.#context.recovered(this)
       if (this.#decides(begunMs)) this.#readAgainAtMs = undefined
       this.#guard.step({ type: 'listed', begunMs, nowMs: performance.now(), instances }, this.#guardOutput)
-      return this.#pauseMs()
+      return this.#nextReadDelayMs()
     } catch (error) {
       this.#failed(error)
       return retryDelayMs(this.#attempt++, randomBytes(4).readUInt32BE())
@@ -116,7 +116,7 @@ export class ServiceSubscription {
   }
 
   /** A reading that came a moment before its time, as timers may, is made once more. */
-  #pauseMs(): number {
+  #nextReadDelayMs(): number {
     const { verifyMs } = this.#context.options
     if (this.#readAgainAtMs === undefined) return verifyMs
     return Math.min(verifyMs, Math.max(0, this.#readAgainAtMs - performance.now()))
@@ -145,10 +145,10 @@ export class ServiceSubscription {
     const names = await this.#names()
     for (const name of [...this.#records.keys()]) if (!names.has(name)) this.#forget(name)
     const unread = [...names].filter((name) => this.#stale.has(name) || !this.#records.has(name))
-    const looksFirst = names.size > WATCHED_UNSEEN_MAX
+    const readBeforeWatch = names.size > WATCHED_UNSEEN_MAX
     for (let at = 0; at < unread.length; at += READS_IN_FLIGHT_MAX) {
       const next = unread.slice(at, at + READS_IN_FLIGHT_MAX)
-      await allDone(next.map((name) => this.#readRecord(name, looksFirst)))
+      await allDone(next.map((name) => this.#readRecord(name, readBeforeWatch)))
     }
     return this.#instances()
   }
@@ -164,12 +164,12 @@ export class ServiceSubscription {
     }
   }
 
-  async #readRecord(name: string, looksFirst: boolean): Promise<void> {
+  async #readRecord(name: string, readBeforeWatch: boolean): Promise<void> {
     // Before the reading: the event of a later change may come together with the reply.
     this.#stale.delete(name)
     try {
-      let record = await this.#fetch(name, !looksFirst)
-      if (looksFirst && record?.type === 'instance') record = await this.#fetch(name, true)
+      let record = await this.#fetch(name, !readBeforeWatch)
+      if (readBeforeWatch && record?.type === 'instance') record = await this.#fetch(name, true)
       if (record === undefined) this.#records.delete(name)
       else this.#take(name, record)
     } catch (error) {

@@ -1,13 +1,13 @@
-import { checkWaitOptions } from '../../base/index.ts'
+import { checkWaitOptions, TIMER_MS_MAX } from '../../base/index.ts'
 import type { CoordinationClient } from '../../engines/index.ts'
 import type { CacheFile } from '../cache-file.ts'
 import { decodeName, type InstanceDescription, servicesPath } from '../core/index.ts'
 import { registryError } from '../errors.ts'
-import { DURATION_MS_MAX, timeoutOption } from '../options.ts'
+import { timeoutOption } from '../options.ts'
 import { checkServiceName, newInstance } from '../own-instance.ts'
 import type { Registration, Registry, RegistryStatus, ServiceWatch, WaitOptions } from '../registry.ts'
 import { withinTime } from '../time-limit.ts'
-import { Leftovers } from './leftovers.ts'
+import { OrphanedNodes } from './orphaned-nodes.ts'
 import { OwnRegistration } from './own-registration.ts'
 import type { RegistryContext } from './registry-context.ts'
 import { ServiceSubscription } from './service-subscription.ts'
@@ -20,25 +20,25 @@ export class ZooKeeperRegistry implements Registry {
   readonly #context: RegistryContext
   readonly #cache: CacheFile | undefined
   readonly #release: () => Promise<void>
-  readonly #leftovers: Leftovers
+  readonly #orphans: OrphanedNodes
   readonly #registrations = new Set<OwnRegistration>()
   readonly #subscriptions = new Map<string, ServiceSubscription>()
   /** What was let go and has not ended yet; awaited by `close`. */
   readonly #ending = new Set<Promise<void>>()
   readonly #unsubscribe: () => void
-  #patience: NodeJS.Timeout | undefined
+  #cacheTimer: NodeJS.Timeout | undefined
   /** The registry had its time to answer: whoever waits may have the cached list. */
-  #impatient = false
+  #cacheTimedOut = false
   #closing: Promise<void> | undefined
 
   /** `release` gives the client back. */
   constructor(context: RegistryContext, cache: CacheFile | undefined, release: () => Promise<void>) {
     this.#context = context
-    this.#leftovers = new Leftovers(context)
+    this.#orphans = new OrphanedNodes(context)
     this.#cache = cache
     this.#release = release
     this.#unsubscribe = context.client.onState((state) => this.#entered(state))
-    if (cache) this.#patience = setTimeout(() => this.#loseThePatience(), context.options.cachePatienceMs)
+    if (cache) this.#cacheTimer = setTimeout(() => this.#onCacheTimeout(), context.options.cacheTimeoutMs)
   }
 
   async register(description: InstanceDescription, options: WaitOptions = {}): Promise<Registration> {
@@ -47,7 +47,7 @@ export class ZooKeeperRegistry implements Registry {
     const { options: own, url } = this.#context
     const timeoutMs = timeoutOption('register', options.timeoutMs, own.registerTimeoutMs)
     options.signal?.throwIfAborted()
-    const registration = new OwnRegistration(this.#context, newInstance(description), this.#leftovers, () =>
+    const registration = new OwnRegistration(this.#context, newInstance(description), this.#orphans, () =>
       this.#registrations.delete(registration),
     )
     this.#registrations.add(registration)
@@ -64,7 +64,7 @@ export class ZooKeeperRegistry implements Registry {
       )
       return registration
     } catch (error) {
-      this.#letGo(registration.deregister())
+      this.#finishInBackground(registration.deregister())
       throw error
     }
   }
@@ -75,7 +75,7 @@ export class ZooKeeperRegistry implements Registry {
     const subscription = this.#subscriptions.get(service) ?? this.#subscribe(service)
     return subscription.list.watch(() => {
       if (this.#subscriptions.get(service) === subscription) this.#subscriptions.delete(service)
-      this.#letGo(subscription.close())
+      this.#finishInBackground(subscription.close())
     })
   }
 
@@ -113,7 +113,7 @@ export class ZooKeeperRegistry implements Registry {
     this.#checkOpen()
     checkWaitOptions('ready', options)
     const { client, url } = this.#context
-    const timeoutMs = timeoutOption('ready', options.timeoutMs, DURATION_MS_MAX)
+    const timeoutMs = timeoutOption('ready', options.timeoutMs, TIMER_MS_MAX)
     try {
       await client.ready({ ...options, timeoutMs })
     } catch (cause) {
@@ -135,12 +135,13 @@ export class ZooKeeperRegistry implements Registry {
       if (source === 'live') this.#cache?.put(service, instances)
     })
     this.#subscriptions.set(service, subscription)
-    if (this.#impatient && this.#context.client.state !== 'connected') this.#useCache(service, subscription)
+    if (this.#cacheTimedOut && this.#context.client.state !== 'connected')
+      this.#useCache(service, subscription)
     return subscription
   }
 
-  #loseThePatience(): void {
-    this.#impatient = true
+  #onCacheTimeout(): void {
+    this.#cacheTimedOut = true
     if (this.#context.client.state === 'connected') return
     for (const [service, subscription] of this.#subscriptions) this.#useCache(service, subscription)
   }
@@ -166,21 +167,21 @@ export class ZooKeeperRegistry implements Registry {
   }
 
   /** Ends in the background; what fails is in `status().problem` until nothing is left of it. */
-  #letGo(ending: Promise<void>): void {
+  #finishInBackground(ending: Promise<void>): void {
     const ended: Promise<void> = ending
-      .catch((error: unknown) => this.#context.report(this.#leftovers, error))
+      .catch((error: unknown) => this.#context.report(this.#orphans, error))
       .finally(() => this.#ending.delete(ended))
     this.#ending.add(ended)
   }
 
   async #close(): Promise<void> {
-    clearTimeout(this.#patience)
+    clearTimeout(this.#cacheTimer)
     this.#unsubscribe()
     for (const subscription of this.#subscriptions.values()) subscription.list.close()
-    for (const registration of this.#registrations) this.#letGo(registration.deregister())
+    for (const registration of this.#registrations) this.#finishInBackground(registration.deregister())
     // What could not be removed ends with the session, which ends with the client.
     await Promise.all(this.#ending)
-    await this.#leftovers.close()
+    await this.#orphans.close()
     await this.#cache?.close()
     await this.#release()
   }

@@ -10,14 +10,8 @@ import {
   textsOption,
   wholeNumberOption,
 } from '../../base/index.ts'
-import {
-  BALANCER_DEFAULT,
-  BALANCER_NAMES,
-  type BalancerName,
-  RETRIES_DEFAULT,
-  RETRIES_MAX,
-  type RuleSource,
-} from '../../governance/index.ts'
+import { BALANCER_NAMES, type BalancerName, type RuleSource } from '../../governance/index.ts'
+import { BALANCER_DEFAULT, RETRIES_DEFAULT, RETRIES_MAX } from '../../governance/internal.ts'
 import { checkClientTls, type TlsOptions } from '../../host/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import {

@@ -1,3 +1,4 @@
+import type { RuleBook } from '../../governance/index.ts'
 import {
   LatencyHistogram,
   makeBalancer,
@@ -5,9 +6,8 @@ import {
   type ResolvedLimitOptions,
   type ResolvedRetryBudgetOptions,
   RetryBudget,
-  type RuleBook,
   ServiceGovernance,
-} from '../../governance/index.ts'
+} from '../../governance/internal.ts'
 import { Permits, RateLimits } from '../policy/admission.ts'
 import { StateCache } from '../policy/state-cache.ts'
 import type { Instance } from './discovery/instance.ts'

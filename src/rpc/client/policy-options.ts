@@ -4,32 +4,34 @@ import {
   BREAKER_DEFAULTS,
   type BreakerOptions,
   type BulkheadOptions,
-  CALL_MODE_DEFAULT,
   CALL_MODES,
   type EffectiveRules,
-  Fields,
-  FORKS_DEFAULT,
-  FORKS_MAX,
   type HedgeOptions,
-  type HedgePolicy,
   LAST_GOOD_DEFAULTS,
-  LAST_GOOD_ENTRIES_MAX,
   type LimitOptions,
   PRIORITIES,
   type Priority,
   RETRY_BUDGET_DEFAULTS,
+  type RetryBudgetOptions,
+  type RoutingRule,
+} from '../../governance/index.ts'
+import {
+  CALL_MODE_DEFAULT,
+  Fields,
+  FORKS_DEFAULT,
+  FORKS_MAX,
+  type HedgePolicy,
+  LAST_GOOD_ENTRIES_MAX,
   type ResolvedBreakerOptions,
   type ResolvedBulkheadOptions,
   type ResolvedLimitOptions,
   type ResolvedRetryBudgetOptions,
-  type RetryBudgetOptions,
-  type RoutingRule,
   resolveBreakerOptions,
   resolveBulkheadOptions,
   resolveHedgeOptions,
   resolveLimitOptions,
   resolveRetryBudgetOptions,
-} from '../../governance/index.ts'
+} from '../../governance/internal.ts'
 
 /** What becomes of a call whose attempt failed; a broadcast is an operation of its own. */
 export type ServiceMode = Exclude<(typeof CALL_MODES)[number], 'broadcast'>

@@ -7,7 +7,8 @@ import {
   wholeNumberOption,
 } from '../../base/index.ts'
 import { ByteWriter } from '../../bytes/index.ts'
-import type { RoutedCall, RuleBook, RuleSource } from '../../governance/index.ts'
+import type { RuleBook, RuleSource } from '../../governance/index.ts'
+import type { RoutedCall } from '../../governance/internal.ts'
 import { MemoryBudget } from '../../host/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import type { MetricSource } from '../../telemetry/index.ts'

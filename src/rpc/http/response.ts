@@ -1,6 +1,6 @@
 import type { ServerResponse } from 'node:http'
 import { FenbuError } from '../../base/index.ts'
-import { pushBackMs } from '../../governance/index.ts'
+import { pushBackMs } from '../../governance/internal.ts'
 import type { RemoteFailure } from '../core/index.ts'
 import { pushBackDetails } from '../policy/push-back.ts'
 import { jsonFailure } from './json.ts'

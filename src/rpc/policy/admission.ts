@@ -1,7 +1,7 @@
+import { GovernanceRefusal } from '../../governance/index.ts'
 import {
   Bulkhead,
-  GovernanceRefusal,
-  inOrderOfAsking,
+  inCheckOrder,
   type KeyedLimiter,
   type Limiter,
   makeKeyedLimiter,
@@ -9,7 +9,7 @@ import {
   type ResolvedBulkheadOptions,
   type ResolvedLimitOptions,
   retryAfterMsOf,
-} from '../../governance/index.ts'
+} from '../../governance/internal.ts'
 
 /** The rate limits of one policy: a call passes all of them. */
 export class RateLimits {
@@ -17,7 +17,7 @@ export class RateLimits {
   readonly #limiters: readonly (Limiter | KeyedLimiter)[]
 
   constructor(limits: readonly ResolvedLimitOptions[]) {
-    this.#limits = inOrderOfAsking(limits)
+    this.#limits = inCheckOrder(limits)
     this.#limiters = this.#limits.map((limit) =>
       limit.keysMax === undefined ? makeLimiter(limit) : makeKeyedLimiter(limit, limit.keysMax),
     )

@@ -1,26 +1,28 @@
 import { type Clock, invalidOption, isFenbuError } from '../../base/index.ts'
 import {
-  AdaptiveConcurrency,
   type AdaptiveOptions,
   type BulkheadOptions,
   GovernanceRefusal,
   type LimitOptions,
-  LoadShedder,
-  LoopDelay,
   PRIORITIES,
   type Priority,
+  type RuleBook,
+  type RuleSource,
+  type SheddingOptions,
+} from '../../governance/index.ts'
+import {
+  AdaptiveConcurrency,
+  LoadShedder,
+  LoopDelay,
   type ResolvedAdaptiveOptions,
   type ResolvedBulkheadOptions,
   type ResolvedLimitOptions,
   type ResolvedSheddingOptions,
-  type RuleBook,
-  type RuleSource,
   resolveAdaptiveOptions,
   resolveBulkheadOptions,
   resolveLimitOptions,
   resolveSheddingOptions,
-  type SheddingOptions,
-} from '../../governance/index.ts'
+} from '../../governance/internal.ts'
 import { PRIORITY_KEY, type ProvidedMethod, type ProvidedService } from '../core/index.ts'
 import { Admission, Permits, RateLimits } from '../policy/admission.ts'
 import { OVERLOAD_RETRY_AFTER_MS } from '../policy/push-back.ts'

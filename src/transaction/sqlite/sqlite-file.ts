@@ -165,7 +165,7 @@ function atOnce<Result>(
     connection.exec('commit')
     return result
   } finally {
-    if (connection.isAtWork) connection.exec('rollback')
+    if (connection.inTransaction) connection.exec('rollback')
   }
 }
 

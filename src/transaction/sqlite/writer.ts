@@ -67,11 +67,11 @@ export class SqliteWriter implements FileWriter<string> {
   query<Row>(text: string, values?: readonly unknown[]): SqliteResult<Row> {
     const connection = this.#connection!
     // It would be committed at once.
-    if (!connection.isAtWork) throw this.#whyEnded()
+    if (!connection.inTransaction) throw this.#whyEnded()
     try {
       return onDisk(this.#path, () => this.#sideEffects!.watch(text, () => connection.query(text, values)))
     } catch (error) {
-      if (!connection.isAtWork) this.#failure = error
+      if (!connection.inTransaction) this.#failure = error
       throw error
     }
   }
@@ -125,7 +125,7 @@ export class SqliteWriter implements FileWriter<string> {
   }
 
   rollBack(): void {
-    if (this.#connection?.isAtWork) this.#connection.exec('rollback')
+    if (this.#connection?.inTransaction) this.#connection.exec('rollback')
   }
 
   close(): void {

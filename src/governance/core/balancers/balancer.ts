@@ -5,11 +5,11 @@ export interface Balancer<Choice extends Member> {
   /** All members of the service, whenever they change; before the first `pick`. */
   update?(members: readonly Choice[]): void
   /** `choices` has at least one member, each with a weight above 0. Keeps neither argument. */
-  pick(choices: readonly Choice[], draw: Draw): Choice
+  pick(choices: readonly Choice[], context: PickContext): Choice
 }
 
 /** What a choice may depend on besides the members. */
-export interface Draw {
+export interface PickContext {
   readonly nowMs: number
   /** Draws a uniform integer below 2^32. */
   readonly random: () => number

@@ -1,5 +1,5 @@
 import type { Member } from '../member.ts'
-import type { Balancer, Draw } from './balancer.ts'
+import type { Balancer, PickContext } from './balancer.ts'
 import { HashRing } from './hash-ring.ts'
 import { PowerOfTwoBalancer } from './power-of-two.ts'
 
@@ -20,17 +20,17 @@ export class ConsistentHashBalancer<Choice extends Member> implements Balancer<C
     this.#ring = new HashRing(members)
   }
 
-  pick(choices: readonly Choice[], draw: Draw): Choice {
-    if (draw.hashKey === undefined) return this.#keyless.pick(choices, draw)
+  pick(choices: readonly Choice[], context: PickContext): Choice {
+    if (context.hashKey === undefined) return this.#keyless.pick(choices, context)
     const all = choices.length === this.#members
-    const hasRoom = roomAmong(choices)
-    const accepts = all ? hasRoom : (member: Choice) => choices.includes(member) && hasRoom(member)
-    return this.#ring.walk(draw.hashKey, accepts) ?? this.#keyless.pick(choices, draw)
+    const hasCapacity = capacityCheck(choices)
+    const accepts = all ? hasCapacity : (member: Choice) => choices.includes(member) && hasCapacity(member)
+    return this.#ring.walk(context.hashKey, accepts) ?? this.#keyless.pick(choices, context)
   }
 }
 
 /** Who may take one more: somebody always may, because the bound is above the fair share. */
-function roomAmong(choices: readonly Member[]): (member: Member) => boolean {
+function capacityCheck(choices: readonly Member[]): (member: Member) => boolean {
   let weight = 0
   let inFlight = 1
   for (const choice of choices) {

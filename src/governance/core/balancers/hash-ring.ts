@@ -34,12 +34,12 @@ export class HashRing<Choice extends Member> {
     return undefined
   }
 
-  #firstFrom(place: number): number {
+  #firstFrom(hash: number): number {
     let low = 0
     let high = this.#points.length
     while (low < high) {
       const middle = (low + high) >>> 1
-      if (this.#points[middle]!.at < place) low = middle + 1
+      if (this.#points[middle]!.at < hash) low = middle + 1
       else high = middle
     }
     return low

@@ -1,10 +1,10 @@
 import type { Member } from '../member.ts'
 import { weightNow } from '../warm-up.ts'
-import type { Balancer, Draw } from './balancer.ts'
+import type { Balancer, PickContext } from './balancer.ts'
 
 /** The one with the fewest of this consumer's attempts under way for its weight; by weight among equals. */
 export class LeastActiveBalancer<Choice extends Member> implements Balancer<Choice> {
-  pick(choices: readonly Choice[], { nowMs, random, warmUpMs }: Draw): Choice {
+  pick(choices: readonly Choice[], { nowMs, random, warmUpMs }: PickContext): Choice {
     let chosen = choices[0]!
     let lowest = Number.POSITIVE_INFINITY
     let total = 0

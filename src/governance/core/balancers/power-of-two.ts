@@ -1,6 +1,6 @@
 import type { Member } from '../member.ts'
 import { weightNow } from '../warm-up.ts'
-import type { Balancer, Draw } from './balancer.ts'
+import type { Balancer, PickContext } from './balancer.ts'
 import { weightedIndex } from './random.ts'
 
 /** Draws by weight without looking at all choices; then all are looked at. */
@@ -14,40 +14,42 @@ const CLEARLY_CHEAPER = 0.7
  * two choices"; finagle's peak EWMA). Its cost does not depend on the number of instances.
  */
 export class PowerOfTwoBalancer<Choice extends Member> implements Balancer<Choice> {
-  pick(choices: readonly Choice[], draw: Draw): Choice {
+  pick(choices: readonly Choice[], context: PickContext): Choice {
     if (choices.length === 1) return choices[0]!
-    const at = drawnIndex(choices, draw)
+    const at = sampleIndex(choices, context)
     const first = choices[at]!
-    const second = choices[otherIndex(choices, at, draw)]!
-    const firstWeight = weightNow(first, draw.nowMs, draw.warmUpMs)
-    const secondWeight = weightNow(second, draw.nowMs, draw.warmUpMs)
+    const second = choices[otherIndex(choices, at, context)]!
+    const firstWeight = weightNow(first, context.nowMs, context.warmUpMs)
+    const secondWeight = weightNow(second, context.nowMs, context.warmUpMs)
     const enough = firstWeight === secondWeight ? 1 : CLEARLY_CHEAPER
-    return costMs(second, secondWeight, draw) < enough * costMs(first, firstWeight, draw) ? second : first
+    return costMs(second, secondWeight, context) < enough * costMs(first, firstWeight, context)
+      ? second
+      : first
   }
 }
 
 /** An instance of half the weight is as loaded with one call as the other with two. */
-function costMs({ load }: Member, weight: number, { nowMs, weightMax }: Draw): number {
+function costMs({ load }: Member, weight: number, { nowMs, weightMax }: PickContext): number {
   return load.costMs(nowMs, (load.inFlight * weightMax) / weight)
 }
 
 /** A place in proportion to the weights: the whole part of a ticket is the place, the fraction must fit the weight. */
-function drawnIndex(choices: readonly Member[], draw: Draw): number {
+function sampleIndex(choices: readonly Member[], context: PickContext): number {
   for (let tries = 0; tries < TRIES_MAX; tries++) {
-    const ticket = (draw.random() / 0x1_0000_0000) * choices.length
+    const ticket = (context.random() / 0x1_0000_0000) * choices.length
     const index = Math.floor(ticket)
-    if ((ticket - index) * draw.weightMax < weightNow(choices[index]!, draw.nowMs, draw.warmUpMs))
+    if ((ticket - index) * context.weightMax < weightNow(choices[index]!, context.nowMs, context.warmUpMs))
       return index
   }
-  return weightedIndex(choices, draw)
+  return weightedIndex(choices, context)
 }
 
 /** A second place that differs from the first. */
-function otherIndex(choices: readonly Member[], first: number, draw: Draw): number {
+function otherIndex(choices: readonly Member[], first: number, context: PickContext): number {
   if (choices.length === 2) return 1 - first
   for (let tries = 0; tries < TRIES_MAX; tries++) {
-    const index = drawnIndex(choices, draw)
+    const index = sampleIndex(choices, context)
     if (index !== first) return index
   }
-  return (first + 1 + (draw.random() % (choices.length - 1))) % choices.length
+  return (first + 1 + (context.random() % (choices.length - 1))) % choices.length
 }

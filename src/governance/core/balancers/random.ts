@@ -1,16 +1,16 @@
 import type { Member } from '../member.ts'
 import { weightNow } from '../warm-up.ts'
-import type { Balancer, Draw } from './balancer.ts'
+import type { Balancer, PickContext } from './balancer.ts'
 
 /** Each call independently, in proportion to the weights. */
 export class RandomBalancer<Choice extends Member> implements Balancer<Choice> {
-  pick(choices: readonly Choice[], draw: Draw): Choice {
-    return choices[weightedIndex(choices, draw)]!
+  pick(choices: readonly Choice[], context: PickContext): Choice {
+    return choices[weightedIndex(choices, context)]!
   }
 }
 
 /** A place in `choices`, in proportion to the weights; looks at all of them. */
-export function weightedIndex(choices: readonly Member[], { nowMs, random, warmUpMs }: Draw): number {
+export function weightedIndex(choices: readonly Member[], { nowMs, random, warmUpMs }: PickContext): number {
   let total = 0
   for (const choice of choices) total += weightNow(choice, nowMs, warmUpMs)
   let ticket = (random() / 0x1_0000_0000) * total

@@ -1,45 +1,47 @@
 import type { Member } from '../member.ts'
 import { weightNow } from '../warm-up.ts'
-import type { Balancer, Draw } from './balancer.ts'
+import type { Balancer, PickContext } from './balancer.ts'
 
 /**
  * In turn. With different weights in the smooth order: everyone earns its weight each turn, the richest is chosen
  * and pays what all have earned; a weight of 5 beside 1 and 1 gives a a b a c a a, never five in a row.
  */
 export class RoundRobinBalancer<Choice extends Member> implements Balancer<Choice> {
-  readonly #earned = new WeakMap<Choice, number>()
-  #turn = 0
+  readonly #currentWeights = new WeakMap<Choice, number>()
+  #next = 0
   #started = false
 
-  pick(choices: readonly Choice[], draw: Draw): Choice {
+  pick(choices: readonly Choice[], context: PickContext): Choice {
     if (!this.#started) {
       // Many callers that start together must not all begin with the same instance.
       this.#started = true
-      this.#turn = draw.random() % choices.length
+      this.#next = context.random() % choices.length
     }
-    return equalWeights(choices, draw) ? choices[this.#turn++ % choices.length]! : this.#smooth(choices, draw)
+    return equalWeights(choices, context)
+      ? choices[this.#next++ % choices.length]!
+      : this.#smooth(choices, context)
   }
 
-  #smooth(choices: readonly Choice[], { nowMs, warmUpMs }: Draw): Choice {
+  #smooth(choices: readonly Choice[], { nowMs, warmUpMs }: PickContext): Choice {
     let total = 0
     let best = choices[0]!
     let most = Number.NEGATIVE_INFINITY
     for (const choice of choices) {
       const weight = weightNow(choice, nowMs, warmUpMs)
-      const earned = (this.#earned.get(choice) ?? 0) + weight
-      this.#earned.set(choice, earned)
+      const earned = (this.#currentWeights.get(choice) ?? 0) + weight
+      this.#currentWeights.set(choice, earned)
       total += weight
       if (earned > most) {
         most = earned
         best = choice
       }
     }
-    this.#earned.set(best, most - total)
+    this.#currentWeights.set(best, most - total)
     return best
   }
 }
 
-function equalWeights(choices: readonly Member[], { nowMs, warmUpMs }: Draw): boolean {
+function equalWeights(choices: readonly Member[], { nowMs, warmUpMs }: PickContext): boolean {
   const weight = weightNow(choices[0]!, nowMs, warmUpMs)
   for (const choice of choices) if (weightNow(choice, nowMs, warmUpMs) !== weight) return false
   return true

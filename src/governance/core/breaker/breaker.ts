@@ -1,4 +1,4 @@
-import { assert } from '../../../base/index.ts'
+import { assert, backoffMs } from '../../../base/index.ts'
 import type { ResolvedBreakerOptions } from './breaker-options.ts'
 import { CountedOutcomes, type OutcomeWindow, TimedOutcomes } from './outcome-window.ts'
 
@@ -7,7 +7,7 @@ export type CallOutcome = 'success' | 'failure' | 'ignored'
 export type BreakerState = 'closed' | 'open' | 'half-open'
 
 /** A breaker at one moment. */
-export interface BreakerFigures {
+export interface BreakerStats {
   readonly state: BreakerState
   /** Calls of its window, those that failed, and those that were slow. */
   readonly calls: number
@@ -56,7 +56,7 @@ export class Breaker {
   }
 
   /** What it has seen, for people. */
-  figures(nowMs: number): BreakerFigures {
+  stats(nowMs: number): BreakerStats {
     return {
       state: this.state(nowMs),
       calls: this.#window.calls(nowMs),
@@ -65,6 +65,11 @@ export class Breaker {
       openings: this.#openings,
       retryAfterMs: this.retryAfterMs(nowMs),
     }
+  }
+
+  /** @deprecated Use `stats`. */
+  figures(nowMs: number): BreakerStats {
+    return this.stats(nowMs)
   }
 
   /** Whether `acquire` would give a ticket now. Changes nothing, so that a balancer may ask for every candidate. */
@@ -127,7 +132,7 @@ export class Breaker {
     const { openMs, openMsMax } = this.#options
     this.#state = 'open'
     this.#phase++
-    this.#untilMs = nowMs + Math.min(openMs * 2 ** this.#opened, openMsMax)
+    this.#untilMs = nowMs + backoffMs(openMs, openMsMax, this.#opened)
     this.#opened++
     this.#openings++
   }

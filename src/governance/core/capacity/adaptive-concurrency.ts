@@ -50,7 +50,7 @@ export function resolveAdaptiveOptions(path: string, input: unknown = {}): Resol
 /** A sample of fewer calls says too little. */
 const SAMPLE_CALLS_MIN = 10
 /** Weight of one sample in the usual duration. */
-const USUAL_WEIGHT = 0.01
+const BASELINE_WEIGHT = 0.01
 /** How much of a change one sample may make. */
 const SMOOTHING = 0.2
 /** What dropped calls leave of the limit; those of one sample's time count once, as they come in bursts. */
@@ -70,7 +70,7 @@ export class AdaptiveConcurrency {
   readonly #options: ResolvedAdaptiveOptions
   #limit: number
   #inFlight = 0
-  #usualMs = 0
+  #baselineMs = 0
   #sampleStartMs = Number.NEGATIVE_INFINITY
   #sampleSumMs = 0
   #sampleCalls = 0
@@ -132,8 +132,9 @@ export class AdaptiveConcurrency {
   #sampled(meanMs: number): void {
     // Calls that do not use half of the limit say nothing about it.
     const filled = this.#sampleInFlightMax * 2 >= this.#limit
-    if (this.#probing || this.#usualMs === 0) this.#usualMs = meanMs
-    else if (!filled || meanMs < this.#usualMs) this.#usualMs += (meanMs - this.#usualMs) * USUAL_WEIGHT
+    if (this.#probing || this.#baselineMs === 0) this.#baselineMs = meanMs
+    else if (!filled || meanMs < this.#baselineMs)
+      this.#baselineMs += (meanMs - this.#baselineMs) * BASELINE_WEIGHT
     if (this.#probing) {
       this.#probing = false
       return
@@ -142,7 +143,7 @@ export class AdaptiveConcurrency {
   }
 
   #adapt(meanMs: number): void {
-    const gradient = (this.#options.tolerance * this.#usualMs) / meanMs
+    const gradient = (this.#options.tolerance * this.#baselineMs) / meanMs
     const target = this.#limit * Math.min(1, Math.max(GRADIENT_MIN, gradient)) + this.#options.queueSize
     this.#set(this.#limit * (1 - SMOOTHING) + target * SMOOTHING)
     if (++this.#filledSamples < SAMPLES_BETWEEN_PROBES) return

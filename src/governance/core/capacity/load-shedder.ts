@@ -49,7 +49,7 @@ export class LoadShedder {
   /** The shortest duration of this window and of the one before it. */
   #shortestMs = Number.POSITIVE_INFINITY
   #shortestBeforeMs = Number.POSITIVE_INFINITY
-  #turnedMs = Number.NEGATIVE_INFINITY
+  #rotatedMs = Number.NEGATIVE_INFINITY
 
   constructor(options: ResolvedSheddingOptions) {
     this.#options = options
@@ -69,14 +69,14 @@ export class LoadShedder {
   }
 
   onEnd(nowMs: number, durationMs: number): void {
-    this.#turn(nowMs)
+    this.#rotate(nowMs)
     this.#ended.add(nowMs, ENDED, 1)
     if (durationMs < this.#shortestMs) this.#shortestMs = durationMs
   }
 
   /** Calls at a time that the process has shown it can do; infinite as long as it has shown nothing. */
   capacity(nowMs: number): number {
-    this.#turn(nowMs)
+    this.#rotate(nowMs)
     const shortestMs = Math.min(this.#shortestMs, this.#shortestBeforeMs)
     const perMs = this.#ended.largestBucket(nowMs, ENDED) / this.#ended.bucketMs
     return perMs === 0 || shortestMs === Number.POSITIVE_INFINITY
@@ -84,11 +84,11 @@ export class LoadShedder {
       : perMs * shortestMs
   }
 
-  #turn(nowMs: number): void {
-    const age = nowMs - this.#turnedMs
+  #rotate(nowMs: number): void {
+    const age = nowMs - this.#rotatedMs
     if (age < this.#options.windowMs) return
     this.#shortestBeforeMs = age < 2 * this.#options.windowMs ? this.#shortestMs : Number.POSITIVE_INFINITY
     this.#shortestMs = Number.POSITIVE_INFINITY
-    this.#turnedMs = nowMs
+    this.#rotatedMs = nowMs
   }
 }

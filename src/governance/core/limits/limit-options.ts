@@ -127,7 +127,7 @@ export function limitRejectsEverything(limit: ResolvedLimitOptions): boolean {
 }
 
 /** As they are asked: those per key first, so that a call that its key may not make takes nothing from all others. */
-export function inOrderOfAsking(limits: readonly ResolvedLimitOptions[]): readonly ResolvedLimitOptions[] {
+export function inCheckOrder(limits: readonly ResolvedLimitOptions[]): readonly ResolvedLimitOptions[] {
   const isForAll = ({ keysMax }: ResolvedLimitOptions): number => (keysMax === undefined ? 1 : 0)
   return limits.toSorted((one, other) => isForAll(one) - isForAll(other))
 }

@@ -7,7 +7,7 @@ import {
 } from './call-mode.ts'
 
 /** An attempt waits at least this long before its instance counts as silent, ms. */
-export const PATIENCE_MS_MIN = 50
+export const ATTEMPT_TIMEOUT_MS_MIN = 50
 export const RETRIES_DEFAULT = 2
 export const RETRIES_MAX = 10
 
@@ -40,7 +40,7 @@ export function failoverStep(
  * attempt left, so that frozen instances cannot eat the whole deadline. A slow instance that shows life keeps the
  * call: declaring a method idempotent must not make it fail sooner.
  */
-export function patienceMs(remainingMs: number, attempt: number, retries: number): number {
+export function attemptTimeoutMs(remainingMs: number, attempt: number, retries: number): number {
   const attemptsLeft = Math.max(1, retries + 2 - attempt)
-  return Math.min(remainingMs, Math.max(PATIENCE_MS_MIN, remainingMs / attemptsLeft))
+  return Math.min(remainingMs, Math.max(ATTEMPT_TIMEOUT_MS_MIN, remainingMs / attemptsLeft))
 }

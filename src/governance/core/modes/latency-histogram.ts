@@ -4,13 +4,13 @@ const SMALLEST_MS = 0.05
 /** The last one begins above a minute. */
 const BUCKETS = 150
 /** Half of what is remembered is forgotten this often, ms. */
-const TURN_MS = 30_000
+const ROTATION_MS = 30_000
 
 /** How long the calls of one method took in the last while; in a fixed number of buckets. */
 export class LatencyHistogram {
   #current = new Uint32Array(BUCKETS)
   #previous = new Uint32Array(BUCKETS)
-  #turnMs = Number.NEGATIVE_INFINITY
+  #rotatedMs = Number.NEGATIVE_INFINITY
   #currentCount = 0
   #previousCount = 0
 
@@ -19,7 +19,7 @@ export class LatencyHistogram {
   }
 
   record(nowMs: number, durationMs: number): void {
-    if (nowMs - this.#turnMs >= TURN_MS) this.#turn(nowMs)
+    if (nowMs - this.#rotatedMs >= ROTATION_MS) this.#rotate(nowMs)
     this.#current[bucketOf(durationMs)]!++
     this.#currentCount++
   }
@@ -34,15 +34,15 @@ export class LatencyHistogram {
     return 0
   }
 
-  #turn(nowMs: number): void {
+  #rotate(nowMs: number): void {
     const emptied = this.#previous.fill(0)
     // After a long silence nothing is remembered.
-    if (nowMs - this.#turnMs >= 2 * TURN_MS) this.#current.fill(0)
-    this.#previousCount = nowMs - this.#turnMs >= 2 * TURN_MS ? 0 : this.#currentCount
+    if (nowMs - this.#rotatedMs >= 2 * ROTATION_MS) this.#current.fill(0)
+    this.#previousCount = nowMs - this.#rotatedMs >= 2 * ROTATION_MS ? 0 : this.#currentCount
     this.#previous = this.#current
     this.#current = emptied
     this.#currentCount = 0
-    this.#turnMs = nowMs
+    this.#rotatedMs = nowMs
   }
 }
 

@@ -24,12 +24,12 @@ export class Router<Choice extends Member> {
   readonly #zone: string
   readonly #main: Lane<Choice>
   readonly #lanes = new Map<string, Lane<Choice>>()
-  readonly #nobody: Subset<Choice>
+  readonly #empty: Subset<Choice>
 
   constructor(members: readonly Choice[], rules: readonly RoutingRule[], zone: string) {
     this.#rules = rules
     this.#zone = zone
-    this.#nobody = new Subset<Choice>([], zone)
+    this.#empty = new Subset<Choice>([], zone)
     const tags = new Set(members.map(({ tags }) => tags['tag']))
     for (const tag of tags) {
       const lane = members.filter((member) => member.tags['tag'] === tag)
@@ -51,9 +51,9 @@ export class Router<Choice extends Member> {
   }
 
   #target(lane: Lane<Choice>, at: number, rule: RoutingRule, random: () => number): Subset<Choice> {
-    const subset = lane.targets[at]![drawnTarget(rule.to, random)]!
+    const subset = lane.targets[at]![sampleTarget(rule.to, random)]!
     if (subset.members.length > 0) return subset
-    return rule.ifNone === 'refuse' ? this.#nobody : lane.all
+    return rule.ifNone === 'refuse' ? this.#empty : lane.all
   }
 
   #lane(members: readonly Choice[]): Lane<Choice> {
@@ -66,7 +66,7 @@ export class Router<Choice extends Member> {
   }
 }
 
-function drawnTarget(targets: readonly RouteTarget[], random: () => number): number {
+function sampleTarget(targets: readonly RouteTarget[], random: () => number): number {
   if (targets.length === 1) return 0
   let total = 0
   for (const { weight = TARGET_WEIGHT_DEFAULT } of targets) total += weight

@@ -14,7 +14,7 @@ import { NAME_LENGTH_MAX } from './selector.ts'
 export interface ResolvedRule {
   readonly selector: RuleSelector
   readonly side: RuleSide
-  readonly says: EffectiveRules
+  readonly settings: EffectiveRules
   /** Why it rejects every call; undefined if it does not. */
   readonly rejection: string | undefined
 }
@@ -35,10 +35,10 @@ export function resolveRule(path: string, input: unknown): ResolvedRule {
     if (fields.has(name)) throw fields.contradiction(`${name} is not for side ${side}`)
   if (fields.has('note')) fields.text('note')
   const policy = resolvePolicy(fields)
-  const says = { ...present(policy), ...others(fields) } as EffectiveRules
-  if (Object.keys(says).length === 0)
+  const settings = { ...present(policy), ...others(fields) } as EffectiveRules
+  if (Object.keys(settings).length === 0)
     throw fields.contradiction('it selects calls and says nothing about them')
-  return { selector: selectorOf(fields), side, says, rejection: rejectionOf(policy) }
+  return { selector: selectorOf(fields), side, settings, rejection: rejectionOf(policy) }
 }
 
 function present({ limits, ...policy }: ReturnType<typeof resolvePolicy>): EffectiveRules {

@@ -36,10 +36,10 @@ export class RuleBook {
     const found = this.#found.get(key)
     if (found !== undefined) return found
     if (this.#found.size >= TARGETS_MAX) this.#found.clear()
-    const said = this.#rules
+    const matching = this.#rules
       .filter(({ side, selector }) => side === target.side && selects(selector, target))
-      .map(({ says }) => says)
-    const rules: EffectiveRules = Object.assign({}, ...said)
+      .map(({ settings }) => settings)
+    const rules: EffectiveRules = Object.assign({}, ...matching)
     this.#found.set(key, rules)
     return rules
   }

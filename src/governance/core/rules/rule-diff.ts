@@ -6,10 +6,10 @@ export function diffRules(before: RuleDocument, after: RuleDocument): readonly s
   const [old, now] = [bySelector(before), bySelector(after)]
   const sentences: string[] = []
   for (const [key, rule] of old)
-    if (!now.has(key)) sentences.push(`${name(rule)}: the rule is removed (${said(rule)})`)
+    if (!now.has(key)) sentences.push(`${name(rule)}: the rule is removed (${settingsOf(rule)})`)
   for (const [key, rule] of now) {
     const former = old.get(key)
-    if (former === undefined) sentences.push(`${name(rule)}: a new rule (${said(rule)})`)
+    if (former === undefined) sentences.push(`${name(rule)}: a new rule (${settingsOf(rule)})`)
     else sentences.push(...changes(name(rule), leaves(content(former)), leaves(content(rule))))
   }
   const force = [before.force === true, after.force === true]
@@ -23,17 +23,17 @@ export function diffRules(before: RuleDocument, after: RuleDocument): readonly s
 }
 
 function changes(
-  who: string,
+  label: string,
   before: ReadonlyMap<string, string>,
   after: ReadonlyMap<string, string>,
 ): readonly string[] {
   const removed = [...before]
     .filter(([path]) => !after.has(path))
-    .map(([path, value]) => `${who}: ${path} is removed (was ${value})`)
+    .map(([path, value]) => `${label}: ${path} is removed (was ${value})`)
   const others = [...after].flatMap(([path, value]) => {
     const former = before.get(path)
-    if (former === undefined) return [`${who}: ${path} is now ${value}`]
-    return former === value ? [] : [`${who}: ${path} changes from ${former} to ${value}`]
+    if (former === undefined) return [`${label}: ${path} is now ${value}`]
+    return former === value ? [] : [`${label}: ${path} changes from ${former} to ${value}`]
   })
   return [...removed, ...others]
 }
@@ -46,7 +46,7 @@ function name(rule: Rule): string {
   return selectorInWords(rule.side, rule)
 }
 
-function said(rule: Rule): string {
+function settingsOf(rule: Rule): string {
   return [...leaves(content(rule))].map(([path, value]) => `${path} ${value}`).join(', ')
 }
 

@@ -104,7 +104,7 @@ function parsed(text: string): unknown {
       )
     if (depthOf(text) > DEPTH_MAX)
       throw optionError('OPTION_INVALID', `document: it is nested deeper than ${DEPTH_MAX} levels`)
-    return JSON.parse(text, harmless)
+    return JSON.parse(text, rejectProto)
   } catch (error) {
     const reason = text.includes('\0')
       ? 'it is not UTF-8 but perhaps UTF-16; save it as UTF-8'
@@ -116,7 +116,7 @@ function parsed(text: string): unknown {
 }
 
 /** `__proto__` becomes a prototype wherever somebody copies the object. */
-function harmless(key: string, value: unknown): unknown {
+function rejectProto(key: string, value: unknown): unknown {
   if (key === '__proto__')
     throw optionError('OPTION_INVALID', 'document: a key is __proto__; use another name')
   return value

@@ -8,10 +8,10 @@ export class CountWindow {
   #next = 0
   #length = 0
 
-  constructor(size: number, marks: number) {
-    assert(size > 0 && marks > 0 && marks <= 8, 'a window has a size and up to 8 marks')
+  constructor(size: number, flags: number) {
+    assert(size > 0 && flags > 0 && flags <= 8, 'a window has a size and up to 8 marks')
     this.#events = new Uint8Array(size)
-    this.#counts = new Uint32Array(marks)
+    this.#counts = new Uint32Array(flags)
   }
 
   get length(): number {
@@ -19,16 +19,16 @@ export class CountWindow {
   }
 
   /** Bit n of `marks` is mark n. */
-  push(marks: number): void {
+  push(flags: number): void {
     if (this.#length === this.#events.length) this.#count(this.#events[this.#next]!, -1)
     else this.#length++
-    this.#events[this.#next] = marks
-    this.#count(marks, 1)
+    this.#events[this.#next] = flags
+    this.#count(flags, 1)
     this.#next = (this.#next + 1) % this.#events.length
   }
 
-  count(mark: number): number {
-    return this.#counts[mark]!
+  count(flag: number): number {
+    return this.#counts[flag]!
   }
 
   clear(): void {
@@ -37,8 +37,8 @@ export class CountWindow {
     this.#length = 0
   }
 
-  #count(marks: number, by: number): void {
-    for (let mark = 0; mark < this.#counts.length; mark++)
-      if ((marks >> mark) & 1) this.#counts[mark] = this.#counts[mark]! + by
+  #count(flags: number, by: number): void {
+    for (let flag = 0; flag < this.#counts.length; flag++)
+      if ((flags >> flag) & 1) this.#counts[flag] = this.#counts[flag]! + by
   }
 }

@@ -30,14 +30,14 @@ export class BreakerHooks {
     this.#world = world
     this.#onState = onState
     this.breaker = new Breaker(options)
-    this.gate = { onStart: () => this.#ask() }
+    this.gate = { onStart: () => this.#check() }
     this.ticket = {
       onStart: (call) => this.#acquire(call),
       onEnd: (call, nowMs, outcome) => this.#ended(call, nowMs, outcome),
     }
   }
 
-  #ask(): undefined {
+  #check(): undefined {
     const nowMs = this.#world.clock.monotonicMs()
     if (!this.breaker.wouldPermit(nowMs)) throw this.#refusal(nowMs)
     return undefined

@@ -25,6 +25,6 @@ export class HedgeHook implements Hook {
     if (call.onSlow === undefined) return
     call.slowTimer?.cancel()
     // Who was overtaken took at least so long. Without those the percentile would sink with every hedge.
-    if (outcome === 'success' || call.overtaken) this.#latencies.record(nowMs, nowMs - call.startMs)
+    if (outcome === 'success' || call.superseded) this.#latencies.record(nowMs, nowMs - call.startMs)
   }
 }

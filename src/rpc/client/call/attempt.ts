@@ -1,5 +1,6 @@
 import { type FenbuError, isFenbuError } from '../../../base/index.ts'
-import type { AttemptOutcome, BreakerTicket, CallOutcome } from '../../../governance/index.ts'
+import type { AttemptOutcome } from '../../../governance/index.ts'
+import type { BreakerTicket, CallOutcome } from '../../../governance/internal.ts'
 import { rpcError } from '../../core/index.ts'
 import type { Multiplexer } from '../../transport/multiplexer.ts'
 import type { StreamReader } from '../../transport/stream-reader.ts'

@@ -1,10 +1,5 @@
-import {
-  type AttemptOutcome,
-  forkingWidth,
-  hedgeDelayMs,
-  mayHedge,
-  patienceMs,
-} from '../../../governance/index.ts'
+import { type AttemptOutcome, attemptTimeoutMs } from '../../../governance/index.ts'
+import { forkingWidth, hedgeDelayMs, mayHedge } from '../../../governance/internal.ts'
 import type { Instance, InstanceMethod } from '../discovery/instance.ts'
 import type { CallTraceRecorder } from '../monitoring/call-trace-recorder.ts'
 import { Attempt, type AttemptedCall, type WithdrawReason } from './attempt.ts'
@@ -195,7 +190,7 @@ export class Attempts {
       isIdempotentAt(request, instance),
       named.breaker === undefined ? 0 : named.breaker.acquire(nowMs),
       nowMs,
-      patienceMs(deadlineMs - nowMs, this.#count - earlier, policy.choices.retries),
+      attemptTimeoutMs(deadlineMs - nowMs, this.#count - earlier, policy.choices.retries),
       this.#recorder?.attempt(
         this.#count,
         instance,

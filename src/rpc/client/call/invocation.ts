@@ -1,5 +1,6 @@
 import { type FenbuError, isFenbuError, type Outcome } from '../../../base/index.ts'
-import type { AttemptOutcome, NextStep } from '../../../governance/index.ts'
+import type { AttemptOutcome } from '../../../governance/index.ts'
+import type { NextStep } from '../../../governance/internal.ts'
 import type { DependentCall } from '../../call-context.ts'
 import { type Deadline, OK_CODE, rpcError } from '../../core/index.ts'
 import type { DeadlineTimer } from '../../deadline-timer.ts'

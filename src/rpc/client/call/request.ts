@@ -1,4 +1,4 @@
-import type { RoutedCall } from '../../../governance/index.ts'
+import type { RoutedCall } from '../../../governance/internal.ts'
 import type { AmbientCall } from '../../call-context.ts'
 import type { Instance } from '../discovery/instance.ts'
 import type { ServiceTarget } from '../discovery/service-target.ts'

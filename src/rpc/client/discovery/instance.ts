@@ -1,12 +1,12 @@
 import type { Clock } from '../../../base/index.ts'
+import type { BreakerStats } from '../../../governance/index.ts'
 import {
   Breaker,
-  type BreakerFigures,
   type Health,
   Load,
   type Member,
   type ResolvedBreakerOptions,
-} from '../../../governance/index.ts'
+} from '../../../governance/internal.ts'
 import type { Instance as ListedInstance } from '../../../registry/index.ts'
 import { DEDUPLICATED_METADATA, IDEMPOTENT_METADATA } from '../../core/index.ts'
 import type { Channel } from '../connection/channel.ts'
@@ -102,8 +102,8 @@ export class Instance implements Member {
     return this.#methods.get(method)?.breaker?.wouldPermit(nowMs) !== false
   }
 
-  breakerFigures(method: string, nowMs: number): BreakerFigures | undefined {
-    return this.#methods.get(method)?.breaker?.figures(nowMs)
+  breakerFigures(method: string, nowMs: number): BreakerStats | undefined {
+    return this.#methods.get(method)?.breaker?.stats(nowMs)
   }
 
   /** How long until the breaker of the method lets a call through, ms. */

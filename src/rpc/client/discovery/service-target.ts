@@ -1,5 +1,6 @@
 import type { FenbuError } from '../../../base/index.ts'
-import { GovernanceRefusal, type RoutedCall, type RuleBook } from '../../../governance/index.ts'
+import { GovernanceRefusal, type RuleBook } from '../../../governance/index.ts'
+import type { RoutedCall } from '../../../governance/internal.ts'
 import type {
   InstanceList,
   Instance as ListedInstance,
@@ -117,7 +118,7 @@ export class ServiceTarget {
     this.policies.choosingFor(method)
     return governance.members.flatMap((member) => {
       if (member === chosen) return []
-      const reason = tried.includes(member) ? 'tried' : governance.doubt(member, nowMs)
+      const reason = tried.includes(member) ? 'tried' : governance.unhealthyReason(member, nowMs)
       return reason === undefined ? [] : [{ instanceId: member.id, reason }]
     })
   }

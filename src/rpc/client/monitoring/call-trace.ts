@@ -1,5 +1,5 @@
 import type { Outcome } from '../../../base/index.ts'
-import type { Doubt } from '../../../governance/index.ts'
+import type { UnhealthyReason } from '../../../governance/index.ts'
 import { ObserverFailures } from '../../../telemetry/index.ts'
 import type { Metadata } from '../../core/index.ts'
 import type { ServiceMode } from '../policy-options.ts'
@@ -7,7 +7,7 @@ import type { ServiceMode } from '../policy-options.ts'
 /** An instance that was passed over, and why: by its connection, its answers, its breaker, or because this call had tried it. */
 export interface CallTraceSkip {
   readonly instanceId: string
-  readonly reason: Doubt | 'tried'
+  readonly reason: UnhealthyReason | 'tried'
 }
 
 /** One attempt of a call; times count from the moment of the call. */

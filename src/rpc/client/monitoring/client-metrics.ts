@@ -196,7 +196,7 @@ function* openings(methods: readonly CalledMethod[], nowMs: number): Generator<M
 function* instances(target: ServiceTarget, nowMs: number): Generator<MetricSample> {
   const { members, governances } = target.policies
   const states = members.map((member) => {
-    const reasons = [...governances].map((governance) => governance.doubt(member, nowMs))
+    const reasons = [...governances].map((governance) => governance.unhealthyReason(member, nowMs))
     return reasons.find((doubt) => doubt === 'suspected' || doubt === 'ejected') ?? 'available'
   })
   for (const state of ['available', 'suspected', 'ejected'])

@@ -1,4 +1,4 @@
-import type { BreakerFigures, Doubt } from '../../../governance/index.ts'
+import type { BreakerStats, UnhealthyReason } from '../../../governance/index.ts'
 import type { ServiceTarget } from '../discovery/service-target.ts'
 import type { MethodPolicy } from '../policies.ts'
 import type { ServiceMode } from '../policy-options.ts'
@@ -9,9 +9,9 @@ export interface InstanceGovernance {
   /** `host:port`. */
   readonly address: string
   /** Why it is avoided now; undefined if it is not. */
-  readonly avoided: Doubt | undefined
+  readonly avoided: UnhealthyReason | undefined
   /** Undefined where breakers are off, or before the first call. */
-  readonly breaker: BreakerFigures | undefined
+  readonly breaker: BreakerStats | undefined
   /** Attempts of this client that are under way there. */
   readonly inFlight: number
 }
@@ -56,7 +56,7 @@ function methodGovernance(
     instances: governance.members.map((member) => ({
       instanceId: member.id,
       address: member.channel.name,
-      avoided: governance.doubt(member, nowMs),
+      avoided: governance.unhealthyReason(member, nowMs),
       breaker: member.breakerFigures(method, nowMs),
       inFlight: member.load.inFlight,
     })),

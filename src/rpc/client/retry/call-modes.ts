@@ -7,7 +7,7 @@ import {
   type NextStep,
   type RetryPolicy,
   type RetrySituation,
-} from '../../../governance/index.ts'
+} from '../../../governance/internal.ts'
 import type { ServiceMode } from '../policy-options.ts'
 
 /** A call whose last attempt failed, as modes look at it. */

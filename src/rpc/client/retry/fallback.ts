@@ -1,4 +1,5 @@
-import { LAST_GOOD_DEFAULTS, LastGoodAnswers } from '../../../governance/index.ts'
+import { LAST_GOOD_DEFAULTS } from '../../../governance/index.ts'
+import { LastGoodAnswers } from '../../../governance/internal.ts'
 import { IDEMPOTENCY_KEY, PRIORITY_KEY, STREAM_TIMEOUT_KEY } from '../../core/index.ts'
 import type { Request } from '../call/request.ts'
 import type { FallbackAnswer } from '../policy-options.ts'

@@ -4,7 +4,7 @@ import {
   mayRetry,
   type NextStep,
   type RetrySituation,
-} from '../../../governance/index.ts'
+} from '../../../governance/internal.ts'
 import type { Attempt } from '../call/attempt.ts'
 import type { Attempts } from '../call/attempts.ts'
 import { isIdempotentAt, type Request } from '../call/request.ts'

@@ -1,6 +1,6 @@
 import { setMaxListeners } from 'node:events'
 import type { Clock, FenbuError } from '../../../base/index.ts'
-import type { AdaptiveConcurrency, LoadShedder } from '../../../governance/index.ts'
+import type { AdaptiveConcurrency, LoadShedder } from '../../../governance/internal.ts'
 import { inspected } from '../../../telemetry/index.ts'
 import type { AmbientCall, DependentCall } from '../../call-context.ts'
 import {

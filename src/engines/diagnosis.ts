@@ -1,0 +1,186 @@
+import { existsSync } from 'node:fs'
+import { isFenbuError, normalizeUrl, shownError, withoutCredentials } from '../base/index.ts'
+import type { TlsOptions } from '../host/index.ts'
+import type { EngineCallOptions } from './engine.ts'
+import { engineUrl } from './engine-url.ts'
+import { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
+import { openEtcd } from './etcd/etcd.ts'
+import type { Finding } from './finding.ts'
+import { mysqlFindings } from './mysql/findings.ts'
+import { mysqlQuery, openMysqlPool } from './mysql/mysql.ts'
+import { mysqlRows } from './mysql/statements.ts'
+import { openCoordinationEngine, openMqEngine } from './open-engine.ts'
+import { postgresFindings } from './postgres/findings.ts'
+import { openPostgres } from './postgres/postgres.ts'
+import { redisFindings } from './redis/findings.ts'
+import { openRedis } from './redis/redis.ts'
+import { sqliteFindings } from './sqlite/findings.ts'
+import { sqliteOf } from './sqlite/sqlite.ts'
+
+/** What an engine says about itself, and what is wrong with that. */
+export interface Diagnosis {
+  /** Without credentials. */
+  readonly url: string
+  /** Undefined if it did not answer. */
+  readonly version: string | undefined
+  readonly findings: readonly Finding[]
+}
+
+export interface DiagnosisOptions extends EngineCallOptions {
+  /** For engines whose URLs do not say it themselves. */
+  readonly tls?: TlsOptions
+}
+
+type Report = Omit<Diagnosis, 'url'>
+type Examiner = (url: string, options: DiagnosisOptions) => Promise<Report>
+
+const EXAMINERS: Readonly<Record<string, Examiner>> = {
+  fenbu: examineCoordination,
+  zookeeper: examineCoordination,
+  amqp: examineBroker,
+  amqps: examineBroker,
+  etcd: examineEtcd,
+  redis: examineRedis,
+  rediss: examineRedis,
+  valkey: examineRedis,
+  valkeys: examineRedis,
+  postgres: examinePostgres,
+  postgresql: examinePostgres,
+  mysql: examineMysql,
+  mariadb: examineMysql,
+}
+const SCHEME = /^([a-z]+):\/\//i
+
+/** Whether a text is the URL of an engine that `examine` knows. */
+export function isExaminable(text: string): boolean {
+  return examinerOf(normalizeUrl(text)) !== undefined
+}
+
+function examinerOf(text: string): Examiner | undefined {
+  if (text.startsWith('sqlite:')) return examineSqlite
+  const scheme = SCHEME.exec(text)?.[1]?.toLowerCase() ?? ''
+  return Object.hasOwn(EXAMINERS, scheme) ? EXAMINERS[scheme] : undefined
+}
+
+/**
+ * Asks the engine of a URL what it is and how it is set up. One that does not answer is a finding, too; fails only with
+ * `ENGINE_SCHEME_UNKNOWN`.
+ */
+export async function examine(given: string, options: DiagnosisOptions = {}): Promise<Diagnosis> {
+  const url = normalizeUrl(given)
+  const shown = withoutCredentials(url)
+  const examiner = examinerOf(url)
+  if (examiner === undefined)
+    throw engineError(
+      'ENGINE_SCHEME_UNKNOWN',
+      `${shown} is no URL of an engine that can be asked: those begin with ${Object.keys(EXAMINERS).join('://, ')}://, sqlite:`,
+    )
+  try {
+    return { url: shown, ...(await examiner(engineUrl(url), options)) }
+  } catch (error) {
+    const code = isFenbuError(error) ? (error.code as EngineErrorCode) : 'ENGINE_UNREACHABLE'
+    const { remedy } = ENGINE_ERRORS[code] ?? ENGINE_ERRORS.ENGINE_UNREACHABLE
+    return { url: shown, version: undefined, findings: [unfit(shownError(error), remedy)] }
+  }
+}
+
+function unfit(what: string, todo: string): Finding {
+  return { severity: 'unfit', what, todo }
+}
+
+async function examineCoordination(url: string, { tls, ...options }: DiagnosisOptions): Promise<Report> {
+  const engine = await openCoordinationEngine(url, tls && { tls })
+  try {
+    const version = await engine.version(options)
+    // One server says what it is; a session takes a majority.
+    const findings = await engine.ready(options).then(
+      () => [],
+      (error) => [
+        unfit(
+          `it opens no session: ${shownError(error)}`,
+          'start a majority of its servers; check the credentials',
+        ),
+      ],
+    )
+    return { version, findings }
+  } finally {
+    await engine.close()
+  }
+}
+
+async function examineBroker(url: string, options: DiagnosisOptions): Promise<Report> {
+  const engine = await openMqEngine(url)
+  try {
+    const version = await engine.version(options)
+    const { state, problem = '' } = await engine.health(options)
+    const findings = state === 'up' ? [] : [unfit(`it takes no messages: ${problem}`, 'free memory or disk')]
+    return { version, findings }
+  } finally {
+    await engine.close()
+  }
+}
+
+async function examineEtcd(url: string, { tls, ...options }: DiagnosisOptions): Promise<Report> {
+  const engine = openEtcd(url, tls)
+  try {
+    const status = await engine.call<{ readonly version: string; readonly errors?: readonly string[] }>(
+      'maintenance/status',
+      {},
+      options,
+    )
+    const findings = (status.errors ?? []).map((what) =>
+      unfit(what, 'see etcdctl alarm list; after NOSPACE compact, defragment, and etcdctl alarm disarm'),
+    )
+    return { version: `etcd ${status.version}`, findings }
+  } finally {
+    await engine.close()
+  }
+}
+
+async function examineRedis(url: string, options: DiagnosisOptions): Promise<Report> {
+  const engine = await openRedis(url)
+  try {
+    const info = await engine.info(options)
+    return { version: await engine.version(options), findings: redisFindings(info) }
+  } finally {
+    await engine.close()
+  }
+}
+
+async function examinePostgres(url: string, options: DiagnosisOptions): Promise<Report> {
+  const engine = await openPostgres(url)
+  try {
+    const version = await engine.version(options)
+    return { version, findings: await postgresFindings((text) => engine.query(text)) }
+  } finally {
+    await engine.close()
+  }
+}
+
+async function examineMysql(url: string, { timeoutMs = 5_000 }: DiagnosisOptions): Promise<Report> {
+  const pool = await openMysqlPool(url)
+  try {
+    const ask = async <Row>(text: string): Promise<readonly Row[]> =>
+      mysqlRows<Row>((await pool.query(mysqlQuery(text, timeoutMs)))[0])
+    const [{ version }] = (await ask<{ version: string }>('select version() as version')) as [
+      { version: string },
+    ]
+    return { version, findings: await mysqlFindings(ask) }
+  } finally {
+    await pool.end()
+  }
+}
+
+async function examineSqlite(url: string): Promise<Report> {
+  const { path, connect } = await sqliteOf(url)
+  // To open it would make it.
+  if (!existsSync(path))
+    return { version: undefined, findings: [unfit(`there is no file ${path}`, 'check the path')] }
+  const connection = connect()
+  try {
+    const [row] = connection.query<{ version: string }>('select sqlite_version() as version').rows
+    return { version: `SQLite ${row!.version}`, findings: sqliteFindings(connection) }
+  } finally {
+    connection.close()
+  }
+}

@@ -1,0 +1,232 @@
+import type { IncomingMessage } from 'node:http'
+import { isFenbuError, withoutCredentials } from '../../base/index.ts'
+import { formatAddress, type TlsOptions } from '../../host/index.ts'
+import type { Engine, EngineCallOptions, EngineHealth } from '../engine.ts'
+import { engineUrl } from '../engine-url.ts'
+import { engineError } from '../errors.ts'
+import { parseHosts } from '../hosts.ts'
+import { EtcdGateway, readJson } from './gateway.ts'
+import { type EtcdKeys, keepWatching, type WatchReply } from './watch.ts'
+
+const CALL_TIMEOUT_MS = 5_000
+const PORT_DEFAULT = 2379
+const PARTS = /^etcd:\/\/(?:([^/?#@:]+):([^/?#@]*)@)?([^/?#@]+)\/?$/
+/** Codes of gRPC after which nobody knows whether the request ran: unknown, deadline exceeded, unavailable. */
+const UNCERTAIN: readonly unknown[] = [2, 4, 14]
+/** Tokens end with time, with the server that gave them, and when rights change; the request did not run. */
+const UNAUTHENTICATED = 16
+const OLD_AUTH_REVISION = 'revision of auth store is old'
+
+/** An etcd from 3.4 on, by the JSON gateway that each of its servers has; needs no driver. */
+export interface EtcdEngine extends Engine {
+  /** Fails with `ENGINE_UNREACHABLE` or `ENGINE_REFUSED`; the outcome says whether it may have run. */
+  call<Reply>(path: string, request: object, options?: EngineCallOptions): Promise<Reply>
+  /**
+   * Calls the listener for changes of the keys from a revision on, and whenever one may have been missed; returns a function
+   * that ends the watch. A watch that dies or is cancelled is re-created, on another server if its own does not answer.
+   */
+  watch(keys: EtcdKeys, fromRevision: bigint, listener: () => void): () => void
+}
+
+interface User {
+  readonly name: string
+  readonly password: string
+}
+
+/** `etcd://user:password@host:port,host:port`. Calls go to one server, and to the next one when it does not answer. */
+export function openEtcd(url: string, tls?: TlsOptions): EtcdEngine {
+  const [, name, password, hosts] = PARTS.exec(engineUrl(url)) ?? []
+  if (hosts === undefined)
+    throw engineError(
+      'ENGINE_URL_INVALID',
+      `${withoutCredentials(url)} cannot be understood; write etcd://user:password@host:port,host:port`,
+    )
+  return new Etcd(
+    withoutCredentials(url),
+    parseHosts(hosts, PORT_DEFAULT).map(formatAddress),
+    name === undefined
+      ? undefined
+      : { name: decodeURIComponent(name), password: decodeURIComponent(password ?? '') },
+    new EtcdGateway(tls),
+  )
+}
+
+interface GatewayError {
+  readonly message?: string
+  readonly code?: number
+}
+
+class Etcd implements EtcdEngine {
+  readonly name = 'etcd'
+  readonly url: string
+  readonly #hosts: readonly string[]
+  readonly #user: User | undefined
+  readonly #gateway: EtcdGateway
+  readonly #watches = new Set<AbortController>()
+  /** The open watch streams, all of which lead to the current server. */
+  readonly #streams = new Set<AbortController>()
+  /** Counts the moves to the next server. */
+  #at = 0
+  /** What a server gave for the password. */
+  #token: string | undefined
+
+  constructor(url: string, hosts: readonly string[], user: User | undefined, gateway: EtcdGateway) {
+    this.url = url
+    this.#hosts = hosts
+    this.#user = user
+    this.#gateway = gateway
+  }
+
+  call<Reply>(path: string, request: object, options: EngineCallOptions = {}): Promise<Reply> {
+    return this.#withinTime(options, async (signal) => {
+      const reply = await this.#orUnreachable(readJson(await this.#send(path, request, signal)))
+      // A streaming method, such as the renewal of a lease, reports its failure in the body.
+      const { error } = reply as { readonly error?: GatewayError }
+      if (error !== undefined) throw this.#unreachable(String(error.message))
+      return reply as Reply
+    })
+  }
+
+  watch(keys: EtcdKeys, fromRevision: bigint, listener: () => void): () => void {
+    const watch = new AbortController()
+    this.#watches.add(watch)
+    void keepWatching(
+      (request, signal) => this.#stream(request, signal),
+      keys,
+      fromRevision,
+      listener,
+      watch.signal,
+    )
+    return () => {
+      this.#watches.delete(watch)
+      watch.abort()
+    }
+  }
+
+  async ready(options?: EngineCallOptions): Promise<void> {
+    await this.version(options)
+  }
+
+  async version(options?: EngineCallOptions): Promise<string> {
+    const { version } = await this.call<{ readonly version: string }>('maintenance/status', {}, options)
+    return `etcd ${version}`
+  }
+
+  async health(options?: EngineCallOptions): Promise<EngineHealth> {
+    const startMs = performance.now()
+    try {
+      await this.ready(options)
+      return { state: 'up', roundTripMs: performance.now() - startMs, problem: undefined }
+    } catch (error) {
+      return { state: 'down', roundTripMs: undefined, problem: String(error) }
+    }
+  }
+
+  async close(): Promise<void> {
+    for (const watch of this.#watches) watch.abort()
+    this.#gateway.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async *#stream(request: object, ended: AbortSignal): AsyncIterable<WatchReply> {
+    const [stream, at] = [new AbortController(), this.#at]
+    this.#streams.add(stream)
+    try {
+      const signal = AbortSignal.any([ended, stream.signal])
+      const answer = await this.#withinTime({ signal }, (limited) => this.#send('watch', request, limited))
+      let text = ''
+      for await (const chunk of answer.setEncoding('utf8')) {
+        const lines = (text + chunk).split('\n')
+        text = lines.pop()!
+        for (const line of lines) {
+          const reply = JSON.parse(line) as WatchReply
+          if (reply.result === undefined) this.#failOverFrom(at)
+          yield reply
+        }
+      }
+    } finally {
+      this.#streams.delete(stream)
+    }
+  }
+
+  /** Runs an exchange with the current server, and moves to the next one if it gets no answer. */
+  async #withinTime<Result>(
+    { timeoutMs = CALL_TIMEOUT_MS, signal }: EngineCallOptions,
+    exchange: (signal: AbortSignal) => Promise<Result>,
+  ): Promise<Result> {
+    const [limit, at] = [new AbortController(), this.#at]
+    const timer = setTimeout(() => limit.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs)
+    try {
+      return await exchange(signal ? AbortSignal.any([signal, limit.signal]) : limit.signal)
+    } catch (error) {
+      // A caller that gives up is no fault of the server.
+      if (isFenbuError(error, 'ENGINE_UNREACHABLE') && !signal?.aborted) this.#failOverFrom(at)
+      throw error
+    } finally {
+      clearTimeout(timer)
+    }
+  }
+
+  /** Moves once, however many requests to a server fail together: otherwise they could lead back to it. */
+  #failOverFrom(at: number): void {
+    if (at !== this.#at) return
+    this.#at++
+    this.#gateway.closeIdle()
+    for (const stream of this.#streams) stream.abort()
+  }
+
+  /** Once more with a new token if the one that was shown is none any more. */
+  async #send(path: string, request: object, signal: AbortSignal): Promise<IncomingMessage> {
+    const sent = await this.#tokenOf(this.#user, signal)
+    const answer = await this.#post(path, request, sent, signal)
+    if (answer !== 'stale-token') return answer
+    if (this.#token === sent) this.#token = undefined
+    const again = await this.#post(path, request, await this.#tokenOf(this.#user, signal), signal)
+    if (again !== 'stale-token') return again
+    throw engineError(
+      'ENGINE_REFUSED',
+      `${this.url} refuses ${path}: it does not know the token that it gave`,
+    )
+  }
+
+  async #tokenOf(user: User | undefined, signal: AbortSignal): Promise<string | undefined> {
+    if (user === undefined || this.#token !== undefined) return this.#token
+    const answer = await this.#post('auth/authenticate', user, undefined, signal)
+    if (answer !== 'stale-token')
+      this.#token = ((await this.#orUnreachable(readJson(answer))) as { readonly token: string }).token
+    return this.#token
+  }
+
+  async #post(
+    path: string,
+    request: object,
+    token: string | undefined,
+    signal: AbortSignal,
+  ): Promise<IncomingMessage | 'stale-token'> {
+    const host = this.#hosts[this.#at % this.#hosts.length]!
+    const answer = await this.#orUnreachable(this.#gateway.post(host, path, request, token, signal))
+    if (answer.statusCode === 200) return answer
+    const refusal = (await this.#orUnreachable(readJson(answer))) as GatewayError
+    const { message = `HTTP status ${answer.statusCode}`, code } = refusal
+    if (token !== undefined && (code === UNAUTHENTICATED || message.includes(OLD_AUTH_REVISION)))
+      return 'stale-token'
+    if (UNCERTAIN.includes(code)) throw this.#unreachable(message)
+    throw engineError('ENGINE_REFUSED', `${this.url} refuses ${path}: ${message}`)
+  }
+
+  async #orUnreachable<Answer>(answer: Promise<Answer>): Promise<Answer> {
+    try {
+      return await answer
+    } catch (cause) {
+      throw this.#unreachable(String(cause), cause)
+    }
+  }
+
+  #unreachable(why: string, cause?: unknown): Error {
+    const details = { cause, outcome: 'unknown' } as const
+    return engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${why}`, details)
+  }
+}

@@ -1,0 +1,78 @@
+import { type Finding, found, type RunQuery } from '../finding.ts'
+
+/** Numbers arrive as strings under the driver's option `bigNumberStrings`. */
+interface State {
+  readonly version: string
+  readonly flush: number | string
+  readonly hasLog: number | string
+  readonly syncLog: number | string
+  readonly readOnly: number | string
+}
+
+const STATE = `select version() as version, @@innodb_flush_log_at_trx_commit as flush, @@log_bin as hasLog,
+  @@sync_binlog as syncLog, @@read_only as readOnly`
+
+/** What a MariaDB or MySQL is like for transactions. */
+export async function mysqlFindings(ask: RunQuery): Promise<readonly Finding[]> {
+  const { version, readOnly } = (await ask<State>(STATE))[0]!
+  const unfit = found([
+    {
+      is: !supportsXaRecovery(version),
+      severity: 'unfit',
+      what: `it is version ${version}, and cannot take part in a transaction with other databases`,
+      todo: 'use MariaDB from 10.5 on, or MySQL from 8.4 on',
+    },
+    {
+      is: !['0', 'OFF'].includes(String(readOnly)),
+      severity: 'unfit',
+      what: 'read_only is on: it takes no writes',
+      todo: 'name the primary server',
+    },
+    {
+      is: !(await mayRecover(ask)),
+      severity: 'unfit',
+      what: 'this user may not see what is prepared, and could finish nothing after a crash',
+      todo: 'run "grant xa_recover_admin on *.* to USER"',
+    },
+  ])
+  return [...unfit, ...(await mysqlDiskFindings(ask))]
+}
+
+/** Those by which it can lose what it has confirmed. */
+export async function mysqlDiskFindings(ask: RunQuery): Promise<readonly Finding[]> {
+  const { flush, hasLog, syncLog } = (await ask<State>(STATE))[0]!
+  return found([
+    {
+      is: Number(flush) !== 1,
+      severity: 'unsafe',
+      what: `innodb_flush_log_at_trx_commit is ${flush}: a power failure undoes the last commits, and what was promised`,
+      todo: 'run "set global innodb_flush_log_at_trx_commit = 1", and write it into the configuration',
+    },
+    {
+      is: Number(hasLog) === 1 && Number(syncLog) !== 1,
+      severity: 'unsafe',
+      what: `sync_binlog is ${syncLog}: after a power failure commits are undone that the binary log has lost`,
+      todo: 'run "set global sync_binlog = 1", and write it into the configuration',
+    },
+  ])
+}
+
+/** What MySQL answers to a user without the privilege; MariaDB asks for none. */
+const DENIED = ['ER_XAER_RMERR', 'ER_SPECIFIC_ACCESS_DENIED_ERROR']
+
+async function mayRecover(ask: RunQuery): Promise<boolean> {
+  try {
+    await ask('xa recover')
+    return true
+  } catch (error) {
+    if (DENIED.includes(String((error as { readonly code?: unknown }).code))) return false
+    throw error
+  }
+}
+
+/** Older ones forget what was prepared, or do not let others end it; MySQL has mended that within 8.0, which was not tried. */
+function supportsXaRecovery(version: string): boolean {
+  const [, major, minor] = /^(\d+)\.(\d+)\./.exec(version) ?? []
+  const [majorMin, minorMin] = /mariadb/i.test(version) ? [10, 5] : [8, 4]
+  return Number(major) > majorMin || (Number(major) === majorMin && Number(minor) >= minorMin)
+}

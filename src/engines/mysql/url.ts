@@ -1,0 +1,101 @@
+import { readFileSync } from 'node:fs'
+import { shown, shownError } from '../../base/index.ts'
+import { engineUrl, invalidEngineUrl } from '../engine-url.ts'
+
+interface MysqlTls {
+  readonly rejectUnauthorized: boolean
+  readonly verifyIdentity: boolean
+  readonly ca?: string
+  readonly cert?: string
+  readonly key?: string
+}
+
+/** A MySQL or MariaDB URL, with the standard parameters that `mysql2` ignores translated for it. */
+export interface MysqlUrl {
+  /** The URL without the translated parameters; `mysql2` reads the rest as its own options. */
+  readonly uri: string
+  readonly ssl: MysqlTls | undefined
+  /** True for `ssl-mode=PREFERRED`: a server without TLS is accepted. */
+  readonly isTlsOptional: boolean
+}
+
+type TlsMode = 'off' | 'optional' | 'unverified' | 'authority' | 'identity'
+
+/** Values of `ssl-mode` in MySQL's clients and of `sslMode` in MariaDB's, without case, `-` and `_`. */
+const TLS_MODES: ReadonlyMap<string, TlsMode> = new Map([
+  ['disabled', 'off'],
+  ['disable', 'off'],
+  ['preferred', 'optional'],
+  ['required', 'unverified'],
+  ['require', 'unverified'],
+  ['trust', 'unverified'],
+  ['verifyca', 'authority'],
+  ['verifyidentity', 'identity'],
+  ['verifyfull', 'identity'],
+])
+
+/** Throws `ENGINE_URL_INVALID`. */
+export function parseMysqlUrl(given: string): MysqlUrl {
+  const text = engineUrl(given)
+  if (!URL.canParse(text))
+    throw invalidEngineUrl(
+      text,
+      'invalid host or port; write mysql://user:password@host:3306/database, with one host',
+    )
+  const url = new URL(text)
+  for (const [name, part] of [
+    ['user', 'username'],
+    ['password', 'password'],
+  ] as const) {
+    const value = take(url, name)
+    if (value !== undefined && url[part] === '') url[part] = encodeURIComponent(value)
+  }
+  const socket = take(url, 'socket')
+  if (socket !== undefined) url.searchParams.set('socketPath', socket.replace(/^\((.*)\)$/, '$1'))
+  const files = tlsFiles(url)
+  const mode = tlsMode(url) ?? (files.ca ? 'authority' : files.cert ? 'unverified' : 'off')
+  const verifyIdentity = mode === 'identity'
+  const rejectUnauthorized = verifyIdentity || mode === 'authority'
+  return {
+    uri: url.href,
+    ssl: mode === 'off' ? undefined : { rejectUnauthorized, verifyIdentity, ...files },
+    isTlsOptional: mode === 'optional',
+  }
+}
+
+function tlsMode(url: URL): TlsMode | undefined {
+  // Any other value of `ssl` is a profile name or JSON of mysql2, and stays in the URL.
+  const flag = /^(?:true|false)$/.test(url.searchParams.get('ssl') ?? '')
+    ? take(url, 'ssl')
+    : take(url, 'usessl')
+  const name = take(url, 'sslmode')
+  if (name === undefined) return flag === undefined ? undefined : flag === 'false' ? 'off' : 'identity'
+  const mode = TLS_MODES.get(folded(name))
+  if (mode !== undefined) return mode
+  const allowed = 'DISABLED, PREFERRED, REQUIRED, VERIFY_CA, VERIFY_IDENTITY'
+  throw invalidEngineUrl(url.href, `ssl-mode is ${shown(name)}; allowed: ${allowed}`)
+}
+
+function tlsFiles(url: URL): Pick<MysqlTls, 'ca' | 'cert' | 'key'> {
+  const files: { ca?: string; cert?: string; key?: string } = {}
+  for (const name of ['ca', 'cert', 'key'] as const) {
+    const path = take(url, `ssl${name}`)
+    try {
+      if (path !== undefined) files[name] = readFileSync(path, 'utf8')
+    } catch (error) {
+      throw invalidEngineUrl(url.href, `the file of ssl-${name} cannot be read: ${shownError(error)}`)
+    }
+  }
+  return files
+}
+
+/** Removes a query parameter in any of its spellings (`ssl-mode`, `ssl_mode`, `sslMode`) and returns its value. */
+function take(url: URL, name: string): string | undefined {
+  const [key, value] = [...url.searchParams].find(([each]) => folded(each) === name) ?? []
+  if (key !== undefined) url.searchParams.delete(key)
+  return value
+}
+
+function folded(name: string): string {
+  return name.toLowerCase().replace(/[-_]/g, '')
+}

@@ -1,0 +1,272 @@
+import { Socket } from 'node:net'
+import { shownError, sleep, withoutCredentials } from '../../base/index.ts'
+import { nodeTimers } from '../../host/index.ts'
+import { loadDriver } from '../driver.ts'
+import type { Engine, EngineCallOptions, EngineHealth } from '../engine.ts'
+import { engineError } from '../errors.ts'
+import { Subscriptions } from '../subscriptions.ts'
+import { withinTime } from '../time-limit.ts'
+import { parsePostgresUrl, postgresConfig } from './url.ts'
+
+const CALL_TIMEOUT_MS = 5_000
+/** Time that the server gets to acknowledge the end of a connection, in ms. */
+const END_TIMEOUT_MS = 1_000
+/** Longest backoff before a statement is retried after a conflict, in ms. */
+const CONFLICT_BACKOFF_MS_MAX = 32
+const DRIVER = { scheme: 'postgres', name: 'postgres', driver: 'pg' }
+
+/** What is used of a connected `Client` of the package `pg`. A pool will not do: notifications belong to a connection. */
+export interface PostgresClient {
+  // biome-ignore lint/suspicious/noExplicitAny: rows are what the statement asks for.
+  query(text: string, values?: unknown[]): Promise<{ readonly rows: any[]; readonly rowCount: number | null }>
+  on(event: 'notification' | 'error' | 'end', listener: (notification?: Notification) => void): unknown
+}
+
+interface Notification {
+  readonly channel?: string
+}
+
+interface PostgresPool {
+  connect(): Promise<unknown>
+  end(): Promise<void>
+}
+
+interface OwnClient extends PostgresClient {
+  query(text: string | Named, values?: unknown[]): ReturnType<PostgresClient['query']>
+  end(): Promise<void>
+}
+
+interface Named {
+  readonly name: string
+  readonly text: string
+}
+
+export interface PostgresEngine extends Engine {
+  /**
+   * Runs statements one after the other, each as a transaction of its own; one that a stricter default isolation level aborts
+   * is retried. Columns pass through the application's type parsers, so a statement should return `text`. Fails with
+   * `ENGINE_UNREACHABLE` or `ENGINE_REFUSED`; the outcome says whether it may have run.
+   */
+  query<Row>(text: string, values?: readonly unknown[], options?: EngineCallOptions): Promise<readonly Row[]>
+  /** The same for a statement that is asked often: the server reads and plans it once for each connection. */
+  repeat<Row>(name: string, text: string, values: readonly unknown[]): Promise<readonly Row[]>
+  /**
+   * Calls the listener for each notification, and after a reconnection; resolves with a function that unsubscribes. Behind a
+   * pooler in transaction mode notifications are lost without notice.
+   */
+  subscribe(channel: string, listener: () => void): Promise<() => void>
+}
+
+/** One connection to a PostgreSQL database, replaced when it is lost, silent or read-only. A client that is handed in stays as it is. */
+export async function openPostgres(to: string | PostgresClient): Promise<PostgresEngine> {
+  if (typeof to !== 'string') {
+    // Without its `end`: whoever opened it closes it.
+    const client: PostgresClient = { query: to.query.bind(to), on: to.on.bind(to) }
+    return new Postgres('postgres: a client that was handed in', async () => client, false)
+  }
+  const url = parsePostgresUrl(to)
+  const { default: pg } = await loadDriver(DRIVER, () => import('pg'))
+  return new Postgres(
+    withoutCredentials(to),
+    async () => {
+      const socket = new Socket()
+      // Every version of pg 8 takes a socket; its types name only the factory of later ones.
+      const stream = socket as unknown as () => Socket
+      const client = new pg.Client({ ...(await postgresConfig(url, pg.Client)), stream })
+      await client.connect()
+      return {
+        // Looked up on each call: instrumentation may wrap the driver after the connection was made.
+        query: (text, values) => client.query(text, values),
+        on: client.on.bind(client),
+        // The driver waits for the server to close the socket, which a silent one never does.
+        end: () =>
+          withinTime(client.end(), { timeoutMs: END_TIMEOUT_MS, signal: undefined }).catch(
+            () => void socket.destroy(),
+          ),
+      }
+    },
+    true,
+  )
+}
+
+/** A pool of connections to a PostgreSQL database, for tools; an application has its own. */
+export async function openPostgresPool(url: string): Promise<PostgresPool> {
+  const { default: pg } = await loadDriver(DRIVER, () => import('pg'))
+  const pool = new pg.Pool(await postgresConfig(parsePostgresUrl(url), pg.Client))
+  // The next one to ask gets a new connection, or the error.
+  pool.on('error', () => {})
+  return pool
+}
+
+/** There is no statement of that name, or there is already: somebody in between gives each one another connection. */
+const STATEMENT_NAME_ERROR = /^(26000|42P05)$/
+/** `serialization_failure` and `deadlock_detected`: the transaction was rolled back and can be retried. */
+const CONFLICT = /^(40001|40P01)$/
+/** `read_only_sql_transaction`: the server is a standby, or a primary that was demoted. */
+const READ_ONLY = '25006'
+/** Ends of a connection, and of the server: the statement may have been committed before. */
+const BROKEN = /^(08|57P)/
+/** Every code of PostgreSQL has a digit; those of broken sockets, such as EPIPE, have none. */
+const SQLSTATE = /^(?=.*\d)[0-9A-Z]{5}$/
+
+/** Whether the server has answered that a statement failed: then it surely did nothing. */
+export function isPostgresRefusal(error: unknown): boolean {
+  const code = String((error as { readonly code?: unknown } | null)?.code)
+  return SQLSTATE.test(code) && !BROKEN.test(code)
+}
+
+class Postgres implements PostgresEngine {
+  readonly name = 'postgres'
+  readonly url: string
+  readonly #open: () => Promise<PostgresClient & Partial<OwnClient>>
+  #client: Promise<PostgresClient & Partial<OwnClient>> | undefined
+  /** A client that was handed in may be anything that takes texts. */
+  #usesNamedStatements: boolean
+  /** Settles after the statement that was asked for last. */
+  #last: Promise<unknown> = Promise.resolve()
+  readonly #subscriptions = new Subscriptions({
+    subscribe: (channel) => this.query(`listen "${channel}"`),
+    unsubscribe: async (channel) => this.#client && this.query(`unlisten "${channel}"`),
+  })
+
+  constructor(
+    url: string,
+    open: () => Promise<PostgresClient & Partial<OwnClient>>,
+    usesNamedStatements: boolean,
+  ) {
+    this.url = url
+    this.#usesNamedStatements = usesNamedStatements
+    this.#open = open
+  }
+
+  repeat<Row>(name: string, text: string, values: readonly unknown[]): Promise<readonly Row[]> {
+    if (!this.#usesNamedStatements) return this.query(text, values)
+    return this.query<Row>({ name, text }, values).catch((error: { readonly cause?: { code?: unknown } }) => {
+      if (!STATEMENT_NAME_ERROR.test(String(error.cause?.code))) throw error
+      this.#usesNamedStatements = false
+      return this.query(text, values)
+    })
+  }
+
+  /** The driver takes one statement at a time. */
+  query<Row>(
+    text: string | Named,
+    values: readonly unknown[] = [],
+    options: EngineCallOptions = {},
+  ): Promise<readonly Row[]> {
+    const ask = () => this.#queryWithRetries<Row>(text, values, options)
+    const asked = this.#last.then(ask, ask)
+    this.#last = asked
+    return asked
+  }
+
+  async #queryWithRetries<Row>(
+    text: string | Named,
+    values: readonly unknown[],
+    options: EngineCallOptions,
+  ): Promise<readonly Row[]> {
+    const deadlineMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS)
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.#query<Row>(text, values, options)
+      } catch (error) {
+        const code = String((error as { readonly cause?: { readonly code?: unknown } } | null)?.cause?.code)
+        // After a failover the address leads to the new primary.
+        if (code === READ_ONLY && attempt === 1 && this.#client === undefined) continue
+        if (!CONFLICT.test(code) || performance.now() >= deadlineMs) throw error
+        await sleep(nodeTimers, Math.random() * Math.min(2 ** attempt, CONFLICT_BACKOFF_MS_MAX))
+      }
+    }
+  }
+
+  async #query<Row>(
+    text: string | Named,
+    values: readonly unknown[],
+    options: EngineCallOptions,
+  ): Promise<readonly Row[]> {
+    const { timeoutMs = CALL_TIMEOUT_MS, signal } = options
+    const client = await this.#connected()
+    try {
+      // Without values the text may have several statements.
+      const asked = values.length > 0 ? client.query(text, [...values]) : client.query(text)
+      return (await withinTime(asked, { timeoutMs, signal })).rows as readonly Row[]
+    } catch (cause) {
+      signal?.throwIfAborted()
+      const { code, message } = cause as { readonly code?: string; readonly message: string }
+      const isRefusal = isPostgresRefusal(cause)
+      if (client.end && (!isRefusal || code === READ_ONLY)) {
+        this.#client = undefined
+        this.#subscriptions.lost()
+        void client.end()
+      }
+      if (isRefusal)
+        throw engineError('ENGINE_REFUSED', `${this.url} refuses: ${message} (${code})`, { cause })
+      const details = { cause, outcome: 'unknown' } as const
+      throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${message}`, details)
+    }
+  }
+
+  subscribe(channel: string, listener: () => void): Promise<() => void> {
+    return this.#subscriptions.add(channel, listener)
+  }
+
+  async ready(options?: EngineCallOptions): Promise<void> {
+    await this.query('select 1', [], options)
+  }
+
+  async version(options?: EngineCallOptions): Promise<string> {
+    const [row] = await this.query<{ server_version: string }>('show server_version', [], options)
+    return `PostgreSQL ${row!.server_version}`
+  }
+
+  async health(options?: EngineCallOptions): Promise<EngineHealth> {
+    const startMs = performance.now()
+    try {
+      await this.ready(options)
+      return { state: 'up', roundTripMs: performance.now() - startMs, problem: undefined }
+    } catch (error) {
+      return { state: 'down', roundTripMs: undefined, problem: String(error) }
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#subscriptions.close()
+    const client = await this.#client?.catch(() => undefined)
+    this.#client = undefined
+    await client?.end?.()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #connected(): Promise<PostgresClient & Partial<OwnClient>> {
+    this.#client ??= this.#connect()
+    try {
+      return await this.#client
+    } catch (cause) {
+      throw engineError('ENGINE_UNREACHABLE', `${this.url} cannot be reached: ${shownError(cause)}`, {
+        cause,
+      })
+    }
+  }
+
+  #connect(): Promise<PostgresClient & Partial<OwnClient>> {
+    const opening = this.#open()
+    const lost = (): void => {
+      if (this.#client !== opening) return
+      this.#client = undefined
+      this.#subscriptions.lost()
+    }
+    opening.then((client) => {
+      client.on('notification', (notification) => this.#subscriptions.notify(notification?.channel ?? ''))
+      client.on('error', lost)
+      client.on('end', lost)
+    }, lost)
+    return opening
+  }
+}
+
+/** Among what a write returns: it is on disk when it is said to be, also where other commits are not. */
+export const POSTGRES_ON_DISK = `case current_setting('synchronous_commit') when 'off'
+  then set_config('synchronous_commit', 'local', true) end as on_disk`

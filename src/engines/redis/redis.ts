@@ -1,0 +1,199 @@
+import { createHash } from 'node:crypto'
+import { withoutCredentials } from '../../base/index.ts'
+import { keepAlive } from '../../host/index.ts'
+import type { Engine, EngineCallOptions, EngineHealth } from '../engine.ts'
+import { engineError } from '../errors.ts'
+import { Subscriptions } from '../subscriptions.ts'
+import { TimeLimitError, withinTime } from '../time-limit.ts'
+import {
+  clientsOfUrl,
+  duplicatesOf,
+  type RedisClient,
+  type RedisClientFactory,
+  RedisConnection,
+} from './connection.ts'
+import { redisSetting } from './findings.ts'
+
+const CALL_TIMEOUT_MS = 5_000
+
+/** Replies of a server that is not the primary, or not any more. The command did not run. */
+const NOT_PRIMARY = /\b(READONLY|MASTERDOWN)\b/
+const REDIRECTED = /^(MOVED|ASK) /
+
+/** A script in Lua, which the server runs as one step. */
+export interface RedisScript {
+  readonly text: string
+  readonly sha1: string
+}
+
+export function redisScript(text: string): RedisScript {
+  return { text, sha1: createHash('sha1').update(text).digest('hex') }
+}
+
+export interface RedisEngine extends Engine {
+  /** Fails with `ENGINE_UNREACHABLE` or `ENGINE_REFUSED`; the outcome says whether it may have run. */
+  run(
+    script: RedisScript,
+    keys: readonly string[],
+    args: readonly string[],
+    options?: EngineCallOptions,
+  ): Promise<unknown>
+  /**
+   * Calls the listener for each message, and whenever one may have been missed; resolves with a function that unsubscribes.
+   * The channel gets the client's `keyPrefix`, as does one that a script derives from a key.
+   */
+  subscribe(channel: string, listener: () => void): Promise<() => void>
+  /** A setting that `info` does not show. */
+  config(name: string): Promise<string | undefined>
+  /** Its settings and its state, a line for each. */
+  info(options?: EngineCallOptions): Promise<string>
+}
+
+/**
+ * One connection to Redis or Valkey, and a second one for subscriptions. A connection that does not answer, or that leads to a
+ * replica, is replaced. The application's client is used until that happens to it, and is never closed.
+ */
+export async function openRedis(to: string | RedisClient): Promise<RedisEngine> {
+  if (typeof to !== 'string') return new Redis('redis: a client that was handed in', duplicatesOf(to), to)
+  return new Redis(withoutCredentials(to), await clientsOfUrl(to), undefined)
+}
+
+class Redis implements RedisEngine {
+  readonly name = 'redis'
+  readonly url: string
+  readonly #keyPrefix: string
+  readonly #commands: RedisConnection
+  readonly #subscriber: RedisConnection
+  readonly #subscriptions = new Subscriptions({
+    subscribe: (channel) => this.#send(this.#subscriber, (client) => client.subscribe(channel)),
+    unsubscribe: async (channel) =>
+      this.#subscriber.isOpen && this.#send(this.#subscriber, (client) => client.unsubscribe(channel)),
+  })
+  #isClosed = false
+  /** An open engine keeps the process alive, also while it has no connection. */
+  #stopKeepAlive: (() => void) | undefined
+
+  constructor(url: string, create: RedisClientFactory, borrowed: RedisClient | undefined) {
+    this.url = url
+    const onDiscard = (): void => {
+      this.#stopKeepAlive ??= keepAlive()
+      // The subscriber leads to the same server as the connection that was found to be bad.
+      this.#subscriber.discard()
+    }
+    this.#commands = new RedisConnection(create, onDiscard, borrowed)
+    this.#keyPrefix = this.#commands.client().options?.keyPrefix ?? ''
+    const createSubscriber = (): RedisClient => {
+      const client = create()
+      client.on('close', () => this.#subscriptions.lost())
+      client.on('message', (channel) => this.#subscriptions.notify(channel))
+      return client
+    }
+    this.#subscriber = new RedisConnection(createSubscriber, () => this.#subscriptions.lost())
+  }
+
+  async run(
+    { text, sha1 }: RedisScript,
+    keys: readonly string[],
+    args: readonly string[],
+    options?: EngineCallOptions,
+  ): Promise<unknown> {
+    const given = [keys.length, ...keys, ...args] as const
+    const evaluate = (client: RedisClient): Promise<unknown> =>
+      client.evalsha(sha1, ...given).catch((error: unknown) => {
+        if (!String(error).includes('NOSCRIPT')) throw error
+        return client.eval(text, ...given)
+      })
+    try {
+      return await this.#send(this.#commands, evaluate, options)
+    } catch (error) {
+      if (!isNotPrimary((error as Error | undefined)?.cause)) throw error
+      // After a failover the address leads to the new primary.
+      return await this.#send(this.#commands, evaluate, options)
+    }
+  }
+
+  subscribe(channel: string, listener: () => void): Promise<() => void> {
+    return this.#subscriptions.add(this.#keyPrefix + channel, listener)
+  }
+
+  async ready(options?: EngineCallOptions): Promise<void> {
+    await this.#send(this.#commands, (client) => client.ping(), options)
+  }
+
+  async version(options?: EngineCallOptions): Promise<string> {
+    const info = await this.info(options)
+    // For compatibility, Valkey also reports the version of Redis that it was forked from.
+    const valkey = redisSetting(info, 'valkey_version')
+    return valkey
+      ? `Valkey ${valkey}`
+      : `Redis ${redisSetting(info, 'redis_version') || 'of unknown version'}`
+  }
+
+  info(options?: EngineCallOptions): Promise<string> {
+    const ask = async (client: RedisClient): Promise<string> => {
+      const info = await client.info('default')
+      if (!client.isCluster && redisSetting(info, 'role') === 'slave') this.#commands.discard(client)
+      return info
+    }
+    return this.#send(this.#commands, ask, options)
+  }
+
+  async config(name: string): Promise<string | undefined> {
+    const reply = await this.#send(this.#commands, (client) => client.config('GET', name))
+    // Name and value, as a list or as a map, by the version of the protocol.
+    return Object.values(reply as object).at(-1)
+  }
+
+  async health(options: EngineCallOptions = {}): Promise<EngineHealth> {
+    const startMs = performance.now()
+    try {
+      await this.ready(options)
+      return { state: 'up', roundTripMs: performance.now() - startMs, problem: undefined }
+    } catch (error) {
+      return { state: 'down', roundTripMs: undefined, problem: String(error) }
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#subscriptions.close()
+    this.#subscriber.discard()
+    this.#commands.discard()
+    this.#stopKeepAlive?.()
+    this.#stopKeepAlive = undefined
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #send<Reply>(
+    connection: RedisConnection,
+    command: (client: RedisClient) => Promise<Reply>,
+    { timeoutMs = CALL_TIMEOUT_MS, signal }: EngineCallOptions = {},
+  ): Promise<Reply> {
+    if (this.#isClosed) throw engineError('ENGINE_CLOSED', `the connection to ${this.url} was closed`)
+    const client = connection.client()
+    try {
+      return await withinTime(command(client), { timeoutMs, signal })
+    } catch (cause) {
+      signal?.throwIfAborted()
+      const { name, message } = cause as Error
+      // The second kind of timeout is the `commandTimeout` of the application's client.
+      if (cause instanceof TimeLimitError || message === 'Command timed out' || isNotPrimary(cause))
+        connection.discard(client)
+      if (name === 'ReplyError') {
+        const remedy = REDIRECTED.test(message)
+          ? '; for Redis Cluster pass { redis: new Cluster(nodes) }'
+          : ''
+        throw engineError('ENGINE_REFUSED', `${this.url} refuses: ${message}${remedy}`, { cause })
+      }
+      const details = { cause, outcome: 'unknown' } as const
+      throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${String(cause)}`, details)
+    }
+  }
+}
+
+function isNotPrimary(error: unknown): boolean {
+  return error instanceof Error && error.name === 'ReplyError' && NOT_PRIMARY.test(error.message)
+}

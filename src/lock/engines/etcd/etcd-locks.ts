@@ -1,0 +1,40 @@
+import { randomUUID } from 'node:crypto'
+import { type EtcdEngine, openEtcd, type TlsOptions } from '../../../engines/index.ts'
+import type { LockEngine, LockSession } from '../../session/lock-session.ts'
+import { EtcdLockSession, type GrantedLease } from './etcd-session.ts'
+import { base64, ROOT, type TransactionReply, text } from './requests.ts'
+
+/** Locks in an etcd. */
+export class EtcdLocks implements LockEngine {
+  readonly url: string
+  readonly #engine: EtcdEngine
+
+  constructor(url: string, tls: TlsOptions | undefined) {
+    this.#engine = openEtcd(url, tls)
+    this.url = this.#engine.url
+  }
+
+  async open(ttlMs: number): Promise<LockSession> {
+    const domain = await this.#tokenDomain()
+    const lease = await this.#engine.call<GrantedLease>('lease/grant', {
+      TTL: String(Math.ceil(ttlMs / 1_000)),
+    })
+    return new EtcdLockSession(this.#engine, lease, domain)
+  }
+
+  async close(): Promise<void> {
+    await this.#engine.close()
+  }
+
+  /** Chosen by whoever came first: revisions are counted anew in an etcd that was set up anew. */
+  async #tokenDomain(): Promise<string> {
+    const key = base64(ROOT)
+    const read = { request_range: { key } }
+    const { responses } = await this.#engine.call<TransactionReply>('kv/txn', {
+      compare: [{ key, target: 'CREATE', result: 'EQUAL', create_revision: '0' }],
+      success: [{ request_put: { key, value: base64(randomUUID()) } }, read],
+      failure: [read],
+    })
+    return text(responses.at(-1)!.response_range!.kvs![0]!.value!)
+  }
+}

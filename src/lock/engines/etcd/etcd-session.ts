@@ -1,0 +1,107 @@
+import type { EtcdEngine } from '../../../engines/index.ts'
+import { type EntryEvent, lockError, type QueueEntry, type RecordStore } from '../../core/index.ts'
+import type { Enqueued, LockSession } from '../../session/lock-session.ts'
+import { firstOf } from '../first-event.ts'
+import { EtcdRecords } from './etcd-records.ts'
+import {
+  base64,
+  dequeueRequest,
+  enqueueRequest,
+  entriesOf,
+  markGrantedRequest,
+  type Range,
+  rangeOf,
+  type StoredEntry,
+  type TransactionReply,
+} from './requests.ts'
+
+/** A lease as etcd grants it, in seconds. */
+export interface GrantedLease {
+  readonly ID: string
+  readonly TTL: string
+}
+
+/** Places are keys that go with one lease; the revision that made a key never comes again, so that is its token. */
+export class EtcdLockSession implements LockSession {
+  readonly ttlMs: number
+  readonly tokenDomain: string
+  readonly records: RecordStore
+  readonly #engine: EtcdEngine
+  readonly #lease: string
+  readonly #timeoutMs: number
+  /** Ids of the places that the server is known to have. */
+  readonly #own = new Set<string>()
+  #ended: (reason: Error) => void = () => {}
+
+  constructor(engine: EtcdEngine, lease: GrantedLease, tokenDomain: string) {
+    this.#engine = engine
+    this.records = new EtcdRecords(engine)
+    this.#lease = lease.ID
+    this.ttlMs = Number(lease.TTL) * 1_000
+    this.#timeoutMs = Math.ceil(this.ttlMs / 3)
+    this.tokenDomain = tokenDomain
+  }
+
+  async enqueue(queue: string, entry: QueueEntry): Promise<Enqueued> {
+    const request = enqueueRequest(queue, entry, this.#lease)
+    const { header, responses } = await this.#engine.call<TransactionReply>('kv/txn', request)
+    const entries = entriesOf(responses.at(-1)!.response_range!, header.revision)
+    this.#own.add(entry.id)
+    return { entries, token: entries.find(({ id }) => id === entry.id)?.token }
+  }
+
+  async list(queue: string): Promise<readonly StoredEntry[]> {
+    const range = await this.#engine.call<Range>('kv/range', rangeOf(queue))
+    return entriesOf(range, range.header!.revision)
+  }
+
+  async waitFor(
+    _queue: string,
+    entries: readonly QueueEntry[],
+    event: EntryEvent,
+    signal: AbortSignal,
+  ): Promise<void> {
+    await firstOf(entries as readonly StoredEntry[], signal, async ({ key, passed, listedAt }, wake) => {
+      if (passed && event === 'granted') wake()
+      return this.#engine.watch({ key: base64(key) }, listedAt + 1n, wake)
+    })
+  }
+
+  async markGranted(queue: string, entry: QueueEntry): Promise<void> {
+    await this.#engine.call('kv/txn', markGrantedRequest(queue, entry, this.#lease))
+  }
+
+  async dequeue(queue: string, entry: QueueEntry): Promise<void> {
+    const request = dequeueRequest(queue, entry, this.#lease, this.#own.has(entry.id))
+    try {
+      await this.#engine.call('kv/txn', request)
+    } catch (error) {
+      // Nothing can be made or kept in a lease that is over.
+      if (!String(error).includes('lease not found')) throw error
+    }
+    this.#own.delete(entry.id)
+  }
+
+  async renew(): Promise<void> {
+    const request = { ID: this.#lease }
+    const options = { timeoutMs: this.#timeoutMs }
+    const { result } = await this.#engine.call<{ result: Partial<GrantedLease> }>(
+      'lease/keepalive',
+      request,
+      options,
+    )
+    if (Number(result.TTL ?? 0) > 0) return
+    const reason = lockError('LOCK_LOST', `${this.#engine.url}: the lease ${this.#lease} is over`)
+    this.#ended(reason)
+    throw reason
+  }
+
+  onEnd(listener: (reason: Error) => void): void {
+    this.#ended = listener
+  }
+
+  /** Its keys go with the lease; if the server does not hear of it, they go when its time is over. */
+  async close(): Promise<void> {
+    await Promise.allSettled([this.#engine.call('lease/revoke', { ID: this.#lease })])
+  }
+}

@@ -1,0 +1,45 @@
+import { invalidOption, withoutCredentials } from '../../../base/index.ts'
+import { openPostgres, type PostgresClient, type PostgresEngine } from '../../../engines/index.ts'
+import type { LockEngine, LockSession } from '../../session/lock-session.ts'
+import { lockSchemaOf, SCHEMA_NAME } from './lock-tables.ts'
+import { PostgresLockSession } from './postgres-session.ts'
+import { lockStatements } from './statements.ts'
+import { Sweeper } from './sweeper.ts'
+
+/** Locks in a table of one PostgreSQL database, over one connection. */
+export class PostgresLocks implements LockEngine {
+  readonly url: string
+  readonly #to: string | PostgresClient
+  readonly #schema: string | undefined
+  #engine: Promise<PostgresEngine> | undefined
+
+  /** `schema` is for a database with several deployments; a URL names it with the parameter `fenbu_schema`. */
+  constructor(to: string | PostgresClient, schema: string | undefined = schemaParameterOf(to)) {
+    if (schema !== undefined && !(typeof schema === 'string' && SCHEMA_NAME.test(schema)))
+      throw invalidOption('lock', 'schema (fenbu_schema)', schema, 'up to 63 letters, digits, _ and -')
+    this.#schema = schema
+    this.url = typeof to === 'string' ? withoutCredentials(to) : 'postgres: a client that was handed in'
+    this.#to = to
+  }
+
+  async open(ttlMs: number): Promise<LockSession> {
+    this.#engine ??= openPostgres(this.#to)
+    const engine = await this.#engine
+    const statements = lockStatements(await lockSchemaOf(engine, this.#schema))
+    const sweeper = new Sweeper(engine, statements)
+    await sweeper.start()
+    const [row] = await engine.query<{ readonly domain: string }>(statements.domain)
+    return new PostgresLockSession(engine, statements, sweeper, ttlMs, `postgres:${row!.domain}`)
+  }
+
+  async close(): Promise<void> {
+    // Of one that could not be opened, whoever asked for a lock has heard.
+    const engine = await this.#engine?.catch(() => undefined)
+    await engine?.close()
+  }
+}
+
+function schemaParameterOf(to: string | PostgresClient): string | undefined {
+  const query = typeof to === 'string' ? /\?([^#]*)/.exec(to)?.[1] : undefined
+  return new URLSearchParams(query).get('fenbu_schema') ?? undefined
+}

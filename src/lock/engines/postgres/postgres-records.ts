@@ -1,0 +1,27 @@
+import type { PostgresEngine } from '../../../engines/index.ts'
+import type { RecordStore, VersionedRecord } from '../../core/index.ts'
+import type { LockStatements } from './statements.ts'
+
+/** One row for each record. */
+export class PostgresRecords implements RecordStore {
+  readonly #engine: PostgresEngine
+  readonly #statements: LockStatements
+
+  constructor(engine: PostgresEngine, statements: LockStatements) {
+    this.#statements = statements
+    this.#engine = engine
+  }
+
+  async load(key: string): Promise<VersionedRecord | undefined> {
+    const [row] = await this.#engine.query<VersionedRecord>(this.#statements.loadRecord, [key])
+    return row
+  }
+
+  async store(key: string, text: string, version: string | undefined): Promise<string | undefined> {
+    const asked =
+      version === undefined
+        ? this.#engine.query<VersionedRecord>(this.#statements.makeRecord, [key, text])
+        : this.#engine.query<VersionedRecord>(this.#statements.storeRecord, [key, text, version])
+    return (await asked)[0]?.version
+  }
+}

@@ -1,0 +1,105 @@
+import { POSTGRES_ON_DISK } from '../../../engines/index.ts'
+
+/**
+ * The statements on the lock tables of one schema. Each queue is one row, changed in one step; a place is `{ id, kind, token,
+ * ends, passed }`, its times by the clock of the server; that of a semaphore has `permits`, too. Tokens are microseconds since
+ * 1970, or one more than the last, so they rise even if the row of an unused lock was swept meanwhile. Every column that is
+ * read is text, which the application's type parsers leave alone.
+ */
+export interface LockStatements {
+  readonly domain: string
+  /** Queue, id, kind, life in ms, permits or null. Returns the places; the own one is the last unless it was there. */
+  readonly enqueue: string
+  /** Queue. Returns the places and the time of the server. */
+  readonly list: string
+  /** Queue, id. */
+  readonly dequeue: string
+  /** Queue, id. */
+  readonly markGranted: string
+  /** Queues, ids, life in ms. Rows are locked in one order, so that two renewals cannot deadlock. */
+  readonly renew: string
+  /** Number of rows. Deletes up to that many unused rows, wherever they are. */
+  readonly sweep: string
+  /** Queue, number of rows. Deletes the unused ones of the rows after that queue; returns the last queue that it examined. */
+  readonly sweepAfter: string
+  /** Key. */
+  readonly loadRecord: string
+  /** Key, text. */
+  readonly makeRecord: string
+  /** Key, text, version. */
+  readonly storeRecord: string
+}
+
+/** One moment for all of a statement: a place that counts as ended does so everywhere in it. */
+const NOW_MS = '(extract(epoch from statement_timestamp()) * 1000)::bigint'
+/** Later than that by what the statement waited for others. */
+const CLOCK_MS = '(extract(epoch from clock_timestamp()) * 1000)::bigint'
+const NOW_US = '(extract(epoch from statement_timestamp()) * 1000000)::bigint'
+
+/** The places of a row, changed by an expression over `place`, without those that the condition leaves out. */
+function entriesWith(expression: string, condition: string): string {
+  return `(select coalesce(jsonb_agg(${expression} order by number), '[]')
+  from jsonb_array_elements(queues.places) with ordinality as listed(place, number)
+  where (place->>'ends')::bigint > ${NOW_MS} and ${condition})`
+}
+
+function newEntry(token: string): string {
+  return `jsonb_build_array(jsonb_strip_nulls(jsonb_build_object(
+    'id', $2::text, 'kind', $3::text, 'permits', $5::int,
+    'token', (${token})::text, 'ends', ${CLOCK_MS} + $4::bigint, 'passed', false)))`
+}
+
+const NEXT_TOKEN = `greatest(queues.token + 1, ${NOW_US})`
+const IS_KNOWN = `${entriesWith('place', "place->>'id' = $2")} <> '[]'`
+
+/** Nobody has entered or left for a day, and no place is alive. A holder that crashed leaves its place behind. */
+const IS_UNUSED = `used_at < now() - interval '1 day' and ${entriesWith('place', 'true')} = '[]'`
+
+/** `schema` is a quoted identifier. */
+export function lockStatements(schema: string): LockStatements {
+  const [locks, records] = [`${schema}.fenbu_lock`, `${schema}.fenbu_lock_record`]
+  return {
+    domain: `select domain from ${schema}.fenbu_lock_domain`,
+    enqueue: `insert into ${locks} as queues (queue, token, places, used_at)
+values ($1, ${NOW_US}, ${newEntry(NOW_US)}, now())
+on conflict (queue) do update set
+  token = case when ${IS_KNOWN} then queues.token else ${NEXT_TOKEN} end,
+  places = ${entriesWith('place', 'true')} || case when ${IS_KNOWN} then '[]' else ${newEntry(NEXT_TOKEN)} end,
+  used_at = now()
+returning places::text`,
+    list: `select ${entriesWith('place', 'true')}::text as places, ${NOW_MS}::text as now
+from ${locks} as queues where queue = $1`,
+    dequeue: `with changed as (
+  update ${locks} as queues set places = ${entriesWith('place', `place->>'id' <> $2`)}, used_at = now()
+  where queue = $1 returning places
+)
+select pg_notify('fenbu_lock_' || $2, '') from changed where places <> '[]'`,
+    markGranted: `with changed as (
+  update ${locks} as queues
+  set places = ${entriesWith(`case when place->>'id' = $2 then place || '{"passed":true}' else place end`, 'true')}
+  where queue = $1 returning places
+)
+select pg_notify('fenbu_lock_' || $2, '') from changed`,
+    renew: `update ${locks} as queues
+set places = ${entriesWith(
+      `case when place->>'id' = any($2) then place || jsonb_build_object('ends', ${CLOCK_MS} + $3::bigint) else place end`,
+      'true',
+    )}
+where queue in (select queue from ${locks} where queue = any($1) order by queue for update)
+returning places::text`,
+    sweep: `delete from ${locks} where queue = any(array(
+  select queue from ${locks} as queues where ${IS_UNUSED} limit $1 for update skip locked))`,
+    sweepAfter: `with batch as (select queue from ${locks} where queue > $1 order by queue limit $2),
+swept as (
+  delete from ${locks} where queue = any(array(
+    select queue from ${locks} as queues where queue in (select queue from batch) and ${IS_UNUSED} for update skip locked))
+)
+select max(queue) as last, count(*)::text as examined from batch`,
+    loadRecord: `select text, version::text from ${records} where key = $1`,
+    makeRecord: `insert into ${records} values ($1, $2, 1) on conflict do nothing
+returning version::text, ${POSTGRES_ON_DISK}`,
+    storeRecord: `update ${records} set text = $2, version = version + 1
+where key = $1 and version = $3::bigint
+returning version::text, ${POSTGRES_ON_DISK}`,
+  }
+}

@@ -1,0 +1,29 @@
+import { withoutCredentials } from '../../../base/index.ts'
+import { openRedis, type RedisClient, type RedisEngine } from '../../../engines/index.ts'
+import type { LockEngine, LockSession } from '../../session/lock-session.ts'
+import { RedisLockSession } from './redis-session.ts'
+
+/** Locks in one Redis, over one connection. */
+export class RedisLocks implements LockEngine {
+  readonly url: string
+  readonly #to: string | RedisClient
+  #engine: Promise<RedisEngine> | undefined
+
+  constructor(to: string | RedisClient) {
+    this.url = typeof to === 'string' ? withoutCredentials(to) : 'redis: a client that was handed in'
+    this.#to = to
+  }
+
+  async open(ttlMs: number): Promise<LockSession> {
+    this.#engine ??= openRedis(this.#to)
+    const engine = await this.#engine
+    await engine.ready()
+    return new RedisLockSession(engine, ttlMs)
+  }
+
+  async close(): Promise<void> {
+    // Of one that could not be opened, whoever asked for a lock has heard.
+    const engine = await this.#engine?.catch(() => undefined)
+    await engine?.close()
+  }
+}

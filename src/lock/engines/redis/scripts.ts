@@ -1,0 +1,76 @@
+import { type RedisScript, redisScript } from '../../../engines/index.ts'
+
+/**
+ * A queue is three keys: the places by number of arrival, the same by when they end (ms since 1970, by the clock of the
+ * server), and those that have passed on. The keys go with the last place. Each script drops the places of the dead
+ * first; a message on the channel of a place notifies its waiters. The message is only a hint, so an ACL that forbids the
+ * channel does not fail the script.
+ */
+const NOW = `
+local places, ends, passed = KEYS[1], KEYS[2], KEYS[3]
+local time = redis.call('TIME')
+local now = time[1] * 1000 + math.floor(time[2] / 1000)`
+const SWEEP = `
+local function drop(place)
+  redis.call('ZREM', places, place)
+  redis.call('ZREM', ends, place)
+  redis.call('SREM', passed, place)
+  redis.pcall('PUBLISH', places .. ':' .. place, 'left')
+end
+local function keep()
+  local last = redis.call('ZRANGE', ends, -1, -1, 'WITHSCORES')[2]
+  if last then for _, key in ipairs(KEYS) do redis.call('PEXPIREAT', key, last) end end
+end
+for _, dead in ipairs(redis.call('ZRANGEBYSCORE', ends, '-inf', now)) do drop(dead) end
+`
+const BEGIN = `${NOW}${SWEEP}`
+
+/** Arguments: the place, its life in ms. Gives all places in order of arrival. A free lock takes half the commands. */
+export const ENQUEUE: RedisScript = redisScript(`${NOW}
+if redis.call('EXISTS', places, ends) == 0 then
+  redis.call('ZADD', places, '1', ARGV[1])
+  redis.call('ZADD', ends, now + ARGV[2], ARGV[1])
+  redis.call('PEXPIREAT', places, now + ARGV[2])
+  redis.call('PEXPIREAT', ends, now + ARGV[2])
+  return {ARGV[1]}
+end${SWEEP}
+if not redis.call('ZSCORE', places, ARGV[1]) then
+  local last = redis.call('ZRANGE', places, -1, -1, 'WITHSCORES')[2] or 0
+  redis.call('ZADD', places, last + 1, ARGV[1])
+end
+redis.call('ZADD', ends, now + ARGV[2], ARGV[1])
+keep()
+return redis.call('ZRANGE', places, 0, -1)`)
+
+export const LIST: RedisScript = redisScript(`${BEGIN}
+return redis.call('ZRANGE', places, 0, -1)`)
+
+/** Arguments: a life in ms, places. Gives those that are not there any more. */
+export const RENEW: RedisScript = redisScript(`${BEGIN}
+local gone = {}
+for at = 2, #ARGV do
+  if redis.call('ZSCORE', places, ARGV[at]) then redis.call('ZADD', ends, now + ARGV[1], ARGV[at])
+  else gone[#gone + 1] = ARGV[at] end
+end
+keep()
+return gone`)
+
+/** Argument: the place. The only one of a queue has nobody to tell. */
+export const DEQUEUE: RedisScript = redisScript(`
+local first = redis.call('ZRANGE', KEYS[1], '0', '1')
+if #first == 1 and first[1] == ARGV[1] then return redis.call('DEL', unpack(KEYS)) end${BEGIN}
+drop(ARGV[1])`)
+
+/** Argument: the place. */
+export const MARK_GRANTED: RedisScript = redisScript(`${BEGIN}
+if redis.call('ZSCORE', places, ARGV[1]) then
+  redis.call('SADD', passed, ARGV[1])
+  redis.pcall('PUBLISH', places .. ':' .. ARGV[1], 'passed')
+  keep()
+end`)
+
+/** Argument: the place. Gives how long it lasts unless it is renewed, ms; 0 if it is gone; -1 if it has passed on. */
+export const STATE: RedisScript = redisScript(`${BEGIN}
+if redis.call('SISMEMBER', passed, ARGV[1]) == 1 then return -1 end
+local last = redis.call('ZSCORE', ends, ARGV[1])
+return last and last - now or 0`)

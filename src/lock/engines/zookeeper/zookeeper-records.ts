@@ -1,0 +1,45 @@
+import type { CoordinationClient } from '../../../engines/index.ts'
+import type { RecordStore, VersionedRecord } from '../../core/index.ts'
+import { unless } from './unless.ts'
+
+const ROOT = '/fenbu/records'
+/** As a condition it is none; but ZooKeeper 3.8 gives it to a node that was changed 2³² - 1 times. */
+const ANY_VERSION = -1
+
+/** One node for each record. */
+export class ZooKeeperRecords implements RecordStore {
+  readonly #client: CoordinationClient
+
+  constructor(client: CoordinationClient) {
+    this.#client = client
+  }
+
+  async load(key: string): Promise<VersionedRecord | undefined> {
+    // This server may not have seen yet what another has confirmed.
+    await this.#client.sync(pathOf(key))
+    const node = await unless('COORDINATION_NO_NODE', this.#client.get(pathOf(key)))
+    return node && { text: new TextDecoder().decode(node.data), version: String(node.stat.version) }
+  }
+
+  async store(key: string, text: string, version: string | undefined): Promise<string | undefined> {
+    const data = new TextEncoder().encode(text)
+    if (version === undefined) return (await this.#client.ensure(pathOf(key), data)) ? '0' : undefined
+    const replaced = this.#replace(pathOf(key), data, Number(version))
+    return await unless('COORDINATION_NO_NODE', unless('COORDINATION_BAD_VERSION', replaced))
+  }
+
+  /** Resolves with the new version. */
+  async #replace(path: string, data: Uint8Array, version: number): Promise<string> {
+    if (version !== ANY_VERSION) return String((await this.#client.set(path, data, { version })).version)
+    // It was -1 before exactly if it is 0 afterwards.
+    await this.#client.multi([
+      { type: 'set', path, data },
+      { type: 'check', path, version: 0 },
+    ])
+    return '0'
+  }
+}
+
+function pathOf(key: string): string {
+  return `${ROOT}/${encodeURIComponent(key)}`
+}

@@ -1,0 +1,191 @@
+import { isFenbuError } from '../../../base/index.ts'
+import type { CoordinationClient, ZooKeeperEngine } from '../../../engines/index.ts'
+import { type EntryEvent, lockError, type QueueEntry, type RecordStore } from '../../core/index.ts'
+import type { Enqueued, LockSession } from '../../session/lock-session.ts'
+import { firstOf } from '../first-event.ts'
+import { entriesOf, folderOf, type NodeEntry, nodePrefix } from './layout.ts'
+import { NodeWatches } from './node-watches.ts'
+import { unless } from './unless.ts'
+import { ZooKeeperRecords } from './zookeeper-records.ts'
+
+const EMPTY: Uint8Array = new Uint8Array(0)
+/** The server removes folders that are empty; more in a row means that something else deletes them. */
+const FOLDERS_MAX = 5
+/** A renewal that gets no answer must end while there is time for another. */
+const RENEWALS_PER_TTL = 3
+
+/**
+ * Places are ephemeral sequential nodes in the folder of their queue: they go with the session of the client. The
+ * transaction that creates a node has a number that never comes again, so that is its token.
+ */
+export class ZooKeeperLockSession implements LockSession {
+  readonly tokenDomain: string
+  readonly records: RecordStore
+  readonly #engine: ZooKeeperEngine
+  readonly #root: string
+  readonly #id: bigint
+  readonly #watches: NodeWatches
+  /** Paths of the own places; undefined while nobody knows whether the node was created. */
+  readonly #own = new Map<string, string | undefined>()
+  #ttlMs: number
+  #ended: (reason: Error) => void = () => {}
+
+  constructor(
+    engine: ZooKeeperEngine,
+    root: string,
+    tokenDomain: string,
+    session: { readonly id: bigint; readonly timeoutMs: number },
+  ) {
+    this.#engine = engine
+    this.records = new ZooKeeperRecords(engine.client)
+    this.#root = root
+    this.tokenDomain = tokenDomain
+    this.#id = session.id
+    this.#ttlMs = session.timeoutMs
+    this.#watches = new NodeWatches(engine.client)
+  }
+
+  /**
+   * Each server brings the time-out that is asked for into limits of its own. The shortest counts: a new leader of ZooKeeper
+   * knows only the one that the session began with.
+   */
+  get ttlMs(): number {
+    const { session } = this.#engine.client
+    if (session?.id === this.#id) this.#ttlMs = Math.min(this.#ttlMs, session.timeoutMs)
+    return this.#ttlMs
+  }
+
+  async enqueue(queue: string, entry: QueueEntry): Promise<Enqueued> {
+    const folder = folderOf(this.#root, queue)
+    if (this.#own.has(entry.id)) {
+      const found = await this.#find(folder, entry.id)
+      if (found !== undefined) return found
+    }
+    for (let attempt = 0; attempt < FOLDERS_MAX; attempt++) {
+      const enqueued = await this.#create(folder, entry)
+      if (enqueued !== undefined) return enqueued
+      await this.#createFolder(folder)
+    }
+    throw lockError('LOCK_UNREACHABLE', `${folder} was deleted ${FOLDERS_MAX} times while a lock was taken`)
+  }
+
+  async list(queue: string): Promise<readonly NodeEntry[]> {
+    const folder = folderOf(this.#root, queue)
+    const listed = await unless('COORDINATION_NO_NODE', this.#client().children(folder))
+    return entriesOf(folder, listed?.children ?? [])
+  }
+
+  async waitFor(
+    _queue: string,
+    entries: readonly QueueEntry[],
+    event: EntryEvent,
+    signal: AbortSignal,
+  ): Promise<void> {
+    await firstOf(entries as readonly NodeEntry[], signal, ({ path }, wake) =>
+      this.#watches.watch(path, event, signal, wake),
+    )
+  }
+
+  async markGranted(_queue: string, { id }: QueueEntry): Promise<void> {
+    const path = this.#own.get(id)
+    if (path !== undefined && this.#isAlive)
+      await unless('COORDINATION_NO_NODE', this.#client().set(path, EMPTY))
+  }
+
+  async dequeue(queue: string, { id }: QueueEntry): Promise<void> {
+    if (!this.#own.has(id) || !this.#isAlive) return
+    if (this.#own.get(id) === undefined) await this.#find(folderOf(this.#root, queue), id)
+    const path = this.#own.get(id)
+    if (path !== undefined) await unless('COORDINATION_NO_NODE', this.#client().delete(path))
+    this.#own.delete(id)
+  }
+
+  async renew(): Promise<void> {
+    await this.#client().exists(this.#root, { timeoutMs: Math.ceil(this.ttlMs / RENEWALS_PER_TTL) })
+    // The answer is worth nothing if it came to a later session.
+    this.#client()
+  }
+
+  onEnd(listener: (reason: Error) => void): void {
+    this.#ended = listener
+    const unsubscribe = this.#engine.client.onState(() => {
+      if (this.#isAlive) return
+      unsubscribe()
+      listener(this.#expiredError())
+    })
+  }
+
+  onMove(listener: () => void): void {
+    const unsubscribe = this.#engine.client.onState(() => (this.#isAlive ? listener() : unsubscribe()))
+  }
+
+  async close(): Promise<void> {
+    const paths = [...this.#own.values()].filter((path) => path !== undefined)
+    this.#own.clear()
+    // The session may go on for others; if it ends now, its nodes go with it.
+    if (this.#isAlive) await Promise.allSettled(paths.map((path) => this.#client().delete(path)))
+    await this.#engine.close()
+  }
+
+  /** Both requests leave together. Undefined: there is no folder. */
+  async #create(folder: string, entry: QueueEntry): Promise<Enqueued | undefined> {
+    const client = this.#client()
+    this.#own.set(entry.id, undefined)
+    const creating = client.create(nodePrefix(folder, entry), EMPTY, { mode: 'ephemeral-sequential' })
+    // Behind the creations of all who enter at this moment: a fenbu server holds back a write that has many reads in front
+    // of it, which costs another sync.
+    const listing = Promise.resolve().then(() => client.children(folder))
+    const [created, listed] = await Promise.allSettled([creating, listing])
+    if (created.status === 'rejected') {
+      if (isFenbuError(created.reason) && created.reason.outcome === 'not-executed')
+        this.#own.delete(entry.id)
+      if (isFenbuError(created.reason, 'COORDINATION_NO_NODE')) return undefined
+      throw created.reason
+    }
+    this.#own.set(entry.id, created.value.path)
+    const { children } = listed.status === 'fulfilled' ? listed.value : await client.children(folder)
+    return { entries: entriesOf(folder, children), token: created.value.stat.czxid }
+  }
+
+  /** The server removes it some time after its last place. */
+  async #createFolder(folder: string): Promise<void> {
+    const creating = this.#client().create(folder, EMPTY, { mode: 'container' })
+    try {
+      await unless('COORDINATION_NODE_EXISTS', creating)
+    } catch (cause) {
+      if (!isFenbuError(cause, 'COORDINATION_NO_NODE')) throw cause
+      // Somebody deleted all of it, and with it the name of the space that tokens rise in: begin anew.
+      const reason = lockError('LOCK_LOST', `${this.#engine.url}: ${this.#root} was deleted`, { cause })
+      this.#ended(reason)
+      throw reason
+    }
+  }
+
+  /** A place whose creation was not answered, if there is one. */
+  async #find(folder: string, id: string): Promise<Enqueued | undefined> {
+    const client = this.#client()
+    // The connection may lead to another server now, which has not seen it yet.
+    await client.sync(folder)
+    const listed = await unless('COORDINATION_NO_NODE', client.children(folder))
+    const entries = entriesOf(folder, listed?.children ?? [])
+    const path = entries.find((entry) => entry.id === id)?.path
+    const stat = path && (await client.exists(path))
+    if (!stat) return undefined
+    this.#own.set(id, path)
+    return { entries, token: stat.czxid }
+  }
+
+  get #isAlive(): boolean {
+    return this.#engine.client.session?.id === this.#id
+  }
+
+  /** For calls of this session: made at once, they are sent in it or not at all. */
+  #client(): CoordinationClient {
+    if (!this.#isAlive) throw this.#expiredError()
+    return this.#engine.client
+  }
+
+  #expiredError(): Error {
+    return lockError('LOCK_LOST', `${this.#engine.url}: the session 0x${this.#id.toString(16)} is over`)
+  }
+}

@@ -1,0 +1,118 @@
+import { type FencingToken, lockError, type QueueEntry } from '../core/index.ts'
+import type { FencedLease } from '../lease.ts'
+import type { KeepAliveSession } from '../session/keep-alive-session.ts'
+import { CancellationToken } from './cancellation-token.ts'
+
+/** A place in a queue that has what it asked for. */
+export interface GrantedEntry {
+  readonly session: KeepAliveSession
+  readonly queue: string
+  readonly entry: QueueEntry
+  readonly token: bigint | undefined
+}
+
+/** What stands on one place: a lease, or several of the same holder where the lock is re-entrant. */
+export class Hold {
+  readonly session: KeepAliveSession
+  readonly token: FencingToken | undefined
+  readonly #held: GrantedEntry
+  readonly #leases = new Set<HeldLease>()
+  readonly #unsubscribe: () => void
+  readonly #releaseListeners: (() => void)[] = []
+  #dequeueing: Promise<void> | undefined
+
+  /** The session must be alive. */
+  constructor(held: GrantedEntry) {
+    const { session, token } = held
+    const domain = session.engine.tokenDomain
+    this.session = session
+    this.token = token === undefined || domain === undefined ? undefined : { domain, value: token }
+    this.#held = held
+    this.#unsubscribe = session.onEnd((reason) => {
+      for (const lease of [...this.#leases]) lease.end(reason)
+      // The engine may go on with a session that only this side has given up.
+      void this.#dequeue()
+    })
+  }
+
+  /** Whether another lease can stand on it. */
+  get alive(): boolean {
+    return this.#dequeueing === undefined && this.session.alive
+  }
+
+  /** Calls the listener when the place is given up. */
+  onReleased(listener: () => void): void {
+    this.#releaseListeners.push(listener)
+  }
+
+  lease(name: string): FencedLease {
+    const lease = new HeldLease(name, this)
+    this.#leases.add(lease)
+    if (this.session.end !== undefined) lease.end(this.session.end)
+    return lease
+  }
+
+  /** The place is given up with the last lease. */
+  async release(lease: HeldLease): Promise<void> {
+    this.#leases.delete(lease)
+    if (this.#leases.size === 0) await this.#dequeue()
+  }
+
+  /** All of it, for the end of everything. */
+  async close(): Promise<void> {
+    await Promise.all([...this.#leases].map((lease) => lease.close()))
+  }
+
+  #dequeue(): Promise<void> {
+    if (this.#dequeueing === undefined) {
+      this.#unsubscribe()
+      this.#dequeueing = this.session.dequeue(this.#held.queue, this.#held.entry)
+      for (const listener of this.#releaseListeners) listener()
+    }
+    return this.#dequeueing
+  }
+}
+
+/** Where there is no token, its type is `Lease`. */
+class HeldLease implements FencedLease {
+  readonly name: string
+  readonly token!: FencingToken
+  readonly #hold: Hold
+  readonly #cancellation = new CancellationToken()
+  #closing: Promise<void> | undefined
+
+  constructor(name: string, hold: Hold) {
+    this.name = name
+    if (hold.token !== undefined) this.token = hold.token
+    this.#hold = hold
+  }
+
+  get signal(): AbortSignal {
+    return this.#cancellation.signal
+  }
+
+  isHeld(): boolean {
+    return !this.#cancellation.isCancelled && this.#hold.alive
+  }
+
+  remainingMs(): number {
+    return this.isHeld() ? this.#hold.session.remainingMs() : 0
+  }
+
+  /** The lock is lost. */
+  end(reason: Error): void {
+    this.#cancellation.cancel(() => reason)
+  }
+
+  close(): Promise<void> {
+    if (this.#closing === undefined) {
+      this.#cancellation.cancel(() => lockError('LOCK_RELEASED', `the lease of ${this.name} was closed`))
+      this.#closing = this.#hold.release(this)
+    }
+    return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+}

@@ -1,0 +1,18 @@
+import type { Lease } from '../lease.ts'
+import type { JointLease } from '../locks.ts'
+
+/** Several leases as one, which is over with the first of them. */
+export function jointLease<Each extends Lease>(leases: readonly Each[]): JointLease<Each> {
+  const close = async (): Promise<void> => {
+    await Promise.all(leases.map((lease) => lease.close()))
+  }
+  return {
+    name: leases.map(({ name }) => name).join(', '),
+    leases,
+    signal: AbortSignal.any(leases.map(({ signal }) => signal)),
+    isHeld: () => leases.every((lease) => lease.isHeld()),
+    remainingMs: () => Math.min(...leases.map((lease) => lease.remainingMs())),
+    close,
+    [Symbol.asyncDispose]: close,
+  }
+}

@@ -1,0 +1,283 @@
+import { randomUUID } from 'node:crypto'
+import { checkFunction, checkOptions, invalidOption, wholeNumberOption } from '../../base/index.ts'
+import { runningCall } from '../../rpc/internal.ts'
+import {
+  type Additions,
+  agreeOnLayout,
+  checkName,
+  type LockMode,
+  lockError,
+  RecordCounter,
+  type RecordStore,
+  type SharedCounter,
+} from '../core/index.ts'
+import type { FencedLease, Lease } from '../lease.ts'
+import type { JointLease, Locks } from '../locks.ts'
+import {
+  type LockOptions,
+  type ResolvedLockOptions,
+  type ResolvedLocksOptions,
+  resolveLockOptions,
+} from '../options.ts'
+import type { LockEngine } from '../session/lock-session.ts'
+import { SessionPool } from '../session/session-pool.ts'
+import { takeWorkerNumber } from '../worker-id/allocation.ts'
+import type { WorkerNumber, WorkerOptions } from '../worker-id/worker-number.ts'
+import { type LockWorld, NODE_WORLD } from '../world.ts'
+import { acquire } from './acquisition.ts'
+import { CancellationToken } from './cancellation-token.ts'
+import { Candidate } from './election.ts'
+import { Hold } from './hold.ts'
+import { jointLease } from './joint-lease.ts'
+import { type LockSpec, ReentrantHolds } from './reentrant-holds.ts'
+import { WaitLimit } from './wait-limit.ts'
+
+const PERMITS_MAX = 1_000
+const NAMES_MAX = 100
+const WORKERS_DEFAULT = 1_024
+const WORKERS_MAX = 2 ** 22
+
+/** Locks over any engine that keeps queues. */
+export class QueueLocks implements Locks<FencedLease> {
+  readonly #engine: LockEngine
+  readonly #options: ResolvedLocksOptions
+  readonly #world: LockWorld
+  readonly #sessions: SessionPool
+  readonly #holds = new Set<Hold>()
+  readonly #reentrant = new ReentrantHolds()
+  readonly #additions: Additions = new Map()
+  readonly #closed = new CancellationToken()
+  readonly #candidates = new Set<Candidate>()
+  #closing: Promise<void> | undefined
+
+  constructor(engine: LockEngine, options: ResolvedLocksOptions, world: LockWorld = NODE_WORLD) {
+    this.#engine = engine
+    this.#options = options
+    this.#world = world
+    this.#sessions = new SessionPool(engine, world)
+  }
+
+  async lock(name: string, options?: LockOptions): Promise<FencedLease> {
+    return await this.#acquire(lockSpec('lock', name, 'exclusive'), options)
+  }
+
+  async lockShared(name: string, options?: LockOptions): Promise<Lease> {
+    return await this.#acquire(lockSpec('lockShared', name, 'shared'), options)
+  }
+
+  async permit(name: string, permits: number, options?: LockOptions): Promise<Lease> {
+    wholeNumberOption('permit', 'permits', permits ?? 0, 1, 1, PERMITS_MAX)
+    return await this.#acquire(lockSpec('permit', name, 'permit', permits), options)
+  }
+
+  async lockAll(names: readonly string[], options?: LockOptions): Promise<JointLease<FencedLease>> {
+    const what = 'lockAll'
+    if (!Array.isArray(names) || names.length === 0 || names.length > NAMES_MAX || hasDuplicates(names))
+      throw invalidOption(what, 'names', names, `a list of 1 to ${NAMES_MAX} different names`)
+    const spec = names
+      .map((name) => lockSpec('lock', name, 'exclusive'))
+      .sort((a, b) => (a.queue < b.queue ? -1 : 1))
+    const resolved = resolveLockOptions(what, options, this.#options)
+    const waitLimit = this.#waitLimit(resolved, what)
+    const taken = new Map<string, FencedLease>()
+    const releaseAll = async (): Promise<void> => {
+      const leases = [...taken.values()]
+      taken.clear()
+      await Promise.all(leases.map((lease) => lease.close()))
+    }
+    try {
+      while (taken.size < spec.length) {
+        const next = spec[taken.size]!
+        taken.set(next.name, await this.#leaseWithin(next, resolved, waitLimit))
+        // From the first one again: to wait for a lost one with later ones in hand could be a deadlock.
+        if ([...taken.values()].some((lease) => !lease.isHeld())) await waitLimit.await(releaseAll())
+      }
+      return jointLease(names.map((name) => taken.get(name)!))
+    } catch (error) {
+      await releaseAll()
+      throw error
+    } finally {
+      waitLimit.end()
+    }
+  }
+
+  async lead<Result>(
+    name: string,
+    work: (term: FencedLease) => Promise<Result>,
+    options: LockOptions = {},
+  ): Promise<Result> {
+    const spec = lockSpec('lead', name, 'exclusive')
+    checkFunction('lead', 'work', work)
+    checkOptions('lead', options)
+    const resolved = resolveLockOptions(spec.what, options, this.#options)
+    const timeoutMs = options.timeoutMs ?? Number.POSITIVE_INFINITY
+    const leaderLock = {
+      ttlMs: resolved.ttlMs,
+      waitLimit: () => this.#waitLimit({ ...resolved, timeoutMs }, spec.what),
+      acquire: (waitLimit: WaitLimit) => this.#leaseWithin(spec, resolved, waitLimit),
+    }
+    const candidate = new Candidate(leaderLock, this.#world)
+    this.#candidates.add(candidate)
+    // In an outage there is no connection that would.
+    const stopKeepAlive = this.#world.keepAlive()
+    try {
+      return await candidate.lead(work, resolved.signal)
+    } finally {
+      this.#candidates.delete(candidate)
+      stopKeepAlive()
+    }
+  }
+
+  async workerNumber(space: string, options: WorkerOptions = {}): Promise<WorkerNumber> {
+    const what = `workerNumber ${checkName('workerNumber', space)}`
+    checkOptions(what, options)
+    const { count, layout, ...waiting } = options
+    if (layout !== undefined) checkName(`${what}: layout`, layout)
+    const numbers = wholeNumberOption(what, 'count', count, WORKERS_DEFAULT, 1, WORKERS_MAX)
+    const resolved = resolveLockOptions(what, waiting, this.#options)
+    const { ttlMs } = resolved
+    const waitLimit = this.#waitLimit(resolved, what)
+    try {
+      const records = this.#records(what, ttlMs)
+      await waitLimit.await(records.resolveStore())
+      if (layout !== undefined) await waitLimit.await(agreeOnLayout(records, space, layout))
+      const tryLock = (name: string): Promise<FencedLease> => this.lock(name, { ttlMs, timeoutMs: 0 })
+      return await takeWorkerNumber({ records, tryLock }, space, numbers, waitLimit, this.#world)
+    } finally {
+      waitLimit.end()
+    }
+  }
+
+  counter(name: string): SharedCounter {
+    const key = `counter:${checkName('counter', name)}`
+    return new RecordCounter(this.#records(key, this.#options.ttlMs), key, this.#additions)
+  }
+
+  async ready(options: { readonly timeoutMs?: number; readonly signal?: AbortSignal } = {}): Promise<void> {
+    const resolved = resolveLockOptions('ready', options, this.#options)
+    const waitLimit = this.#waitLimit(resolved, 'ready')
+    try {
+      await waitLimit.await(this.#sessions.get(resolved.ttlMs))
+    } finally {
+      waitLimit.end()
+    }
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #close(): Promise<void> {
+    const reason = lockError('LOCK_CLOSED', 'the locks were closed')
+    this.#closed.cancel(() => reason)
+    // Before any lock goes: a leader's work may hold others.
+    await Promise.all([...this.#candidates].map((candidate) => candidate.resign(reason)))
+    await Promise.all([...this.#holds].map((hold) => hold.close()))
+    await this.#sessions.close()
+    await this.#engine.close()
+  }
+
+  async #acquire(spec: LockSpec, options: LockOptions | undefined): Promise<FencedLease> {
+    const resolved = resolveLockOptions(spec.what, options, this.#options)
+    const waitLimit = this.#waitLimit(resolved, spec.what)
+    try {
+      return await this.#leaseWithin(spec, resolved, waitLimit)
+    } finally {
+      waitLimit.end()
+    }
+  }
+
+  /** Of whichever session is alive when they are used: what they say outlives it. */
+  #records(what: string, ttlMs: number): RecordStore & { resolveStore(): Promise<RecordStore> } {
+    const resolveStore = async (): Promise<RecordStore> => {
+      this.#closed.throwIfCancelled()
+      const { records } = (await this.#sessions.get(ttlMs)).engine
+      if (records) return records
+      throw lockError('LOCK_NOT_FENCED', `${what}: ${this.#engine.url} can forget what it confirmed`)
+    }
+    return {
+      resolveStore,
+      load: async (...spec) => await (await resolveStore()).load(...spec),
+      store: async (...spec) => await (await resolveStore()).store(...spec),
+    }
+  }
+
+  /** Whoever waits within a handler waits no longer than the call that is handled. */
+  #waitLimit({ timeoutMs, signal }: ResolvedLockOptions, what: string): WaitLimit {
+    const call = runningCall()
+    const signals = [signal, call?.signal].filter((each) => each !== undefined)
+    const leftMs = Math.max(1, call?.remainingMs() ?? timeoutMs)
+    const limitMs = Math.min(timeoutMs, leftMs)
+    return new WaitLimit(this.#world, limitMs, this.#closed, signals, (queued) =>
+      queued
+        ? lockError('LOCK_TIMEOUT', `${what}: others held it for ${limitMs} ms`)
+        : lockError('LOCK_UNREACHABLE', `${what}: ${this.#engine.url} did not answer within ${limitMs} ms`),
+    )
+  }
+
+  async #leaseWithin(
+    spec: LockSpec,
+    options: ResolvedLockOptions,
+    waitLimit: WaitLimit,
+  ): Promise<FencedLease> {
+    const acquire = (onQueued?: () => void): Promise<Hold> =>
+      this.#hold(spec, options.ttlMs, waitLimit, onQueued)
+    const { owner } = options
+    if (owner === undefined) return (await acquire()).lease(spec.name)
+    return await this.#reentrant.lease(spec, owner, acquire, waitLimit)
+  }
+
+  /** In another session if one ends meanwhile. */
+  async #hold(
+    { what, queue, kind, permits }: LockSpec,
+    ttlMs: number,
+    waitLimit: WaitLimit,
+    onQueued: (() => void) | undefined,
+  ): Promise<Hold> {
+    for (;;) {
+      waitLimit.cancellation.throwIfCancelled()
+      const session = await waitLimit.await(this.#sessions.get(ttlMs))
+      const entry = { id: newEntryId(), kind, permits }
+      try {
+        const issued = await acquire(session, { what, queue, entry, onQueued }, waitLimit, this.#world)
+        if (!session.alive || waitLimit.cancellation.isCancelled) {
+          void session.dequeue(queue, entry)
+          continue
+        }
+        const token = kind === 'exclusive' ? issued : undefined
+        const hold = new Hold({ session, queue, entry, token })
+        this.#holds.add(hold)
+        hold.onReleased(() => this.#holds.delete(hold))
+        return hold
+      } catch (error) {
+        if (session.alive || waitLimit.cancellation.isCancelled) throw error
+      }
+    }
+  }
+}
+
+function lockSpec(method: string, name: string, kind: LockMode, permits?: number): LockSpec {
+  const checked = checkName(method, name)
+  return {
+    what: `${method} ${checked}`,
+    name: checked,
+    queue: `${kind === 'permit' ? 'permit' : 'lock'}:${checked}`,
+    kind,
+    permits,
+  }
+}
+
+/** 64 random bits in hex. Node draws entropy for many UUIDs at once, and for `randomBytes` each time. */
+function newEntryId(): string {
+  const uuid = randomUUID()
+  return uuid.slice(0, 8) + uuid.slice(-8)
+}
+
+function hasDuplicates(names: readonly string[]): boolean {
+  return new Set(names).size < names.length
+}

@@ -1,0 +1,85 @@
+import { type LockMode, lockError } from '../core/index.ts'
+import type { FencedLease } from '../lease.ts'
+import type { Hold } from './hold.ts'
+import type { WaitLimit } from './wait-limit.ts'
+
+/** One kind of lock of one name. */
+export interface LockSpec {
+  readonly what: string
+  readonly name: string
+  readonly queue: string
+  readonly kind: LockMode
+  readonly permits: number | undefined
+}
+
+interface Acquisition {
+  readonly hold: Promise<Hold>
+  /** Whether it had to queue, as soon as that is known. */
+  readonly queued: Promise<boolean>
+}
+
+type Acquire = (onQueued: () => void) => Promise<Hold>
+
+/** Re-entrant locks that are held or being taken: who asks again under the same owner gets the same hold. */
+export class ReentrantHolds {
+  readonly #byLock = new Map<string, Map<unknown, Acquisition>>()
+
+  /** A lease of the lock, which is taken unless this owner has it. */
+  async lease(lock: LockSpec, owner: unknown, acquire: Acquire, waitLimit: WaitLimit): Promise<FencedLease> {
+    for (;;) {
+      const known = this.#byLock.get(keyOf(lock))?.get(owner)
+      if (known === undefined) return await this.#track(lock, owner, begin(acquire))
+      const hold = await join(lock, known, waitLimit)
+      if (hold?.alive) return hold.lease(lock.name)
+      this.#forget(lock, owner, known)
+    }
+  }
+
+  async #track(lock: LockSpec, owner: unknown, acquisition: Acquisition): Promise<FencedLease> {
+    const owners = this.#byLock.get(keyOf(lock)) ?? new Map<unknown, Acquisition>()
+    this.#byLock.set(keyOf(lock), owners.set(owner, acquisition))
+    try {
+      const hold = await acquisition.hold
+      hold.onReleased(() => this.#forget(lock, owner, acquisition))
+      return hold.lease(lock.name)
+    } catch (error) {
+      this.#forget(lock, owner, acquisition)
+      throw error
+    }
+  }
+
+  #forget(lock: LockSpec, owner: unknown, acquisition: Acquisition): void {
+    const owners = this.#byLock.get(keyOf(lock))
+    if (owners?.get(owner) !== acquisition) return
+    owners.delete(owner)
+    if (owners.size === 0) this.#byLock.delete(keyOf(lock))
+  }
+}
+
+function begin(acquire: Acquire): Acquisition {
+  let onQueued = (): void => {}
+  const queued = new Promise<boolean>((resolve) => {
+    onQueued = () => resolve(true)
+  })
+  const hold = acquire(onQueued)
+  return { hold, queued: Promise.race([queued, Promise.allSettled([hold]).then(() => false)]) }
+}
+
+/** Waits with whoever asked first. Undefined if that one got nothing: its patience may end before this one's. */
+async function join(
+  { what }: LockSpec,
+  { hold, queued }: Acquisition,
+  waitLimit: WaitLimit,
+): Promise<Hold | undefined> {
+  // A hold that is there wins, though it had to queue.
+  const first = await waitLimit.await(Promise.race([hold, queued]).catch(() => undefined))
+  if (first === true) {
+    if (waitLimit.timeoutMs === 0) throw lockError('LOCK_TIMEOUT', `${what} is held by somebody else`)
+    waitLimit.queued = true
+  }
+  return await waitLimit.await(hold.catch(() => undefined))
+}
+
+function keyOf({ kind, permits, queue }: LockSpec): string {
+  return `${kind} ${permits} ${queue}`
+}

@@ -1,0 +1,74 @@
+import { expect, it, vi } from 'vitest'
+import type { PostgresEngine, RedisEngine, ZooKeeperEngine } from '../../src/engines/index.ts'
+import { PostgresLockSession } from '../../src/lock/engines/postgres/postgres-session.ts'
+import { lockStatements } from '../../src/lock/engines/postgres/statements.ts'
+import { RedisLockSession } from '../../src/lock/engines/redis/redis-session.ts'
+import { ZooKeeperLockSession } from '../../src/lock/engines/zookeeper/zookeeper-session.ts'
+import { connect } from '../../src/lock/index.ts'
+
+const ENTRY = { id: 'a', kind: 'exclusive' } as const
+
+it('a session that the tree has ended closes without an error, and lets go of its connection', async () => {
+  const client = {
+    session: { id: 1n, timeoutMs: 1_000 },
+    create: async (path: string) => ({ path, stat: { czxid: 1n } }),
+    children: async () => ({ children: [] }),
+  }
+  const close = vi.fn()
+  const session = new ZooKeeperLockSession(
+    { client, close } as unknown as ZooKeeperEngine,
+    '/locks',
+    '',
+    client.session,
+  )
+  await session.enqueue('sku', ENTRY)
+  client.session = { id: 2n, timeoutMs: 1_000 }
+  await session.close()
+  expect(close).toHaveBeenCalledOnce()
+})
+
+it('locks close without an error although their engine could not be opened', async () => {
+  const locks = connect('redis://no host')
+  await expect(locks.lock('sku')).rejects.toMatchObject({ cause: { code: 'ENGINE_URL_INVALID' } })
+  await locks.close()
+})
+
+it.each([
+  ['Redis', (engine: unknown) => new RedisLockSession(engine as RedisEngine, 1_000)],
+  [
+    'PostgreSQL',
+    (engine: unknown) =>
+      new PostgresLockSession(
+        engine as PostgresEngine,
+        lockStatements('public'),
+        undefined as never,
+        1_000,
+        '',
+      ),
+  ],
+])('whoever waits in %s and gets no answer leaves no subscription behind', async (_, open) => {
+  const unsubscribe = vi.fn()
+  const fail = (): Promise<never> => Promise.reject(new Error('no answer'))
+  const session = open({ subscribe: async () => unsubscribe, run: fail, query: fail })
+  await expect(session.waitFor('sku', [ENTRY], 'granted', new AbortController().signal)).rejects.toThrow(
+    'no answer',
+  )
+  expect(unsubscribe).toHaveBeenCalledOnce()
+})
+
+it('locks that are taken together send their writes before their reads, so that they share one sync', async () => {
+  const sent: string[] = []
+  const client = {
+    session: { id: 1n, timeoutMs: 1_000 },
+    create: async (path: string) => sent.push('create') && { path, stat: { czxid: 1n } },
+    children: async () => sent.push('list') && { children: [] },
+  }
+  const session = new ZooKeeperLockSession(
+    { client } as unknown as ZooKeeperEngine,
+    '/locks',
+    '',
+    client.session,
+  )
+  await Promise.all(['a', 'b'].map((id) => session.enqueue(id, { ...ENTRY, id })))
+  expect(sent).toEqual(['create', 'create', 'list', 'list'])
+})

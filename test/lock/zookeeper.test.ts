@@ -1,0 +1,140 @@
+import { connect as connectTcp, createServer, type Socket } from 'node:net'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { connect as connectCoordination } from '../../src/coordination/client/index.ts'
+import { fenceHeader, readFenceHeader } from '../../src/lock/core/index.ts'
+import { NodeWatches } from '../../src/lock/engines/zookeeper/node-watches.ts'
+import { ZooKeeperRecords } from '../../src/lock/engines/zookeeper/zookeeper-records.ts'
+import { connect } from '../../src/lock/index.ts'
+import { startEmbedded } from '../coordination/embedded-engine.ts'
+
+it('finds the place again whose creation was never confirmed, and holds it with its token', async () => {
+  const engine = await startEmbedded()
+  onTestFinished(() => engine.stop())
+  let wasCut = false
+  const url = await relay(engine.port, (request) => {
+    if (wasCut || !request.includes('-exclusive-')) return false
+    wasCut = true
+    return true
+  })
+  const locks = connect(url)
+  onTestFinished(() => locks.close())
+  const direct = connectCoordination(engine.url)
+  onTestFinished(() => direct.close())
+  await (await locks.lockShared('sku')).close()
+
+  const lease = await locks.lock('sku')
+  expect(wasCut).toBe(true)
+  const { children } = await direct.children('/fenbu/locks/lock%3Asku')
+  expect(children).toHaveLength(1)
+  const stat = await direct.exists(`/fenbu/locks/lock%3Asku/${children[0]}`)
+  expect(lease.token.value).toBe(stat!.czxid)
+  await lease.close()
+  expect((await direct.children('/fenbu/locks/lock%3Asku')).children).toEqual([])
+})
+
+it.each([
+  ['less', 10_000, 2_000],
+  ['more', 2_000, 10_000],
+])(
+  'holds a lock for the shorter time when its session moves to a server that grants %s',
+  async (_, firstTickMs, tickMs) => {
+    const server = { tickMs: firstTickMs }
+    const engine = await startEmbedded({ server })
+    onTestFinished(() => engine.stop())
+    const locks = connect(engine.url, { ttlMs: 200_000 })
+    onTestFinished(() => locks.close())
+    const lease = await locks.lock('sku')
+    await engine.kill()
+    // Twenty ticks at most.
+    server.tickMs = tickMs
+    await engine.start()
+    await (await locks.lock('other')).close()
+    expect(lease.isHeld()).toBe(true)
+    expect(lease.remainingMs()).toBeLessThan(40_000)
+  },
+)
+
+it.each([-(2 ** 31), -1])(
+  'replaces no record for who read it at the version %i, to which versions wrap round',
+  async (version) => {
+    const engine = await startEmbedded()
+    onTestFinished(() => engine.stop())
+    const client = connectCoordination(engine.url)
+    onTestFinished(() => client.close())
+    const records = new ZooKeeperRecords(client)
+    await records.store('counter', 'newer', undefined)
+    expect(await records.store('counter', 'stale', String(version))).toBeUndefined()
+    expect(await records.load('counter')).toEqual({ text: 'newer', version: '0' })
+  },
+)
+
+it('begins anew, with tokens of another domain, when somebody has deleted all locks', async () => {
+  const engine = await startEmbedded()
+  onTestFinished(() => engine.stop())
+  const locks = connect(engine.url as `fenbu://${string}`)
+  onTestFinished(() => locks.close())
+  const direct = connectCoordination(engine.url)
+  onTestFinished(() => direct.close())
+  const before = await locks.lock('sku')
+  await before.close()
+  for (const path of ['/fenbu/locks/lock%3Asku', '/fenbu/locks']) await direct.delete(path)
+  const after = await locks.lock('sku')
+  expect(after.token.domain).not.toBe(before.token.domain)
+})
+
+it.each(['', 'team/locks'])(
+  'gives tokens a domain of their own where the root was made by hand, with "%s"',
+  async (text) => {
+    const engine = await startEmbedded()
+    onTestFinished(() => engine.stop())
+    const direct = connectCoordination(engine.url)
+    onTestFinished(() => direct.close())
+    const takeToken = async () => {
+      await direct.ensure('/fenbu/locks', new TextEncoder().encode(text))
+      const locks = connect(engine.url as `fenbu://${string}`)
+      return (await locks.lock('sku').finally(() => locks.close())).token
+    }
+    const first = await takeToken()
+    expect(readFenceHeader(fenceHeader(first))).toEqual(first)
+    expect((await takeToken()).domain).toBe(first.domain)
+    for (const path of ['/fenbu/locks/lock%3Asku', '/fenbu/locks']) await direct.delete(path)
+    expect((await takeToken()).domain).not.toBe(first.domain)
+  },
+)
+
+it('leaves no watch behind for a place that went before it could be watched', async () => {
+  const engine = await startEmbedded()
+  onTestFinished(() => engine.stop())
+  const direct = connectCoordination(engine.url)
+  onTestFinished(() => direct.close())
+  const wake = vi.fn()
+  await new NodeWatches(direct).watch('/gone', 'removed', new AbortController().signal, wake)
+  expect(wake).toHaveBeenCalled()
+  expect(engine.server.status().watchCount).toBe(0)
+})
+
+/** Stands before a server; hands on what `cut` names and ends the connection before the reply. */
+async function relay(port: number, cut: (request: Buffer) => boolean): Promise<`fenbu://${string}`> {
+  const sockets = new Set<Socket>()
+  const server = createServer((inside) => {
+    const outside = connectTcp(port, '127.0.0.1')
+    for (const [socket, other] of [
+      [inside, outside],
+      [outside, inside],
+    ] as const) {
+      sockets.add(socket)
+      socket.on('error', () => {})
+      socket.on('close', () => other.destroy())
+    }
+    outside.on('data', (chunk) => inside.write(chunk))
+    inside.on('data', (chunk) => {
+      outside.write(chunk, () => cut(chunk) && inside.destroy())
+    })
+  })
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+  onTestFinished(async () => {
+    for (const socket of sockets) socket.destroy()
+    await new Promise((resolve) => server.close(resolve))
+  })
+  return `fenbu://127.0.0.1:${(server.address() as { port: number }).port}`
+}
