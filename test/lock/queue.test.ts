@@ -11,7 +11,7 @@ const queue = (text: string): readonly QueueEntry[] => {
 }
 
 /** What each place of a queue has, or whom it waits for. */
-function told(text: string): readonly string[] {
+function statuses(text: string): readonly string[] {
   const entries = queue(text)
   return entries.map(({ id }) => {
     const now = statusOf(entries, id)
@@ -21,20 +21,27 @@ function told(text: string): readonly string[] {
 
 describe('a queue', () => {
   it('gives an exclusive lock to the first, and lets each wait for the one before it', () => {
-    expect(told('xxx')).toEqual(['held', 'left x0', 'left x1'])
+    expect(statuses('xxx')).toEqual(['held', 'removed x0', 'removed x1'])
   })
 
   it('lets readers in together until a writer came, and wakes them together when it leaves', () => {
-    expect(told('ssxssx')).toEqual(['held', 'held', 'left s1', 'left x2', 'left x2', 'left s4'])
+    expect(statuses('ssxssx')).toEqual([
+      'held',
+      'held',
+      'removed s1',
+      'removed x2',
+      'removed x2',
+      'removed s4',
+    ])
   })
 
   it('gives out permits; the first who waits looks at all holders, the others at the one before them', () => {
-    expect(told('22222')).toEqual(['held', 'held', 'left p0,p1', 'passed p2', 'passed p3'])
+    expect(statuses('22222')).toEqual(['held', 'held', 'removed p0,p1', 'granted p2', 'granted p3'])
   })
 
   it('refuses who names another number of permits than the first, and lets nobody pass it meanwhile', () => {
-    expect(told('13')).toEqual(['held', 'refused'])
-    expect(told('51551')).toEqual(['held', 'refused', 'left p1', 'left p1', 'refused'])
+    expect(statuses('13')).toEqual(['held', 'refused'])
+    expect(statuses('51551')).toEqual(['held', 'refused', 'removed p1', 'removed p1', 'refused'])
   })
 
   it('does not take whoever is not in it for a holder', () => {
