@@ -1,6 +1,6 @@
 import type { LogIndex } from '../consensus/index.ts'
 
-interface Waiting {
+interface Waiter {
   readonly index: number
   readonly reached: () => void
   readonly failed: (error: unknown) => void
@@ -11,7 +11,7 @@ interface Waiting {
 export class AppliedIndex {
   #index: number
   /** Nearest first. */
-  #waiting: Waiting[] = []
+  #waiting: Waiter[] = []
 
   constructor(index: number) {
     this.#index = index
@@ -41,7 +41,7 @@ export class AppliedIndex {
   }
 
   /** Tells those whose index was reached; they may wait again. */
-  tell(): void {
+  notify(): void {
     while (this.#waiting.length > 0 && this.#waiting[0]!.index <= this.#index)
       this.#waiting.shift()!.reached()
   }

@@ -1,7 +1,7 @@
 import { assert, isFenbuError } from '../base/index.ts'
 import type { LogStream, StreamWrite } from '../storage/index.ts'
 
-const NO_ROOM: readonly string[] = ['STORAGE_OVERLOADED', 'STORAGE_DISK_FULL', 'STORAGE_LOG_FULL']
+const NO_CAPACITY_CODES: readonly string[] = ['STORAGE_OVERLOADED', 'STORAGE_DISK_FULL', 'STORAGE_LOG_FULL']
 
 interface WaitingWrite {
   readonly write: StreamWrite | (() => StreamWrite)
@@ -19,7 +19,7 @@ export class EntryWriter {
   readonly #failed: (error: unknown) => void
   /** Oldest first; of them the first `#handedOver` were handed to the stream. */
   readonly #waiting: WaitingWrite[] = []
-  #handedOver = 0
+  #submitted = 0
   /** Of those handed over, the last so many were refused: the stream refuses all that follow a refused one. */
   #refused = 0
   #bytes = 0
@@ -40,19 +40,19 @@ export class EntryWriter {
   push(write: StreamWrite | (() => StreamWrite), bytes: number, written: () => void): void {
     this.#bytes += bytes
     this.#waiting.push({ write, bytes, written })
-    if (this.#handedOver === this.#waiting.length - 1) this.retry()
+    if (this.#submitted === this.#waiting.length - 1) this.retry()
   }
 
   /** Hands over what waits, as far as there is room by now. */
   retry(): void {
-    while (!this.#isStopped && this.#refused === 0 && this.#handedOver < this.#waiting.length)
-      if (!this.#handOver(this.#waiting[this.#handedOver]!)) return
+    while (!this.#isStopped && this.#refused === 0 && this.#submitted < this.#waiting.length)
+      if (!this.#submit(this.#waiting[this.#submitted]!)) return
   }
 
   /** Waits for what is under way; what was refused is given up. */
   async close(): Promise<void> {
     this.#isStopped = true
-    if (this.#handedOver > 0)
+    if (this.#submitted > 0)
       await new Promise<void>((resolve) => {
         this.#idle = resolve
       })
@@ -64,38 +64,38 @@ export class EntryWriter {
     this.#idle?.()
   }
 
-  #handOver({ write }: WaitingWrite): boolean {
+  #submit({ write }: WaitingWrite): boolean {
     try {
       this.#stream.write(typeof write === 'function' ? write() : write, (error) => this.#ended(error))
     } catch (error) {
-      if (!isForWantOfRoom(error)) throw error
+      if (!isCapacityError(error)) throw error
       return false
     }
-    this.#handedOver++
+    this.#submitted++
     return true
   }
 
   #ended(error: unknown): void {
     if (error === undefined) this.#written()
-    else if (isForWantOfRoom(error)) this.#refused++
+    else if (isCapacityError(error)) this.#refused++
     else this.#failed(error)
-    if (this.#refused > 0 && this.#refused === this.#handedOver) {
-      this.#handedOver = 0
+    if (this.#refused > 0 && this.#refused === this.#submitted) {
+      this.#submitted = 0
       this.#refused = 0
     }
-    if (this.#handedOver === 0) this.#idle?.()
+    if (this.#submitted === 0) this.#idle?.()
   }
 
   #written(): void {
     assert(this.#refused === 0, 'nothing is written after what was refused')
     const { bytes, written } = this.#waiting.shift()!
-    this.#handedOver--
+    this.#submitted--
     this.#bytes -= bytes
     written()
   }
 }
 
 /** A write that had no effect and may be tried again later: there was no room for it. */
-export function isForWantOfRoom(error: unknown): boolean {
-  return isFenbuError(error) && NO_ROOM.includes(error.code)
+export function isCapacityError(error: unknown): boolean {
+  return isFenbuError(error) && NO_CAPACITY_CODES.includes(error.code)
 }

@@ -14,9 +14,9 @@ import type { SnapshotArrival, SnapshotStore } from '../storage/index.ts'
  * What a member may ask of the replica that leads. `tell`: something that the leader's host should know, and that is in no
  * log. `members`: as entries hold them, nobody outgoing.
  */
-export type LeaderWish =
+export type LeaderCommand =
   | { readonly type: 'propose'; readonly data: Uint8Array }
-  | { readonly type: 'tell'; readonly data: Uint8Array }
+  | { readonly type: 'report'; readonly data: Uint8Array }
   | { readonly type: 'change'; readonly members: Uint8Array }
   | { readonly type: 'transfer'; readonly to: string }
 
@@ -24,7 +24,7 @@ export type LeaderWish =
  * A leader takes it in this epoch only. So whoever asked knows, once a later epoch has begun, that it will not be taken any
  * more, wherever it lies about.
  */
-export type LeaderRequest = LeaderWish & { readonly epoch: number }
+export type LeaderRequest = LeaderCommand & { readonly epoch: number }
 
 /** A snapshot of a peer that is here as a whole, aside. */
 export interface ArrivedSnapshot {
@@ -67,7 +67,7 @@ export interface GroupPeers {
   /** What is sent may be lost: logs send again. */
   sendNow(to: NodeId, message: Message): void
   /** Sends once the write is durable. */
-  sendAfter(write: WriteId, to: NodeId, claim: Message): void
+  sendAfter(write: WriteId, to: NodeId, ack: Message): void
   written(write: WriteId): void
   /** Ends with the input `snapshot-sent`. */
   sendSnapshot(to: NodeId, offer: Message): void
@@ -83,7 +83,7 @@ export interface GroupPeers {
   /** The level that all members support; undefined while one has not said. */
   commonLevel(): number | undefined
   /** Why the state of this node is not to be trusted any more. */
-  verdict(): string | undefined
+  divergence(): string | undefined
   close(): Promise<void>
 }
 

@@ -1,6 +1,6 @@
 export { CLUSTER_ERRORS, type ClusterErrorCode, clusterError } from './errors.ts'
 export type { GroupOwner, GroupPeers, GroupSetup, ReplicaPeers } from './group-peers.ts'
 export type { ProposalListener } from './proposals.ts'
-export { type RefoundingSetup, refoundGroup, type StoredGroup } from './refounding.ts'
 export { Replica, type ReplicaSetup } from './replica.ts'
 export { REPLICA_DEFAULTS, type ReplicaOptions } from './replica-options.ts'
+export { type GroupRestoreSetup, restoreGroup, type StoredGroup } from './restore-group.ts'

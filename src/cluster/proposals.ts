@@ -11,13 +11,13 @@ import {
 } from '../consensus/index.ts'
 import type { AppliedIndex } from './applied-index.ts'
 import { clusterError } from './errors.ts'
-import type { GroupPeers, LeaderRequest, LeaderWish } from './group-peers.ts'
+import type { GroupPeers, LeaderCommand, LeaderRequest } from './group-peers.ts'
 
 /**
  * How a proposal ended. `isOver`, where the outcome is unknown: what was not applied of it by now never will be. Whoever
  * would have seen it applied, and did not, may propose it again.
  */
-export type ReplicaProposalEnd = ProposalEnd & { readonly isOver?: true }
+export type ReplicaProposalEnd = ProposalEnd & { readonly isFinal?: true }
 
 /**
  * Called once, after the entry was applied if it was committed. At a member that does not lead that may be a tick later:
@@ -38,14 +38,14 @@ interface Transfer {
  * A leader whose answer got lost may have died. Then its successor settles within this time what became of the question,
  * and nobody needs to be left in doubt.
  */
-const DOUBT_MS_MAX = 3_000
+const IN_DOUBT_MS_MAX = 3_000
 
 /** A successor that has not taken the lead by then will not. */
 const TRANSFER_MS_MAX = 3_000
 const TRANSFER_AGAIN_MS = 700
 
 /** So many answers wait for the next tick at most: who asked has a bound on what is unanswered. */
-const UNSAID_MAX = 256
+const DEFERRED_ACKS_MAX = 256
 
 /** The replica, as far as proposals need it. */
 export interface ProposalsOwner {
@@ -54,7 +54,7 @@ export interface ProposalsOwner {
   status(): LogStatus
   input(input: LogInput<Message>): void
   /** A member told this node something because it leads. Ends as committed if it still did after that. */
-  told(data: Uint8Array, ended: ProposalListener): void
+  reported(data: Uint8Array, ended: ProposalListener): void
 }
 
 /** What was asked of the leader and has not ended: done here if this node leads, handed to the leader otherwise. */
@@ -66,9 +66,9 @@ export class Proposals {
   /** Of those that wait, the entries that another node was asked for, and in which epoch; oldest first. */
   readonly #forwarded = new Map<RequestId, number>()
   /** Of those, whose answer got lost, and until when they wait for another leader. */
-  readonly #doubtful = new Map<RequestId, number>()
+  readonly #inDoubt = new Map<RequestId, number>()
   /** Entries of other members that are committed, which those have not been told yet. */
-  readonly #unsaid: { readonly ended: ProposalListener; readonly end: ProposalEnd }[] = []
+  readonly #deferredAcks: { readonly ended: ProposalListener; readonly end: ProposalEnd }[] = []
   #transfer: Transfer | undefined
 
   constructor(clock: Clock, owner: ProposalsOwner, peers: GroupPeers | undefined) {
@@ -78,16 +78,16 @@ export class Proposals {
   }
 
   /** Throws `CLUSTER_NO_LEADER` if there is none to ask. The leader is asked once, whatever comes of it. */
-  ask(wish: LeaderWish, ended: ProposalListener): void {
+  ask(command: LeaderCommand, ended: ProposalListener): void {
     const peers = this.#peers
     const { leader, epoch } = this.#owner.status()
-    const request = { ...wish, epoch }
+    const request = { ...command, epoch }
     if (!peers || leader === peers.self) {
       this.askHere(request, ended)
       return
     }
     const id = this.#add(ended)
-    if (wish.type === 'propose') this.#forwarded.set(id, epoch)
+    if (command.type === 'propose') this.#forwarded.set(id, epoch)
     if (leader !== undefined && peers.forward(leader, request, (end) => this.#answered(id, end))) return
     this.#forget(id)
     const why = leader === undefined ? 'the group has no leader' : `the leader ${leader} cannot be reached`
@@ -101,11 +101,11 @@ export class Proposals {
       return
     }
     if (request.type === 'transfer') {
-      this.#handOver(request.to as NodeId, ended)
+      this.#startTransfer(request.to as NodeId, ended)
       return
     }
-    if (request.type === 'tell') {
-      this.#owner.told(request.data, ended)
+    if (request.type === 'report') {
+      this.#owner.reported(request.data, ended)
       return
     }
     const id = this.#add(ended)
@@ -124,7 +124,7 @@ export class Proposals {
   askForPeer(request: LeaderRequest, ended: ProposalListener): void {
     this.askHere(request, (end) => {
       const mayWait = request.type === 'propose' && end.type === 'committed'
-      if (this.#unsaid.push({ ended, end }) >= UNSAID_MAX || !mayWait) this.#say()
+      if (this.#deferredAcks.push({ ended, end }) >= DEFERRED_ACKS_MAX || !mayWait) this.#flushAcks()
     })
   }
 
@@ -141,7 +141,7 @@ export class Proposals {
   reached(epoch: number): void {
     for (const [id, askedIn] of this.#forwarded) {
       if (askedIn >= epoch) return
-      this.end(id, { type: 'unknown', reason: 'another leader took over', isOver: true })
+      this.end(id, { type: 'unknown', reason: 'another leader took over', isFinal: true })
     }
   }
 
@@ -153,35 +153,35 @@ export class Proposals {
 
   tick(): void {
     const nowMs = this.#clock.monotonicMs()
-    for (const [id, untilMs] of this.#doubtful) {
+    for (const [id, untilMs] of this.#inDoubt) {
       if (untilMs > nowMs) break
       this.end(id, { type: 'unknown', reason: 'the connection to the leader broke' })
     }
     this.#watchTransfer()
-    this.#say()
+    this.#flushAcks()
   }
 
-  #say(): void {
-    for (const { ended, end } of this.#unsaid.splice(0)) ended(end)
+  #flushAcks(): void {
+    for (const { ended, end } of this.#deferredAcks.splice(0)) ended(end)
   }
 
   #watchTransfer(): void {
     if (!this.#transfer) return
     const { to, epoch, untilMs, ended } = this.#transfer
     const status = this.#owner.status()
-    const isOver = status.epoch > epoch && status.leader !== undefined
+    const hasNewLeader = status.epoch > epoch && status.leader !== undefined
     const mayTakeIt = this.#peers?.isReachable(to) && this.#clock.monotonicMs() < untilMs
-    if (!isOver && mayTakeIt) {
-      if (this.#clock.monotonicMs() >= this.#transfer.againMs) this.#callTo(to, this.#transfer)
+    if (!hasNewLeader && mayTakeIt) {
+      if (this.#clock.monotonicMs() >= this.#transfer.againMs) this.#requestTransfer(to, this.#transfer)
       return
     }
     this.#transfer = undefined
-    if (isOver && status.leader === to) ended({ type: 'committed', index: this.#owner.applied.value })
+    if (hasNewLeader && status.leader === to) ended({ type: 'committed', index: this.#owner.applied.value })
     else ended({ type: 'rejected', reason: `${to} did not take the lead` })
   }
 
   endAll(reason: string): void {
-    this.#say()
+    this.#flushAcks()
     const end = { type: 'unknown', reason } as const
     this.#transfer?.ended(end)
     this.#transfer = undefined
@@ -197,18 +197,18 @@ export class Proposals {
   #forget(id: RequestId): void {
     this.#waiting.delete(id)
     this.#forwarded.delete(id)
-    this.#doubtful.delete(id)
+    this.#inDoubt.delete(id)
   }
 
   /** The leader has applied what is committed; whoever waits here reads here. */
   #answered(id: RequestId, end: ProposalEnd): void {
     if (end.type === 'committed') this.#owner.applied.when(end.index, () => this.end(id, end), ignore)
     else if (end.type === 'unknown' && this.#forwarded.has(id))
-      this.#doubtful.set(id, this.#clock.monotonicMs() + DOUBT_MS_MAX)
+      this.#inDoubt.set(id, this.#clock.monotonicMs() + IN_DOUBT_MS_MAX)
     else this.end(id, end)
   }
 
-  #handOver(to: NodeId, ended: ProposalListener): void {
+  #startTransfer(to: NodeId, ended: ProposalListener): void {
     const { role, epoch, leader } = this.#owner.status()
     if (role !== 'leader') {
       ended({ type: 'rejected', reason: 'this node does not lead' })
@@ -219,10 +219,10 @@ export class Proposals {
       return
     }
     this.#transfer?.ended({ type: 'unknown', reason: 'another transfer was asked for' })
-    this.#callTo(to, { to, epoch, untilMs: this.#clock.monotonicMs() + TRANSFER_MS_MAX, ended })
+    this.#requestTransfer(to, { to, epoch, untilMs: this.#clock.monotonicMs() + TRANSFER_MS_MAX, ended })
   }
 
-  #callTo(to: NodeId, transfer: Omit<Transfer, 'againMs'>): void {
+  #requestTransfer(to: NodeId, transfer: Omit<Transfer, 'againMs'>): void {
     this.#transfer = { ...transfer, againMs: this.#clock.monotonicMs() + TRANSFER_AGAIN_MS }
     this.#owner.input({ type: 'transfer', to, now: this.#now() })
   }

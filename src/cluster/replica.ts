@@ -30,7 +30,13 @@ import { AppliedIndex } from './applied-index.ts'
 import { decodeEntry, encodeEntry, entryBytes } from './entry-codec.ts'
 import { EntryWriter } from './entry-writer.ts'
 import { type ClusterErrorCode, clusterError } from './errors.ts'
-import type { ArrivedSnapshot, GroupPeers, LeaderRequest, LeaderWish, ReplicaPeers } from './group-peers.ts'
+import type {
+  ArrivedSnapshot,
+  GroupPeers,
+  LeaderCommand,
+  LeaderRequest,
+  ReplicaPeers,
+} from './group-peers.ts'
 import { type ProposalListener, Proposals } from './proposals.ts'
 import { recoverGroup } from './recovery.ts'
 import { type ReplicaOptions, resolveReplicaOptions } from './replica-options.ts'
@@ -60,7 +66,7 @@ export interface ReplicaSetup<Output> {
   /** A peer's snapshot took the place of the state: what happened in between was not told to `output`. */
   readonly onReplaced?: () => void
   /** What a member, or this node itself, told this one as the leader: see `tellLeader`. It has to copy what it keeps. */
-  readonly onTold?: (data: Uint8Array) => void
+  readonly onReport?: (data: Uint8Array) => void
   /** Told once when the replica stops because something failed; the node must stop. */
   readonly onFailure?: (error: FenbuError<ClusterErrorCode>) => void
   readonly options?: ReplicaOptions
@@ -128,7 +134,7 @@ export class Replica<Output> implements AsyncClosable {
       world,
       owner: {
         input: (input) => this.#input(input),
-        request: (request, ended) => this.#askedByPeer(request, ended),
+        request: (request, ended) => this.#onPeerRequest(request, ended),
         snapshotArrived: (snapshot) => void this.#snapshotArrived(snapshot),
         leader: () => this.status().leader,
         dropped: (reason) => this.#out.dropped(reason),
@@ -138,8 +144,8 @@ export class Replica<Output> implements AsyncClosable {
     const { clock } = world
     const nextRequest = (): RequestId => this.#nextRequest++ as RequestId
     const input = (next: LogInput<Message>): void => this.#input(next)
-    const told = (data: Uint8Array, ended: ProposalListener): void => this.#told(data, ended)
-    const owner = { applied: this.#applied, nextRequest, status: () => this.status(), input, told }
+    const reported = (data: Uint8Array, ended: ProposalListener): void => this.#onReport(data, ended)
+    const owner = { applied: this.#applied, nextRequest, status: () => this.status(), input, reported }
     this.#proposals = new Proposals(clock, owner, this.#peers)
     this.#installer = new SnapshotInstaller({
       machine,
@@ -191,7 +197,7 @@ export class Replica<Output> implements AsyncClosable {
    * `not-executed`), `CLUSTER_UNKNOWN` or `CLUSTER_FAILED`. `data` must not change until then.
    */
   propose(data: Uint8Array): Promise<LogIndex> {
-    return this.#promised((ended) => this.submit(data, ended))
+    return this.#asPromise((ended) => this.submit(data, ended))
   }
 
   /** As `propose`, without a promise: throws what is refused at once, `ended` is told the rest. */
@@ -207,7 +213,7 @@ export class Replica<Output> implements AsyncClosable {
    * As `submit`, but only if this node leads in `epoch`: for what was decided by what it heard in office. Ends as rejected
    * otherwise.
    */
-  submitInOffice(epoch: number, data: Uint8Array, ended: ProposalListener): void {
+  submitInEpoch(epoch: number, data: Uint8Array, ended: ProposalListener): void {
     const refusal = this.#refusal(entryBytes(data.length))
     if (refusal) throw refusal
     this.#proposals.askHere({ type: 'propose', data, epoch }, ended)
@@ -218,8 +224,8 @@ export class Replica<Output> implements AsyncClosable {
    * heard it and a majority has confirmed that it leads, and this node has applied everything that was agreed by then.
    * Throws as `submit` does.
    */
-  tellLeader(data: Uint8Array, ended: ProposalListener): void {
-    this.#ask({ type: 'tell', data }, ended)
+  reportToLeader(data: Uint8Array, ended: ProposalListener): void {
+    this.#ask({ type: 'report', data }, ended)
   }
 
   /**
@@ -228,12 +234,12 @@ export class Replica<Output> implements AsyncClosable {
    */
   async changeMembers(voters: readonly Member[], learners: readonly Member[]): Promise<void> {
     const members = encodeMembers({ voters, outgoing: [], learners })
-    await this.#promised((ended) => this.#ask({ type: 'change', members }, ended))
+    await this.#asPromise((ended) => this.#ask({ type: 'change', members }, ended))
   }
 
   /** Hands the lead to a voter. Resolves once this node follows it. */
   async transfer(to: NodeId): Promise<void> {
-    await this.#promised((ended) => this.#ask({ type: 'transfer', to }, ended))
+    await this.#asPromise((ended) => this.#ask({ type: 'transfer', to }, ended))
   }
 
   /** Resolves once this node has applied everything that was acknowledged to anyone before the call. */
@@ -314,7 +320,7 @@ export class Replica<Output> implements AsyncClosable {
     return this.#stream.refusal(bytes + RECORD_OVERHEAD_BYTES)
   }
 
-  #promised(begin: (ended: ProposalListener) => void): Promise<LogIndex> {
+  #asPromise(begin: (ended: ProposalListener) => void): Promise<LogIndex> {
     return new Promise((resolve, reject) => {
       begin((end) => {
         if (end.type === 'committed') resolve(end.index)
@@ -329,25 +335,25 @@ export class Replica<Output> implements AsyncClosable {
     return clusterError('CLUSTER_UNKNOWN', end.reason)
   }
 
-  #ask(request: LeaderWish, ended: ProposalListener): void {
+  #ask(request: LeaderCommand, ended: ProposalListener): void {
     const refusal = this.#refusal(0)
     if (refusal) throw refusal
     this.#proposals.ask(request, ended)
   }
 
   /** A peer takes this node for the leader. */
-  #askedByPeer(request: LeaderRequest, ended: ProposalListener): void {
+  #onPeerRequest(request: LeaderRequest, ended: ProposalListener): void {
     const refusal = this.#refusal(request.type === 'propose' ? entryBytes(request.data.length) : 0)
     if (refusal) ended({ type: 'rejected', reason: refusal.message })
     else this.#proposals.askForPeer(request, ended)
   }
 
-  #told(data: Uint8Array, ended: ProposalListener): void {
+  #onReport(data: Uint8Array, ended: ProposalListener): void {
     if (this.#log.status().role !== 'leader') {
       ended({ type: 'rejected', reason: 'this node does not lead' })
       return
     }
-    this.#setup.onTold?.(data)
+    this.#setup.onReport?.(data)
     this.readBarrier().then(
       (index) => ended({ type: 'committed', index }),
       (error: Error) => ended({ type: 'rejected', reason: error.message }),
@@ -378,7 +384,7 @@ export class Replica<Output> implements AsyncClosable {
       clusterError('CLUSTER_REJECTED', `this node lags behind: it has not applied entry ${index} yet`),
     )
     this.#raiseLevel()
-    const difference = this.#peers?.verdict()
+    const difference = this.#peers?.divergence()
     if (difference) this.#fail(clusterError('CLUSTER_STATE_DIFFERS', difference))
     if (!this.#failure && !this.#isStopped) this.#awaitTick()
   }
@@ -402,7 +408,7 @@ export class Replica<Output> implements AsyncClosable {
     this.#stepping = true
     try {
       for (let next = this.#inputs.shift(); next && !this.#failure; next = this.#inputs.shift())
-        if (next.type !== 'propose' || this.#isTaken(next)) this.#log.step(next, this.#out)
+        if (next.type !== 'propose' || this.#isAdmitted(next)) this.#log.step(next, this.#out)
     } catch (error) {
       this.#fail(error)
     } finally {
@@ -411,7 +417,7 @@ export class Replica<Output> implements AsyncClosable {
   }
 
   /** Asked again just before the log has it: what was proposed in the same turn may have taken the room. */
-  #isTaken({ id, data }: Extract<LogInput<Message>, { type: 'propose' }>): boolean {
+  #isAdmitted({ id, data }: Extract<LogInput<Message>, { type: 'propose' }>): boolean {
     const refusal = this.#refusal(entryBytes(data.length))
     if (refusal) this.#proposals.end(id, { type: 'rejected', reason: refusal.message })
     return refusal === undefined
@@ -425,11 +431,11 @@ export class Replica<Output> implements AsyncClosable {
       answerRead: (id, index) => this.#answerRead(id, index),
       readRejected: (id, reason) => this.#rejectRead(id, clusterError('CLUSTER_REJECTED', reason)),
       readLog: (from, to) => void this.#readLog(from, to),
-      sendNow: (to, message) => this.#company.sendNow(to, message),
-      sendAfter: (write, to, claim) => this.#company.sendAfter(write, to, claim),
+      sendNow: (to, message) => this.#requiredPeers.sendNow(to, message),
+      sendAfter: (write, to, ack) => this.#requiredPeers.sendAfter(write, to, ack),
       sendSnapshot: (to, offer) => {
         this.#snapshotter.sent()
-        this.#company.sendSnapshot(to, offer)
+        this.#requiredPeers.sendSnapshot(to, offer)
       },
       installSnapshot: (snapshot) => void this.#install(snapshot),
       membersChanged: ({ voters, outgoing, learners }) =>
@@ -441,7 +447,7 @@ export class Replica<Output> implements AsyncClosable {
     }
   }
 
-  get #company(): GroupPeers {
+  get #requiredPeers(): GroupPeers {
     assert(this.#peers, 'a replica without peers has nothing to send')
     return this.#peers
   }
@@ -472,13 +478,13 @@ export class Replica<Output> implements AsyncClosable {
       this.#peers?.applied(entry.index, () => machine.digest())
       this.#snapshotter.applied(entry)
     }
-    this.#applied.tell()
+    this.#applied.notify()
   }
 
   /** First of all those are told whose entries were applied. */
   #beginEpoch(epoch: number): void {
     this.#epoch = epoch
-    this.#applied.tell()
+    this.#applied.notify()
     this.#proposals.reached(epoch)
   }
 
@@ -525,7 +531,7 @@ export class Replica<Output> implements AsyncClosable {
       this.#proposals.replaced()
       this.#setup.onReplaced?.()
       this.#input({ type: 'snapshot-installed', snapshot })
-      this.#applied.tell()
+      this.#applied.notify()
     } catch (error) {
       if (!this.#isStopped) this.#fail(error)
     }

@@ -25,9 +25,9 @@ export class SnapshotInstaller {
   }
 
   /** `tell` tells the log, which calls for `install` at once, or does not want it. */
-  async arrived(snapshot: ArrivedSnapshot, tell: () => void): Promise<void> {
+  async arrived(snapshot: ArrivedSnapshot, notifyLog: () => void): Promise<void> {
     this.#arrived = snapshot
-    tell()
+    notifyLog()
     if (!this.#arrived) return
     this.#arrived = undefined
     await snapshot.arrival.discard()

@@ -4,7 +4,7 @@ import type { Timers } from '../base/index.ts'
 const BYTES_PER_LOG_BYTE = 8
 /** A state of this size is written without a rest. */
 const CREDIT_BYTES_MAX = 8 * 2 ** 20
-const REST_MS = 100
+const WAIT_MS_MAX = 100
 /** Between single requests: a whole slice would hold up one in thirty for longer than it takes itself. */
 const SLICE_BYTES_MIN = 16 * 1024
 
@@ -16,7 +16,7 @@ export class SnapshotThrottle {
   readonly #timers: Timers
   #creditBytes = CREDIT_BYTES_MAX
   #isLifted = false
-  #endRest: (() => void) | undefined
+  #wake: (() => void) | undefined
 
   constructor(timers: Timers) {
     this.#timers = timers
@@ -24,17 +24,17 @@ export class SnapshotThrottle {
 
   logGrew(bytes: number): void {
     this.#creditBytes = Math.min(CREDIT_BYTES_MAX, this.#creditBytes + bytes * BYTES_PER_LOG_BYTE)
-    if (this.#creditBytes > 0) this.#endRest?.()
+    if (this.#creditBytes > 0) this.#wake?.()
   }
 
   /** Somebody waits for the end after all. */
   lift(): void {
     this.#isLifted = true
-    this.#endRest?.()
+    this.#wake?.()
   }
 
   /** Resolves when the slice after one of so many bytes is due, with the bytes that it may have. */
-  async rest(writtenBytes: number): Promise<number> {
+  async nextSlice(writtenBytes: number): Promise<number> {
     this.#creditBytes -= writtenBytes
     if (this.#creditBytes <= 0 && !this.#isLifted) await this.#awaitCredit()
     const isQuiet = this.#creditBytes <= 0
@@ -43,11 +43,11 @@ export class SnapshotThrottle {
   }
 
   async #awaitCredit(): Promise<void> {
-    const timer = this.#timers.after(REST_MS, () => this.#endRest?.())
+    const timer = this.#timers.after(WAIT_MS_MAX, () => this.#wake?.())
     await new Promise<void>((resolve) => {
-      this.#endRest = resolve
+      this.#wake = resolve
     })
     timer.cancel()
-    this.#endRest = undefined
+    this.#wake = undefined
   }
 }

@@ -1,7 +1,7 @@
 import { isFenbuError, type Timers } from '../base/index.ts'
 import type { Entry, ReplicatedStateMachine } from '../consensus/index.ts'
 import type { LogStream, SnapshotStore } from '../storage/index.ts'
-import { isForWantOfRoom } from './entry-writer.ts'
+import { isCapacityError } from './entry-writer.ts'
 import type { ReplicaOptions } from './replica-options.ts'
 import { SnapshotThrottle } from './snapshot-throttle.ts'
 
@@ -135,24 +135,24 @@ export class Snapshotter {
       await this.#durable(index)
       await this.#owner.besideDurable?.()
     }
-    await this.#snapshots.write(info, cursor, mayPublish, (bytes) => throttle.rest(bytes))
+    await this.#snapshots.write(info, cursor, mayPublish, (bytes) => throttle.nextSlice(bytes))
     const earlier = this.#keepsTail ? this.#covered.slice(-SNAPSHOTS_BEHIND_MAX) : []
     // Only the last of them, if none was sent.
     this.#covered = [...earlier.slice(earlier.findIndex((one) => this.#sent.includes(one))), index]
-    if (this.#covered[0]! >= this.#stream.firstIndex) this.#letGo(this.#covered[0]!)
+    if (this.#covered[0]! >= this.#stream.firstIndex) this.#truncateLog(this.#covered[0]!)
   }
 
   /** Asks again for what there was no room to write: entries that a snapshot covers are let go sooner or later. */
   retry(): void {
     // A log without room does not grow, and waits for the snapshot.
     if (this.#throttle && this.#stream.refusal(this.#stream.maxRecordBytes)) this.#throttle.lift()
-    if (this.#stopped === undefined && this.#refusedUpTo > 0) this.#letGo(this.#refusedUpTo)
+    if (this.#stopped === undefined && this.#refusedUpTo > 0) this.#truncateLog(this.#refusedUpTo)
   }
 
-  #letGo(index: number): void {
+  #truncateLog(index: number): void {
     const ended = (error: unknown): void => {
       if (error === undefined) this.#owner.freed(index)
-      else if (isForWantOfRoom(error)) this.#refusedUpTo = Math.max(this.#refusedUpTo, index)
+      else if (isCapacityError(error)) this.#refusedUpTo = Math.max(this.#refusedUpTo, index)
       else this.#owner.failed(error)
     }
     this.#refusedUpTo = 0

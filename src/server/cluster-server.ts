@@ -1,4 +1,4 @@
-import type { FenbuError, World } from '../base/index.ts'
+import { type FenbuError, sleep, type World } from '../base/index.ts'
 import type { Replica } from '../cluster/index.ts'
 import { ClusterNode, networkPeers } from '../cluster/peers/index.ts'
 import type { NodeId, RecoveredState } from '../consensus/index.ts'
@@ -6,19 +6,19 @@ import { decodeRaftMessage, encodeRaftMessage, Raft } from '../consensus/raft/in
 import { CoordinationServer } from '../coordination/server/index.ts'
 import { Listener, nodeClock, nodeDialWorld, nodeRandom, nodeTimers, type Service } from '../host/index.ts'
 import { mapService, ReplicatedMap } from '../kv/server/index.ts'
+import { BaseServer } from './base-server.ts'
 import type { ResolvedClusterOptions } from './cluster-options.ts'
 import { COORDINATION_FOLDER, type DataFolder } from './data-folder.ts'
 import { serverError } from './errors.ts'
 import type { ServerIdentity } from './identity.ts'
 import { openServerLog } from './open-log.ts'
 import type { ResolvedServerOptions } from './options.ts'
-import { ServerShell } from './server-shell.ts'
 
 /** Pause before a server that could not read its data through the leader tries again. */
 const RETRY_MS = 50
 
 /** A server among several: finds its cluster, then keeps its copy of the tree and of the map. */
-export class ClusterServer extends ServerShell {
+export class ClusterServer extends BaseServer {
   readonly #cluster: ResolvedClusterOptions
   #identity: ServerIdentity
   #node: ClusterNode | undefined
@@ -36,7 +36,7 @@ export class ClusterServer extends ServerShell {
   }
 
   /** Ends once the cluster answers: a majority of its members has to be there. */
-  protected async openParts(): Promise<void> {
+  protected async openComponents(): Promise<void> {
     const { isNew, identity, files, path } = this.folder
     if (!isNew && identity.founders === undefined)
       throw serverError(
@@ -100,8 +100,8 @@ export class ClusterServer extends ServerShell {
       // One that has no founders has not found its cluster yet: it is nobody's until then.
       identity: { nodeId: nodeId as NodeId, incarnation, clusterId: founders ? clusterId : '' },
       address,
-      seats: members,
-      founders: founders ?? [],
+      seeds: members,
+      initialMembers: founders ?? [],
       credentials: {
         ...(secret !== undefined && { secret }),
         ...(certificateName !== undefined && { certificateName }),
@@ -122,16 +122,16 @@ export class ClusterServer extends ServerShell {
       )
       if (failure === undefined) return
       if (failure.code !== 'CLUSTER_REJECTED' || this.isClosing) throw failure
-      await new Promise<void>((resolve) => void nodeTimers.after(RETRY_MS, resolve))
+      await sleep(nodeTimers, RETRY_MS)
     }
   }
 
   /** Whoever waits for its cluster stops waiting. */
-  protected override async hasten(): Promise<void> {
+  protected override async abortOpening(): Promise<void> {
     if (this.#map === undefined) await this.#node?.close()
   }
 
-  protected async closeParts(drainTimeoutMs: number): Promise<void> {
+  protected async closeComponents(drainTimeoutMs: number): Promise<void> {
     await Promise.all([this.#coordination?.replica.resign(), this.#map?.replica.resign()])
     await this.closePorts(drainTimeoutMs)
     await this.#coordination?.close()

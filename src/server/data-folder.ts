@@ -43,7 +43,7 @@ export async function openDataFolder(path: string | undefined, isMember = false)
     const isMade = path !== undefined && (await make(folder))
     // Before anything is written into a folder that may be somebody else's.
     await refuseForeign(files, folder)
-    lock = await claim(files, folder)
+    lock = await lockFolder(files, folder)
     // It may be there because a server made it that was killed before its name was durable.
     if (path !== undefined && !isMade) await files.makeFolder('.')
     return { path: folder, files, ...(await openIdentity(files, folder, isMember)), close: () => close(lock) }
@@ -118,7 +118,7 @@ const REASONS: Readonly<Record<string, string>> = {
   ENOSPC: 'the disk is full',
 }
 
-async function claim(files: NodeFiles, folder: string): Promise<FolderLock> {
+async function lockFolder(files: NodeFiles, folder: string): Promise<FolderLock> {
   try {
     return await files.lock('.')
   } catch (cause) {

@@ -6,26 +6,26 @@ import type { ServerOptions } from './options.ts'
 
 /** What the thread says. Errors cross as plain fields. */
 export type FromEmbedded =
-  | ({ readonly type: 'ready' } & ServerPlace)
-  | { readonly type: 'died' | 'refused'; readonly error: CrossedError }
+  | ({ readonly type: 'ready' } & ServerEndpoint)
+  | { readonly type: 'died' | 'refused'; readonly error: SerializedError }
   | { readonly type: 'closed' }
 
 /** Where a server listens. */
-export interface ServerPlace {
+export interface ServerEndpoint {
   readonly url: string
   readonly host: string
   readonly port: number
   readonly amqpPort: number
 }
 
-export interface CrossedError {
+export interface SerializedError {
   readonly code: string
   readonly outcome: Outcome
   readonly message: string
 }
 
 /** A fenbu server in a thread of this process. */
-export interface EmbeddedServer extends ServerPlace {
+export interface EmbeddedServer extends ServerEndpoint {
   /** Called once if it stops without having been asked to. */
   onDeath(listener: (error: FenbuError) => void): void
   /** Drains it and ends the thread. */
@@ -68,8 +68,8 @@ class EmbeddedThread implements EmbeddedServer {
           const { url, host, port, amqpPort } = message
           Object.assign(this, { url, host, port, amqpPort })
           resolve()
-        } else if (message.type === 'refused') reject(revived(message.error))
-        else if (message.type === 'died') this.#die(revived(message.error))
+        } else if (message.type === 'refused') reject(deserializeError(message.error))
+        else if (message.type === 'died') this.#die(deserializeError(message.error))
       })
       this.#worker.on('error', (cause) => {
         const error = serverError('SERVER_DIED', `the embedded server failed: ${String(cause)}`, { cause })
@@ -106,6 +106,6 @@ class EmbeddedThread implements EmbeddedServer {
   }
 }
 
-function revived({ code, outcome, message }: CrossedError): FenbuError {
+function deserializeError({ code, outcome, message }: SerializedError): FenbuError {
   return new FenbuError(code, outcome, message)
 }

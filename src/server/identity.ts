@@ -12,10 +12,10 @@ export interface ServerIdentity {
   /** This life of the server: a folder that was lost and made anew has another, 16 hexadecimal digits. */
   readonly incarnation: string
   /** Those that the cluster began with, none if this server was taken in later. Undefined: it stands alone. */
-  readonly founders?: readonly Founder[]
+  readonly founders?: readonly InitialMember[]
 }
 
-export interface Founder {
+export interface InitialMember {
   readonly id: string
   readonly address: string
 }
@@ -23,7 +23,7 @@ export interface Founder {
 const FILE = 'identity.json'
 const TEMPORARY = 'identity.json.new'
 const FORMAT = 1
-const STRANGERS_SHOWN = 3
+const FOREIGN_FILES_SHOWN = 3
 /** What a folder may hold before it has an identity: claims, and an identity that is not in force yet. */
 const HARMLESS = /^(lock\..*|identity\.json\.new)$/
 const FILE_BYTES_MAX = 64 * 1024
@@ -59,11 +59,11 @@ export async function openIdentity(
       isNew: false,
       confirm: async () => undefined,
     }
-  const identity = (isMember ? await readAside(files) : undefined) ?? newIdentity()
-  await writeAside(files, encodeIdentity(identity))
+  const identity = (isMember ? await readPending(files) : undefined) ?? newIdentity()
+  await writePending(files, encodeIdentity(identity))
   const confirm = async (membership?: Partial<ServerIdentity>): Promise<void> => {
-    if (membership) await writeAside(files, encodeIdentity({ ...identity, ...membership }))
-    await putInForce(files)
+    if (membership) await writePending(files, encodeIdentity({ ...identity, ...membership }))
+    await commitPending(files)
   }
   return { identity, isNew: true, confirm }
 }
@@ -74,9 +74,9 @@ export async function refuseForeign(files: Files, shownFolder: string): Promise<
   if (names.includes(FILE)) return
   // A first start that was cut short, and acknowledged nothing, may have begun to make the rest.
   if (names.includes(TEMPORARY)) return
-  const strangers = names.filter((name) => !HARMLESS.test(name))
-  if (strangers.length === 0) return
-  const shown = strangers.slice(0, STRANGERS_SHOWN).join(', ')
+  const foreign = names.filter((name) => !HARMLESS.test(name))
+  if (foreign.length === 0) return
+  const shown = foreign.slice(0, FOREIGN_FILES_SHOWN).join(', ')
   throw serverError(
     'SERVER_DATA_FOREIGN',
     `${shownFolder} has no ${FILE}, but it has ${shown}; use an empty folder or a complete backup`,
@@ -99,15 +99,15 @@ export function decodeIdentity(text: string, file: string): ServerIdentity {
   if (!isHex(clusterId, 32) || !isHex(nodeId, 16) || !isHex(incarnation, 16)) throw corrupt('lacks an id')
   const ids = { clusterId, nodeId, incarnation }
   // Of this shape if the checksum is right.
-  const identity = founders === undefined ? ids : { ...ids, founders: founders as readonly Founder[] }
+  const identity = founders === undefined ? ids : { ...ids, founders: founders as readonly InitialMember[] }
   if (check !== checkOf(identity)) throw corrupt('does not match its checksum')
   return identity
 }
 
 /** Puts another identity in force, in one step. */
 export async function replaceIdentity(files: Files, identity: ServerIdentity): Promise<void> {
-  await writeAside(files, encodeIdentity(identity))
-  await putInForce(files)
+  await writePending(files, encodeIdentity(identity))
+  await commitPending(files)
 }
 
 export function newIdentity(): ServerIdentity {
@@ -116,14 +116,14 @@ export function newIdentity(): ServerIdentity {
 }
 
 function checkOf({ clusterId, nodeId, incarnation, founders }: ServerIdentity): string {
-  const told = founders === undefined ? '' : JSON.stringify(founders)
-  return crc32(new TextEncoder().encode(clusterId + nodeId + incarnation + told))
+  const members = founders === undefined ? '' : JSON.stringify(founders)
+  return crc32(new TextEncoder().encode(clusterId + nodeId + incarnation + members))
     .toString(16)
     .padStart(8, '0')
 }
 
 /** Undefined if there is none, or a torn one: nobody has heard of it then. */
-async function readAside(files: Files): Promise<ServerIdentity | undefined> {
+async function readPending(files: Files): Promise<ServerIdentity | undefined> {
   const text = await readText(files, TEMPORARY)
   try {
     return text === undefined ? undefined : decodeIdentity(text, TEMPORARY)
@@ -148,7 +148,7 @@ async function readText(files: Files, name: string): Promise<string | undefined>
 }
 
 /** Durable, and not in force. */
-async function writeAside(files: Files, text: string): Promise<void> {
+async function writePending(files: Files, text: string): Promise<void> {
   if ((await files.list('.')).includes(TEMPORARY)) await files.remove(TEMPORARY)
   const file = await files.open(TEMPORARY, 'create')
   try {
@@ -159,7 +159,7 @@ async function writeAside(files: Files, text: string): Promise<void> {
   await files.syncFolder('.')
 }
 
-async function putInForce(files: Files): Promise<void> {
+async function commitPending(files: Files): Promise<void> {
   await files.rename(TEMPORARY, FILE)
   await files.syncFolder('.')
 }

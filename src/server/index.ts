@@ -1,6 +1,7 @@
 export type { ClusterOptions } from './cluster-options.ts'
+export * from './deprecated.ts'
 export { type EmbeddedServer, startEmbedded } from './embedded-server.ts'
-export { SERVER_ERRORS, type ServerErrorCode, serverError } from './errors.ts'
+export { SERVER_ERRORS, type ServerErrorCode } from './errors.ts'
 export type { ServerIdentity } from './identity.ts'
 export { SERVER_DEFAULTS, type ServerFeature, type ServerOptions } from './options.ts'
 export { restoreData } from './restore-data.ts'

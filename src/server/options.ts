@@ -5,6 +5,7 @@ import {
   invalidOption,
   shown,
   stringOption,
+  TIMER_MS_MAX,
   wholeNumberOption,
 } from '../base/index.ts'
 import type { CoordinationServerOptions } from '../coordination/server/index.ts'
@@ -134,7 +135,7 @@ export function resolveServerOptions(options: ServerOptions = {}): ResolvedServe
       options.drainTimeoutMs,
       d.drainTimeoutMs,
       0,
-      2 ** 31 - 1,
+      TIMER_MS_MAX,
     ),
     only,
     coordination: options.coordination ?? d.coordination,

@@ -1,6 +1,6 @@
 import { resolve, sep } from 'node:path'
 import { invalidOption, type World } from '../base/index.ts'
-import { type RefoundingSetup, refoundGroup } from '../cluster/index.ts'
+import { type GroupRestoreSetup, restoreGroup } from '../cluster/index.ts'
 import type { Member, NodeId } from '../consensus/index.ts'
 import { encodeHardState } from '../consensus/raft/index.ts'
 import { openCoordinationGroup } from '../coordination/server/index.ts'
@@ -14,9 +14,9 @@ import { openServerLog } from './open-log.ts'
 import { withLedger } from './restore-ledger.ts'
 
 /** More elections than a lost cluster has held after its backup. */
-const EPOCH_LEAP = 2 ** 20
+const EPOCH_STEP = 2 ** 20
 /** A zxid has 31 bits for its epoch, and elections need room. */
-const EPOCH_MAX = 2 ** 31 - EPOCH_LEAP
+const EPOCH_MAX = 2 ** 31 - EPOCH_STEP
 /** The clock counts an epoch a second from here, which lasts until 2093. */
 const CLOCK_ORIGIN_MS = Date.UTC(2025, 0, 1)
 
@@ -45,9 +45,9 @@ export async function restored(
       )
     const world: World = { clock: nodeClock, timers: nodeTimers, random: nodeRandom, files: folder.files }
     const identity = newIdentity()
-    const founder = folder.identity.founders === undefined ? undefined : founderOf(identity, reachedAt)
-    await withLedger(ledger, isNewLedger, (notedEpoch) => refoundGroups(world, folder, founder, notedEpoch))
-    const restored = founder ? { ...identity, founders: [founder] } : identity
+    const member = folder.identity.founders === undefined ? undefined : initialMemberOf(identity, reachedAt)
+    await withLedger(ledger, isNewLedger, (notedEpoch) => restoreGroups(world, folder, member, notedEpoch))
+    const restored = member ? { ...identity, founders: [member] } : identity
     await replaceIdentity(folder.files, restored)
     return restored
   } finally {
@@ -55,7 +55,7 @@ export async function restored(
   }
 }
 
-function founderOf({ nodeId }: ServerIdentity, address: string | undefined): Member {
+function initialMemberOf({ nodeId }: ServerIdentity, address: string | undefined): Member {
   if (address === undefined)
     throw invalidOption(
       'restoreData',
@@ -70,13 +70,13 @@ function founderOf({ nodeId }: ServerIdentity, address: string | undefined): Mem
  * Returns the highest epoch that a group begins with. `founder` is undefined for a standalone server, which has no map;
  * its broker issues no tokens and is left as it is.
  */
-async function refoundGroups(
+async function restoreGroups(
   world: World,
   folder: DataFolder,
-  founder: Member | undefined,
+  member: Member | undefined,
   notedEpoch: number,
 ): Promise<number> {
-  const log = restoredLog(founder, world.clock.wallMs())
+  const log = restoredLog(member, world.clock.wallMs())
   const epochs: number[] = []
   const epochAfter = (lastEpoch: number): number => {
     const epoch = log.epochAfter(Math.max(lastEpoch, notedEpoch))
@@ -86,8 +86,8 @@ async function refoundGroups(
   const wal = await openServerLog(world, folder)
   const beginning = { ...log, epochAfter, wal }
   try {
-    await refoundGroup({ ...(await openCoordinationGroup(world, COORDINATION_FOLDER)), ...beginning })
-    if (founder) await refoundGroup({ ...(await openMapGroup(world)), ...beginning })
+    await restoreGroup({ ...(await openCoordinationGroup(world, COORDINATION_FOLDER)), ...beginning })
+    if (member) await restoreGroup({ ...(await openMapGroup(world)), ...beginning })
   } finally {
     await wal.close()
   }
@@ -96,18 +96,18 @@ async function refoundGroups(
 
 /** How the log of a group begins that is restored at `wallMs`. */
 export function restoredLog(
-  founder: Member | undefined,
+  member: Member | undefined,
   wallMs: number,
-): Pick<RefoundingSetup<never>, 'epochAfter' | 'stateAfter'> {
+): Pick<GroupRestoreSetup<never>, 'epochAfter' | 'stateAfter'> {
   return {
     epochAfter: (lastEpoch) => restoredEpoch(lastEpoch, wallMs),
     stateAfter: ({ epoch, index }) =>
-      founder === undefined
+      member === undefined
         ? encodeEpoch(epoch)
         : encodeHardState({
             term: epoch,
             votedFor: undefined,
-            committed: { index, members: { voters: [founder], outgoing: [], learners: [] } },
+            committed: { index, members: { voters: [member], outgoing: [], learners: [] } },
           }),
   }
 }
@@ -119,8 +119,8 @@ export function restoredLog(
  */
 function restoredEpoch(lastEpoch: number, wallMs: number): number {
   const byClock = Math.floor((wallMs - CLOCK_ORIGIN_MS) / 1_000)
-  const missing = Math.max(0, lastEpoch + EPOCH_LEAP - byClock)
-  const epoch = byClock + Math.ceil(missing / EPOCH_LEAP) * EPOCH_LEAP
+  const missing = Math.max(0, lastEpoch + EPOCH_STEP - byClock)
+  const epoch = byClock + Math.ceil(missing / EPOCH_STEP) * EPOCH_STEP
   if (epoch > EPOCH_MAX)
     throw serverError(
       'SERVER_EPOCHS_EXHAUSTED',

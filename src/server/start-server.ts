@@ -36,15 +36,15 @@ export async function startServer(options: ServerOptions = {}): Promise<FenbuSer
   const resolved = resolveServerOptions(options)
   if (resolved.cluster) return await startMember(resolved, resolved.cluster)
   // Most of a server, loaded while the threads of the disk start and the folder is claimed.
-  const loading = import('./running-server.ts')
+  const loading = import('./standalone-server.ts')
   // It is waited for below; until then its failure must not count as unhandled.
   loading.catch(() => undefined)
   const folder = await openDataFolder(resolved.data)
-  const { RunningServer } = await loading.catch(async (error: unknown) => {
+  const { StandaloneServer } = await loading.catch(async (error: unknown) => {
     await folder.close()
     throw error
   })
-  return await new RunningServer(resolved, folder).open()
+  return await new StandaloneServer(resolved, folder).open()
 }
 
 async function startMember(options: ResolvedServerOptions, cluster: ClusterOptions): Promise<FenbuServer> {

@@ -1,5 +1,5 @@
 import { connect as connectTcp, createServer, type Server, type Socket } from 'node:net'
-import { AmqpPassage, beginsAsAmqp, type PublisherTroubles } from './amqp-passage.ts'
+import { AmqpRelay, beginsAsAmqp, type PublisherFaults } from './amqp-relay.ts'
 
 /** Where something listens. */
 export interface ProxyAddress {
@@ -8,13 +8,13 @@ export interface ProxyAddress {
 }
 
 /** One for the reset to arrive, one for the client to be told. */
-const TURNS_TO_NOTICE = 2
+const TICKS_TO_NOTICE = 2
 
 interface Pair {
   readonly near: Socket
   readonly far: Socket
   /** Made when the client speaks AMQP. */
-  passage?: AmqpPassage
+  amqp?: AmqpRelay
 }
 
 /** A relay in front of a server that can behave like a bad network. */
@@ -23,7 +23,7 @@ export class FaultProxy {
   readonly #server: Server
   readonly #target: ProxyAddress
   readonly #pairs = new Set<Pair>()
-  readonly #troubles: PublisherTroubles = { blockedReason: undefined, refusesConfirms: false }
+  readonly #publisherFaults: PublisherFaults = { blockedReason: undefined, refusesConfirms: false }
   #refusing = false
   #paused = false
   #delayMs = 0
@@ -64,7 +64,7 @@ export class FaultProxy {
     })
     await Promise.all(gone)
     // The sockets of this process are polled once in each turn of the event loop.
-    for (let turn = 0; turn < TURNS_TO_NOTICE; turn++) await new Promise((resolve) => setImmediate(resolve))
+    for (let tick = 0; tick < TICKS_TO_NOTICE; tick++) await new Promise((resolve) => setImmediate(resolve))
   }
 
   /** Cuts every new connection as soon as it is made, until `acceptConnections`. */
@@ -100,12 +100,12 @@ export class FaultProxy {
    * that asked for it are told why: `connection.blocked`.
    */
   blockPublishers(reason = 'low on memory'): void {
-    this.#troubles.blockedReason = reason
+    this.#publisherFaults.blockedReason = reason
   }
 
   unblockPublishers(): void {
-    this.#troubles.blockedReason = undefined
-    for (const { passage } of this.#pairs) passage?.unblock()
+    this.#publisherFaults.blockedReason = undefined
+    for (const { amqp } of this.#pairs) amqp?.unblock()
   }
 
   /**
@@ -113,11 +113,11 @@ export class FaultProxy {
    * publisher that sends them again sends them twice.
    */
   refuseConfirms(): void {
-    this.#troubles.refusesConfirms = true
+    this.#publisherFaults.refusesConfirms = true
   }
 
   acceptConfirms(): void {
-    this.#troubles.refusesConfirms = false
+    this.#publisherFaults.refusesConfirms = false
   }
 
   async close(): Promise<void> {
@@ -151,18 +151,18 @@ export class FaultProxy {
   /** Tests send little: what a slow side leaves unread stays in this process. */
   #relay(pair: Pair): void {
     const { near, far } = pair
-    const [toNear, toFar] = [this.#lane(near), this.#lane(far)]
+    const [toNear, toFar] = [this.#delayedWriter(near), this.#delayedWriter(far)]
     near.once('data', (first) => {
-      if (beginsAsAmqp(first)) pair.passage = new AmqpPassage(this.#troubles, toNear, toFar)
+      if (beginsAsAmqp(first)) pair.amqp = new AmqpRelay(this.#publisherFaults, toNear, toFar)
     })
-    near.on('data', (chunk) => (pair.passage ? pair.passage.fromClient(chunk) : toFar(chunk)))
-    far.on('data', (chunk) => (pair.passage ? pair.passage.fromServer(chunk) : toNear(chunk)))
+    near.on('data', (chunk) => (pair.amqp ? pair.amqp.fromClient(chunk) : toFar(chunk)))
+    far.on('data', (chunk) => (pair.amqp ? pair.amqp.fromServer(chunk) : toNear(chunk)))
     near.on('end', () => toFar(undefined))
     far.on('end', () => toNear(undefined))
   }
 
   /** Sends in order, each piece when its delay is over; undefined ends it. */
-  #lane(to: Socket): (bytes: Uint8Array | undefined) => void {
+  #delayedWriter(to: Socket): (bytes: Uint8Array | undefined) => void {
     const send = (bytes: Uint8Array | undefined): void => void (bytes ? to.write(bytes) : to.end())
     let last = Promise.resolve()
     let waiting = 0
@@ -171,10 +171,10 @@ export class FaultProxy {
         send(bytes)
         return
       }
-      const isOver = new Promise((resolve) => setTimeout(resolve, this.#delayMs))
+      const delayed = new Promise((resolve) => setTimeout(resolve, this.#delayMs))
       waiting++
       last = last.then(async () => {
-        await isOver
+        await delayed
         waiting--
         send(bytes)
       })

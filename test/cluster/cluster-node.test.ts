@@ -8,7 +8,7 @@ import { CLUSTER_ID } from './peer-node.ts'
 
 type Group = Parameters<ClusterNode['addGroup']>[1]
 
-const PATIENCE_MS = 120_000
+const TIMEOUT_MS = 120_000
 const DEAD: Member = { id: 'dead' as NodeId, address: '127.0.0.1:1' }
 
 /** A server that makes no pause between its attempts. */
@@ -21,8 +21,8 @@ async function started(id: string, ...groups: readonly Group[]): Promise<Member>
     },
     identity: { clusterId: CLUSTER_ID, nodeId: id as NodeId, incarnation: '1' },
     address: '',
-    seats: [],
-    founders: [],
+    seeds: [],
+    initialMembers: [],
     written: () => 1,
   })
   for (const [at, group] of groups.entries()) node.addGroup(`group${at}`, group)
@@ -53,10 +53,10 @@ function groupWith(
 }
 
 const remove = ({ address }: Member, node: string): Promise<unknown> =>
-  askServer(address, { ask: 'remove', node }, { timeoutMs: PATIENCE_MS })
+  askServer(address, { ask: 'remove', node }, { timeoutMs: TIMEOUT_MS })
 
 const status = ({ address }: Member) =>
-  fenbu('cluster', 'status', '--server', address, '--timeout-ms', `${PATIENCE_MS}`)
+  fenbu('cluster', 'status', '--server', address, '--timeout-ms', `${TIMEOUT_MS}`)
 
 test('a server that has not heard of the last newcomer removes nobody but whom it is told to', async () => {
   const others = [await started('b'), await started('c')]
@@ -127,7 +127,7 @@ test('a member that is added under another name keeps its address', async () => 
   const group = groupWith([{ ...member, address: 'b.example:7430' }])
   const { address } = await started('a', group)
   await expect(
-    askServer(address, { ask: 'add', address: member.address }, { timeoutMs: PATIENCE_MS }),
+    askServer(address, { ask: 'add', address: member.address }, { timeoutMs: TIMEOUT_MS }),
   ).rejects.toMatchObject({
     code: 'CLUSTER_REJECTED',
     message: expect.stringContaining('is member b already, at b.example:7430'),

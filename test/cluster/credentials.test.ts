@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import {
+  challengeResponse,
   checkCredentials,
   checkPeer,
-  proofOf,
   type Transcript,
 } from '../../src/cluster/peers/connection/credentials.ts'
 
@@ -18,7 +18,7 @@ const NOTHING = new Uint8Array(0)
 
 test('the proof of one side is of no use to the other', () => {
   const [dialler, accepter] = (['dialler', 'accepter'] as const).map((side) =>
-    proofOf({ secret }, side, transcript),
+    challengeResponse({ secret }, side, transcript),
   )
   expect(dialler).not.toEqual(accepter)
   expect(() => checkPeer({ secret }, nearby, accepter!, dialler!)).toThrow(
@@ -28,9 +28,9 @@ test('the proof of one side is of no use to the other', () => {
 })
 
 test('a proof is for one connection between two nodes, and no other', () => {
-  const proof = proofOf({ secret }, 'dialler', transcript)
+  const proof = challengeResponse({ secret }, 'dialler', transcript)
   for (const change of [{ dialler: ['c'] }, { accepter: ['c'] }, { diallerNonce: Uint8Array.of(3) }])
-    expect(proofOf({ secret }, 'dialler', { ...transcript, ...change })).not.toEqual(proof)
+    expect(challengeResponse({ secret }, 'dialler', { ...transcript, ...change })).not.toEqual(proof)
 })
 
 test('without a secret only nodes of the same machine are believed', () => {

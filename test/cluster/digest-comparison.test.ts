@@ -12,7 +12,7 @@ function comparison(): {
   const judged = (): string | undefined => {
     time.after(3_000, () => undefined)
     time.runNext()
-    return digests.verdict()
+    return digests.divergence()
   }
   return { time, digests, judged }
 }
@@ -20,13 +20,13 @@ function comparison(): {
 test('a node whose state two others do not share must stop; the two need not', () => {
   const corrupt = comparison()
   corrupt.digests.own(512, 1)
-  corrupt.digests.heard('b', 512, 7)
-  corrupt.digests.heard('c', 512, 7)
+  corrupt.digests.received('b', 512, 7)
+  corrupt.digests.received('c', 512, 7)
   expect(corrupt.judged()).toMatch(/after entry 512 .* b, c another/)
 
   const sound = comparison()
-  sound.digests.heard('a', 512, 1)
-  sound.digests.heard('c', 512, 7)
+  sound.digests.received('a', 512, 1)
+  sound.digests.received('c', 512, 7)
   sound.digests.own(512, 7)
   expect(sound.judged()).toBeUndefined()
 })
@@ -34,14 +34,14 @@ test('a node whose state two others do not share must stop; the two need not', (
 test('of two nodes that differ both stop: nobody knows who is right', () => {
   const { digests, judged } = comparison()
   digests.own(512, 1)
-  digests.heard('b', 512, 2)
-  expect(digests.verdict(), 'others may still speak').toBeUndefined()
+  digests.received('b', 512, 2)
+  expect(digests.divergence(), 'others may still speak').toBeUndefined()
   expect(judged()).toBeDefined()
 })
 
 test('a node that is behind or ahead is compared where both have been', () => {
   const { digests, judged } = comparison()
-  for (let index = 512; index <= 512 * 200; index += 512) digests.heard('b', index, index)
+  for (let index = 512; index <= 512 * 200; index += 512) digests.received('b', index, index)
   digests.own(512 * 150, 512 * 150)
   digests.own(512 * 199, 3)
   expect(judged()).toContain(`entry ${512 * 199}`)

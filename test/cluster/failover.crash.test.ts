@@ -3,7 +3,7 @@ import { connect } from '../../src/kv/index.ts'
 import { effort } from '../effort.ts'
 import { ClusterProcesses } from './processes/cluster-processes.ts'
 import { expectFailover, type RegisterClient } from './processes/failover.ts'
-import { loopbackPlaces } from './processes/places.ts'
+import { loopbackHosts } from './processes/hosts.ts'
 
 const register: RegisterClient = {
   group: 'kv',
@@ -19,7 +19,7 @@ const register: RegisterClient = {
 
 let cluster: ClusterProcesses
 beforeAll(async () => {
-  cluster = await ClusterProcesses.start(await loopbackPlaces(3))
+  cluster = await ClusterProcesses.start(await loopbackHosts(3))
 })
 afterAll(() => cluster.close())
 

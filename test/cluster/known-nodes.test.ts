@@ -11,17 +11,17 @@ const CLOSED = {
   statistics: { lastReceivedMs: 0 },
 } as unknown as Connection
 
-function hello(life: string, written: number, lane = 0): PeerFrameOf<'hello'> {
+function hello(bootId: string, written: number, kind = 0): PeerFrameOf<'hello'> {
   const who = { clusterId: 'c', nodeId: 'a', incarnation: '1', address: 'a:1' }
   const versions = { versionMin: 1, versionMax: 1 }
-  return { type: 'hello', ...versions, ...who, lane, life, written, nonce: new Uint8Array(0) }
+  return { type: 'hello', ...versions, ...who, kind, bootId, written, nonce: new Uint8Array(0) }
 }
 
 test('a running node is not taken for one that lost data when its hello is overtaken by its sign of life', () => {
   const self = { clusterId: 'c', nodeId: 'self' as NodeId, incarnation: '1' }
   const known = new KnownNodes(self, 'own life', new VirtualTime().clock, 1_000)
   known.admit(hello('first', 67), CLOSED)
-  known.heardOf('a', 68)
+  known.recordWritten('a', 68)
   expect(() => known.admit(hello('first', 67, 1), CLOSED)).not.toThrow()
   // And what was heard is not forgotten by that.
   expect(() => known.admit(hello('second', 67), CLOSED)).toThrow(

@@ -34,7 +34,7 @@ test('new rules come into force by one entry, once every member can follow them,
     members: () => undefined,
     written: () => undefined,
     applied: () => undefined,
-    verdict: () => undefined,
+    divergence: () => undefined,
     commonLevel: () => common,
     close: async () => undefined,
   }

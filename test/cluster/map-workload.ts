@@ -2,7 +2,7 @@ import { isFenbuError, type Random } from '../../src/base/index.ts'
 import { below, chance, type HistoryClient, pick } from '../../src/sim/index.ts'
 
 /** Whoever can be asked to change and read a map: a client of real servers, or a server in virtual time. */
-export interface MapDoor {
+export interface MapClient {
   get(key: string): Promise<{ readonly value: Uint8Array; readonly version: number } | undefined>
   put(key: string, value: Uint8Array, ifVersion?: number): Promise<Change>
   delete(key: string): Promise<Change>
@@ -17,34 +17,34 @@ export const KEYS = ['a', 'b', 'c'] as const
 
 /** Does one thing to the map and writes down what came of it. `text` is put nowhere else. False if it failed. */
 export async function doSomething(
-  door: MapDoor,
+  map: MapClient,
   client: HistoryClient,
   random: Random,
   text: string,
 ): Promise<boolean> {
   const key = pick(random, KEYS)
-  if (chance(random, 0.4)) return read(door, client, key)
+  if (chance(random, 0.4)) return read(map, client, key)
   const value = new TextEncoder().encode(text)
   if (chance(random, 0.1)) {
     client.invoke('delete', key)
-    return ended(client, async () => (await door.delete(key)).done)
+    return ended(client, async () => (await map.delete(key)).done)
   }
   if (chance(random, 0.7)) {
     client.invoke('put', key, text)
-    return ended(client, async () => (await door.put(key, value)).version)
+    return ended(client, async () => (await map.put(key, value)).version)
   }
   const expected = below(random, 40)
   client.invoke('cas', key, [expected, text])
   return ended(client, async () => {
-    const { done, version } = await door.put(key, value, expected)
+    const { done, version } = await map.put(key, value, expected)
     return done ? version : null
   })
 }
 
-export function read(door: MapDoor, client: HistoryClient, key: string): Promise<boolean> {
+export function read(map: MapClient, client: HistoryClient, key: string): Promise<boolean> {
   client.invoke('get', key)
   return ended(client, async () => {
-    const found = await door.get(key)
+    const found = await map.get(key)
     return found ? [new TextDecoder().decode(found.value), found.version] : null
   })
 }

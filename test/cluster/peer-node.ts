@@ -33,7 +33,7 @@ export class PeerNode {
   readonly peers: Peers
   readonly group: PeerGroup
   readonly listener: Listener
-  readonly heard: string[] = []
+  readonly received: string[] = []
   /** Why peers could not be reached, and what became of connections. */
   readonly problems: FenbuError[]
   readonly events: string[]
@@ -43,27 +43,27 @@ export class PeerNode {
     id: string,
     listener: Listener,
     peers: Peers,
-    told: Pick<PeerNode, 'problems' | 'events'>,
+    observed: Pick<PeerNode, 'problems' | 'events'>,
   ) {
     this.peers = peers
     this.listener = listener
-    this.problems = told.problems
-    this.events = told.events
+    this.problems = observed.problems
+    this.events = observed.events
     this.group = peers.group('talk', {
-      message: (from, payload) => void this.heard.push(`${from}: ${text(payload)}`),
+      message: (from, payload) => void this.received.push(`${from}: ${text(payload)}`),
       request: (from, payload, answer) => answer(bytes(`${id} answers ${from}: ${text(payload)}`)),
       reachable: (peer) => {
         this.events.push(`reachable ${peer}`)
         this.#reached.emit(peer)
       },
       lost: (peer) => void this.events.push(`lost ${peer}`),
-      fellSilent: (peer) => void this.heard.push(`${peer} fell silent`),
+      disconnected: (peer) => void this.received.push(`${peer} fell silent`),
     })
   }
 
   static async open(id: string, options: PeerNodeOptions = {}): Promise<PeerNode> {
     const { clusterId = CLUSTER_ID, incarnation = `${id}-1`, credentials = {}, written = () => 1 } = options
-    const told = { problems: [] as FenbuError[], events: [] as string[] }
+    const observed = { problems: [] as FenbuError[], events: [] as string[] }
     const peers = new Peers({
       world: { ...nodeDialWorld, random: nodeRandom },
       identity: { clusterId, nodeId: id as NodeId, incarnation },
@@ -71,13 +71,13 @@ export class PeerNode {
       // Members of these tests know each other: nobody has to answer a stranger.
       address: '',
       written,
-      onProblem: (_peer, reason) => void told.problems.push(reason),
-      onForgetful: (reason) => void told.events.push(`forgetful: ${reason.code}`),
-      options: { pingMs: 50, silenceMs: 1_000, reconnectMsMax: 50, ...options.peers },
+      onProblem: (_peer, reason) => void observed.problems.push(reason),
+      onStaleData: (reason) => void observed.events.push(`forgetful: ${reason.code}`),
+      options: { pingMs: 50, idleTimeoutMs: 1_000, reconnectMsMax: 50, ...options.peers },
     })
     const { port = 0, listener: limits } = options
     const listener = await Listener.open({ port, services: [peers.service()], ...limits })
-    const node = new PeerNode(id, listener, peers, told)
+    const node = new PeerNode(id, listener, peers, observed)
     onTestFinished(() => node.close())
     return node
   }

@@ -22,11 +22,11 @@ const HELLO: PeerFrame = {
   type: 'hello',
   versionMin: 1,
   versionMax: 1,
-  lane: 2,
+  kind: 2,
   clusterId: CLUSTER_ID,
   nodeId: 'attacker',
   incarnation: '1',
-  life: '1',
+  bootId: '1',
   address: '',
   written: 1,
   nonce: new Uint8Array(32),
@@ -101,7 +101,7 @@ it('a stranger with another state than the members is no reason for a node to st
     await new Promise((resolve) => speaker.group.request(attacked!.member.id, bytes('?'), resolve))
     time.after(60_000, () => undefined)
     time.runNext()
-    return replica.verdict()
+    return replica.divergence()
   }
   expect(await verdictAfter(stranger!)).toBeUndefined()
   expect(await verdictAfter(honest!)).toContain('honest')
@@ -110,14 +110,14 @@ it('a stranger with another state than the members is no reason for a node to st
 it('a hello that would fill the memory is refused before it is remembered', async () => {
   const { listener, peers } = await PeerNode.open('attacked')
   const socket = connect(listener.address.port)
-  socket.write(Buffer.concat([peerProtocol.preface, frameOf({ ...HELLO, life: 'x'.repeat(1_000_000) })]))
+  socket.write(Buffer.concat([peerProtocol.preface, frameOf({ ...HELLO, bootId: 'x'.repeat(1_000_000) })]))
   const answer = Buffer.concat(await socket.toArray()).toString('latin1')
   expect(answer).toContain('CLUSTER_PROTOCOL_VIOLATION')
   expect([...peers.refused]).toEqual([['CLUSTER_PROTOCOL_VIOLATION', 1]])
 })
 
 it.each([
-  ['another cluster', { lane: 0, clusterId: 'other' }, 'CLUSTER_FOREIGN'],
+  ['another cluster', { kind: 0, clusterId: 'other' }, 'CLUSTER_FOREIGN'],
   ['an older format', { versionMin: 0, versionMax: 0 }, 'CLUSTER_VERSION_MISMATCH'],
 ])('a node of %s is refused and counted', async (_, fields, code) => {
   const { listener, peers } = await PeerNode.open('attacked')
@@ -133,8 +133,8 @@ it('a visitor who names address after address does not make a node connect to al
     world: { ...nodeDialWorld, random: nodeRandom, timers: nodeTimers },
     identity: { clusterId: CLUSTER_ID, nodeId: 'attacked' as NodeId, incarnation: '1' },
     address: '',
-    seats: [],
-    founders: [],
+    seeds: [],
+    initialMembers: [],
     written: () => 1,
   })
   const listener = await Listener.open({ port: 0, services: [node.service()] })

@@ -28,7 +28,7 @@ test.each([{}, SECRET])(
     await pair(a, b)
     for (let i = 0; i < 100; i++) a.group.send(b.member.id, bytes(`${i}`))
     expect(await ask(a, b, 'well?')).toBe('b answers a: well?')
-    expect(b.heard).toEqual(Array.from({ length: 100 }, (_, i) => `a: ${i}`))
+    expect(b.received).toEqual(Array.from({ length: 100 }, (_, i) => `a: ${i}`))
   },
 )
 
@@ -75,7 +75,7 @@ test('a node is refused, and told why, that does not know the secret or belongs 
   const foreign = await PeerNode.open('d', { credentials: SECRET, clusterId: 'f'.repeat(32) })
   foreign.group.members([host.member])
   await expect.poll(() => foreign.problems.map(({ code }) => code)).toContain('CLUSTER_FOREIGN')
-  expect(host.heard).toEqual([])
+  expect(host.received).toEqual([])
 })
 
 test('a second node under the identity of a living one is refused, and let in once that is gone', async () => {
@@ -172,7 +172,7 @@ test('a peer that is gone is said to have fallen silent behind the last thing it
   await pair(a, b)
   for (let i = 0; i < 3; i++) a.group.send(b.member.id, bytes(`${i}`))
   await a.close()
-  await expect.poll(() => b.heard).toEqual(['a: 0', 'a: 1', 'a: 2', 'a fell silent'])
+  await expect.poll(() => b.received).toEqual(['a: 0', 'a: 1', 'a: 2', 'a fell silent'])
 })
 
 test('what a slow peer has no room for is dropped and counted, never piled up', async () => {

@@ -27,7 +27,7 @@ function node(leader: string | undefined, epoch = 3) {
       nextRequest: () => requests++ as RequestId,
       status: () => status as unknown as LogStatus,
       input: (input) => void proposed.push(input),
-      told: (_data, end) => end({ type: 'committed', index: applied.value }),
+      reported: (_data, end) => end({ type: 'committed', index: applied.value }),
     },
     {
       self: 'a' as NodeId,
@@ -53,7 +53,7 @@ test('a change that the leader committed ends once it is applied here', () => {
   asked[0]!({ type: 'committed', index: 12 as never })
   expect(ends).toEqual([])
   applied.advance(12)
-  applied.tell()
+  applied.notify()
   expect(ends).toEqual([{ type: 'committed', index: 12 }])
 })
 
@@ -85,7 +85,7 @@ test('a member hears at once of an entry that was refused, behind those that wen
 
 test('a member hears at once that what it told was heard: no entry says so', () => {
   const { proposals, ended, ends } = node('a')
-  proposals.askForPeer({ ...wish, type: 'tell', epoch: 3 }, ended)
+  proposals.askForPeer({ ...wish, type: 'report', epoch: 3 }, ended)
   expect(ends).toEqual([{ type: 'committed', index: 10 }])
 })
 
@@ -124,7 +124,7 @@ test('a change whose answer is lost is over when a later leader has begun', () =
   proposals.reached(3)
   expect(ends, 'its own leader may still have it').toEqual([])
   proposals.reached(4)
-  expect(ends).toEqual([{ type: 'unknown', reason: expect.any(String), isOver: true }])
+  expect(ends).toEqual([{ type: 'unknown', reason: expect.any(String), isFinal: true }])
 })
 
 test('a change whose answer is lost stays in doubt where no other leader comes', () => {

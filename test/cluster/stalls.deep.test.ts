@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../src/kv/index.ts'
 import { lastingMs } from '../effort.ts'
 import { ClusterProcesses } from './processes/cluster-processes.ts'
-import { loopbackPlaces } from './processes/places.ts'
+import { loopbackHosts } from './processes/hosts.ts'
 
 /** `npm run soak -- steady` takes ten minutes. */
 const STALLED_MS = lastingMs(10_000)
@@ -11,7 +11,7 @@ const STALLED_MS = lastingMs(10_000)
 test(
   'a leader that stalls for 200 ms again and again, under load, stays the leader',
   async () => {
-    const cluster = await ClusterProcesses.start(await loopbackPlaces(3))
+    const cluster = await ClusterProcesses.start(await loopbackHosts(3))
     onTestFinished(() => cluster.close())
     const leader = await cluster.leader('kv')
     const epochOf = async (server: number) => (await cluster.group(server, 'kv'))!.epoch

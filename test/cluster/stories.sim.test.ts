@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { isFenbuError } from '../../src/base/index.ts'
-import { refoundGroup } from '../../src/cluster/index.ts'
+import { restoreGroup } from '../../src/cluster/index.ts'
 import { decodeGroupFrame, encodeGroupFrame } from '../../src/cluster/peers/group/group-frames.ts'
 import type { MapResult } from '../../src/kv/core/index.ts'
 import { openMapGroup } from '../../src/kv/server/index.ts'
@@ -220,7 +220,7 @@ describe('a map that is restored from a backup', () => {
       const beginning = restoredLog(saved.member, Date.UTC(2092, 0, 1, 0, minute))
       await cluster.settled(
         saved.withLog(async (world, wal) =>
-          refoundGroup({ ...(await openMapGroup(world)), wal, ...beginning }),
+          restoreGroup({ ...(await openMapGroup(world)), wal, ...beginning }),
         ),
       )
       saved.start()

@@ -2,14 +2,14 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type FenbuServer, startServer } from '../../src/server/index.ts'
-import { loopbackPlaces } from '../cluster/processes/places.ts'
+import { loopbackHosts } from '../cluster/processes/hosts.ts'
 import { fourLetterWord } from '../interop/real-zookeeper.ts'
 import type { Engine } from './behaviour.ts'
 
 /** Three servers that keep one tree; clients know one that does not lead. */
 export async function startCluster(): Promise<Engine> {
   const root = await mkdtemp(join(tmpdir(), 'fenbu-tree-'))
-  const { addresses: members } = await loopbackPlaces(3)
+  const { addresses: members } = await loopbackHosts(3)
   const ports = members.map((address) => Number(address.split(':')[1]))
   const open = (): Promise<FenbuServer[]> =>
     Promise.all(ports.map((port) => startServer({ port, data: join(root, `${port}`), cluster: { members } })))

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { refoundGroup } from '../../src/cluster/index.ts'
+import { restoreGroup } from '../../src/cluster/index.ts'
 import { CREATE_FLAGS, ERROR_CODE, EVENT_TYPE } from '../../src/coordination/core/index.ts'
 import { openCoordinationGroup } from '../../src/coordination/server/index.ts'
 import { restoredLog } from '../../src/server/restoration.ts'
@@ -338,7 +338,7 @@ describe('a tree that is restored from a backup', () => {
     node.putBack(backup)
     const restoring = node.withLog(async (world, wal) => {
       const group = await openCoordinationGroup(world, 'coordination')
-      await refoundGroup({ ...group, wal, ...restoredLog(node.member, wallMs) })
+      await restoreGroup({ ...group, wal, ...restoredLog(node.member, wallMs) })
     })
     await cluster.settled(restoring)
     node.start()

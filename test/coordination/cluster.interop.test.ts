@@ -5,14 +5,14 @@ import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../src/coordination/index.ts'
 import { ClusterProcesses } from '../cluster/processes/cluster-processes.ts'
 import { expectFailover, type RegisterClient } from '../cluster/processes/failover.ts'
-import { loopbackPlaces } from '../cluster/processes/places.ts'
+import { loopbackHosts } from '../cluster/processes/hosts.ts'
 import { effort } from '../effort.ts'
 
 const PYTHON = '/usr/bin/python3'
 const WRITER = join(import.meta.dirname, '../interop/kazoo/writer.py')
 
 async function started(): Promise<ClusterProcesses> {
-  const cluster = await ClusterProcesses.start(await loopbackPlaces(3))
+  const cluster = await ClusterProcesses.start(await loopbackHosts(3))
   onTestFinished(() => cluster.close())
   return cluster
 }

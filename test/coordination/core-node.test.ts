@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest'
 import { ByteReader, ByteWriter } from '../../src/bytes/index.ts'
-// Past the door: these limits take billions of requests to reach from outside.
-import { Freeze } from '../../src/coordination/core/freeze.ts'
 import { OPEN_ACL, operations, type Stat, stat, type Zxid } from '../../src/coordination/core/index.ts'
-import { Tree } from '../../src/coordination/core/tree.ts'
+// Past the door: these limits take billions of requests to reach from outside.
+import { Freeze } from '../../src/coordination/core/snapshot/freeze.ts'
+import { Tree } from '../../src/coordination/core/tree/tree.ts'
 import { STAT_BYTES, STAT_OFFSET } from '../../src/coordination/core/wire/stat.ts'
 import { MemoryCoordinator } from './memory-coordinator.ts'
 
@@ -90,11 +90,11 @@ function versionAfter(version: number): number {
 /** A tree with the node `/a` as a snapshot may have it. */
 function treeWith({ version = 0, creates = 0 } = {}): Tree {
   const tree = new Tree(new Freeze(), { get: () => undefined }, 0)
-  tree.plant()
+  tree.createReservedNodes()
   const image = new Uint8Array(LENGTH_BYTES + STAT_BYTES)
   new DataView(image.buffer).setInt32(LENGTH_BYTES + STAT_OFFSET.VERSION, version)
   const acl = tree.acls.resolve(OPEN_ACL, [])!
-  expect(tree.load({ path: '/a', acl, creates, mortality: undefined, image })).toBe(true)
+  expect(tree.load({ path: '/a', acl, creates, expiry: undefined, image })).toBe(true)
   return tree
 }
 

@@ -6,7 +6,6 @@ import {
   ERROR_CODE,
   EVENT_TYPE,
   errorCodeName,
-  hearersOf,
   type Identities,
   isFor,
   isValidPath,
@@ -16,6 +15,7 @@ import {
   operationByCode,
   PERMISSION,
   parentPath,
+  recipientsOf,
   replyError,
   sequenceSuffix,
   Watches,
@@ -162,7 +162,7 @@ describe('watches', () => {
     const fired: string[] = []
     const watches = new Watches<Watcher>({
       fired: (firing) => {
-        const hearers = [...hearersOf(firing)]
+        const hearers = [...recipientsOf(firing)]
         expect([alice, bob].filter((one) => isFor(firing, one)).length).toBe(hearers.length)
         if (hearers.length > 0)
           fired.push(`${firing.type} ${firing.path} ${hearers.map(({ name }) => name).join('+')}`)

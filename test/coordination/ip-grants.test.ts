@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { IpGrants } from '../../src/coordination/core/ip-grants.ts'
+import { IpGrants } from '../../src/coordination/core/tree/ip-grants.ts'
 
 /** Of few different bytes, so that networks meet, touch and lie within each other. */
 const address = fc

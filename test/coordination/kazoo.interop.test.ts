@@ -4,7 +4,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { loopbackPlaces } from '../cluster/processes/places.ts'
+import { loopbackHosts } from '../cluster/processes/hosts.ts'
 import { freePort } from '../free-port.ts'
 import { startRealZooKeeper } from '../interop/real-zookeeper.ts'
 import { startServerProcess } from './server-process.ts'
@@ -72,7 +72,7 @@ describe('kazoo, the Python client', () => {
   }, 600_000)
 
   it('passes those that need three servers, and stop some of them', async () => {
-    const { addresses } = await loopbackPlaces(3)
+    const { addresses } = await loopbackHosts(3)
     const servers = addresses.map((address, i): Server => {
       const port = address.split(':')[1]!
       const data = join(folder, `member ${i}`)

@@ -7,8 +7,8 @@ import {
   operations as op,
   type ReadContext,
 } from '../../src/coordination/core/index.ts'
-import { NodeTable } from '../../src/coordination/core/node-table.ts'
-import type { Tree } from '../../src/coordination/core/tree.ts'
+import { NodeTable } from '../../src/coordination/core/tree/node-table.ts'
+import type { Tree } from '../../src/coordination/core/tree/tree.ts'
 
 const MIB = 2 ** 20
 

@@ -8,13 +8,13 @@ import {
   ERROR_CODE,
   type EventType,
   endReply,
-  hearersOf,
   type Identities,
   type JuteType,
   type Operation,
   operationByCode,
   operations,
   type ReadContext,
+  recipientsOf,
   type Session,
   Watches,
   writeEventFrame,
@@ -45,7 +45,7 @@ export class MemoryCoordinator {
   readonly entries: Entry[] = []
   readonly watches: Watches<MemoryConnection> = new Watches<MemoryConnection>({
     fired: (firing) => {
-      for (const watcher of hearersOf(firing)) notify(watcher, firing.type, firing.path)
+      for (const watcher of recipientsOf(firing)) notify(watcher, firing.type, firing.path)
     },
   })
   readonly batch: CommandBatch = new CommandBatch()

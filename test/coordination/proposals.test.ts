@@ -31,7 +31,7 @@ type Answer = 'commit' | 'full' | 'reject' | 'unknown' | 'later' | 'unheard'
 class ScriptedLog implements LogAccess {
   maxEntryBytes: number = ENTRY_BYTES_MAX
   readonly epoch = 1
-  readonly reign = 1
+  readonly leaderEpoch = 1
   readonly entries: number[] = []
   answers: Answer[] = []
   /** Instead of being over at once. */
@@ -54,9 +54,9 @@ class ScriptedLog implements LogAccess {
     else ready()
   }
 
-  decree(): void {}
+  proposeAsLeader(): void {}
 
-  tellLeader(): void {}
+  reportToLeader(): void {}
 
   commitLater(): void {
     for (const commit of this.#later.splice(0)) commit()

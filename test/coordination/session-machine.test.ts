@@ -3,7 +3,7 @@ import {
   type SessionIdentity,
   SessionMachine,
   type SessionOutput,
-} from '../../src/coordination/client/session-machine.ts'
+} from '../../src/coordination/client/session/session-machine.ts'
 
 const TIMEOUT_MS = 9_000
 const first: SessionIdentity = { id: 1n, password: new Uint8Array(16), timeoutMs: TIMEOUT_MS }
@@ -17,7 +17,7 @@ const out: SessionOutput = {
   authenticate: () => told.push('authenticate'),
   ping: () => told.push('ping'),
   closeSession: () => told.push('close-session'),
-  hangUp: () => told.push('hang-up'),
+  disconnect: () => told.push('hang-up'),
   established: (fresh) => told.push(fresh ? 'fresh' : 'resumed'),
   state: (state) => told.push(state),
 }

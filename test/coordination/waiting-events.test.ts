@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { AclTable } from '../../src/coordination/core/acl-table.ts'
 import { Events } from '../../src/coordination/core/serving/events.ts'
 import type { SessionOwner } from '../../src/coordination/core/serving/session-owner.ts'
+import { AclTable } from '../../src/coordination/core/tree/acl-table.ts'
 import { OPEN_ACL } from '../../src/coordination/core/wire/acl.ts'
 import { EVENT_TYPE } from '../../src/coordination/core/wire/watch-event.ts'
 
@@ -15,7 +15,7 @@ function connection() {
     holdBack(isHeld: boolean) {
       own.isHeldBack = isHeld
     },
-    overWatched() {
+    exceededWatchLimit() {
       own.gone = true
     },
   }
@@ -55,14 +55,14 @@ describe('events that wait for their watchers', () => {
   it('count by the length of their paths, too: who lags behind is closed', () => {
     const { watchers, write } = crowd()
     write(undefined, 70, '/'.padEnd(1_000_000, 'x'))
-    expect(watchers.every(({ gone }) => gone)).toBe(true)
+    expect(watchers.every(({ isClosed: gone }) => gone)).toBe(true)
   })
 
   it('are not kept beyond the bound if each watcher has heard ahead of its turn', () => {
     const { events, watchers, author, write, turn } = crowd()
-    for (const watcher of watchers) events.tell(watcher)
+    for (const watcher of watchers) events.deliverTo(watcher)
     write(undefined, 250_000)
     turn()
-    expect([author.isHeldBack, watchers.some(({ gone }) => gone)]).toEqual([false, false])
+    expect([author.isHeldBack, watchers.some(({ isClosed: gone }) => gone)]).toEqual([false, false])
   })
 })

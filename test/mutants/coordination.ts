@@ -6,10 +6,10 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   {
     id: 'answers that wait are dropped when their session is closed',
     file: 'src/coordination/core/serving/client-connection.ts',
-    find: 'if (this.#isLastTurn) return true',
+    find: 'if (this.#isCloseApplied) return true',
     replace: '',
     why: 'A client would not hear that its last writes were done.',
-    tests: ['test/coordination/endings.test.ts'],
+    tests: ['test/coordination/close-queue.test.ts'],
     title: 'gets them all',
   },
   {
@@ -51,7 +51,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   {
     id: 'tree: new writes overtake those that the former leader was asked for',
     file: 'src/coordination/server/replica-access.ts',
-    find: 'if (this.#underWay > 0 && epoch !== this.#askedIn) return false',
+    find: 'if (this.#inFlight > 0 && epoch !== this.#askedIn) return false',
     replace: '',
     why: 'Connections would be closed for writes out of their order, whenever a leader dies.',
     tests: TREE_STORIES,
@@ -60,7 +60,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   {
     id: 'tree: a new leader ends sessions that another server still answers',
     file: 'src/coordination/core/serving/coordinator.ts',
-    find: 'this.#attendance ? UNCONFIRMED_MS_MAX : 0',
+    find: 'this.#servingLease ? SERVING_LEASE_MS : 0',
     replace: '0',
     why: 'A client could believe in a lock that was given to somebody else.',
     tests: TREE_STORIES,
@@ -87,8 +87,8 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'tree: a server that is cut off keeps its clients',
-    file: 'src/coordination/core/serving/attendance.ts',
-    find: 'if (nowMs > this.#untilMs) this.#attendant.outOfTouch()',
+    file: 'src/coordination/core/serving/serving-lease.ts',
+    find: 'if (nowMs > this.#untilMs) this.#owner.leaseExpired()',
     replace: '',
     why: 'They would wait for writes that cannot be made, though other servers could make them.',
     tests: TREE_STORIES,
@@ -96,8 +96,8 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'tree: followers say nothing of whom they heard',
-    file: 'src/coordination/core/serving/attendance.ts',
-    find: 'writeReport(this.#server, this.#heard.keys())',
+    file: 'src/coordination/core/serving/serving-lease.ts',
+    find: 'writeReport(this.#server, this.#touched.keys())',
     replace: 'writeReport(this.#server, [])',
     why: 'Sessions of clients that only ping would end on all servers but the leader.',
     tests: TREE_STORIES,
@@ -105,11 +105,11 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'tree: a snapshot makes a server forget whom it heard from',
-    file: 'src/coordination/core/serving/attendance.ts',
-    find: 'if (session) this.#heard.set(session, heardMs)',
-    replace: 'if (session === undefined) this.#heard.clear()',
+    file: 'src/coordination/core/serving/serving-lease.ts',
+    find: 'if (session) this.#touched.set(session, touchedMs)',
+    replace: 'if (session === undefined) this.#touched.clear()',
     why: 'The leader would end sessions whose clients were answered a moment ago.',
-    tests: ['test/coordination/attendance.test.ts'],
+    tests: ['test/coordination/serving-lease.test.ts'],
   },
   {
     id: 'a change overtakes the sync before it',
@@ -122,7 +122,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'call forgotten when a server answers another',
-    file: 'src/coordination/client/client-session.ts',
+    file: 'src/coordination/client/session/client-session.ts',
     find: 'const call = this.#calls.nextSent',
     replace: 'const call = this.#calls.nextSent\n    this.#calls.shiftSent()',
     why: 'A call would end neither with an answer nor with an error nor with its time.',
@@ -157,7 +157,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   {
     id: 'events that wait are overtaken by answers',
     file: 'src/coordination/core/serving/client-connection.ts',
-    find: '    this.#coordinator.events.tell(this)\n    const reader = this.#reader',
+    find: '    this.#coordinator.events.deliverTo(this)\n    const reader = this.#reader',
     replace: '    const reader = this.#reader',
     why: 'Whoever asks while many are told of much would read what its watches have not told yet.',
     tests: ['test/coordination/events.hostile.test.ts'],
@@ -201,7 +201,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'coordination: a burial counts as having seen everything',
-    file: 'src/coordination/client/server-link.ts',
+    file: 'src/coordination/client/session/server-link.ts',
     find: ' && xid !== this.#closeXid',
     replace: '',
     why: 'Watches are never told what changed while the session was being lost.',
@@ -220,7 +220,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   {
     id: 'sleep of the server counts as silence of its clients',
     file: 'src/coordination/core/serving/session-expiry.ts',
-    find: 'if (lateMs > this.#tickMs * LATE_TICKS) this.#absentMs += lateMs',
+    find: 'if (lateMs > this.#tickMs * LATE_TICKS) this.#stalledMs += lateMs',
     replace: '',
     why: 'A pause of the server would end the sessions of clients that are alive, and with them locks and registrations.',
     tests: ['test/coordination/sessions.test.ts'],
@@ -237,7 +237,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'lease counted from the answer',
-    file: 'src/coordination/client/session-machine.ts',
+    file: 'src/coordination/client/session/session-machine.ts',
     find: 'this.#leaseEndsMs = Math.max(this.#leaseEndsMs, sentMs + timeoutMs)',
     replace: 'this.#leaseEndsMs = Math.max(this.#leaseEndsMs, this.#lastReceivedMs + timeoutMs)',
     why: 'A client would believe in its locks after the server gave them to somebody else.',
@@ -245,7 +245,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'lost session used again',
-    file: 'src/coordination/client/session-machine.ts',
+    file: 'src/coordination/client/session/session-machine.ts',
     find: 'if (this.#lost && former?.id === session.id) {',
     replace: 'if (this.#lost && former === undefined) {',
     why: 'An application that was told to give up would find itself the owner again of what others took over.',
@@ -253,7 +253,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'watches not set again',
-    file: 'src/coordination/client/client-session.ts',
+    file: 'src/coordination/client/session/client-session.ts',
     find: '    this.#setWatches()\n',
     replace: '',
     why: 'After a reconnection a registry would go on for ever with the list it had.',
@@ -271,7 +271,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'call of a lost session sent in the next',
-    file: 'src/coordination/client/client-session.ts',
+    file: 'src/coordination/client/session/client-session.ts',
     find: "if (state === 'lost')",
     replace: "if (state === 'connecting')",
     why: 'An ephemeral node that was meant to end with one session would live on with another.',
@@ -299,7 +299,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   {
     id: 'request counted for a connection that is gone',
     file: 'src/coordination/core/serving/client-connection.ts',
-    find: '    if (this.gone) return\n    if (!this.#isIdentified)',
+    find: '    if (this.isClosed) return\n    if (!this.#isIdentified)',
     replace: '    if (!this.#isIdentified)',
     why: 'The count of what waits would never come down again, and at last nobody would be read.',
     tests: ['test/coordination/proposals.test.ts'],
@@ -316,7 +316,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'write asked again',
-    file: 'src/coordination/client/client-session.ts',
+    file: 'src/coordination/client/session/client-session.ts',
     find: 'if (call.readOnly && call.attempts < READ_ATTEMPTS_MAX)',
     replace: 'if (call.attempts < READ_ATTEMPTS_MAX)',
     why: 'A write whose reply was lost would be done twice.',
@@ -349,7 +349,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'persistent watches not set again',
-    file: 'src/coordination/client/watches.ts',
+    file: 'src/coordination/client/watch/watches.ts',
     find: 'for (const watches of [this.#oneShot, this.#persistent])',
     replace: 'for (const watches of [this.#oneShot])',
     why: 'After a reconnection whoever watches for good would never hear of anything again.',
@@ -358,7 +358,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'missed changes kept quiet',
-    file: 'src/coordination/client/watches.ts',
+    file: 'src/coordination/client/watch/watches.ts',
     find: 'if (zxid !== seen) this.#persistent.missed(batch)',
     replace: '',
     why: 'What changed while the connection was away would never be read by those who wait for changes.',
@@ -375,7 +375,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'one-shot watch lost in the shadow of another',
-    file: 'src/coordination/client/client-session.ts',
+    file: 'src/coordination/client/session/client-session.ts',
     find: 'if (this.watches.covers(watch) !== wasCovered) this.#setWatches(watch.path)',
     replace: '',
     why: 'A watch that no server was asked for would never fire once the other one is closed.',
@@ -384,7 +384,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction seen with its first event',
-    file: 'src/coordination/client/server-link.ts',
+    file: 'src/coordination/client/session/server-link.ts',
     find: 'this.#out.event(watcherEvent.read(reader))',
     replace: 'this.#out.applied(zxid)\n      this.#out.event(watcherEvent.read(reader))',
     why: 'The other events of a multi would be lost if the connection ended between them.',
@@ -392,16 +392,16 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'credentials not proved again',
-    file: 'src/coordination/client/authentication.ts',
-    find: 'for (const proof of this.#proofs) this.#ask(proof, link)',
-    replace: 'for (const proof of this.#proofs) if (proof.answered) this.#ask(proof, link)',
+    file: 'src/coordination/client/session/authentication.ts',
+    find: 'for (const entry of this.#entries) this.#send(entry, link)',
+    replace: 'for (const entry of this.#entries) if (entry.answered) this.#send(entry, link)',
     why: 'After a reconnection the application would be a stranger to its own nodes.',
     tests: ['test/coordination/interrupted-calls.test.ts'],
     title: 'has its rights again',
   },
   {
     id: 'requests sent before the server knows who asks',
-    file: 'src/coordination/client/session-machine.ts',
+    file: 'src/coordination/client/session/session-machine.ts',
     find: "    this.#phase = 'authenticating'\n    out.authenticate()",
     replace: "    this.#phase = 'authenticating'\n    out.authenticate()\n    this.authenticated(0, out)",
     why: 'A client whose credentials are refused would go on as somebody else, and connect again without a pause.',
@@ -409,7 +409,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'session believed in while the server asks who this is',
-    file: 'src/coordination/client/session-machine.ts',
+    file: 'src/coordination/client/session/session-machine.ts',
     find: "const JOINED: readonly Phase[] = ['authenticating', 'connected']",
     replace: "const JOINED: readonly Phase[] = ['connected']",
     why: 'A session called lost would be used again, with locks that others have by now.',
@@ -451,7 +451,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'lists of children are kept without a bound',
-    file: 'src/coordination/core/listings.ts',
+    file: 'src/coordination/core/tree/listings.ts',
     find: '      this.#kept.clear()\n',
     replace: '',
     why: 'Whoever may read could make a server hold more than twice what maxTreeBytes allows.',
@@ -460,7 +460,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'network of an ACL hides the one around it',
-    file: 'src/coordination/core/ip-grants.ts',
+    file: 'src/coordination/core/tree/ip-grants.ts',
     find: 'permissions | (around.at(-1)?.permissions ?? 0)',
     replace: 'permissions',
     why: 'An address that is given one permission would lose those of its network.',

@@ -12,7 +12,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'server never puts its identity in force',
-    file: 'src/server/running-server.ts',
+    file: 'src/server/standalone-server.ts',
     find: 'await this.folder.confirm()',
     replace: '',
     why: 'Each start would be another server, which refuses nothing that was lost.',
@@ -59,7 +59,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     id: 'server serves who has shown no password',
     file: 'src/coordination/core/serving/client-connection.ts',
     find: '!this.#authentication.isAdmitted',
-    replace: 'this.gone',
+    replace: 'this.isClosed',
     why: 'requireAuth would open the server to the network and keep nobody out.',
     tests: ['test/server/required-authentication.test.ts'],
     title: 'its users alone',

@@ -8,7 +8,7 @@ import { askServer } from '../../src/cluster/peers/index.ts'
 import { connect as connectTree } from '../../src/coordination/index.ts'
 import { connect } from '../../src/kv/index.ts'
 import { type FenbuServer, startServer } from '../../src/server/index.ts'
-import { loopbackPlaces } from '../cluster/processes/places.ts'
+import { loopbackHosts } from '../cluster/processes/hosts.ts'
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text)
 
@@ -27,7 +27,7 @@ describe('three servers of a cluster', () => {
 
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'fenbu-server-cluster-'))
-    addresses = (await loopbackPlaces(4)).addresses
+    addresses = (await loopbackHosts(4)).addresses
     const founders = addresses.slice(0, 3)
     servers = await Promise.all(
       founders.map((address, place) =>
@@ -118,7 +118,7 @@ describe('three servers of a cluster', () => {
 it('the copy of a member is restored as a cluster of its own, whose versions are never those of the lost one', async () => {
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-restore-'))
   onTestFinished(() => rm(folder, { recursive: true, force: true }))
-  const { addresses } = await loopbackPlaces(2)
+  const { addresses } = await loopbackHosts(2)
   const started = (place: number, data: string): Promise<FenbuServer> =>
     startServer({
       port: Number(addresses[place]!.split(':')[1]),
@@ -182,7 +182,7 @@ it('members and clients speak TLS on the same port, and no client passes for a m
     readFileSync(new URL(`../host/certificates/${name}`, import.meta.url), 'utf8')
   const ca = pem('ca.crt')
   const tls = { ca, cert: pem('server.crt'), key: pem('server.key'), requireClientCertificate: true }
-  const { addresses } = await loopbackPlaces(3)
+  const { addresses } = await loopbackHosts(3)
   const ports = addresses.map((address) => Number(address.split(':')[1]))
   const members = ports.map((port) => `localhost:${port}`)
   const servers = await Promise.all(

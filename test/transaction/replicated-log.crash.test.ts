@@ -5,7 +5,7 @@ import { reachOf } from '../../src/transaction/identities.ts'
 import { TreeDecisions } from '../../src/transaction/tree/tree-decisions.ts'
 import { fenbu } from '../cli/command-line.ts'
 import { ClusterProcesses } from '../cluster/processes/cluster-processes.ts'
-import { loopbackPlaces } from '../cluster/processes/places.ts'
+import { loopbackHosts } from '../cluster/processes/hosts.ts'
 import { type FileBank, move, openFileBank } from './file-bank.ts'
 
 const WAIT = { timeout: 60_000, interval: 200 }
@@ -16,7 +16,7 @@ const [UNDONE, DONE] = [
 
 let cluster: ClusterProcesses
 beforeAll(async () => {
-  cluster = await ClusterProcesses.start(await loopbackPlaces(3))
+  cluster = await ClusterProcesses.start(await loopbackHosts(3))
 })
 afterAll(() => cluster?.close())
 

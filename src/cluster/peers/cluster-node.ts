@@ -3,18 +3,25 @@ import {
   type FenbuError,
   isFenbuError,
   type Random,
+  sleep,
   type Timers,
 } from '../../base/index.ts'
 import type { Member, Members, NodeId } from '../../consensus/index.ts'
 import type { DialWorld, Service } from '../../host/index.ts'
 import { clusterError } from '../errors.ts'
 import type { Replica } from '../replica.ts'
+import {
+  type AdminRequest,
+  askServer,
+  type GroupReport,
+  handleAdminRequest,
+  type NodeReport,
+} from './admin.ts'
+import { decideBootstrap, type Membership } from './bootstrap.ts'
 import type { PeerCredentials } from './connection/credentials.ts'
 import type { NodeIdentity } from './connection/node-identity.ts'
 import type { PeerOptions } from './connection/peer-options.ts'
-import { DESK, Peers } from './connection/peers.ts'
-import { answerAtDesk, askServer, type DeskQuestion, type GroupReport, type NodeReport } from './desk.ts'
-import { judgeSeats, type Membership } from './founding.ts'
+import { ADMIN_GROUP, Peers } from './connection/peers.ts'
 
 export interface ClusterNodeSetup {
   readonly world: DialWorld & { readonly random: Random; readonly timers: Timers }
@@ -22,9 +29,9 @@ export interface ClusterNodeSetup {
   /** Where the others reach this server. */
   readonly address: string
   /** The servers to found a cluster with, this one among them. */
-  readonly seats: readonly string[]
+  readonly seeds: readonly string[]
   /** Empty for a server that has not found its cluster, or was taken in later. */
-  readonly founders: Membership['founders']
+  readonly initialMembers: Membership['founders']
   readonly credentials?: PeerCredentials
   /** Writes that the disk has made durable, ever. */
   readonly written: () => number
@@ -36,14 +43,14 @@ export interface ClusterNodeSetup {
 }
 
 /** Pause between two rounds of asking who is there. */
-const ROUND_MS = 250
-const ANSWER_MS = 2_000
+const RETRY_MS = 250
+const REPORT_TIMEOUT_MS = 2_000
 /** Wishes of people that are carried out at a time: for each that adds a server this one connects to an address. */
-const WISHES_MAX = 16
+const CHANGES_MAX = 16
 /** At what belongs to one change of the members. */
 const ATTEMPTS_MAX = 10
 /** Nobody need hear that servers which are started together are not there yet, or that one is started anew. */
-const PATIENCE_MS = 3_000
+const WARN_AFTER_MS = 3_000
 
 type GroupReplica = Pick<
   Replica<never>,
@@ -54,31 +61,32 @@ type GroupReplica = Pick<
 export class ClusterNode implements AsyncClosable {
   readonly peers: Peers
   readonly #setup: ClusterNodeSetup
-  readonly #seats: readonly string[]
+  readonly #seeds: readonly string[]
   readonly #groups = new Map<string, GroupReplica>()
-  #founders: Membership['founders']
+  #initialMembers: Membership['founders']
   #lastProblem = ''
-  #wishes = 0
+  #changesInFlight = 0
   #isClosed = false
 
   constructor(setup: ClusterNodeSetup) {
     const { world, identity, address, credentials, written, onFailure, peers } = setup
     this.#setup = setup
-    this.#seats = [...setup.seats].sort()
-    this.#founders = setup.founders
+    this.#seeds = [...setup.seeds].sort()
+    this.#initialMembers = setup.initialMembers
     this.peers = new Peers({
       world,
       identity,
       address,
       written,
-      onProblem: (peer) => void world.upkeep.after(PATIENCE_MS, () => this.#tellOfAbsent(peer)),
+      onProblem: (peer) => void world.upkeep.after(WARN_AFTER_MS, () => this.#warnIfUnreachable(peer)),
       ...(credentials && { credentials }),
-      ...(onFailure && { onForgetful: onFailure }),
+      ...(onFailure && { onStaleData: onFailure }),
       ...(peers && { options: peers }),
     })
-    this.peers.group(DESK, {
+    this.peers.group(ADMIN_GROUP, {
       message: () => undefined,
-      request: (_from, payload, answer) => answerAtDesk(payload, (question) => this.#serve(question), answer),
+      request: (_from, payload, answer) =>
+        handleAdminRequest(payload, (request) => this.#serve(request), answer),
     })
   }
 
@@ -89,31 +97,31 @@ export class ClusterNode implements AsyncClosable {
 
   /** Whom a group begins with; undefined if this server was taken in later, and will be told. */
   get firstMembers(): Members | undefined {
-    if (this.#founders.length === 0) return undefined
-    return { voters: this.#founders.map(memberOf), outgoing: [], learners: [] }
+    if (this.#initialMembers.length === 0) return undefined
+    return { voters: this.#initialMembers.map(memberOf), outgoing: [], learners: [] }
   }
 
   /**
    * For a server without data: resolves once it founded a cluster with all others, or was taken into one. `keep` makes
    * that durable before anybody is told. Rejects with `CLUSTER_MISCONFIGURED`.
    */
-  async findCluster(keep: (membership: Membership) => Promise<void>): Promise<void> {
+  async findCluster(persist: (membership: Membership) => Promise<void>): Promise<void> {
     const { address, identity, world } = this.#setup
-    const others = this.#seats.filter((seat) => seat !== address)
+    const others = this.#seeds.filter((seed) => seed !== address)
     const sinceMs = world.clock.monotonicMs()
     while (!this.#isClosed) {
-      const answers = await Promise.all(others.map((seat) => this.#ask(seat)))
-      const applicant = { nodeId: identity.nodeId, address, seats: this.#seats }
-      const verdict = judgeSeats(applicant, new Map(others.map((seat, i) => [seat, answers[i]!])))
+      const answers = await Promise.all(others.map((seed) => this.#fetchReport(seed)))
+      const server = { nodeId: identity.nodeId, address, seats: this.#seeds }
+      const verdict = decideBootstrap(server, new Map(others.map((seed, i) => [seed, answers[i]!])))
       if ('membership' in verdict) {
-        await keep(verdict.membership)
-        this.#founders = verdict.membership.founders
+        await persist(verdict.membership)
+        this.#initialMembers = verdict.membership.founders
         this.peers.join(verdict.membership.clusterId)
         return
       }
-      if (world.clock.monotonicMs() - sinceMs > PATIENCE_MS)
-        this.#tell(`waiting for the cluster: ${verdict.waiting.join('; ')}`)
-      await new Promise<void>((resolve) => void world.timers.after(ROUND_MS, resolve))
+      if (world.clock.monotonicMs() - sinceMs > WARN_AFTER_MS)
+        this.#warn(`waiting for the cluster: ${verdict.waiting.join('; ')}`)
+      await sleep(world.timers, RETRY_MS)
     }
     throw clusterError('CLUSTER_CLOSED', 'the server was closed before it had found its cluster')
   }
@@ -128,8 +136,8 @@ export class ClusterNode implements AsyncClosable {
       clusterId,
       nodeId,
       address: this.#setup.address,
-      seats: this.#seats,
-      founders: this.#founders,
+      seats: this.#seeds,
+      founders: this.#initialMembers,
       groups: [...this.#groups].map(([name, replica]) => groupReport(name, replica)),
       peers: this.peers.status(),
       refused: Object.fromEntries(this.peers.refused),
@@ -145,13 +153,13 @@ export class ClusterNode implements AsyncClosable {
     return this.close()
   }
 
-  async #ask(seat: string): Promise<NodeReport | Error> {
+  async #fetchReport(seed: string): Promise<NodeReport | Error> {
     const { credentials, world } = this.#setup
     try {
       return await askServer(
-        seat,
+        seed,
         { ask: 'report' },
-        { world, timeoutMs: ANSWER_MS, ...(credentials && { credentials }) },
+        { world, timeoutMs: REPORT_TIMEOUT_MS, ...(credentials && { credentials }) },
       )
     } catch (error) {
       if (!isFenbuError(error)) throw error
@@ -159,29 +167,29 @@ export class ClusterNode implements AsyncClosable {
     }
   }
 
-  async #serve(question: DeskQuestion): Promise<NodeReport> {
-    if (question.ask === 'report') return this.report()
-    if (this.#wishes >= WISHES_MAX)
-      throw clusterError('CLUSTER_REJECTED', `${WISHES_MAX} changes of the members are under way already`)
-    this.#wishes++
+  async #serve(request: AdminRequest): Promise<NodeReport> {
+    if (request.ask === 'report') return this.report()
+    if (this.#changesInFlight >= CHANGES_MAX)
+      throw clusterError('CLUSTER_REJECTED', `${CHANGES_MAX} changes of the members are under way already`)
+    this.#changesInFlight++
     try {
-      await this.#carryOut(question)
+      await this.#execute(request)
     } finally {
-      this.#wishes--
+      this.#changesInFlight--
     }
     return this.report()
   }
 
-  async #carryOut(question: Exclude<DeskQuestion, { readonly ask: 'report' }>): Promise<void> {
-    if (question.ask === 'add') await this.#add(question.address)
-    else if (question.ask === 'remove') await this.#remove(question.node as NodeId)
-    else for (const replica of this.#groups.values()) await replica.transfer(question.node as NodeId)
+  async #execute(request: Exclude<AdminRequest, { readonly ask: 'report' }>): Promise<void> {
+    if (request.ask === 'add') await this.#add(request.address)
+    else if (request.ask === 'remove') await this.#remove(request.node as NodeId)
+    else for (const replica of this.#groups.values()) await replica.transfer(request.node as NodeId)
   }
 
   async #add(address: string): Promise<void> {
     const { clusterId } = this.peers.identity
-    const newcomer = await this.#insist(async () => {
-      const answer = await this.#ask(address)
+    const newcomer = await this.#withRetries(async () => {
+      const answer = await this.#fetchReport(address)
       if (answer instanceof Error) throw answer
       return answer
     })
@@ -192,7 +200,7 @@ export class ClusterNode implements AsyncClosable {
         `${address} has the data of cluster ${newcomer.clusterId}; start it with an empty folder`,
       )
     const isOther = (member: Member): boolean => member.id !== id
-    const members = await this.#everyone()
+    const members = await this.#allMembers()
     const elsewhere = members.find((member) => member.id === id && member.address !== address)
     // One that has moved says so itself. Another name for it may mean something else to the others, as localhost does.
     if (elsewhere && newcomer.address !== address)
@@ -215,14 +223,17 @@ export class ClusterNode implements AsyncClosable {
   async #remove(node: NodeId): Promise<void> {
     const stays = ({ id }: Member): boolean => id !== node
     // One of some groups only is left of an attempt that failed half-way.
-    if ((await this.#everyone()).every(stays)) throw clusterError('CLUSTER_REJECTED', `${node} is no member`)
+    if ((await this.#allMembers()).every(stays))
+      throw clusterError('CLUSTER_REJECTED', `${node} is no member`)
     await this.#change(({ voters, learners }) => [voters.filter(stays), learners.filter(stays)])
   }
 
   /** The members of all groups. */
-  async #everyone(): Promise<Member[]> {
+  async #allMembers(): Promise<Member[]> {
     const replicas = [...this.#groups.values()]
-    const members = await Promise.all(replicas.map((replica) => this.#insist(() => newestMembers(replica))))
+    const members = await Promise.all(
+      replicas.map((replica) => this.#withRetries(() => newestMembers(replica))),
+    )
     return members.flatMap(({ voters, learners }) => [...voters, ...learners])
   }
 
@@ -241,7 +252,7 @@ export class ClusterNode implements AsyncClosable {
       mayHaveChanged = true
     }
     try {
-      for (const replica of this.#groups.values()) await this.#insist(() => attempt(replica))
+      for (const replica of this.#groups.values()) await this.#withRetries(() => attempt(replica))
     } catch (cause) {
       if (!mayHaveChanged || !isFenbuError(cause)) throw cause
       throw clusterError(
@@ -257,7 +268,7 @@ export class ClusterNode implements AsyncClosable {
    * the connection to a server that froze stays open for a while.
    */
   async #checkMajority(voters: readonly Member[]): Promise<void> {
-    const answers = await Promise.all(voters.map((voter) => this.#answers(voter)))
+    const answers = await Promise.all(voters.map((voter) => this.#responds(voter)))
     const absent = voters.filter((_, at) => !answers[at]).map(({ id, address }) => `${id} at ${address}`)
     if (absent.length > 0 && absent.length * 2 >= voters.length)
       throw clusterError(
@@ -267,29 +278,29 @@ export class ClusterNode implements AsyncClosable {
       )
   }
 
-  async #answers({ id, address }: Member): Promise<boolean> {
+  async #responds({ id, address }: Member): Promise<boolean> {
     if (id === this.peers.identity.nodeId) return true
-    const answer = await this.#ask(address)
+    const answer = await this.#fetchReport(address)
     return !(answer instanceof Error) && answer.nodeId === id
   }
 
   /** Asks again, if a leader is missing or new for a moment, or a server too busy to answer: it comes to the same. */
-  async #insist<Result>(work: () => Promise<Result>): Promise<Result> {
+  async #withRetries<Result>(work: () => Promise<Result>): Promise<Result> {
     for (let attempts = 1; ; attempts++)
       try {
         return await work()
       } catch (error) {
         if (!isFenbuError(error) || this.#isClosed || attempts === ATTEMPTS_MAX) throw error
-        await new Promise<void>((resolve) => void this.#setup.world.timers.after(ROUND_MS, resolve))
+        await sleep(this.#setup.world.timers, RETRY_MS)
       }
   }
 
-  #tellOfAbsent({ id, address }: Member): void {
+  #warnIfUnreachable({ id, address }: Member): void {
     const problem = this.peers.status().find((peer) => peer.id === id)?.problem
-    if (problem !== undefined && !this.#isClosed) this.#tell(`member ${id} at ${address} is away: ${problem}`)
+    if (problem !== undefined && !this.#isClosed) this.#warn(`member ${id} at ${address} is away: ${problem}`)
   }
 
-  #tell(problem: string): void {
+  #warn(problem: string): void {
     if (problem === this.#lastProblem) return
     this.#lastProblem = problem
     this.#setup.onProblem?.(problem)

@@ -1,3 +1,5 @@
+export { type AdminOptions, askServer, type GroupReport, type NodeName, type NodeReport } from './admin.ts'
+export type { Membership } from './bootstrap.ts'
 export { ClusterNode, type ClusterNodeSetup } from './cluster-node.ts'
 export type { PeerCredentials } from './connection/credentials.ts'
 export type { NodeIdentity } from './connection/node-identity.ts'
@@ -9,6 +11,4 @@ export {
   Peers,
   type PeersSetup,
 } from './connection/peers.ts'
-export { askServer, type GroupReport, type NodeName, type NodeReport, type VisitOptions } from './desk.ts'
-export type { Membership } from './founding.ts'
 export { type MessageCodec, networkPeers } from './group/network-group.ts'

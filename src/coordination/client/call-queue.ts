@@ -35,7 +35,7 @@ export class CallQueue {
   }
 
   /** Throws `COORDINATION_TOO_MANY_IN_FLIGHT` where one more call would pass a bound. */
-  checkRoom(what: string): void {
+  checkCapacity(what: string): void {
     const { maxCalls, maxCallBytes } = this.#bounds
     if (this.size < maxCalls && this.#bytes < maxCallBytes) return
     throw coordinationError(

@@ -1,6 +1,6 @@
 import type { CallOptions, Operation, OperationMethods } from '../core/index.ts'
 import type { Credential } from './credentials.ts'
-import type { ClientState } from './session-machine.ts'
+import type { ClientState } from './session/session-machine.ts'
 
 export interface Session {
   readonly id: bigint

@@ -10,7 +10,6 @@ import {
 } from '../core/index.ts'
 import { Chroot } from './chroot.ts'
 import type { CallableOperation, CallContext, CoordinationClient, Session } from './client.ts'
-import { ClientSession } from './client-session.ts'
 import { type Credential, checkedCredential } from './credentials.ts'
 import { ensureNode } from './ensure.ts'
 import { readLinearizably } from './linearizable-read.ts'
@@ -23,7 +22,8 @@ import {
 } from './options.ts'
 import { replyBody } from './request.ts'
 import { askServerVersion } from './server-version.ts'
-import type { ClientState } from './session-machine.ts'
+import { ClientSession } from './session/client-session.ts'
+import type { ClientState } from './session/session-machine.ts'
 import { parseCoordinationUrl } from './url.ts'
 
 /** Errors of a call that say only that what it asks for is not there. */
@@ -129,9 +129,11 @@ class Client implements Omit<CoordinationClient, keyof OperationMethods> {
     const fields = isCovered ? Object.assign({}, request, { watch: false }) : request
     const unwatch = (): void => persistent && session.unwatch(persistent)
     const result = (error: number, reader: ByteReader): Result => {
-      const isThere = !ABSENT.includes(error) || call.absent === undefined
-      const answer = isThere ? call.result(replyBody(what, error, reader, as.reply), unwatch) : call.absent!()
-      if (watch) session.watchOnce(watch, isThere, isCovered)
+      const nodeExists = !ABSENT.includes(error) || call.absent === undefined
+      const answer = nodeExists
+        ? call.result(replyBody(what, error, reader, as.reply), unwatch)
+        : call.absent!()
+      if (watch) session.watchOnce(watch, nodeExists, isCovered)
       if (persistent) session.watch(persistent, options?.signal)
       if (unwatched !== undefined) session.watches.forget(unwatched)
       return answer

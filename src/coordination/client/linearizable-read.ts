@@ -1,6 +1,6 @@
 import { type CallOptions, coordinationError, operations, STRICT_SYNC } from '../core/index.ts'
-import type { ClientSession } from './client-session.ts'
 import { type Request, replyBody } from './request.ts'
+import type { ClientSession } from './session/client-session.ts'
 
 /** The answer to a read that had no sync in front of it on its connection. */
 const UNGUARDED = Symbol('unguarded')
@@ -23,7 +23,7 @@ export async function readLinearizably<Fields, Result>(
       fields: { path: STRICT_SYNC.ASKED },
       result(error, reader) {
         const { path } = replyBody(what, error, reader, operations.sync.reply)
-        if (path !== STRICT_SYNC.PROMISED) throw notPromised(what)
+        if (path !== STRICT_SYNC.PROMISED) throw unsupported(what)
         syncedOver = session.connections
       },
     }
@@ -37,7 +37,7 @@ export async function readLinearizably<Fields, Result>(
   }
 }
 
-function notPromised(what: string): Error {
+function unsupported(what: string): Error {
   return coordinationError(
     'COORDINATION_UNIMPLEMENTED',
     `${what}: this server promises no linearizable reads; those of ZooKeeper may be old, also behind a sync`,

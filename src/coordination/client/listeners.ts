@@ -9,7 +9,7 @@ export class Listeners<Event> {
     return () => this.#listeners.delete(own)
   }
 
-  tell(event: Event): void {
+  notify(event: Event): void {
     for (const listener of [...this.#listeners]) callListener(listener, event)
   }
 }

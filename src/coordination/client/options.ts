@@ -1,4 +1,10 @@
-import { booleanOption, checkKnownOptions, invalidOption, wholeNumberOption } from '../../base/index.ts'
+import {
+  booleanOption,
+  checkKnownOptions,
+  invalidOption,
+  TIMER_MS_MAX,
+  wholeNumberOption,
+} from '../../base/index.ts'
 import type { TlsOptions } from '../../host/index.ts'
 import { type Acl, checkedAcl, OPEN_ACL } from '../core/index.ts'
 import { type Credential, checkedCredentials } from './credentials.ts'
@@ -54,8 +60,6 @@ export const COORDINATION_CLIENT_DEFAULTS: ResolvedClientOptions = {
   renewSession: true,
 }
 
-export const DURATION_MS_MAX: number = 2 ** 31 - 1
-
 export function resolveClientOptions(options: CoordinationClientOptions = {}): ResolvedClientOptions {
   const where = 'coordination'
   const d = COORDINATION_CLIENT_DEFAULTS
@@ -63,7 +67,7 @@ export function resolveClientOptions(options: CoordinationClientOptions = {}): R
   if (options.tls !== undefined && (typeof options.tls !== 'object' || options.tls === null))
     throw invalidOption(where, 'tls', options.tls, 'an object of TLS options')
   const duration = (name: 'sessionTimeoutMs' | 'callTimeoutMs' | 'reconnectDelayMsMax'): number =>
-    wholeNumberOption(where, name, options[name], d[name], 1, DURATION_MS_MAX)
+    wholeNumberOption(where, name, options[name], d[name], 1, TIMER_MS_MAX)
   return {
     sessionTimeoutMs: duration('sessionTimeoutMs'),
     callTimeoutMs: duration('callTimeoutMs'),
@@ -79,5 +83,5 @@ export function resolveClientOptions(options: CoordinationClientOptions = {}): R
 
 /** The time limit of one call. */
 export function resolveCallTimeout(timeoutMs: number | undefined, callTimeoutMs: number): number {
-  return wholeNumberOption('coordination', 'timeoutMs', timeoutMs, callTimeoutMs, 1, DURATION_MS_MAX)
+  return wholeNumberOption('coordination', 'timeoutMs', timeoutMs, callTimeoutMs, 1, TIMER_MS_MAX)
 }

@@ -1,7 +1,7 @@
 import { assert } from '../../base/index.ts'
 import { ByteWriter } from '../../bytes/index.ts'
-import type { Identities } from './acl-table.ts'
 import type { Session } from './session.ts'
+import type { Identities } from './tree/acl-table.ts'
 import { idList } from './wire/acl.ts'
 import { PASSWORD_BYTES } from './wire/handshake.ts'
 import { ustring } from './wire/jute.ts'

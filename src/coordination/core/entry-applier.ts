@@ -2,13 +2,13 @@ import { isFenbuError } from '../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../bytes/index.ts'
 import type { Entry } from '../../consensus/index.ts'
 import { COMMAND, ENTRY_VERSION } from './commands.ts'
-import type { Node } from './node.ts'
 import { operationByCode } from './operations/by-code.ts'
 import type { CoordinationOutput } from './output.ts'
 import { SessionState, sessionId } from './session.ts'
 import type { Stamp } from './stamp.ts'
 import type { CoordinationState } from './state.ts'
 import { OperationTransaction } from './transaction.ts'
+import type { Node } from './tree/node.ts'
 import { idList } from './wire/acl.ts'
 import { ERROR_CODE, type ErrorCode } from './wire/error-code.ts'
 import { PASSWORD_BYTES } from './wire/handshake.ts'
@@ -73,7 +73,7 @@ export class EntryApplier {
     this.#reply.reset()
     const transaction = new OperationTransaction(state.tree, session, stamp)
     const error = applyOperation(code, this.#request, transaction, this.#reply)
-    transaction.tell(out)
+    transaction.emitChanges(out)
     out.replied(
       session,
       generation,
@@ -102,7 +102,7 @@ export class EntryApplier {
 
   #connect(entry: Entry, state: CoordinationState, out: CoordinationOutput): void {
     const { high, low, password, timeoutMs, ticket } = this.#connectFields()
-    if (isNobody(high, low) || state.sessions.get(high, low) !== undefined) {
+    if (isZeroId(high, low) || state.sessions.get(high, low) !== undefined) {
       out.sessionRefused(sessionId(high, low), ticket, 'session-exists')
       return
     }
@@ -170,7 +170,7 @@ export class EntryApplier {
 }
 
 /** 0 is the owner of a node that stays, so no session may have it. */
-function isNobody(high: number, low: number): boolean {
+function isZeroId(high: number, low: number): boolean {
   return high === 0 && low === 0
 }
 

@@ -1,4 +1,3 @@
-export { type AclList, type Identities, SUPER } from './acl-table.ts'
 export { CommandBatch, type ConnectCommand } from './commands.ts'
 export {
   COORDINATION_ERRORS,
@@ -8,7 +7,6 @@ export {
   replyError,
 } from './errors.ts'
 export { CoordinationMachine } from './machine.ts'
-export type { Node } from './node.ts'
 export type { PersistentWatchOptions } from './operations/add-watch.ts'
 export { OPERATIONS, operationByCode } from './operations/by-code.ts'
 export { type Change, Changes } from './operations/changes.ts'
@@ -49,7 +47,6 @@ export { ANY_VERSION } from './operations/requests.ts'
 export { STRICT_SYNC, syncReply } from './operations/strict-sync.ts'
 export type { CoordinationOutput, NodeChange, SessionRefusal, WriteRefusal } from './output.ts'
 export { isValidPath, parentPath, sequenceSuffix } from './path.ts'
-export { UNCONFIRMED_MS_MAX } from './serving/attendance.ts'
 export { ClientConnection } from './serving/client-connection.ts'
 export type { ClientLink } from './serving/client-link.ts'
 export { Coordinator } from './serving/coordinator.ts'
@@ -61,9 +58,12 @@ export {
   type CoordinationServerOptions,
   resolveServerOptions,
 } from './serving/options.ts'
+export { SERVING_LEASE_MS } from './serving/serving-lease.ts'
 export type { Session } from './session.ts'
-export type { Tree } from './tree.ts'
-export { type Firing, hearersOf, isFor, Watches, type WatchKind, type WatchOutput } from './watches.ts'
+export { type AclList, type Identities, SUPER } from './tree/acl-table.ts'
+export type { Node } from './tree/node.ts'
+export type { Tree } from './tree/tree.ts'
+export { type Firing, isFor, recipientsOf, Watches, type WatchKind, type WatchOutput } from './watches.ts'
 export * from './wire/acl.ts'
 export { ERROR_CODE, type ErrorCode } from './wire/error-code.ts'
 export { FRAME_HEADER_BYTES, frameBytes, MAX_PACKET_BYTES } from './wire/frame.ts'

@@ -7,10 +7,10 @@ import { operationByCode } from './operations/by-code.ts'
 import type { ReadContext } from './operations/operation.ts'
 import type { CoordinationOutput } from './output.ts'
 import type { Session } from './session.ts'
-import { SnapshotReader } from './snapshot-reader.ts'
-import { SnapshotWriter } from './snapshot-writer.ts'
+import { SnapshotReader } from './snapshot/reader.ts'
+import { SnapshotWriter } from './snapshot/writer.ts'
 import { CoordinationState } from './state.ts'
-import type { Tree } from './tree.ts'
+import type { Tree } from './tree/tree.ts'
 import { ERROR_CODE, type ErrorCode } from './wire/error-code.ts'
 import { beginReply, endReply } from './wire/headers.ts'
 import { nextZxid, type Zxid } from './zxid.ts'
@@ -32,7 +32,7 @@ export class CoordinationMachine implements ReplicatedStateMachine<CoordinationO
   constructor(seed = 0) {
     this.#seed = seed
     this.#state = new CoordinationState(seed)
-    this.#state.tree.plant()
+    this.#state.tree.createReservedNodes()
   }
 
   apply(entry: Entry, out: CoordinationOutput): void {
@@ -44,7 +44,7 @@ export class CoordinationMachine implements ReplicatedStateMachine<CoordinationO
    * A backup begins a new cluster with `entry`. All sessions end: their clients know of things that are forgotten here. The
    * zxid moves even without one, since a client that has seen a later one gets no answer, not even that its session is over.
    */
-  refound(entry: Entry, out: CoordinationOutput): void {
+  beginAfterRestore(entry: Entry, out: CoordinationOutput): void {
     this.#state.zxid = nextZxid(this.#state.zxid, entry.epoch)
     this.tree.markRestored({ zxid: this.zxid, wallMs: entry.wallMs, leaseMs: entry.leaseMs })
     const batch = new CommandBatch()

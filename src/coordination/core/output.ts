@@ -1,5 +1,5 @@
-import type { AclList } from './acl-table.ts'
 import type { Session } from './session.ts'
+import type { AclList } from './tree/acl-table.ts'
 import type { ChangeType } from './wire/watch-event.ts'
 import type { Zxid } from './zxid.ts'
 

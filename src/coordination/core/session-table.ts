@@ -1,8 +1,8 @@
 import { assert } from '../../base/index.ts'
-import type { Identities } from './acl-table.ts'
-import type { Freeze } from './freeze.ts'
 import { mix, mixCounter } from './hash.ts'
-import { hashOfIdentities, NOBODY, type SessionState, sessionId } from './session.ts'
+import { hashOfIdentities, NO_IDENTITIES, type SessionState, sessionId } from './session.ts'
+import type { Freeze } from './snapshot/freeze.ts'
+import type { Identities } from './tree/acl-table.ts'
 
 /** All sessions. Ids are looked up by their halves: a `bigint` per write would cost more than the look-up. */
 export class SessionTable {
@@ -68,7 +68,7 @@ export class SessionTable {
     session.generation += 1
     session.nextNumber = 1
     session.timeoutMs = timeoutMs
-    session.identities = NOBODY
+    session.identities = NO_IDENTITIES
     session.identitiesHash = 0
     this.#active(session, index, leaseMs)
   }

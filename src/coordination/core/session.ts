@@ -1,5 +1,5 @@
-import type { Identities } from './acl-table.ts'
 import { hashText, mix } from './hash.ts'
+import type { Identities } from './tree/acl-table.ts'
 
 /** What others may see of a session. The object stays the same for as long as the session lives in a machine. */
 export interface Session {
@@ -38,7 +38,7 @@ export class SessionState implements Session {
   lastIndex: number
   lastLeaseMs: number
   /** Empty until the connection has said who it is. */
-  identities: Identities = NOBODY
+  identities: Identities = NO_IDENTITIES
   identitiesHash = 0
   /** What never changes of it, hashed. */
   readonly identityHash: number
@@ -74,7 +74,7 @@ export class SessionState implements Session {
   }
 }
 
-export const NOBODY: Identities = []
+export const NO_IDENTITIES: Identities = []
 
 export function hashOfIdentities(identities: Identities): number {
   return identities.reduce((hash, { scheme, id }) => mix(mix(hash, hashText(scheme)), hashText(id)), 0)
@@ -86,7 +86,7 @@ export function sessionId(high: number, low: number): bigint {
 }
 
 /** A session of a client that only reads, on a server that is cut off: it is in no log and on no other server. */
-export function visitingSession(id: bigint, password: Uint8Array, timeoutMs: number): Session {
+export function readOnlySession(id: bigint, password: Uint8Array, timeoutMs: number): Session {
   return {
     id,
     idHigh: Number(id >> 32n),

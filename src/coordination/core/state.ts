@@ -1,7 +1,7 @@
-import { Freeze } from './freeze.ts'
 import { mix } from './hash.ts'
 import { SessionTable } from './session-table.ts'
-import { Tree } from './tree.ts'
+import { Freeze } from './snapshot/freeze.ts'
+import { Tree } from './tree/tree.ts'
 import { ZXID_ZERO, type Zxid } from './zxid.ts'
 
 /** Everything that is replicated. */

@@ -1,9 +1,9 @@
-import type { Node } from './node.ts'
 import type { Transaction } from './operations/operation.ts'
 import type { CoordinationOutput, NodeChange } from './output.ts'
 import type { SessionState } from './session.ts'
 import type { Stamp } from './stamp.ts'
-import type { Tree } from './tree.ts'
+import type { Node } from './tree/node.ts'
+import type { Tree } from './tree/tree.ts'
 import type { ChangeType } from './wire/watch-event.ts'
 import type { Zxid } from './zxid.ts'
 
@@ -41,7 +41,7 @@ export class OperationTransaction implements Transaction {
     this.#changes.length = 0
   }
 
-  tell(out: CoordinationOutput): void {
+  emitChanges(out: CoordinationOutput): void {
     for (const change of this.#changes) out.changed(change)
   }
 }

@@ -1,6 +1,6 @@
-import type { AclList, Identities } from './acl-table.ts'
 import { HASHED_CHARS_MAX } from './hash.ts'
 import type { NodeChange } from './output.ts'
+import type { AclList, Identities } from './tree/acl-table.ts'
 import { PERMISSION } from './wire/acl.ts'
 import { EVENT_TYPE, type EventType } from './wire/watch-event.ts'
 
@@ -24,7 +24,7 @@ export interface WatchOutput<Watcher> {
 }
 
 /** Who hears of it. */
-export function hearersOf<Watcher extends WatcherIdentity>({
+export function recipientsOf<Watcher extends WatcherIdentity>({
   acl,
   lists,
 }: Firing<Watcher>): ReadonlySet<Watcher> {
@@ -139,7 +139,7 @@ export class Watches<Watcher extends WatcherIdentity> {
   }
 
   /** Whose watches take most; undefined if nobody watches. */
-  greediest(): Watcher | undefined {
+  largestWatcher(): Watcher | undefined {
     let found: Watcher | undefined
     let most = 0
     for (const watcher of this.#all.flatMap((table) => [...table.watchers()])) {

@@ -47,20 +47,20 @@ export async function openCoordinationGroup(
   world: Pick<World, 'files' | 'clock'>,
   folder: string,
 ): Promise<StoredGroup<CoordinationOutput>> {
-  const nobody = (): void => undefined
+  const ignore = (): void => undefined
   return {
     stream: STREAM,
     snapshots: await SnapshotStore.open(world, `${folder}/snapshots`),
     machine: new CoordinationMachine(),
     output: {
-      changed: nobody,
-      replied: nobody,
-      refused: nobody,
-      sessionOpened: nobody,
-      sessionResumed: nobody,
-      sessionRefused: nobody,
-      sessionClosed: nobody,
-      ignored: nobody,
+      changed: ignore,
+      replied: ignore,
+      refused: ignore,
+      sessionOpened: ignore,
+      sessionResumed: ignore,
+      sessionRefused: ignore,
+      sessionClosed: ignore,
+      ignored: ignore,
     },
   }
 }
@@ -114,7 +114,7 @@ export class CoordinationServer {
         machine: shared.machine,
         output: shared,
         onReplaced: () => shared.replaced(),
-        onTold: (data) => shared.told(data),
+        onReport: (data) => shared.reported(data),
         ...(setup.onFailure && { onFailure: setup.onFailure }),
         ...(setup.replica && { options: setup.replica }),
       })

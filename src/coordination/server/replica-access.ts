@@ -1,15 +1,15 @@
 import { isFenbuError, type World } from '../../base/index.ts'
 import type { Replica } from '../../cluster/index.ts'
-import { type CoordinationOutput, type EntryEnd, type LogAccess, UNCONFIRMED_MS_MAX } from '../core/index.ts'
+import { type CoordinationOutput, type EntryEnd, type LogAccess, SERVING_LEASE_MS } from '../core/index.ts'
 
 /** What a proposal is refused with that can be taken once the disk has caught up, or there is a leader. */
-const PASSING: ReadonlySet<string> = new Set([
+const TRANSIENT: ReadonlySet<string> = new Set([
   'CLUSTER_OVERLOADED',
   'STORAGE_OVERLOADED',
   'CLUSTER_NO_LEADER',
 ])
 /** Pause before a question that no leader answered is asked again. */
-const ASK_AGAIN_MS = 10
+const RETRY_MS = 10
 
 type ReplicaEnd = Parameters<Parameters<Replica<CoordinationOutput>['submit']>[1]>[0]
 
@@ -19,7 +19,7 @@ export class ReplicaAccess implements LogAccess {
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #hasPeers: boolean
   /** Proposals that have not ended, and the reign of the leader that was asked for them. */
-  #underWay = 0
+  #inFlight = 0
   #askedIn = 0
 
   constructor(world: Pick<World, 'clock' | 'timers'>, hasPeers: boolean) {
@@ -35,7 +35,7 @@ export class ReplicaAccess implements LogAccess {
     return this.replica!.status().epoch
   }
 
-  get reign(): number | undefined {
+  get leaderEpoch(): number | undefined {
     const { role, epoch } = this.replica!.status()
     return role === 'leader' ? epoch : undefined
   }
@@ -43,25 +43,25 @@ export class ReplicaAccess implements LogAccess {
   propose(data: Uint8Array, ended: (end: EntryEnd) => void): boolean {
     const { epoch } = this.replica!.status()
     // What a former leader was asked for comes first, if it comes at all.
-    if (this.#underWay > 0 && epoch !== this.#askedIn) return false
+    if (this.#inFlight > 0 && epoch !== this.#askedIn) return false
     this.#askedIn = epoch
-    this.#underWay++
+    this.#inFlight++
     try {
       this.replica!.submit(data, (end) => {
-        this.#underWay--
+        this.#inFlight--
         ended(this.#endOf(end))
       })
     } catch (error) {
-      this.#underWay--
-      if (isFenbuError(error) && PASSING.has(error.code)) return false
+      this.#inFlight--
+      if (isFenbuError(error) && TRANSIENT.has(error.code)) return false
       ended({ type: 'rejected', reason: reasonOf(error) })
     }
     return true
   }
 
-  decree(reign: number, data: Uint8Array): void {
+  proposeAsLeader(reign: number, data: Uint8Array): void {
     try {
-      this.replica!.submitInOffice(reign, data, () => undefined)
+      this.replica!.submitInEpoch(reign, data, () => undefined)
     } catch (error) {
       // The leader decides again a tick later, if there is one.
       if (!isFenbuError(error)) throw error
@@ -69,14 +69,14 @@ export class ReplicaAccess implements LogAccess {
   }
 
   barrier(ready: (failure?: string) => void): void {
-    const untilMs = this.#world.clock.monotonicMs() + UNCONFIRMED_MS_MAX
+    const untilMs = this.#world.clock.monotonicMs() + SERVING_LEASE_MS
     const ask = (): void => {
       this.replica!.readBarrier().then(
         () => ready(),
         (error: unknown) => {
-          const isPassing = isFenbuError(error) && error.code === 'CLUSTER_REJECTED'
-          if (isPassing && this.#world.clock.monotonicMs() < untilMs)
-            this.#world.timers.after(ASK_AGAIN_MS, ask)
+          const isTransient = isFenbuError(error) && error.code === 'CLUSTER_REJECTED'
+          if (isTransient && this.#world.clock.monotonicMs() < untilMs)
+            this.#world.timers.after(RETRY_MS, ask)
           else ready(reasonOf(error))
         },
       )
@@ -84,9 +84,9 @@ export class ReplicaAccess implements LogAccess {
     ask()
   }
 
-  tellLeader(data: Uint8Array, confirmed: () => void): void {
+  reportToLeader(data: Uint8Array, confirmed: () => void): void {
     try {
-      this.replica!.tellLeader(data, ({ type }) => {
+      this.replica!.reportToLeader(data, ({ type }) => {
         if (type === 'committed') confirmed()
       })
     } catch (error) {
@@ -97,7 +97,7 @@ export class ReplicaAccess implements LogAccess {
 
   /** Where one server decides, what it rejects has no better prospects elsewhere. */
   #endOf(end: ReplicaEnd): EntryEnd {
-    if (end.type === 'unknown' && end.isOver) return { type: 'over' }
+    if (end.type === 'unknown' && end.isFinal) return { type: 'over' }
     return end.type === 'rejected' && this.#hasPeers ? { type: 'returned' } : end
   }
 }

@@ -1,4 +1,4 @@
-import { type AsyncClosable, type FenbuError, isFenbuError, type Outcome } from '../../base/index.ts'
+import { type AsyncClosable, type FenbuError, isFenbuError, type Outcome, sleep } from '../../base/index.ts'
 import { type Address, dial, nodeClock, nodeTimers } from '../../host/index.ts'
 import {
   CONSISTENCIES,
@@ -9,7 +9,7 @@ import {
   type MapResult,
 } from '../core/index.ts'
 import { mapProtocol } from '../protocol.ts'
-import { MapLine, type MapRequest } from './map-line.ts'
+import { MapConnection, type MapRequest } from './map-connection.ts'
 import {
   checkChangeOptions,
   checkKey,
@@ -52,7 +52,7 @@ export class KvClient implements AsyncClosable {
   readonly #hosts: readonly Address[]
   readonly #options: ResolvedKvClientOptions
   #nextHost = 0
-  #line: Promise<MapLine> | undefined
+  #connection: Promise<MapConnection> | undefined
   /** How far any server that answered had applied the log. */
   #seen = 0
   #isClosed = false
@@ -85,8 +85,8 @@ export class KvClient implements AsyncClosable {
   /** Calls that were not sent yet fail with `KV_CLOSED`, changes that wait for their answer with `KV_UNKNOWN`. */
   async close(): Promise<void> {
     this.#isClosed = true
-    const line = await this.#line?.catch(() => undefined)
-    line?.close()
+    const connection = await this.#connection?.catch(() => undefined)
+    connection?.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -110,10 +110,10 @@ export class KvClient implements AsyncClosable {
       } catch (error) {
         // The last attempt at a read may have hardly any time: why those before it failed says more.
         if (request.type === 'get' && last !== undefined && isFenbuError(error, 'KV_TIMEOUT')) break
-        if (!isFenbuError(error) || !isRepeatable(request, error)) throw error
+        if (!isFenbuError(error) || !isRetryable(request, error)) throw error
         last = error
       }
-      await new Promise<void>((resolve) => void nodeTimers.after(RETRY_MS, resolve))
+      await sleep(nodeTimers, RETRY_MS)
     }
     throw kvError('KV_UNAVAILABLE', `not within ${limitMs} ms: ${last?.message ?? 'no server was asked'}`, {
       cause: last,
@@ -121,12 +121,12 @@ export class KvClient implements AsyncClosable {
   }
 
   async #attempt(request: MapRequest, leftMs: number): Promise<MapFrame> {
-    const line = await this.#connected()
+    const connection = await this.#connected()
     this.#checkOpen()
-    const answer = await line.ask(request, leftMs)
+    const answer = await connection.ask(request, leftMs)
     if (answer.type === 'failed') {
       // Another server may reach the leader where this one does not.
-      if (this.#hosts.length > 1) line.retire()
+      if (this.#hosts.length > 1) connection.drain()
       throw failureOf(answer)
     }
     if ('applied' in answer) this.#seen = Math.max(this.#seen, answer.applied)
@@ -134,20 +134,20 @@ export class KvClient implements AsyncClosable {
   }
 
   /** Calls that come while one connects wait for the same connection. */
-  async #connected(): Promise<MapLine> {
-    const before = this.#line
+  async #connected(): Promise<MapConnection> {
+    const before = this.#connection
     const present = await before?.catch(() => undefined)
     if (present?.isOpen) return present
     this.#checkOpen()
-    if (this.#line === before) this.#line = this.#dial()
-    return await this.#line!
+    if (this.#connection === before) this.#connection = this.#dial()
+    return await this.#connection!
   }
 
   #checkOpen(): void {
     if (this.#isClosed) throw kvError('KV_CLOSED', 'the client was closed by this process')
   }
 
-  async #dial(): Promise<MapLine> {
+  async #dial(): Promise<MapConnection> {
     const host = this.#hosts[this.#nextHost++ % this.#hosts.length]!
     const { tls } = this.#options
     try {
@@ -155,7 +155,7 @@ export class KvClient implements AsyncClosable {
         connectTimeoutMs: CONNECT_TIMEOUT_MS,
         ...(tls && { tls }),
       })
-      return new MapLine(connection, this.#hosts.length > 1)
+      return new MapConnection(connection, this.#hosts.length > 1)
     } catch (cause) {
       throw kvError('KV_UNAVAILABLE', cause instanceof Error ? cause.message : String(cause), { cause })
     }
@@ -168,7 +168,7 @@ function condition(options: KvChangeOptions): { readonly ifVersion: number; read
 }
 
 /** A read changes nothing, however often it is made. */
-function isRepeatable(request: MapRequest, { code, outcome }: FenbuError): boolean {
+function isRetryable(request: MapRequest, { code, outcome }: FenbuError): boolean {
   if (code === 'KV_UNAVAILABLE') return true
   return request.type === 'get' && (code === 'KV_UNKNOWN' || outcome === 'unknown') && code !== 'KV_TIMEOUT'
 }

@@ -3,6 +3,7 @@ import {
   FENBU_PORT_DEFAULT,
   invalidOption,
   oneOfOption,
+  TIMER_MS_MAX,
   urlOption,
   wholeNumberOption,
   withoutCredentials,
@@ -68,7 +69,7 @@ export function resolveKvClientOptions(options: KvClientOptions = {}): ResolvedK
 }
 
 export function resolveTimeout(timeoutMs: number | undefined, fallback: number): number {
-  return wholeNumberOption(WHERE, 'timeoutMs', timeoutMs, fallback, 1, 2 ** 31 - 1)
+  return wholeNumberOption(WHERE, 'timeoutMs', timeoutMs, fallback, 1, TIMER_MS_MAX)
 }
 
 export function resolveConsistency(options: KvReadOptions, fallback: Consistency): Consistency {

@@ -54,7 +54,7 @@ export class MapMachine implements ReplicatedStateMachine<MapOutput> {
   }
 
   /** A backup begins a new cluster with this entry: versions leap with its epoch, past those that were given and lost. */
-  refound({ epoch }: Entry): void {
+  beginAfterRestore({ epoch }: Entry): void {
     this.#map.restoreRevision(Math.max(this.#map.revision, epoch * VERSIONS_PER_EPOCH))
   }
 

@@ -23,12 +23,12 @@ const FLUSH_BYTES = 64 * 1024
  */
 export function mapService(
   map: () => ReplicatedMap | undefined,
-  absence = 'this server has not found its cluster yet',
+  unavailableReason = 'this server has not found its cluster yet',
 ): Service {
   return {
     protocol: mapProtocol,
     recognises: mapProtocol.recognises,
-    accept: (connection) => new ClientConnection(connection, map, absence),
+    accept: (connection) => new ClientConnection(connection, map, unavailableReason),
   }
 }
 
@@ -36,15 +36,15 @@ export function mapService(
 class ClientConnection implements ConnectionHandler {
   readonly #connection: Connection
   readonly #map: () => ReplicatedMap | undefined
-  readonly #absence: string
+  readonly #unavailableReason: string
   #isGreeted = false
   #waiting = 0
   #isDraining = false
   /** Values that the peer has no room for yet. */
   readonly #held: MapFrameOf<'value'>[] = []
 
-  constructor(connection: Connection, map: () => ReplicatedMap | undefined, absence: string) {
-    this.#absence = absence
+  constructor(connection: Connection, map: () => ReplicatedMap | undefined, unavailableReason: string) {
+    this.#unavailableReason = unavailableReason
     this.#connection = connection
     this.#map = map
   }
@@ -60,7 +60,7 @@ class ClientConnection implements ConnectionHandler {
     this.#connection.established()
     const map = this.#map()
     if (++this.#waiting === REQUESTS_MAX) this.#connection.pause()
-    if (map === undefined) this.#fail(frame.id, kvError('KV_UNAVAILABLE', this.#absence))
+    if (map === undefined) this.#fail(frame.id, kvError('KV_UNAVAILABLE', this.#unavailableReason))
     else if (frame.type === 'get') void this.#get(map, frame)
     else if (frame.type === 'put' || frame.type === 'delete') this.#change(map, frame)
     else throw kvError('KV_PROTOCOL_VIOLATION', `a client does not send "${frame.type}"`)
@@ -74,7 +74,7 @@ class ClientConnection implements ConnectionHandler {
 
   /** The peer took what was unsent. */
   writable(): void {
-    while (this.#held.length > 0 && this.#hasRoom()) this.#answer(this.#held.shift()!)
+    while (this.#held.length > 0 && this.#canWrite()) this.#answer(this.#held.shift()!)
   }
 
   closed(): void {
@@ -93,7 +93,7 @@ class ClientConnection implements ConnectionHandler {
     }
   }
 
-  #hasRoom(): boolean {
+  #canWrite(): boolean {
     if (this.#connection.unsentBytes > FLUSH_BYTES) this.#connection.flush()
     return !this.#connection.choked
   }

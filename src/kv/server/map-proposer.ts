@@ -79,7 +79,7 @@ export class MapProposer {
     try {
       this.#replica().submit(data, (end) => {
         // Had it been made, its result would have come before this.
-        if (end.type === 'rejected' || (end.type === 'unknown' && end.isOver))
+        if (end.type === 'rejected' || (end.type === 'unknown' && end.isFinal))
           fail(kvError('KV_UNAVAILABLE', end.reason))
         else if (end.type === 'unknown') fail(kvError('KV_UNKNOWN', end.reason))
         // Applied as a part of a peer's snapshot: it was made, and the result is lost.

@@ -1,6 +1,6 @@
 import type { Outcome } from '../../base/index.ts'
 import type { Raft, RaftMessage } from '../../consensus/raft/index.ts'
-import { type EntryEnd, type LogAccess, UNCONFIRMED_MS_MAX } from '../../coordination/core/index.ts'
+import { type EntryEnd, type LogAccess, SERVING_LEASE_MS } from '../../coordination/core/index.ts'
 import type { Host } from '../../sim/index.ts'
 import type { RaftTypes } from '../raft/raft-trial.ts'
 import type { LogNode } from '../replicated-log/log-node.ts'
@@ -60,7 +60,7 @@ export class TreeLog implements LogAccess {
     return this.log.log.status().epoch
   }
 
-  get reign(): number | undefined {
+  get leaderEpoch(): number | undefined {
     const { role, epoch } = this.log.log.status()
     return role === 'leader' ? epoch : undefined
   }
@@ -77,12 +77,12 @@ export class TreeLog implements LogAccess {
     return true
   }
 
-  decree(reign: number, data: Uint8Array): void {
-    if (this.reign === reign) this.#proposeHere(data, () => undefined)
+  proposeAsLeader(reign: number, data: Uint8Array): void {
+    if (this.leaderEpoch === reign) this.#proposeHere(data, () => undefined)
   }
 
   barrier(ready: (failure?: string) => void): void {
-    const untilMs = this.#host.monotonicMs + UNCONFIRMED_MS_MAX
+    const untilMs = this.#host.monotonicMs + SERVING_LEASE_MS
     const ask = (): void => {
       this.#read((outcome) => {
         if (outcome === 'executed') ready()
@@ -93,7 +93,7 @@ export class TreeLog implements LogAccess {
     ask()
   }
 
-  tellLeader(data: Uint8Array, confirmed: () => void): void {
+  reportToLeader(data: Uint8Array, confirmed: () => void): void {
     if (this.log.log.status().leader === undefined) return
     this.#send('tell', data, ({ type }) => {
       if (type === 'committed') confirmed()
@@ -129,7 +129,7 @@ export class TreeLog implements LogAccess {
   unreachable(peer: number): void {
     const lost = [...this.#errands].filter(([, { to }]) => to === peer).map(([errand]) => errand)
     if (lost.length === 0) return
-    this.#host.after(UNCONFIRMED_MS_MAX, () => {
+    this.#host.after(SERVING_LEASE_MS, () => {
       for (const errand of lost) this.#end(errand, LOST)
     })
   }
@@ -156,7 +156,7 @@ export class TreeLog implements LogAccess {
   #run(from: number, { errand, epoch, what, data }: Extract<Errand, { type: 'errand' }>): void {
     const answer: Ended = (outcome, index) =>
       this.#host.send(from, { type: 'errand-ended', errand, outcome, index })
-    if (this.reign !== epoch) answer('not-executed', 0)
+    if (this.leaderEpoch !== epoch) answer('not-executed', 0)
     else if (what === 'propose') this.#proposeHere(data, answer)
     else this.#hear(data, answer)
   }

@@ -28,7 +28,7 @@ export class TreeNode implements ModelNode<TreeTypes> {
   ) {
     this.#host = host
     this.#clients = clients
-    this.#access = new TreeLog(host, (data) => this.coordinator.told(data))
+    this.#access = new TreeLog(host, (data) => this.coordinator.reported(data))
     const options = resolveServerOptions({ tickMs: sessionTickMs })
     this.coordinator = new Coordinator(this.#world(), this.#access, options, 'model')
     const machine = new TreeMachine(this.coordinator, () => {

@@ -4,7 +4,7 @@ import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { askServer, type GroupReport, type NodeReport } from '../../../src/cluster/peers/index.ts'
-import type { Places } from './places.ts'
+import type { Hosts } from './hosts.ts'
 
 const CLI = join(import.meta.dirname, '../../../dist/cli/main.js')
 /** On a machine however busy. */
@@ -13,18 +13,18 @@ const SECRET = 'the secret of servers under test'
 
 /** Servers of one cluster, each a process of its own, as `fenbu server` starts them. */
 export class ClusterProcesses {
-  readonly places: Places
+  readonly places: Hosts
   readonly folder: string
   readonly #children: (ChildProcess | undefined)[] = []
   /** What each said beside that it is ready, for messages. */
   readonly said: string[] = []
 
-  private constructor(places: Places, folder: string) {
+  private constructor(places: Hosts, folder: string) {
     this.places = places
     this.folder = folder
   }
 
-  static async start(places: Places): Promise<ClusterProcesses> {
+  static async start(places: Hosts): Promise<ClusterProcesses> {
     const folder = await mkdtemp(join(tmpdir(), 'fenbu-cluster-'))
     await writeFile(join(folder, 'secret'), SECRET)
     const cluster = new ClusterProcesses(places, folder)

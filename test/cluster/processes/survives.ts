@@ -5,9 +5,9 @@ import { expect, onTestFinished } from 'vitest'
 import { historyToEdn, historyToNdjson, pick, seededRandom } from '../../../src/sim/index.ts'
 import { firstSeed, lastingMs } from '../../effort.ts'
 import { ClusterProcesses } from './cluster-processes.ts'
-import { keep, missing } from './keepsakes.ts'
-import type { Places } from './places.ts'
-import { type Trouble, troubled } from './trouble.ts'
+import { type Fault, runWithFaults } from './faults.ts'
+import type { Hosts } from './hosts.ts'
+import { keep, missing } from './marker-keys.ts'
 
 const FOR_MS = lastingMs(60_000)
 /** Troubles between two times at which all heals, and the history until then is judged. */
@@ -16,9 +16,9 @@ export const TIMEOUT_MS = 300_000 + 2 * FOR_MS
 
 /** `last`: what comes once in each stretch, after the others. */
 export async function survives(
-  places: Places,
-  troubles: readonly Trouble[],
-  last: readonly Trouble[],
+  places: Hosts,
+  faults: readonly Fault[],
+  last: readonly Fault[],
 ): Promise<void> {
   const cluster = await ClusterProcesses.start(places)
   onTestFinished(() => cluster.close())
@@ -27,8 +27,8 @@ export async function survives(
   let stretch = 0
   do {
     const random = seededRandom(`trouble ${firstSeed} ${stretch}`)
-    const drawn = Array.from({ length: ROUNDS }, () => pick(random, troubles))
-    const outcome = await troubled(cluster, random, `${stretch}`, [...drawn, ...last])
+    const chosen = Array.from({ length: ROUNDS }, () => pick(random, faults))
+    const outcome = await runWithFaults(cluster, random, `${stretch}`, [...chosen, ...last])
     if (outcome.verdict.verdict !== 'legal') {
       const folder = mkdtempSync(join(tmpdir(), 'fenbu-history-'))
       writeFileSync(join(folder, 'history.ndjson'), historyToNdjson(outcome.history))

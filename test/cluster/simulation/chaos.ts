@@ -2,7 +2,7 @@ import type { Random } from '../../../src/base/index.ts'
 import type { MapResult } from '../../../src/kv/core/index.ts'
 import type { ReplicatedMap } from '../../../src/kv/server/index.ts'
 import { below, checkLinearizability, History, mapEntry, pick, seededRandom } from '../../../src/sim/index.ts'
-import { doSomething, KEYS, type MapDoor, read } from '../map-workload.ts'
+import { doSomething, KEYS, type MapClient, read } from '../map-workload.ts'
 import { MapNode } from './map-node.ts'
 import { VirtualCluster } from './virtual-cluster.ts'
 import type { VirtualNode } from './virtual-node.ts'
@@ -24,7 +24,7 @@ export async function runChaos(seed: number, names: readonly string[]): Promise<
   )
   for (let i = below(random, 12); i > 0; i--) {
     await cluster.run(below(random, 900))
-    misfortune(cluster, random, seen)
+    injectFault(cluster, random, seen)
   }
   clients.isOver = true
   cluster.heal()
@@ -54,7 +54,7 @@ export function checkHistory(cluster: VirtualCluster<MapNode>, history: History)
 }
 
 /** Something happens to a node, or is mended. */
-export function misfortune(cluster: VirtualCluster<VirtualNode>, random: Random, seen: Set<string>): void {
+export function injectFault(cluster: VirtualCluster<VirtualNode>, random: Random, seen: Set<string>): void {
   const node = pick(random, cluster.nodes)
   const other = pick(random, cluster.nodes)
   const what = pick(random, [
@@ -92,7 +92,7 @@ export async function runClient(
     await pause(cluster, 1 + below(random, 40))
     const { map } = pick(random, cluster.nodes)
     if (!map) continue
-    const operation = doSomething(doorOf(map), client, random, `${name} ${number}`)
+    const operation = doSomething(mapClientOf(map), client, random, `${name} ${number}`)
     // A node that dies never answers: the client goes on as another.
     await Promise.race([operation, pause(cluster, 300 + below(random, 1_000))])
     if (client.isBusy) client = history.client()
@@ -103,7 +103,7 @@ export function pause(cluster: VirtualCluster<MapNode>, ms: number): Promise<voi
   return new Promise((resolve) => void cluster.time.after(ms, resolve))
 }
 
-function doorOf(map: ReplicatedMap): MapDoor {
+function mapClientOf(map: ReplicatedMap): MapClient {
   const change = (wish: Parameters<ReplicatedMap['change']>[0]): Promise<MapResult> =>
     new Promise((resolve, reject) => map.change(wish, { changed: resolve, failed: reject }))
   return {
@@ -126,7 +126,7 @@ async function readAll(cluster: VirtualCluster<MapNode>, history: History): Prom
   const client = history.client()
   for (const { map } of cluster.nodes)
     for (const key of KEYS)
-      while (!(await cluster.settled(read(doorOf(map!), client, key), RECOVERY_MS)))
+      while (!(await cluster.settled(read(mapClientOf(map!), client, key), RECOVERY_MS)))
         if (cluster.time.nowMs > untilMs) throw new Error(`${key} is not read after everything healed`)
 }
 

@@ -1,7 +1,7 @@
 import { below, chance, History, pick, seededRandom } from '../../../src/sim/index.ts'
-import { AilingNode } from './ailing-node.ts'
-import { checkAgreement, checkHistory, misfortune, pause, RECOVERY_MS, runClient } from './chaos.ts'
-import { DAMAGES, MISHAPS, rotSnapshot } from './disk-faults.ts'
+import { checkAgreement, checkHistory, injectFault, pause, RECOVERY_MS, runClient } from './chaos.ts'
+import { CORRUPTIONS, RECOVERABLE_FAULTS, rotSnapshot } from './disk-faults.ts'
+import { FaultyDiskNode } from './faulty-disk-node.ts'
 import { VirtualCluster } from './virtual-cluster.ts'
 
 const ROUNDS = 6
@@ -13,7 +13,12 @@ const ROUNDS = 6
 export async function runDiskChaos(seed: number, decayingDisks: number): Promise<ReadonlySet<string>> {
   const seen = new Set<string>()
   const random = seededRandom(`disks ${seed} ${decayingDisks}`)
-  const cluster = new VirtualCluster(AilingNode, `${seed}`, ['a', 'b', 'c'], pick(random, [15, 60, 100_000]))
+  const cluster = new VirtualCluster(
+    FaultyDiskNode,
+    `${seed}`,
+    ['a', 'b', 'c'],
+    pick(random, [15, 60, 100_000]),
+  )
   const nodes = [...cluster.nodes]
   const decaying = nodes.slice(0, decayingDisks)
   const history = new History(cluster.time.clock)
@@ -33,14 +38,14 @@ export async function runDiskChaos(seed: number, decayingDisks: number): Promise
     await cluster.run(below(random, 200))
     const isDamage = round >= 2 && chance(random, 0.4)
     const node = pick(random, isDamage ? decaying : nodes)
-    await pick(random, isDamage ? DAMAGES : MISHAPS)({ cluster, node, random, seen })
+    await pick(random, isDamage ? CORRUPTIONS : RECOVERABLE_FAULTS)({ cluster, node, random, seen })
     cluster.heal()
-    if (chance(random, 0.2)) misfortune(cluster, random, seen)
+    if (chance(random, 0.2)) injectFault(cluster, random, seen)
   }
   await startAll()
   // Too late for a snapshot to make it harmless.
   for (const node of decaying)
-    if (chance(random, 0.5)) await pick(random, DAMAGES)({ cluster, node, random, seen })
+    if (chance(random, 0.5)) await pick(random, CORRUPTIONS)({ cluster, node, random, seen })
   clients.isOver = true
   for (const node of nodes) node.kill(true)
   for (const node of decaying) if (chance(random, 0.4)) rotSnapshot({ cluster, node, random, seen })
@@ -66,7 +71,7 @@ export async function runDiskChaos(seed: number, decayingDisks: number): Promise
 
 /** Only a write of several pages can be torn in every way. Nobody reads these values: the digests compare them. */
 async function writeLargeValues(
-  cluster: VirtualCluster<AilingNode>,
+  cluster: VirtualCluster<FaultyDiskNode>,
   clients: { readonly isOver: boolean },
 ): Promise<void> {
   while (!clients.isOver) {

@@ -1,18 +1,18 @@
 import type { Random } from '../../../src/base/index.ts'
 import { below, chance, pick } from '../../../src/sim/index.ts'
 import { SECTOR_BYTES } from '../../../src/sim/virtual-file.ts'
-import type { AilingNode } from './ailing-node.ts'
+import type { FaultyDiskNode } from './faulty-disk-node.ts'
 import type { VirtualCluster } from './virtual-cluster.ts'
 
 interface Scene {
-  readonly cluster: VirtualCluster<AilingNode>
-  readonly node: AilingNode
+  readonly cluster: VirtualCluster<FaultyDiskNode>
+  readonly node: FaultyDiskNode
   readonly random: Random
   /** What has really happened, not what was intended. */
   readonly seen: Set<string>
 }
 
-export type DiskTrouble = (scene: Scene) => Promise<void>
+export type DiskFaultInjector = (scene: Scene) => Promise<void>
 
 /** How long a fault waits for an operation to befall. */
 const AMBUSH_MS = 300
@@ -20,7 +20,7 @@ const AMBUSH_MS = 300
 const MARK_MS = 30
 
 /** What leaves everything acknowledged as it is: any number of servers may suffer it. */
-export const MISHAPS: readonly DiskTrouble[] = [
+export const RECOVERABLE_FAULTS: readonly DiskFaultInjector[] = [
   tornWrite,
   tornWrite,
   (scene) => failure(scene, 'datasync'),
@@ -34,7 +34,7 @@ export const MISHAPS: readonly DiskTrouble[] = [
 ]
 
 /** What destroys acknowledged data. */
-export const DAMAGES: readonly DiskTrouble[] = [bitRot, badSector, misdirectedWrite]
+export const CORRUPTIONS: readonly DiskFaultInjector[] = [bitRot, badSector, misdirectedWrite]
 
 /** The power goes between a large write to the log and its sync. */
 async function tornWrite(scene: Scene): Promise<void> {

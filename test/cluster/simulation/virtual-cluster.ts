@@ -5,8 +5,8 @@ import {
   clientAddressOf,
   memberOf,
   type NodePlan,
+  type Routes,
   type VirtualNode,
-  type Ways,
 } from './virtual-node.ts'
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
@@ -21,7 +21,7 @@ export type NodeMaker<Node extends VirtualNode> = new (
   member: Member,
   seed: string,
   time: VirtualTime,
-  ways: Ways,
+  ways: Routes,
   plan: NodePlan,
 ) => Node
 
@@ -131,7 +131,7 @@ export class VirtualCluster<Node extends VirtualNode> {
   }
 
   #node(seed: string, member: Member, firstMembers: Members | undefined, snapshotAfterEntries: number): Node {
-    const ways: Ways = {
+    const ways: Routes = {
       listen: ({ host, port }, accept) => this.#network.listen(host, port, accept),
       unlisten: ({ host, port }) => this.#network.unlisten(host, port),
       connect: (from, address) => this.#connect(from, address),

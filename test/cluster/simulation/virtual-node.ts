@@ -21,7 +21,7 @@ const LOG_OPTIONS: WriteAheadLogOptions = {
 const RAFT_OPTIONS = { maxMessageBytes: 8 * 1024 }
 
 /** How nodes reach each other; the cluster cuts ways. */
-export interface Ways {
+export interface Routes {
   listen(address: Address, accept: (stream: ByteStream) => void): void
   unlisten(address: Address): void
   connect(from: NodeId, address: Address): ByteStream
@@ -54,7 +54,7 @@ export abstract class VirtualNode<P extends Part = Part> {
   readonly member: Member
   readonly disk: VirtualDisk
   readonly #time: VirtualTime
-  readonly #ways: Ways
+  readonly #ways: Routes
   readonly #plan: NodePlan
   readonly #seed: string
   #process: VirtualProcess | undefined
@@ -64,7 +64,7 @@ export abstract class VirtualNode<P extends Part = Part> {
   part: P | undefined
   peers: Peers | undefined
 
-  constructor(member: Member, seed: string, time: VirtualTime, ways: Ways, plan: NodePlan) {
+  constructor(member: Member, seed: string, time: VirtualTime, ways: Routes, plan: NodePlan) {
     this.member = member
     this.#time = time
     this.#ways = ways
@@ -153,8 +153,8 @@ export abstract class VirtualNode<P extends Part = Part> {
       address: this.member.address,
       credentials: { secret: CLUSTER.secret },
       written: () => wal.status().batches,
-      onForgetful: this.#plan.failed,
-      options: { pingMs: 100, silenceMs: 600, connectTimeoutMs: 200, reconnectMsMax: 100 },
+      onStaleData: this.#plan.failed,
+      options: { pingMs: 100, idleTimeoutMs: 600, connectTimeoutMs: 200, reconnectMsMax: 100 },
     })
     // As a server does: the others are heard while it still reads what it has.
     this.#listen(process, addressOf(this.member), peers.service())

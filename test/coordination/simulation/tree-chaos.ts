@@ -10,7 +10,7 @@ import {
   pick,
   seededRandom,
 } from '../../../src/sim/index.ts'
-import { misfortune } from '../../cluster/simulation/chaos.ts'
+import { injectFault } from '../../cluster/simulation/chaos.ts'
 import { VirtualCluster } from '../../cluster/simulation/virtual-cluster.ts'
 import { TreeClient, type TreeCluster, TreeError, TreeSession } from './tree-client.ts'
 import { TreeNode } from './tree-node.ts'
@@ -52,7 +52,7 @@ export async function runTreeChaos(seed: number): Promise<ReadonlySet<string>> {
   )
   for (let i = 3 + below(random, 9); i > 0; i--) {
     await cluster.run(below(random, 1_200))
-    misfortune(cluster, random, notes.seen)
+    injectFault(cluster, random, notes.seen)
   }
   notes.isOver = true
   cluster.heal()

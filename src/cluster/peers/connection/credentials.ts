@@ -42,15 +42,15 @@ export function checkCredentials(credentials: PeerCredentials): PeerCredentials 
 }
 
 /** Empty without a secret. The two sides prove different things, so that a proof cannot be sent back. */
-export function proofOf(
+export function challengeResponse(
   { secret }: PeerCredentials,
   side: 'dialler' | 'accepter',
   transcript: Transcript,
 ): Uint8Array {
   if (secret === undefined) return NOTHING
   const { dialler, diallerNonce, accepter, accepterNonce } = transcript
-  const said = JSON.stringify(['fenbu peer', side, dialler, accepter])
-  return createHmac('sha256', secret).update(diallerNonce).update(accepterNonce).update(said).digest()
+  const signed = JSON.stringify(['fenbu peer', side, dialler, accepter])
+  return createHmac('sha256', secret).update(diallerNonce).update(accepterNonce).update(signed).digest()
 }
 
 /** Throws `CLUSTER_UNAUTHENTICATED` unless the other side is one that may take part. */

@@ -3,12 +3,12 @@ import type { Member, NodeId } from '../../../consensus/index.ts'
 import type { Connection } from '../../../host/index.ts'
 import { clusterError } from '../../errors.ts'
 import type { NodeIdentity } from './node-identity.ts'
-import { LANES, type PeerFrameOf } from './peer-frames.ts'
+import { CONNECTION_KINDS, type PeerFrameOf } from './peer-frames.ts'
 
 interface KnownNode {
   readonly incarnation: string
   /** Of the process that was heard last. */
-  life: string
+  bootId: string
   /** The most that its disk was heard to have made durable. */
   written: number
   connection: Connection
@@ -26,19 +26,19 @@ const NODES_MAX = 1_000
  */
 export class KnownNodes {
   readonly #self: NodeIdentity
-  readonly #life: string
+  readonly #bootId: string
   readonly #clock: Clock
-  readonly #silenceMs: number
+  readonly #idleTimeoutMs: number
   readonly #nodes = new Map<string, KnownNode>()
   #members: ReadonlySet<NodeId> = new Set()
   /** Ids are random, and never used again. */
   readonly #removed = new Set<string>()
 
-  constructor(self: NodeIdentity, life: string, clock: Clock, silenceMs: number) {
+  constructor(self: NodeIdentity, bootId: string, clock: Clock, idleTimeoutMs: number) {
     this.#self = self
-    this.#life = life
+    this.#bootId = bootId
     this.#clock = clock
-    this.#silenceMs = silenceMs
+    this.#idleTimeoutMs = idleTimeoutMs
   }
 
   /** These take part now; who did before and does not any more is out. */
@@ -51,8 +51,8 @@ export class KnownNodes {
 
   /** Throws why a node that says hello is not let in. */
   admit(hello: PeerFrameOf<'hello'>, connection: Connection): void {
-    const { nodeId, incarnation, life, written } = hello
-    if (nodeId === this.#self.nodeId) throw this.#ownIdentity(life)
+    const { nodeId, incarnation, bootId, written } = hello
+    if (nodeId === this.#self.nodeId) throw this.#ownIdentity(bootId)
     if (this.#removed.has(nodeId))
       throw clusterError(
         'CLUSTER_NODE_REMOVED',
@@ -60,18 +60,18 @@ export class KnownNodes {
       )
     const known = this.#nodes.get(nodeId)
     if (known === undefined) {
-      if (this.#nodes.size >= NODES_MAX) this.#forgetOne()
-      this.#nodes.set(nodeId, { incarnation, life, written, connection })
+      if (this.#nodes.size >= NODES_MAX) this.#evictNonMember()
+      this.#nodes.set(nodeId, { incarnation, bootId, written, connection })
       return
     }
-    const isAnother = known.life !== life
+    const isAnother = known.bootId !== bootId
     if (known.incarnation !== incarnation || (isAnother && this.#isAlive(known.connection)))
       throw clusterError(
         'CLUSTER_NODE_DUPLICATED',
         `node ${nodeId} is connected from ${known.connection.remoteAddress} already, and now from ${connection.remoteAddress}: ` +
           'its data folder was copied; stop one of them, and give it an empty folder',
       )
-    // Of one process a hello may be overtaken by signs of life over another connection.
+    // Of one process a hello may be overtaken by signs of bootId over another connection.
     if (isAnother && written < known.written)
       throw clusterError(
         'CLUSTER_DATA_OLDER',
@@ -79,24 +79,24 @@ export class KnownNodes {
           'it may have forgotten what it promised',
       )
     Object.assign(known, {
-      life,
+      bootId,
       written: Math.max(written, known.written),
-      ...(LANES[hello.lane] === 'log' && { connection }),
+      ...(CONNECTION_KINDS[hello.kind] === 'log' && { connection }),
     })
   }
 
   /** Whether a connection that ended was the one over which the node speaks. */
-  isVoiceOf(nodeId: string, connection: Connection): boolean {
+  isLogConnectionOf(nodeId: string, connection: Connection): boolean {
     return this.#nodes.get(nodeId)?.connection === connection
   }
 
-  heardOf(nodeId: string, written: number): void {
+  recordWritten(nodeId: string, written: number): void {
     const known = this.#nodes.get(nodeId)
     if (known && written > known.written) known.written = written
   }
 
   /** The one that was met first, of those that are no members. */
-  #forgetOne(): void {
+  #evictNonMember(): void {
     for (const id of this.#nodes.keys())
       if (!this.#members.has(id as NodeId)) {
         this.#nodes.delete(id)
@@ -105,12 +105,12 @@ export class KnownNodes {
   }
 
   #isAlive({ closed, statistics }: Connection): boolean {
-    return !closed && this.#clock.monotonicMs() - statistics.lastReceivedMs < this.#silenceMs
+    return !closed && this.#clock.monotonicMs() - statistics.lastReceivedMs < this.#idleTimeoutMs
   }
 
-  #ownIdentity(life: string): Error {
+  #ownIdentity(bootId: string): Error {
     const { nodeId } = this.#self
-    return life === this.#life
+    return bootId === this.#bootId
       ? clusterError(
           'CLUSTER_NODE_DUPLICATED',
           `node ${nodeId} has reached itself: two addresses are its own`,

@@ -20,8 +20,8 @@ export const peerProtocol: PrefacedProtocol = prefacedProtocol(
  * What a connection is for: messages of logs, which must not wait; snapshots, which may; or one question of somebody
  * who is no member, or not yet.
  */
-export const LANES = ['log', 'bulk', 'visit'] as const
-export type Lane = (typeof LANES)[number]
+export const CONNECTION_KINDS = ['log', 'snapshot', 'admin'] as const
+export type ConnectionKind = (typeof CONNECTION_KINDS)[number]
 
 /** Of the frames below. A node speaks all from MIN to MAX. */
 export const PEER_VERSION = { MIN: 1, MAX: 1 } as const
@@ -35,12 +35,12 @@ export interface PeerFrames {
     readonly versionMin: number
     readonly versionMax: number
     /** Its place in `LANES`. */
-    readonly lane: number
+    readonly kind: number
     readonly clusterId: string
     readonly nodeId: string
     readonly incarnation: string
     /** Random, of the process. */
-    readonly life: string
+    readonly bootId: string
     /** Where the node is reached: who is called by a stranger must be able to answer. */
     readonly address: string
     /** Writes that the disk of the node has made durable, ever. */
@@ -73,11 +73,11 @@ export const PEER_FRAMES: FrameTable<PeerFrames> = {
     fields: {
       versionMin: 'uint8',
       versionMax: 'uint8',
-      lane: 'uint8',
+      kind: 'uint8',
       clusterId: 'text',
       nodeId: 'text',
       incarnation: 'text',
-      life: 'text',
+      bootId: 'text',
       address: 'text',
       written: 'counter',
       nonce: 'bytes',

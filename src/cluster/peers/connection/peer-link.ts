@@ -1,9 +1,9 @@
-import { type FenbuError, isFenbuError, type Timer } from '../../../base/index.ts'
+import { backoffMs, type FenbuError, isFenbuError, type Timer } from '../../../base/index.ts'
 import type { NodeId } from '../../../consensus/index.ts'
 import { type DialWorld, dial, parseAddress } from '../../../host/index.ts'
 import { clusterError } from '../../errors.ts'
-import { type Lane, peerProtocol } from './peer-frames.ts'
-import { type AnswerListener, type Dialler, PeerLine } from './peer-line.ts'
+import { type AnswerListener, type LocalPeer, OutboundConnection } from './outbound-connection.ts'
+import { type ConnectionKind, peerProtocol } from './peer-frames.ts'
 import type { ResolvedPeerOptions } from './peer-options.ts'
 
 /** First pause before connecting again; each failure doubles it, and half of it is random. */
@@ -18,17 +18,17 @@ export interface PeerLinkOwner {
   failing(peer: NodeId, reason: FenbuError): void
 }
 
-/** The way to one peer, on one lane: connects, connects again, and drops what it has no room for. */
+/** The way to one peer, on one kind: connects, connects again, and drops what it has no room for. */
 export class PeerLink {
   readonly peer: NodeId
   readonly address: string
-  readonly #lane: Lane
-  readonly #dialler: Dialler
+  readonly #kind: ConnectionKind
+  readonly #local: LocalPeer
   readonly #world: DialWorld
   readonly #options: ResolvedPeerOptions
   readonly #owner: PeerLinkOwner
   readonly #abort = new AbortController()
-  #line: PeerLine | undefined
+  #outbound: OutboundConnection | undefined
   #timer: Timer | undefined
   #wasOpen = false
   #failures = 0
@@ -38,16 +38,16 @@ export class PeerLink {
   constructor(
     peer: NodeId,
     address: string,
-    lane: Lane,
-    dialler: Dialler,
+    kind: ConnectionKind,
+    local: LocalPeer,
     world: DialWorld,
     options: ResolvedPeerOptions,
     owner: PeerLinkOwner,
   ) {
     this.peer = peer
     this.address = address
-    this.#lane = lane
-    this.#dialler = dialler
+    this.#kind = kind
+    this.#local = local
     this.#world = world
     this.#options = options
     this.#owner = owner
@@ -65,48 +65,48 @@ export class PeerLink {
   }
 
   get isOpen(): boolean {
-    return this.#line?.isOpen ?? false
+    return this.#outbound?.isOpen ?? false
   }
 
   /** False if it was dropped: logs send again what matters. */
   send(group: string, payload: Uint8Array): boolean {
-    const line = this.#roomFor(payload.length)
-    if (line === undefined) this.#dropped++
-    line?.message(group, payload)
-    return line !== undefined
+    const outbound = this.#withCapacityFor(payload.length)
+    if (outbound === undefined) this.#dropped++
+    outbound?.message(group, payload)
+    return outbound !== undefined
   }
 
   /** False if it was not sent, and `answered` is not called. */
   request(group: string, payload: Uint8Array, answered: AnswerListener): boolean {
-    const line = this.#roomFor(payload.length)
-    if (line === undefined || line.outstanding >= this.#options.maxRequests) return false
-    line.request(group, payload, answered)
+    const outbound = this.#withCapacityFor(payload.length)
+    if (outbound === undefined || outbound.outstanding >= this.#options.maxRequests) return false
+    outbound.request(group, payload, answered)
     return true
   }
 
   flush(): void {
-    this.#line?.flush()
+    this.#outbound?.flush()
   }
 
   /** Ends it; `patiently`: not before what was asked is answered. */
-  close(patiently: boolean): void {
+  close(gracefully: boolean): void {
     this.#abort.abort(clusterError('CLUSTER_CLOSED', 'this node closes its connections'))
     this.#timer?.cancel()
-    if (patiently) this.#line?.retire()
-    else this.#line?.close()
+    if (gracefully) this.#outbound?.drain()
+    else this.#outbound?.close()
   }
 
-  #roomFor(bytes: number): PeerLine | undefined {
-    const line = this.#line
-    if (!line?.isOpen) return undefined
-    const { queuedBytes } = line
+  #withCapacityFor(bytes: number): OutboundConnection | undefined {
+    const outbound = this.#outbound
+    if (!outbound?.isOpen) return undefined
+    const { queuedBytes } = outbound
     // One that is larger than the bound alone still has to get through.
-    return queuedBytes === 0 || queuedBytes + bytes <= this.#options.maxQueuedBytes ? line : undefined
+    return queuedBytes === 0 || queuedBytes + bytes <= this.#options.maxQueuedBytes ? outbound : undefined
   }
 
   async #connect(): Promise<void> {
-    const { silenceMs, connectTimeoutMs } = this.#options
-    const { tls } = this.#dialler.credentials
+    const { idleTimeoutMs, connectTimeoutMs } = this.#options
+    const { tls } = this.#local.credentials
     try {
       const connection = await dial(
         parseAddress(this.address),
@@ -116,7 +116,7 @@ export class PeerLink {
           signal: this.#abort.signal,
           connection: {
             handshakeTimeoutMs: connectTimeoutMs,
-            unsentTimeoutMs: silenceMs,
+            unsentTimeoutMs: idleTimeoutMs,
             maxUnsentBytes: 2 ** 30,
           },
           ...(tls && { tls }),
@@ -127,7 +127,7 @@ export class PeerLink {
         connection.destroy()
         return
       }
-      const line = new PeerLine(connection, this.#lane, this.#dialler, {
+      const outbound = new OutboundConnection(connection, this.#kind, this.#local, {
         // Whoever has the port may hand the hello on to another member, and would get in there with this node's proof.
         welcomed: (nodeId, clusterId) => {
           if (nodeId !== this.peer) throw this.#otherNode(nodeId, clusterId)
@@ -138,8 +138,8 @@ export class PeerLink {
           this.#failed(reason)
         },
       })
-      this.#line = line
-      line.begin()
+      this.#outbound = outbound
+      outbound.begin()
     } catch (error) {
       if (isFenbuError(error)) this.#failed(error)
       else throw error
@@ -147,7 +147,7 @@ export class PeerLink {
   }
 
   #opened(connection: { established(idleTimeoutMs: number): void }): void {
-    connection.established(this.#options.silenceMs)
+    connection.established(this.#options.idleTimeoutMs)
     this.#wasOpen = true
     this.#failures = 0
     this.#problem = undefined
@@ -157,27 +157,27 @@ export class PeerLink {
 
   #ping(): void {
     this.#timer = this.#world.upkeep.after(this.#options.pingMs, () => {
-      this.#line?.ping()
+      this.#outbound?.ping()
       this.#ping()
     })
   }
 
   #failed(reason: FenbuError): void {
-    this.#line = undefined
+    this.#outbound = undefined
     this.#wasOpen = false
     this.#timer?.cancel()
     if (this.#abort.signal.aborted) return
-    const isNews = this.#problem?.code !== reason.code
+    const isNewReason = this.#problem?.code !== reason.code
     this.#problem = reason
     const { reconnectMsMax } = this.#options
-    const lengthMs = Math.min(RECONNECT_MS_MIN * 2 ** Math.min(this.#failures++, 20), reconnectMsMax)
-    const share = this.#dialler.random.uint32() / 2 ** 32
-    this.#timer = this.#world.upkeep.after((lengthMs * (1 + share)) / 2, () => void this.#connect())
-    if (isNews) this.#owner.failing(this.peer, reason)
+    const jitter = 1 - this.#local.random.uint32() / 2 ** 32
+    const delayMs = backoffMs(RECONNECT_MS_MIN, reconnectMsMax, this.#failures++, jitter)
+    this.#timer = this.#world.upkeep.after(delayMs, () => void this.#connect())
+    if (isNewReason) this.#owner.failing(this.peer, reason)
   }
 
   #otherNode(found: string, clusterId: string): FenbuError {
-    const self = this.#dialler.identity()
+    const self = this.#local.identity()
     const what = `${this.address} is the address of node ${this.peer}, and node ${found} answers there`
     if (clusterId !== '' && clusterId !== self.clusterId)
       return clusterError(

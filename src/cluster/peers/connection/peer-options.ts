@@ -5,7 +5,7 @@ export interface PeerOptions {
   /** How often each side of a connection shows that it is alive. Default 500. */
   readonly pingMs?: number
   /** Silence after which a connection is given up and made anew. Default 3 000. Too small: made anew under load. */
-  readonly silenceMs?: number
+  readonly idleTimeoutMs?: number
   /** Time to connect. Default 1 000. */
   readonly connectTimeoutMs?: number
   /** Longest pause between two attempts to connect. Default 500. Larger: a peer that comes back waits longer. */
@@ -20,7 +20,7 @@ export type ResolvedPeerOptions = Required<PeerOptions>
 
 const PEER_DEFAULTS: ResolvedPeerOptions = {
   pingMs: 500,
-  silenceMs: 3_000,
+  idleTimeoutMs: 3_000,
   connectTimeoutMs: 1_000,
   reconnectMsMax: 500,
   maxQueuedBytes: 8 * 2 ** 20,
@@ -34,7 +34,7 @@ export function resolvePeerOptions(options: PeerOptions = {}): ResolvedPeerOptio
     wholeNumberOption(where, name, options[name], PEER_DEFAULTS[name], min, max)
   return {
     pingMs: whole('pingMs', 10, 60_000),
-    silenceMs: whole('silenceMs', 20, 600_000),
+    idleTimeoutMs: whole('idleTimeoutMs', 20, 600_000),
     connectTimeoutMs: whole('connectTimeoutMs', 10, 60_000),
     reconnectMsMax: whole('reconnectMsMax', 10, 60_000),
     maxQueuedBytes: whole('maxQueuedBytes', 64 * 1024, 2 ** 30),

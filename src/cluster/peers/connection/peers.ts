@@ -3,11 +3,11 @@ import type { Member, NodeId } from '../../../consensus/index.ts'
 import type { DialWorld, Service } from '../../../host/index.ts'
 import { clusterError } from '../../errors.ts'
 import { checkCredentials, type PeerCredentials } from './credentials.ts'
+import { InboundConnection, type InboundHandler, type InboundPeer } from './inbound-connection.ts'
 import { KnownNodes } from './known-nodes.ts'
 import type { NodeIdentity } from './node-identity.ts'
+import type { AnswerListener, LocalPeer } from './outbound-connection.ts'
 import { peerProtocol } from './peer-frames.ts'
-import { type Guest, type Host, PeerGuest } from './peer-guest.ts'
-import type { AnswerListener, Dialler } from './peer-line.ts'
 import { PeerLink } from './peer-link.ts'
 import { type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from './peer-options.ts'
 
@@ -22,7 +22,7 @@ export interface PeersSetup {
   /** A peer cannot be reached, or will not talk to this node; told once for each reason. */
   readonly onProblem?: (peer: Member, reason: FenbuError) => void
   /** A peer remembers more of this node than its disk does: it must stop. */
-  readonly onForgetful?: (reason: FenbuError) => void
+  readonly onStaleData?: (reason: FenbuError) => void
   readonly options?: PeerOptions
 }
 
@@ -36,7 +36,7 @@ export interface GroupListener {
   /** What was sent last may not have. */
   lost?(peer: NodeId): void
   /** The peer will say no more over the connection that it spoke over: it may have died. */
-  fellSilent?(peer: NodeId): void
+  disconnected?(peer: NodeId): void
 }
 
 /** The way of one group to its peers. Payloads, also of answers, are copied before a call returns. */
@@ -47,8 +47,8 @@ export interface PeerGroup {
   send(to: NodeId, payload: Uint8Array): void
   /** What was sent to the peer leaves now instead of at the end of the turn. */
   flush(to: NodeId): void
-  /** False if it was not sent; `answered` is not called then. Snapshots go over `bulk`, where they hold up nothing. */
-  request(to: NodeId, payload: Uint8Array, answered: AnswerListener, lane?: 'log' | 'bulk'): boolean
+  /** False if it was not sent; `answered` is not called then. Snapshots go over `snapshot`, where they hold up nothing. */
+  request(to: NodeId, payload: Uint8Array, answered: AnswerListener, kind?: 'log' | 'snapshot'): boolean
   close(): void
 }
 
@@ -63,10 +63,10 @@ export interface PeerStatus {
 }
 
 /** The group whose questions anybody may ask who is authenticated, member or not. */
-export const DESK = 'cluster'
+export const ADMIN_GROUP = 'cluster'
 
 /** More newcomers at a time than any cluster has: what else calls gets no answer until it is a member. */
-const STRANGERS_MAX = 16
+const NON_MEMBERS_MAX = 16
 
 /** The other members of a cluster: many groups over one connection to each, and a second one for snapshots. */
 export class Peers implements AsyncClosable {
@@ -74,13 +74,13 @@ export class Peers implements AsyncClosable {
   readonly refused: Map<string, number> = new Map()
   readonly #setup: PeersSetup
   readonly #options: ResolvedPeerOptions
-  readonly #dialler: Dialler
+  readonly #local: LocalPeer
   readonly #known: KnownNodes
   #identity: NodeIdentity
   readonly #groups = new Map<string, { readonly listener: GroupListener; members: readonly Member[] }>()
-  readonly #links = new Map<NodeId, { readonly log: PeerLink; bulk: PeerLink | undefined }>()
+  readonly #links = new Map<NodeId, { readonly log: PeerLink; snapshot: PeerLink | undefined }>()
   /** Nodes that call, and are no members as far as this one has heard: they may be by now, and want answers. */
-  readonly #strangers = new Map<NodeId, Member>()
+  readonly #nonMembers = new Map<NodeId, Member>()
   #isClosed = false
 
   constructor(setup: PeersSetup) {
@@ -89,17 +89,17 @@ export class Peers implements AsyncClosable {
     const { identity, address, world, credentials = {}, written } = setup
     this.#identity = identity
     const random = world.random.split('peers')
-    const life = `${random.uint32().toString(16)}${random.uint32().toString(16)}`
+    const bootId = `${random.uint32().toString(16)}${random.uint32().toString(16)}`
     const identityNow = (): NodeIdentity => this.#identity
-    this.#dialler = {
+    this.#local = {
       identity: identityNow,
       address,
-      life,
+      bootId,
       credentials: checkCredentials(credentials),
       random,
       written,
     }
-    this.#known = new KnownNodes(identity, life, world.clock, this.#options.silenceMs)
+    this.#known = new KnownNodes(identity, bootId, world.clock, this.#options.idleTimeoutMs)
   }
 
   get identity(): NodeIdentity {
@@ -114,25 +114,27 @@ export class Peers implements AsyncClosable {
 
   /** For the listener that the other members know the address of. */
   service(): Service {
-    const host: Host = {
+    const handler: InboundHandler = {
       admit: (hello, connection) => {
         this.#checkCluster(hello.clusterId)
         this.#known.admit(hello, connection)
-        this.#metStranger({ id: hello.nodeId as NodeId, address: hello.address })
+        this.#addNonMember({ id: hello.nodeId as NodeId, address: hello.address })
       },
-      message: (guest, group, payload) =>
-        this.#groups.get(group)?.listener.message(guest.nodeId as NodeId, payload),
-      request: (guest, group, payload, answer) => this.#request(guest, group, payload, answer),
-      heardOf: (guest, written) => this.#known.heardOf(guest.nodeId, written),
+      message: (peer, group, payload) =>
+        this.#groups.get(group)?.listener.message(peer.nodeId as NodeId, payload),
+      request: (peer, group, payload, answer) => this.#request(peer, group, payload, answer),
+      pinged: (peer, written) => this.#known.recordWritten(peer.nodeId, written),
       refused: (code) => void this.refused.set(code, (this.refused.get(code) ?? 0) + 1),
-      left: ({ lane, nodeId }, connection) => {
-        if (lane === 'log' && this.#known.isVoiceOf(nodeId, connection)) this.#leftBy(nodeId as NodeId)
+      disconnected: ({ kind, nodeId }, connection) => {
+        if (kind === 'log' && this.#known.isLogConnectionOf(nodeId, connection))
+          this.#peerDisconnected(nodeId as NodeId)
       },
     }
     return {
       protocol: peerProtocol,
       recognises: peerProtocol.recognises,
-      accept: (connection) => new PeerGuest(connection, this.#dialler, host, this.#options.silenceMs),
+      accept: (connection) =>
+        new InboundConnection(connection, this.#local, handler, this.#options.idleTimeoutMs),
     }
   }
 
@@ -144,15 +146,15 @@ export class Peers implements AsyncClosable {
       members: (members) => {
         group.members = members
         this.#known.members(this.#members())
-        this.#meet()
+        this.#syncLinks()
       },
       send: (to, payload) => void this.#links.get(to)?.log.send(name, payload),
       flush: (to) => this.#links.get(to)?.log.flush(),
-      request: (to, payload, answered, lane = 'log') =>
-        this.#linkTo(to, lane)?.request(name, payload, answered) ?? false,
+      request: (to, payload, answered, kind = 'log') =>
+        this.#linkTo(to, kind)?.request(name, payload, answered) ?? false,
       close: () => {
         this.#groups.delete(name)
-        this.#meet()
+        this.#syncLinks()
       },
     }
   }
@@ -169,22 +171,23 @@ export class Peers implements AsyncClosable {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    for (const id of [...this.#links.keys()]) this.#part(id, false)
+    for (const id of [...this.#links.keys()]) this.#closeLinks(id, false)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
 
-  #metStranger(member: Member): void {
-    if (this.#links.has(member.id) || member.address === '' || this.#strangers.size >= STRANGERS_MAX) return
-    this.#strangers.set(member.id, member)
-    this.#meet()
+  #addNonMember(member: Member): void {
+    if (this.#links.has(member.id) || member.address === '' || this.#nonMembers.size >= NON_MEMBERS_MAX)
+      return
+    this.#nonMembers.set(member.id, member)
+    this.#syncLinks()
   }
 
-  #leftBy(peer: NodeId): void {
-    for (const { listener } of [...this.#groups.values()]) listener.fellSilent?.(peer)
-    if (this.#strangers.delete(peer)) this.#meet()
+  #peerDisconnected(peer: NodeId): void {
+    for (const { listener } of [...this.#groups.values()]) listener.disconnected?.(peer)
+    if (this.#nonMembers.delete(peer)) this.#syncLinks()
   }
 
   #checkCluster(clusterId: string): void {
@@ -199,10 +202,15 @@ export class Peers implements AsyncClosable {
       )
   }
 
-  #request(guest: Guest, name: string, payload: Uint8Array, answer: (payload: Uint8Array) => void): void {
-    if (guest.lane === 'visit' && name !== DESK)
-      throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `a visitor may ask ${DESK}, not ${name}`)
-    this.#groups.get(name)?.listener.request(guest.nodeId as NodeId, payload, answer)
+  #request(
+    peer: InboundPeer,
+    name: string,
+    payload: Uint8Array,
+    answer: (payload: Uint8Array) => void,
+  ): void {
+    if (peer.kind === 'admin' && name !== ADMIN_GROUP)
+      throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `a visitor may ask ${ADMIN_GROUP}, not ${name}`)
+    this.#groups.get(name)?.listener.request(peer.nodeId as NodeId, payload, answer)
   }
 
   #members(): readonly Member[] {
@@ -210,45 +218,46 @@ export class Peers implements AsyncClosable {
   }
 
   /** Connects to the members of all groups, and parts from those of none. */
-  #meet(): void {
+  #syncLinks(): void {
     const members = new Map(this.#members().map((member) => [member.id, member]))
-    for (const [id, stranger] of this.#strangers)
-      if (members.has(id)) this.#strangers.delete(id)
-      else members.set(id, stranger)
+    for (const [id, nonMember] of this.#nonMembers)
+      if (members.has(id)) this.#nonMembers.delete(id)
+      else members.set(id, nonMember)
     members.delete(this.identity.nodeId)
     for (const [id, { log }] of this.#links)
-      if (members.get(id)?.address !== log.address) this.#part(id, true)
+      if (members.get(id)?.address !== log.address) this.#closeLinks(id, true)
     if (this.#isClosed) return
     for (const [id, { address }] of members)
-      if (!this.#links.has(id)) this.#links.set(id, { log: this.#link(id, address, 'log'), bulk: undefined })
+      if (!this.#links.has(id))
+        this.#links.set(id, { log: this.#link(id, address, 'log'), snapshot: undefined })
   }
 
   /** A leader that is removed may still owe an answer. */
-  #part(id: NodeId, patiently: boolean): void {
+  #closeLinks(id: NodeId, gracefully: boolean): void {
     const links = this.#links.get(id)
     this.#links.delete(id)
-    links?.log.close(patiently)
-    links?.bulk?.close(patiently)
+    links?.log.close(gracefully)
+    links?.snapshot?.close(gracefully)
   }
 
   /** The second connection is made when it is needed first. */
-  #linkTo(to: NodeId, lane: 'log' | 'bulk'): PeerLink | undefined {
+  #linkTo(to: NodeId, kind: 'log' | 'snapshot'): PeerLink | undefined {
     const links = this.#links.get(to)
-    if (links === undefined || lane === 'log') return links?.log
-    links.bulk ??= this.#link(to, links.log.address, 'bulk')
-    return links.bulk
+    if (links === undefined || kind === 'log') return links?.log
+    links.snapshot ??= this.#link(to, links.log.address, 'snapshot')
+    return links.snapshot
   }
 
-  #link(id: NodeId, address: string, lane: 'log' | 'bulk'): PeerLink {
-    const tell = (what: 'reachable' | 'lost', peer: NodeId): void => {
-      if (lane === 'log') for (const { listener } of [...this.#groups.values()]) listener[what]?.(peer)
+  #link(id: NodeId, address: string, kind: 'log' | 'snapshot'): PeerLink {
+    const notify = (what: 'reachable' | 'lost', peer: NodeId): void => {
+      if (kind === 'log') for (const { listener } of [...this.#groups.values()]) listener[what]?.(peer)
     }
-    return new PeerLink(id, address, lane, this.#dialler, this.#setup.world, this.#options, {
-      reachable: (peer) => tell('reachable', peer),
-      lost: (peer) => tell('lost', peer),
+    return new PeerLink(id, address, kind, this.#local, this.#setup.world, this.#options, {
+      reachable: (peer) => notify('reachable', peer),
+      lost: (peer) => notify('lost', peer),
       failing: (peer, reason) => {
-        if (lane === 'log') this.#setup.onProblem?.({ id: peer, address }, reason)
-        if (reason.code === 'CLUSTER_DATA_OLDER') this.#setup.onForgetful?.(reason)
+        if (kind === 'log') this.#setup.onProblem?.({ id: peer, address }, reason)
+        if (reason.code === 'CLUSTER_DATA_OLDER') this.#setup.onStaleData?.(reason)
       },
     })
   }

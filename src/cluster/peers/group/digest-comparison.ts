@@ -5,7 +5,7 @@ export const DIGEST_EVERY = 512
 /** Digests that are kept to compare with those of slower or faster nodes. */
 const KEPT = 64
 /** How long the others have to speak before a difference is judged. */
-const JUDGE_AFTER_MS = 2_000
+const GRACE_MS = 2_000
 
 interface Comparison {
   own: number | undefined
@@ -30,16 +30,16 @@ export class DigestComparison {
     this.#note(index)
   }
 
-  heard(peer: string, index: number, digest: number): void {
+  received(peer: string, index: number, digest: number): void {
     this.#at(index).others.set(peer, digest)
     this.#note(index)
   }
 
   /** Why this node must stop, if it must: as many others or more have another state than have the same. */
-  verdict(): string | undefined {
+  divergence(): string | undefined {
     const nowMs = this.#clock.monotonicMs()
     for (const [index, { own, others, differsSinceMs }] of this.#comparisons) {
-      if (differsSinceMs === undefined || nowMs - differsSinceMs < JUDGE_AFTER_MS) continue
+      if (differsSinceMs === undefined || nowMs - differsSinceMs < GRACE_MS) continue
       const differing = [...others].filter(([, digest]) => digest !== own).map(([peer]) => peer)
       const agreeing = others.size - differing.length + 1
       if (differing.length >= agreeing)

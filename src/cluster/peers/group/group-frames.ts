@@ -6,7 +6,7 @@ export interface GroupFrames {
   /** Requests to the leader; each is answered by `ended`. */
   readonly propose: { readonly epoch: number; readonly data: Uint8Array }
   /** For the leader's host, and for no log. */
-  readonly tell: { readonly epoch: number; readonly data: Uint8Array }
+  readonly report: { readonly epoch: number; readonly data: Uint8Array }
   /** `members` as entries hold them: voters, nobody outgoing, learners. */
   readonly change: { readonly epoch: number; readonly members: Uint8Array }
   readonly transfer: { readonly epoch: number; readonly to: string }
@@ -49,7 +49,7 @@ export const GROUP_FRAMES: FrameTable<GroupFrames> = {
   ended: { number: 7, fields: { end: 'uint8', index: 'counter', reason: 'text' } },
   digest: { number: 8, fields: { index: 'counter', digest: 'counter' } },
   level: { number: 9, fields: { level: 'counter', asks: 'uint8' } },
-  tell: { number: 10, fields: { epoch: 'counter', data: 'rest' } },
+  report: { number: 10, fields: { epoch: 'counter', data: 'rest' } },
 }
 
 const codec = frameCodec(GROUP_FRAMES)

@@ -34,7 +34,7 @@ class NetworkGroup implements GroupPeers {
   readonly #receiver: SnapshotReceiver
   readonly #digests: DigestComparison
   /** Claims whose write is not durable yet, oldest first. */
-  readonly #claims: { readonly write: WriteId; readonly to: NodeId; readonly claim: Message }[] = []
+  readonly #deferred: { readonly write: WriteId; readonly to: NodeId; readonly ack: Message }[] = []
   #written = 0
   #others: readonly NodeId[] = []
   readonly #level: number
@@ -55,26 +55,26 @@ class NetworkGroup implements GroupPeers {
       request: () => undefined,
       reachable: (peer) => {
         this.#reachable.add(peer)
-        this.#tellLevel(peer, 1)
+        this.#sendLevel(peer, 1)
       },
       lost: (peer) => {
         this.#reachable.delete(peer)
         owner.input({ type: 'unreachable', peer })
       },
       // Its last words were heard before this: whoever followed it need not wait for more.
-      fellSilent: (peer) => owner.input({ type: 'unreachable', peer }),
+      disconnected: (peer) => owner.input({ type: 'unreachable', peer }),
     })
     this.#hosts = network.group(`${name} hosts`, {
-      message: (from, payload) => this.#heard(from, decodeGroupFrame(payload)),
+      message: (from, payload) => this.#onHostMessage(from, decodeGroupFrame(payload)),
       request: (from, payload, answer) =>
-        this.#asked(from, decodeGroupFrame(payload), (frame) =>
+        this.#onRequest(from, decodeGroupFrame(payload), (frame) =>
           answer(encodeGroupFrame(frame, this.#scratch)),
         ),
     })
     this.#sender = new SnapshotSender(
       snapshots,
       world.timers,
-      (to, frame, answered) => this.#ask(to, frame, answered, 'bulk'),
+      (to, frame, answered) => this.#request(to, frame, answered, 'snapshot'),
       (to, failure) => (failure ? owner.fail(failure) : owner.input({ type: 'snapshot-sent', to })),
     )
     this.#receiver = new SnapshotReceiver(
@@ -92,23 +92,23 @@ class NetworkGroup implements GroupPeers {
     this.#others = members.map(({ id }) => id).filter((id) => id !== this.self)
     this.#log.members(members)
     this.#hosts.members(members)
-    for (const peer of this.#others) this.#tellLevel(peer, 1)
+    for (const peer of this.#others) this.#sendLevel(peer, 1)
   }
 
   sendNow(to: NodeId, message: Message): void {
     this.#log.send(to, this.#codec.encode(message, this.#scratch))
   }
 
-  sendAfter(write: WriteId, to: NodeId, claim: Message): void {
-    if (write <= this.#written) this.sendNow(to, claim)
-    else this.#claims.push({ write, to, claim })
+  sendAfter(write: WriteId, to: NodeId, ack: Message): void {
+    if (write <= this.#written) this.sendNow(to, ack)
+    else this.#deferred.push({ write, to, ack })
   }
 
   written(write: WriteId): void {
     this.#written = write
-    while (this.#claims.length > 0 && this.#claims[0]!.write <= write) {
-      const { to, claim } = this.#claims.shift()!
-      this.sendNow(to, claim)
+    while (this.#deferred.length > 0 && this.#deferred[0]!.write <= write) {
+      const { to, ack } = this.#deferred.shift()!
+      this.sendNow(to, ack)
     }
   }
 
@@ -117,7 +117,7 @@ class NetworkGroup implements GroupPeers {
   }
 
   forward(leader: NodeId, request: LeaderRequest, ended: (end: ProposalEnd) => void): boolean {
-    return this.#ask(leader, request, (answer) => ended(endOf(answer, leader)), 'log')
+    return this.#request(leader, request, (answer) => ended(endOf(answer, leader)), 'log')
   }
 
   applying(): void {
@@ -137,8 +137,8 @@ class NetworkGroup implements GroupPeers {
     return levels.includes(undefined) ? undefined : Math.min(this.#level, ...(levels as number[]))
   }
 
-  verdict(): string | undefined {
-    return this.#digests.verdict()
+  divergence(): string | undefined {
+    return this.#digests.divergence()
   }
 
   async close(): Promise<void> {
@@ -149,7 +149,7 @@ class NetworkGroup implements GroupPeers {
   }
 
   /** A peer that has not opened the group yet does not hear it, and asks when it has. */
-  #tellLevel(peer: NodeId, asks: number): void {
+  #sendLevel(peer: NodeId, asks: number): void {
     this.#hosts.send(peer, encodeGroupFrame({ type: 'level', level: this.#level, asks }))
   }
 
@@ -159,15 +159,15 @@ class NetworkGroup implements GroupPeers {
     this.#owner.input({ type: 'message', from, now, message: this.#codec.decode(payload) })
   }
 
-  #heard(from: NodeId, frame: GroupFrame): void {
-    if (frame.type === 'level' && frame.asks === 1) this.#tellLevel(from, 0)
+  #onHostMessage(from: NodeId, frame: GroupFrame): void {
+    if (frame.type === 'level' && frame.asks === 1) this.#sendLevel(from, 0)
     // It is asked for its level again once it is a member.
     if (!this.#others.includes(from)) this.#owner.dropped('report of a stranger')
-    else if (frame.type === 'digest') this.#digests.heard(from, frame.index, frame.digest)
+    else if (frame.type === 'digest') this.#digests.received(from, frame.index, frame.digest)
     else if (frame.type === 'level') this.#levels.set(from, frame.level)
   }
 
-  #asked(from: NodeId, frame: GroupFrame, answer: (frame: GroupFrame) => void): void {
+  #onRequest(from: NodeId, frame: GroupFrame, answer: (frame: GroupFrame) => void): void {
     // A leader that this node does not know as a member yet has to bring it up to date.
     if (!this.#others.includes(from) && from !== this.#owner.leader()) {
       this.#owner.dropped('request of a stranger')
@@ -180,7 +180,7 @@ class NetworkGroup implements GroupPeers {
     if (frame.type === 'snapshot' || frame.type === 'part') this.#receiver.take(from, frame, answer)
     else if (
       frame.type === 'propose' ||
-      frame.type === 'tell' ||
+      frame.type === 'report' ||
       frame.type === 'change' ||
       frame.type === 'transfer'
     )
@@ -194,14 +194,14 @@ class NetworkGroup implements GroupPeers {
       )
   }
 
-  #ask(
+  #request(
     to: NodeId,
     frame: GroupFrame,
     answered: (answer?: GroupFrame) => void,
-    lane: 'log' | 'bulk',
+    kind: 'log' | 'snapshot',
   ): boolean {
     const take = (answer: Uint8Array | undefined): void => answered(answer && decodeGroupFrame(answer))
-    return this.#hosts.request(to, encodeGroupFrame(frame, this.#scratch), take, lane)
+    return this.#hosts.request(to, encodeGroupFrame(frame, this.#scratch), take, kind)
   }
 }
 

@@ -77,8 +77,8 @@ export class SnapshotReceiver {
     const { announced, arrival } = arriving
     if (offset + bytes.length > announced.bytes) return refusal('it is longer than it was said to be')
     await arrival.append(bytes)
-    const isSound = arrival.bytes < announced.bytes || (await this.#complete(arriving))
-    return isSound ? { type: 'wanted', offset: arrival.bytes } : refusal('it is damaged')
+    const isValid = arrival.bytes < announced.bytes || (await this.#complete(arriving))
+    return isValid ? { type: 'wanted', offset: arrival.bytes } : refusal('it is damaged')
   }
 
   /** False if it is no snapshot: that is the sender's fault, and not this node's. */

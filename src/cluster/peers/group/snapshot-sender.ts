@@ -1,10 +1,10 @@
-import { assert, type OpenFile, type Timers } from '../../../base/index.ts'
+import { assert, type OpenFile, sleep, type Timers } from '../../../base/index.ts'
 import type { NodeId } from '../../../consensus/index.ts'
 import type { SnapshotStore } from '../../../storage/index.ts'
 import type { GroupFrame, GroupFrameOf } from './group-frames.ts'
 
 /** Sent at once, and answered before the next: what is on its way is bounded by it. With its head it is one write to a socket. */
-const PART_BYTES = 255 * 1024
+const CHUNK_BYTES = 255 * 1024
 /** Pause before a peer that did not answer is asked again, and how often without any progress. */
 const RETRY_MS = 100
 const RETRIES_MAX = 100
@@ -12,9 +12,9 @@ const RETRIES_MAX = 100
  * So long an answer is waited for. None comes from a server that still reads what it has, or that has no room; it is asked
  * again, and says then how much of it has arrived.
  */
-const ANSWER_MS_MAX = 2_000
+const RESPONSE_TIMEOUT_MS = 2_000
 
-/** Sends a request over the way for bulk; calls with undefined if no answer will come. False if it was not sent. */
+/** Sends a request over the way for snapshot; calls with undefined if no answer will come. False if it was not sent. */
 export type AskPeer = (to: NodeId, frame: GroupFrame, answered: (answer?: GroupFrame) => void) => boolean
 
 /** Sends the newest snapshot to whoever is too far behind: the file as it is, from where the peer has it. */
@@ -23,7 +23,7 @@ export class SnapshotSender {
   readonly #timers: Timers
   readonly #ask: AskPeer
   readonly #ended: (to: NodeId, failure?: unknown) => void
-  readonly #underWay = new Set<NodeId>()
+  readonly #inFlight = new Set<NodeId>()
   #isStopped = false
 
   /** `ended` is told of each `send`; a failure is one of this node's disk. */
@@ -41,8 +41,8 @@ export class SnapshotSender {
 
   send(to: NodeId, offer: Uint8Array): void {
     // The log asks again only after `ended`; a new leader of the same node may ask sooner.
-    if (this.#underWay.has(to)) return
-    this.#underWay.add(to)
+    if (this.#inFlight.has(to)) return
+    this.#inFlight.add(to)
     this.#send(to, offer).then(
       () => this.#end(to),
       (error: unknown) => this.#end(to, error),
@@ -54,7 +54,7 @@ export class SnapshotSender {
   }
 
   #end(to: NodeId, failure?: unknown): void {
-    this.#underWay.delete(to)
+    this.#inFlight.delete(to)
     if (!this.#isStopped) this.#ended(to, failure)
   }
 
@@ -76,28 +76,28 @@ export class SnapshotSender {
     let next: GroupFrame = offer
     // The peer checks the whole file before it answers the last part. However late that is, it ends the transfer: to the peer
     // an offer that was repeated meanwhile is a new one.
-    let verdict: GroupFrame | undefined
+    let finalAnswer: GroupFrame | undefined
     for (let retries = 0; retries < RETRIES_MAX && !this.#isStopped; ) {
       const isLast = next.type === 'part' && next.offset + next.bytes.length >= offer.bytes
       const answer = await this.#answer(to, next, (given) => {
-        if (isLast) verdict ??= given
+        if (isLast) finalAnswer ??= given
       })
-      if (verdict !== undefined) return await this.#judged(verdict)
+      if (finalAnswer !== undefined) return await this.#checkFileIfRefused(finalAnswer)
       if (answer === undefined) {
         // It says anew how much it has.
         next = offer
         retries++
-        await this.#pause()
+        await sleep(this.#timers, RETRY_MS)
         continue
       }
       if (answer.type !== 'wanted' || answer.offset >= offer.bytes) return
       if (next.type === 'part') retries = 0
-      next = { type: 'part', offset: answer.offset, bytes: await file.read(answer.offset, PART_BYTES) }
+      next = { type: 'part', offset: answer.offset, bytes: await file.read(answer.offset, CHUNK_BYTES) }
     }
   }
 
   /** A file that is refused may have decayed here, and would be sent for ever: reading it rejects with file and offset then. */
-  async #judged({ type }: GroupFrame): Promise<void> {
+  async #checkFileIfRefused({ type }: GroupFrame): Promise<void> {
     if (type !== 'wanted') await this.#snapshots.load({ add: () => undefined, finish: () => undefined })
   }
 
@@ -105,20 +105,16 @@ export class SnapshotSender {
   #answer(
     to: NodeId,
     frame: GroupFrame,
-    heard: (answer?: GroupFrame) => void,
+    onResponse: (answer?: GroupFrame) => void,
   ): Promise<GroupFrame | undefined> {
     return new Promise((resolve) => {
-      const tooLate = this.#timers.after(ANSWER_MS_MAX, () => resolve(undefined))
+      const timeout = this.#timers.after(RESPONSE_TIMEOUT_MS, () => resolve(undefined))
       const answered = (answer?: GroupFrame): void => {
-        tooLate.cancel()
-        heard(answer)
+        timeout.cancel()
+        onResponse(answer)
         resolve(answer)
       }
       if (!this.#ask(to, frame, answered)) answered()
     })
-  }
-
-  #pause(): Promise<void> {
-    return new Promise((resolve) => void this.#timers.after(RETRY_MS, resolve))
   }
 }

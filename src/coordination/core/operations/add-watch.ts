@@ -70,7 +70,7 @@ export const addWatch: ReadOperation<AddWatchRequest, AddWatchReply> & {
         persistent: {
           kind: mode === 1 ? 'recursive' : 'persistent',
           path: inside,
-          told: options?.listener ?? ((change) => changes.push(change)),
+          changed: options?.listener ?? ((change) => changes.push(change)),
           ended: (reason) => changes.end(reason),
         },
         result(_reply, unwatch) {

@@ -21,7 +21,7 @@ export class Changes implements AsyncIterableIterator<Change>, AsyncClosable {
   readonly #top: string
   readonly #unwatch: () => void
   #resolveEnded: () => void = () => {}
-  #isOver = false
+  #isEnded = false
   #kept: Change[] = []
   #readers: Reader[] = []
   /** What the next read fails with. */
@@ -45,8 +45,8 @@ export class Changes implements AsyncIterableIterator<Change>, AsyncClosable {
 
   /** What was pushed before can still be read, unless a `reason` breaks everything off: then one read fails with it. */
   end(reason?: unknown): void {
-    if (this.#isOver) return
-    this.#isOver = true
+    if (this.#isEnded) return
+    this.#isEnded = true
     if (reason !== undefined) {
       this.#kept = []
       this.#failure = { reason }
@@ -61,19 +61,19 @@ export class Changes implements AsyncIterableIterator<Change>, AsyncClosable {
     const failure = this.#failure
     this.#failure = undefined
     if (failure !== undefined) return Promise.reject(failure.reason)
-    if (this.#isOver) return Promise.resolve(OVER)
+    if (this.#isEnded) return Promise.resolve(DONE)
     return new Promise((resolve, reject) => this.#readers.push({ resolve, reject }))
   }
 
   async return(): Promise<IteratorResult<Change, undefined>> {
     await this.close()
-    return OVER
+    return DONE
   }
 
   /** Nothing more is told, not even what was not read yet. Does not wait for the server. Closing twice is fine. */
   async close(): Promise<void> {
     this.#kept = []
-    if (this.#isOver) return
+    if (this.#isEnded) return
     this.end()
     this.#unwatch()
   }
@@ -92,4 +92,4 @@ interface Reader {
   reject(reason: unknown): void
 }
 
-const OVER = { done: true, value: undefined } as const
+const DONE = { done: true, value: undefined } as const

@@ -56,7 +56,7 @@ export interface PersistentWatch {
   /** The server's path. */
   readonly path: string
   /** With the application's path. */
-  told(change: Change): void
+  changed(change: Change): void
   /** Nothing more will be told; `reason` is why, if somebody broke it off. */
   ended(reason?: unknown): void
 }

@@ -21,7 +21,9 @@ export const OPERATIONS_WITH_METHOD: readonly OperationWithMethod[] = Object.val
 type Table = typeof operations
 
 // The interface itself is taken out, not made again from its parts: so each method keeps its documentation.
-type MethodOf<Line> = Line extends { readonly client: ClientMethod<infer Method, infer _, infer _> }
+type MethodOf<Definition> = Definition extends {
+  readonly client: ClientMethod<infer Method, infer _, infer _>
+}
   ? Method
   : never
 

@@ -1,4 +1,4 @@
-import { maskedEntries } from '../acl-table.ts'
+import { maskedEntries } from '../tree/acl-table.ts'
 import { type Acl, aclList, PERMISSION } from '../wire/acl.ts'
 import { ERROR_CODE } from '../wire/error-code.ts'
 import { record } from '../wire/jute.ts'

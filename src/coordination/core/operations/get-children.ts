@@ -1,5 +1,5 @@
-import type { Node } from '../node.ts'
-import type { Tree } from '../tree.ts'
+import type { Node } from '../tree/node.ts'
+import type { Tree } from '../tree/tree.ts'
 import { PERMISSION } from '../wire/acl.ts'
 import { ERROR_CODE, type ErrorCode } from '../wire/error-code.ts'
 import { record, ustring, vector } from '../wire/jute.ts'

@@ -18,10 +18,10 @@ import {
 import type { AnyOperation, ReadContext, ReadOperation } from './operation.ts'
 
 type ReadPart = ReadOperation<unknown, unknown>
-type Line = (typeof operations)[keyof typeof operations]
+type Definition = (typeof operations)[keyof typeof operations]
 
 /** One read of the client's multiRead, by its `type`: what the table's lines say in `readStep`. */
-export type MultiReadOperation = Line extends infer Each
+export type MultiReadOperation = Definition extends infer Each
   ? Each extends { readonly readStep: MultiStep<infer Step, infer _Result, infer _Request, infer _Reply> }
     ? Step
     : never
@@ -29,7 +29,7 @@ export type MultiReadOperation = Line extends infer Each
 
 /** What it answered, or why it did not. */
 export type MultiReadResult =
-  | (Line extends infer Each
+  | (Definition extends infer Each
       ? Each extends { readonly readStep: MultiStep<infer _Step, infer Result, infer _Request, infer _Reply> }
         ? Result
         : never

@@ -18,17 +18,17 @@ import {
 import type { AnyOperation, WriteOperation } from './operation.ts'
 
 type WritePart = WriteOperation<unknown, unknown>
-type Line = (typeof operations)[keyof typeof operations]
+type Definition = (typeof operations)[keyof typeof operations]
 
 /** One operation of the client's multi, by its `type`: what the table's lines say in `step`. */
-export type MultiOperation = Line extends infer Each
+export type MultiOperation = Definition extends infer Each
   ? Each extends { readonly step: MultiStep<infer Step, infer _Result, infer _Request, infer _Reply> }
     ? Step
     : never
   : never
 
 /** What it answered. */
-export type MultiResult = Line extends infer Each
+export type MultiResult = Definition extends infer Each
   ? Each extends { readonly step: MultiStep<infer _Step, infer Result, infer _Request, infer _Reply> }
     ? Result
     : never
@@ -146,10 +146,10 @@ function multiError({ type, path }: StepShape, index: number, error: number): Mu
   return new FailedMulti(errorCodeName(error), 'not-executed', message, index)
 }
 
-function writeFailure(reply: ByteWriter, parts: number, culprit: number, error: ErrorCode): void {
+function writeFailure(reply: ByteWriter, parts: number, failedIndex: number, error: ErrorCode): void {
   for (let i = 0; i < parts; i++) {
-    if (i < culprit) writeError(reply, ERROR_CODE.OK)
-    else writeError(reply, i === culprit ? error : ERROR_CODE.RUNTIME_INCONSISTENCY)
+    if (i < failedIndex) writeError(reply, ERROR_CODE.OK)
+    else writeError(reply, i === failedIndex ? error : ERROR_CODE.RUNTIME_INCONSISTENCY)
   }
   multiHeader.write(reply, MULTI_END)
 }

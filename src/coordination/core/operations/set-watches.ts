@@ -1,4 +1,4 @@
-import type { Tree } from '../tree.ts'
+import type { Tree } from '../tree/tree.ts'
 import { ERROR_CODE } from '../wire/error-code.ts'
 import { type JuteRecord, long, nothing, record, ustring, vector } from '../wire/jute.ts'
 import { EVENT_TYPE } from '../wire/watch-event.ts'
@@ -39,8 +39,8 @@ export const setWatches: ReadOperation<SetWatchesRequest, undefined> = {
 }
 
 export function watchAgain(request: SetWatchesRequest, tree: Tree, context: ReadContext): void {
-  const told = zxidFromBigint(request.relativeZxid)
-  const seen = tree.wasRestoredAfter(told) ? BEFORE_ALL : told
+  const lastSeen = zxidFromBigint(request.relativeZxid)
+  const seen = tree.wasRestoredAfter(lastSeen) ? BEFORE_ALL : lastSeen
   for (const path of request.data) watchData(path, seen, tree, context)
   for (const path of request.exist) watchCreation(path, tree, context)
   for (const path of request.children) watchChildren(path, seen, tree, context)

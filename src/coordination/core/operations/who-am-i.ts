@@ -1,4 +1,4 @@
-import { userOf } from '../acl-table.ts'
+import { userOf } from '../tree/acl-table.ts'
 import { ERROR_CODE } from '../wire/error-code.ts'
 import { type JuteRecord, nothing, record, ustring, vector } from '../wire/jute.ts'
 import type { CallOptions, ClientMethod } from './client-call.ts'

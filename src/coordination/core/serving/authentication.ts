@@ -1,5 +1,5 @@
 import type { Clock } from '../../../base/index.ts'
-import { type Identities, SUPER } from '../acl-table.ts'
+import { type Identities, SUPER } from '../tree/acl-table.ts'
 import type { Id } from '../wire/acl.ts'
 import type { CoordinatorWorld } from './coordinator-world.ts'
 import { type ResolvedServerOptions, SESSION_TICKS } from './options.ts'

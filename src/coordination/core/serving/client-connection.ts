@@ -1,11 +1,11 @@
 import { assert, type FenbuError } from '../../../base/index.ts'
 import { ByteReader } from '../../../bytes/index.ts'
-import type { Identities } from '../acl-table.ts'
 import { coordinationError } from '../errors.ts'
 import { operationByCode } from '../operations/by-code.ts'
 import * as operations from '../operations/index.ts'
 import { syncReply } from '../operations/strict-sync.ts'
 import type { Session } from '../session.ts'
+import type { Identities } from '../tree/acl-table.ts'
 import { ERROR_CODE } from '../wire/error-code.ts'
 import { ZXID_ZERO, type Zxid } from '../zxid.ts'
 import { Authentication, identifyBytes } from './authentication.ts'
@@ -73,7 +73,7 @@ export class ClientConnection implements Proposing, SessionOwner {
   /** The rest of what waits is answered when the others had their turn. */
   #isAnsweringLater = false
   /** Its own close was applied, and the connection ends with the session: no answer can wait any longer. */
-  #isLastTurn = false
+  #isCloseApplied = false
 
   constructor(connection: ClientLink, coordinator: Coordinator) {
     this.#connection = connection
@@ -96,7 +96,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     return this.#authentication.identities
   }
 
-  get gone(): boolean {
+  get isClosed(): boolean {
     return this.#state === 'closed'
   }
 
@@ -122,7 +122,7 @@ export class ClientConnection implements Proposing, SessionOwner {
 
   batchEnd(): void {
     if (this.#session && this.#state === 'open' && !this.#handshake.isReadOnly)
-      this.#coordinator.heardFrom(this.#session)
+      this.#coordinator.touch(this.#session)
   }
 
   drain(): void {
@@ -147,10 +147,10 @@ export class ClientConnection implements Proposing, SessionOwner {
   holdBack(isHeld: boolean): void {
     this.#isHeldBack = isHeld
     if (isHeld) this.#pause()
-    else this.readOn()
+    else this.resumeReading()
   }
 
-  readOn(): void {
+  resumeReading(): void {
     if (!this.#paused || this.#isHeldBack || this.#heldChange !== undefined) return
     this.#paused = false
     this.#connection.resume()
@@ -193,24 +193,24 @@ export class ClientConnection implements Proposing, SessionOwner {
   }
 
   /** The session is this connection's. */
-  welcome(session: Session): void {
+  attach(session: Session): void {
     if (this.#state !== 'joining') return
     this.#session = session
     this.#watches = new ConnectionWatches(session, this, this.#coordinator.watches, this.#replies)
     this.#generation = session.generation
     this.#state = 'open'
     this.#handshake.grant(session)
-    this.readOn()
+    this.resumeReading()
   }
 
-  turnAway(): void {
+  denySession(): void {
     if (this.isJoining) this.#handshake.deny()
   }
 
   // Requests.
 
   #request(bytes: Uint8Array, start: number, end: number): void {
-    this.#coordinator.events.tell(this)
+    this.#coordinator.events.deliverTo(this)
     const reader = this.#reader
     reader.reset(bytes, start + FRAME_LENGTH_BYTES, end)
     const xid = reader.int32()
@@ -255,13 +255,13 @@ export class ClientConnection implements Proposing, SessionOwner {
     }
     const batch = proposer.batch(this, bytes)
     // Making room in the batch may have ended this connection, or given numbers back.
-    if (this.gone) return
+    if (this.isClosed) return
     if (!this.#isIdentified) batch.identify(this.#session!, this.#generation, this.identities)
     this.#isIdentified = true
     const number = ++this.#lastNumber
     batch.operation(this.#session!, this.#generation, number, code, request)
     this.#wait(xid, code, 'write', number, NOTHING, request.length)
-    this.#urgeReads()
+    this.#expediteReads()
   }
 
   /** A session that a client closes here goes on until it expires. */
@@ -279,11 +279,11 @@ export class ClientConnection implements Proposing, SessionOwner {
   #close(xid: number, code: number): void {
     const waiting = this.#wait(xid, code, 'close', 0, NOTHING)
     this.#state = 'ending'
-    this.#urgeReads()
-    this.#coordinator.endings.take(this.#session!, () => {
-      if (this.gone) return
+    this.#expediteReads()
+    this.#coordinator.closeQueue.enqueue(this.#session!, () => {
+      if (this.isClosed) return
       const batch = this.#coordinator.proposer.batch(this)
-      if (this.gone) return
+      if (this.isClosed) return
       waiting.number = ++this.#lastNumber
       batch.close(this.#session!, this.#generation, waiting.number)
     })
@@ -303,7 +303,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     })
   }
 
-  #urgeReads(): void {
+  #expediteReads(): void {
     this.#urgentReads = this.#reads
     if (this.#reads > 0) this.#answerWaiting()
   }
@@ -352,7 +352,7 @@ export class ClientConnection implements Proposing, SessionOwner {
 
   /** A write or close was applied, or failed. */
   replied(number: number, zxid: Zxid, error: number, body: Uint8Array): void {
-    this.#coordinator.events.tell(this)
+    this.#coordinator.events.deliverTo(this)
     const first = this.#pending.first
     if (first?.number === number && this.#mayAnswer()) {
       this.#pending.shift()
@@ -363,13 +363,13 @@ export class ClientConnection implements Proposing, SessionOwner {
     const waiting = this.#pending.find(number)
     if (waiting) waiting.reply = { zxid, error, body: new Uint8Array(body) }
     if (waiting?.kind !== 'close') return
-    this.#isLastTurn = true
+    this.#isCloseApplied = true
     this.#answerWaiting()
   }
 
   /** Answers from the front whatever can be answered. */
   #answerWaiting(): void {
-    this.#coordinator.events.tell(this)
+    this.#coordinator.events.deliverTo(this)
     let endMs: number | undefined
     for (let next = this.#pending.first; next !== undefined; next = this.#pending.first) {
       const reply = next.reply
@@ -392,14 +392,14 @@ export class ClientConnection implements Proposing, SessionOwner {
 
   readonly #answerLater = (): void => {
     this.#isAnsweringLater = false
-    if (!this.gone) this.#answerWaiting()
+    if (!this.isClosed) this.#answerWaiting()
   }
 
   /** False while the peer does not take what it was answered: the rest waits for `writable`. Or while others have their turn. */
   #mayAnswer(): boolean {
     if (this.#connection.unsentBytes > FLUSH_BYTES) this.#connection.flush()
     if (this.#state === 'closed' || this.#isDismissed) return false
-    if (this.#isLastTurn) return true
+    if (this.#isCloseApplied) return true
     return this.#urgentReads > 0 || !(this.#connection.choked || this.#isAnsweringLater)
   }
 
@@ -412,7 +412,8 @@ export class ClientConnection implements Proposing, SessionOwner {
       count * 2 <= maxConnectionOutstanding &&
       bytes * 2 <= maxConnectionOutstandingBytes
     )
-      if (this.#state === 'open' && !this.#coordinator.outstanding.stalls(this, this.#pending)) this.readOn()
+      if (this.#state === 'open' && !this.#coordinator.outstanding.stalls(this, this.#pending))
+        this.resumeReading()
   }
 
   #answerWaited(next: PendingRequest): void {
@@ -469,12 +470,12 @@ export class ClientConnection implements Proposing, SessionOwner {
 
   #countWatches(): void {
     const { maxWatchBytes } = this.#coordinator.options
-    if (this.#watches!.bytes > maxWatchBytes) this.overWatched(`maxWatchBytes is ${maxWatchBytes}`)
+    if (this.#watches!.bytes > maxWatchBytes) this.exceededWatchLimit(`maxWatchBytes is ${maxWatchBytes}`)
     this.#coordinator.boundWatches()
   }
 
   /** It has more watches than it may; `bound` says which bound. */
-  overWatched(bound: string): void {
+  exceededWatchLimit(bound: string): void {
     const what = `${this.#connection.remoteAddress} has watches of ${this.#watches!.bytes} bytes; ${bound}`
     this.#connection.destroy(coordinationError('COORDINATION_TOO_MANY_WATCHES', what))
   }

@@ -1,6 +1,6 @@
-import type { Identities } from '../acl-table.ts'
 import type { ReadContext } from '../operations/operation.ts'
 import type { Session } from '../session.ts'
+import type { Identities } from '../tree/acl-table.ts'
 import type { Watches, WatchKind } from '../watches.ts'
 import type { EventType } from '../wire/watch-event.ts'
 import type { Replies } from './replies.ts'

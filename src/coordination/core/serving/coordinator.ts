@@ -3,14 +3,13 @@ import { ByteWriter } from '../../../bytes/index.ts'
 import { CommandBatch } from '../commands.ts'
 import { CoordinationMachine } from '../machine.ts'
 import type { CoordinationOutput, NodeChange, SessionRefusal, WriteRefusal } from '../output.ts'
-import { type Session, visitingSession } from '../session.ts'
+import { readOnlySession, type Session } from '../session.ts'
 import { Watches } from '../watches.ts'
 import { type ConnectRequest, PASSWORD_BYTES } from '../wire/handshake.ts'
 import { type Zxid, zxidAfter, zxidFromBigint } from '../zxid.ts'
-import { Attendance, type Attendant, readReport, UNCONFIRMED_MS_MAX } from './attendance.ts'
 import { Logins } from './authentication.ts'
+import { CloseQueue } from './close-queue.ts'
 import type { CoordinatorWorld } from './coordinator-world.ts'
-import { Endings } from './endings.ts'
 import { Events } from './events.ts'
 import { answerWord, type ServerMode, type ServerReport } from './four-letter-words.ts'
 import { Joining } from './joining.ts'
@@ -20,21 +19,22 @@ import { Outstanding } from './outstanding.ts'
 import { Proposer } from './proposer.ts'
 import { Reaper } from './reaper.ts'
 import { ServerStatistics } from './server-statistics.ts'
+import { readReport, SERVING_LEASE_MS, ServingLease, type ServingLeaseOwner } from './serving-lease.ts'
 import { endedAtOnce, SessionExpiry } from './session-expiry.ts'
 import type { SessionOwner } from './session-owner.ts'
 
 const UTF8_BYTES_MAX = 3
 /** A server that has just started is not cut off: it looks for the others. */
-const FINDS_OTHERS_MS = 3_000
+const STARTUP_GRACE_MS = 3_000
 
 /**
  * Everything that the connections of one server share: the machine, its watches, the proposals, and which session
  * belongs to which connection. What an applied entry did is handed to the connections that wait for it.
  */
-export class Coordinator implements CoordinationOutput, Attendant {
+export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   readonly machine: CoordinationMachine
   readonly events: Events
-  readonly endings: Endings
+  readonly closeQueue: CloseQueue
   readonly watches: Watches<SessionOwner>
   readonly statistics: ServerStatistics = new ServerStatistics()
   readonly options: ResolvedServerOptions
@@ -56,9 +56,9 @@ export class Coordinator implements CoordinationOutput, Attendant {
   readonly #expiry: SessionExpiry
   readonly #reaper: Reaper
   /** Absent where this server is the only one. */
-  #attendance: Attendance | undefined
+  #servingLease: ServingLease | undefined
   /** Of this server, if it leads. */
-  #reign: number | undefined
+  #leaderEpoch: number | undefined
   readonly #owners = new Map<Session, SessionOwner>()
   readonly #startedMs: number
   /** Connections that may only read, while this server is cut off. */
@@ -72,7 +72,7 @@ export class Coordinator implements CoordinationOutput, Attendant {
     this.logins = new Logins(world.clock, options)
     this.proposer = new Proposer(log, world)
     this.events = new Events(world)
-    this.endings = new Endings(world.soon)
+    this.closeQueue = new CloseQueue(world.soon)
     this.watches = new Watches(this.events)
     this.soon = world.soon
     this.sha1 = world.sha1
@@ -90,15 +90,15 @@ export class Coordinator implements CoordinationOutput, Attendant {
 
   /** Begins to serve; `isAlone`: no other server ever leads. */
   start(isAlone: boolean): void {
-    if (isAlone) this.reigns(this.#log.reign)
+    if (isAlone) this.leadershipChanged(this.#log.leaderEpoch)
     else {
-      this.#attendance = new Attendance(this.#world, this.#log, this.#joining.server, this)
-      this.#attendance.start()
+      this.#servingLease = new ServingLease(this.#world, this.#log, this.#joining.server, this)
+      this.#servingLease.start()
     }
   }
 
   stop(): void {
-    this.#attendance?.stop()
+    this.#servingLease?.stop()
     this.#expiry.stop()
     this.#reaper.stop()
     this.proposer.stop()
@@ -112,18 +112,18 @@ export class Coordinator implements CoordinationOutput, Attendant {
   // Who leads.
 
   /** Whoever leads decides which sessions end. All of them get their full time. */
-  reigns(reign: number | undefined): void {
-    if (reign === this.#reign) return
-    this.#reign = reign
+  leadershipChanged(leaderEpoch: number | undefined): void {
+    if (leaderEpoch === this.#leaderEpoch) return
+    this.#leaderEpoch = leaderEpoch
     this.#expiry.stop()
     this.#reaper.stop()
-    if (reign === undefined) return
+    if (leaderEpoch === undefined) return
     // Another server may answer clients for so long before it notices.
-    this.#expiry.start(this.machine.sessions(), this.#attendance ? UNCONFIRMED_MS_MAX : 0)
+    this.#expiry.start(this.machine.sessions(), this.#servingLease ? SERVING_LEASE_MS : 0)
     this.#reaper.start()
   }
 
-  serves(untilMs: number): void {
+  leaseRenewed(untilMs: number): void {
     this.servesUntilMs = untilMs
     for (const reader of this.#readers) reader.dismiss()
   }
@@ -132,18 +132,18 @@ export class Coordinator implements CoordinationOutput, Attendant {
     return this.nowMs() <= this.servesUntilMs
   }
 
-  present(): Iterable<Session> {
+  connectedSessions(): Iterable<Session> {
     return this.#owners.keys()
   }
 
-  outOfTouch(): void {
+  leaseExpired(): void {
     for (const owner of [...this.#owners.values()]) owner.dismiss()
     this.#joining.dismissAll()
     this.proposer.stop()
   }
 
   /** This server leads, and another one reports. */
-  told(data: Uint8Array): void {
+  reported(data: Uint8Array): void {
     const { server, sessionIds } = readReport(data)
     this.#expiry.reported(
       server,
@@ -153,16 +153,16 @@ export class Coordinator implements CoordinationOutput, Attendant {
 
   /** Another server's snapshot took the place of the state: whoever watched may have missed something. */
   replaced(): void {
-    this.outOfTouch()
+    this.leaseExpired()
     for (const reader of this.#readers) reader.dismiss()
     this.#owners.clear()
-    this.#attendance?.replaced((id) => this.machine.session(id))
+    this.#servingLease?.replaced((id) => this.machine.session(id))
   }
 
   #expire(sessions: readonly Session[]): void {
     const batch = new CommandBatch()
     for (const session of endedAtOnce(sessions)) batch.expire(session, session.lastIndex)
-    if (this.#reign !== undefined) this.#log.decree(this.#reign, batch.take())
+    if (this.#leaderEpoch !== undefined) this.#log.proposeAsLeader(this.#leaderEpoch, batch.take())
   }
 
   isAhead(lastZxidSeen: bigint): boolean {
@@ -200,9 +200,9 @@ export class Coordinator implements CoordinationOutput, Attendant {
   }
 
   get #mode(): ServerMode {
-    if (!this.#attendance) return 'standalone'
+    if (!this.#servingLease) return 'standalone'
     if (!this.isServing) return 'read-only'
-    return this.#reign === undefined ? 'follower' : 'leader'
+    return this.#leaderEpoch === undefined ? 'follower' : 'leader'
   }
 
   // Connections.
@@ -218,7 +218,7 @@ export class Coordinator implements CoordinationOutput, Attendant {
     this.events.forget(connection)
     this.#readers.delete(connection)
     const { session } = connection
-    if (session) this.endings.over(session)
+    if (session) this.closeQueue.finished(session)
     if (session && this.#owners.get(session) === connection) this.#owners.delete(session)
   }
 
@@ -237,13 +237,13 @@ export class Coordinator implements CoordinationOutput, Attendant {
     const { maxAllWatchBytes } = this.options
     while (this.watches.bytes > maxAllWatchBytes)
       this.watches
-        .greediest()!
-        .overWatched(`those of all connections exceed maxAllWatchBytes, ${maxAllWatchBytes}`)
+        .largestWatcher()!
+        .exceededWatchLimit(`those of all connections exceed maxAllWatchBytes, ${maxAllWatchBytes}`)
   }
 
-  heardFrom(session: Session): void {
-    if (this.#reign === undefined) this.#attendance?.heardFrom(session)
-    else this.#expiry.heardFrom(session)
+  touch(session: Session): void {
+    if (this.#leaderEpoch === undefined) this.#servingLease?.touch(session)
+    else this.#expiry.touch(session)
   }
 
   /**
@@ -251,11 +251,11 @@ export class Coordinator implements CoordinationOutput, Attendant {
    * else. Undefined if the client wants more, or has seen more.
    */
   admitReader(connection: SessionOwner, request: ConnectRequest): Session | undefined {
-    const isCutOff = this.nowMs() - this.#startedMs >= FINDS_OTHERS_MS
+    const isCutOff = this.nowMs() - this.#startedMs >= STARTUP_GRACE_MS
     if (!isCutOff || request.readOnly !== true || this.isAhead(request.lastZxidSeen)) return undefined
     const session =
       request.sessionId === 0n
-        ? visitingSession(this.#newSessionId(), this.#newPassword(), this.#grantedMs(request.timeoutMs))
+        ? readOnlySession(this.#newSessionId(), this.#newPassword(), this.#grantedMs(request.timeoutMs))
         : this.machine.session(request.sessionId)
     if (request.sessionId !== 0n && !session?.hasPassword(passwordShown(request.password))) return undefined
     this.#readers.add(connection)
@@ -337,14 +337,14 @@ export class Coordinator implements CoordinationOutput, Attendant {
   }
 
   sessionRefused(sessionId: bigint, ticket: number, _reason: SessionRefusal): void {
-    this.#joining.take(ticket, sessionId)?.turnAway()
+    this.#joining.take(ticket, sessionId)?.denySession()
   }
 
   sessionClosed(session: Session): void {
     this.events.wrote(undefined)
-    this.endings.over(session)
+    this.closeQueue.finished(session)
     this.#expiry.forget(session)
-    this.#attendance?.forget(session)
+    this.#servingLease?.forget(session)
     const owner = this.#owners.get(session)
     this.#owners.delete(session)
     owner?.dismiss()
@@ -356,7 +356,7 @@ export class Coordinator implements CoordinationOutput, Attendant {
 
   #settleJoin(session: Session, ticket: number): void {
     const connection = this.#joining.take(ticket, session.id)
-    connection?.welcome(session)
+    connection?.attach(session)
     // One that was turned out meanwhile does not take it.
     if (connection?.session === session) this.#owners.set(session, connection)
   }

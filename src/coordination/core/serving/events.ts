@@ -1,5 +1,5 @@
 import { ByteWriter } from '../../../bytes/index.ts'
-import { type Firing, hearersOf, isFor } from '../watches.ts'
+import { type Firing, isFor, recipientsOf } from '../watches.ts'
 import { writeEventFrame } from '../wire/watch-event.ts'
 import type { CoordinatorWorld } from './coordinator-world.ts'
 import type { SessionOwner } from './session-owner.ts'
@@ -9,7 +9,7 @@ const AT_ONCE_MAX = 10_000
 /** After so many the count begins anew with the next turn. */
 const COUNTED_FROM = 1_000
 /** So long watchers are told what waits; then other connections have their turn. */
-const TELLING_MS_MAX = 5
+const DELIVERY_MS_MAX = 5
 /** Watchers that had heard already, between two looks at the clock. */
 const PASSED_MAX = 100
 /** Whoever leaves more to wait by one write is not read until all have heard: so nobody writes faster than that. */
@@ -36,15 +36,15 @@ export class Events {
   readonly #scratch = new ByteWriter(256)
   readonly #waiting: WaitingEvent[] = []
   /** How many of those that wait a watcher has heard of ahead of its turn, and all the others have. */
-  readonly #heard = new Map<SessionOwner, number>()
-  #heardByAll = 0
-  #toTell: Iterator<SessionOwner | undefined, undefined> | undefined
+  readonly #delivered = new Map<SessionOwner, number>()
+  #deliveredToAll = 0
+  #recipients: Iterator<SessionOwner | undefined, undefined> | undefined
   /** Who left so many of them, and how many waited then. */
   readonly #heldBack = new Map<SessionOwner, number>()
   #chars = 0
   #waitingBefore = 0
   #written = 0
-  #isTurnDue = false
+  #isScheduled = false
   #isStopped = false
 
   constructor(world: Pick<CoordinatorWorld, 'clock' | 'soon'>) {
@@ -55,25 +55,25 @@ export class Events {
     this.#written += costOf(firing)
     if (this.#waiting.length === 0 && this.#written <= AT_ONCE_MAX) {
       const frame = this.#frameOf(firing)
-      for (const watcher of hearersOf(firing)) watcher.event(frame)
+      for (const watcher of recipientsOf(firing)) watcher.event(frame)
       if (this.#written < COUNTED_FROM) return
     } else {
       this.#waiting.push({ firing, charsBefore: this.#chars, frame: undefined })
       this.#chars += firing.path.length
-      while (this.#isTooMuch) this.#endLaggards()
+      while (this.#isOverLimit) this.#closeLaggards()
     }
-    this.#goOnSoon()
+    this.#schedule()
   }
 
   /**
    * Whatever this one has not heard of. Called before anything else is sent to it, and before a request of its own changes
    * what it watches or who it is.
    */
-  tell(watcher: SessionOwner): void {
+  deliverTo(watcher: SessionOwner): void {
     const { length } = this.#waiting
-    if (length === 0 || watcher.gone) return
-    const from = Math.max(this.#heardByAll, this.#heard.get(watcher) ?? 0)
-    this.#heard.set(watcher, length)
+    if (length === 0 || watcher.isClosed) return
+    const from = Math.max(this.#deliveredToAll, this.#delivered.get(watcher) ?? 0)
+    this.#delivered.set(watcher, length)
     for (let at = from; at < length; at++) {
       const event = this.#waiting[at]!
       if (!isFor(event.firing, watcher)) continue
@@ -92,7 +92,7 @@ export class Events {
   }
 
   forget(connection: SessionOwner): void {
-    this.#heard.delete(connection)
+    this.#delivered.delete(connection)
     this.#heldBack.delete(connection)
   }
 
@@ -100,64 +100,64 @@ export class Events {
     this.#isStopped = true
   }
 
-  #goOnSoon(): void {
-    if (this.#isTurnDue) return
-    this.#isTurnDue = true
-    this.#world.soon(this.#goOn)
+  #schedule(): void {
+    if (this.#isScheduled) return
+    this.#isScheduled = true
+    this.#world.soon(this.#deliverSome)
   }
 
-  readonly #goOn = (): void => {
-    this.#isTurnDue = false
+  readonly #deliverSome = (): void => {
+    this.#isScheduled = false
     this.#written = 0
     if (this.#waiting.length === 0 || this.#isStopped) return
-    const endMs = this.#world.clock.monotonicMs() + TELLING_MS_MAX
-    this.#toTell ??= this.#unheard()
-    while (this.#toTell && this.#world.clock.monotonicMs() < endMs) {
-      const { done, value } = this.#toTell.next()
-      if (value) this.tell(value)
-      if (done) this.#toTell = undefined
+    const endMs = this.#world.clock.monotonicMs() + DELIVERY_MS_MAX
+    this.#recipients ??= this.#pendingRecipients()
+    while (this.#recipients && this.#world.clock.monotonicMs() < endMs) {
+      const { done, value } = this.#recipients.next()
+      if (value) this.deliverTo(value)
+      if (done) this.#recipients = undefined
     }
-    this.#dropHeard()
-    if (this.#waiting.length > 0) this.#goOnSoon()
+    this.#dropDelivered()
+    if (this.#waiting.length > 0) this.#schedule()
   };
 
   /** Everybody who has not heard of an event, event by event; now and then nobody, so that somebody looks at the clock. */
-  *#unheard(): Generator<SessionOwner | undefined, undefined> {
+  *#pendingRecipients(): Generator<SessionOwner | undefined, undefined> {
     let passed = 0
-    for (; this.#heardByAll < this.#waiting.length; this.#heardByAll++)
-      for (const list of this.#waiting[this.#heardByAll]!.firing.lists)
+    for (; this.#deliveredToAll < this.#waiting.length; this.#deliveredToAll++)
+      for (const list of this.#waiting[this.#deliveredToAll]!.firing.lists)
         for (const watcher of list)
-          if (this.#hasToHear(watcher)) yield watcher
+          if (this.#isBehind(watcher)) yield watcher
           else if (++passed % PASSED_MAX === 0) yield undefined
   }
 
-  #hasToHear(watcher: SessionOwner): boolean {
-    return !watcher.gone && (this.#heard.get(watcher) ?? 0) <= this.#heardByAll
+  #isBehind(watcher: SessionOwner): boolean {
+    return !watcher.isClosed && (this.#delivered.get(watcher) ?? 0) <= this.#deliveredToAll
   }
 
   /** Not only when all are told: while others go on writing, that may never be. */
-  #dropHeard(): void {
-    const count = this.#heardByAll
+  #dropDelivered(): void {
+    const count = this.#deliveredToAll
     if (count === 0) return
     this.#waiting.splice(0, count)
-    this.#heardByAll = 0
+    this.#deliveredToAll = 0
     this.#waitingBefore = Math.max(0, this.#waitingBefore - count)
-    countDown(this.#heard, count)
+    countDown(this.#delivered, count)
     for (const author of countDown(this.#heldBack, count)) author.holdBack(false)
   }
 
-  get #isTooMuch(): boolean {
-    const chars = this.#chars - this.#waiting[this.#heardByAll]!.charsBefore
-    return this.#waiting.length - this.#heardByAll > WAITING_MAX || chars > WAITING_CHARS_MAX
+  get #isOverLimit(): boolean {
+    const chars = this.#chars - this.#waiting[this.#deliveredToAll]!.charsBefore
+    return this.#waiting.length - this.#deliveredToAll > WAITING_MAX || chars > WAITING_CHARS_MAX
   }
 
   /** Nobody waits for the oldest event afterwards. */
-  #endLaggards(): void {
-    const laggards = [...hearersOf(this.#waiting[this.#heardByAll]!.firing)]
+  #closeLaggards(): void {
+    const laggards = [...recipientsOf(this.#waiting[this.#deliveredToAll]!.firing)]
     for (const watcher of laggards)
-      if (this.#hasToHear(watcher)) watcher.overWatched('too many events wait to be told')
-    this.#heardByAll++
-    this.#toTell = undefined
+      if (this.#isBehind(watcher)) watcher.exceededWatchLimit('too many events wait to be told')
+    this.#deliveredToAll++
+    this.#recipients = undefined
   }
 
   #frameOf({ type, path }: Firing<SessionOwner>): Uint8Array {

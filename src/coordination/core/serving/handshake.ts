@@ -12,7 +12,7 @@ import type { SessionOwner } from './session-owner.ts'
 const FRAME_LENGTH_BYTES = 4
 
 /** A connection whose first packet has come. */
-interface Applicant extends SessionOwner {
+interface ConnectingClient extends SessionOwner {
   /** It still waits for its session. */
   readonly isJoining: boolean
 }
@@ -21,15 +21,15 @@ interface Applicant extends SessionOwner {
 export class Handshake {
   /** This server is cut off from the others, and the client content with what it has. */
   isReadOnly = false
-  readonly #applicant: Applicant
+  readonly #client: ConnectingClient
   readonly #connection: ClientLink
   readonly #coordinator: Coordinator
   readonly #replies: Replies
   /** The client's handshake had the readOnly byte, and so must the answer. */
   #knowsReadOnly = false
 
-  constructor(applicant: Applicant, connection: ClientLink, coordinator: Coordinator, replies: Replies) {
-    this.#applicant = applicant
+  constructor(client: ConnectingClient, connection: ClientLink, coordinator: Coordinator, replies: Replies) {
+    this.#client = client
     this.#connection = connection
     this.#coordinator = coordinator
     this.#replies = replies
@@ -41,16 +41,16 @@ export class Handshake {
     const word = end - start === WORD_BYTES ? wordAt(bytes, start, end) : undefined
     if (word !== undefined) {
       this.#connection.writer.utf8(coordinator.answerWord(word))
-      this.#applicant.dismiss()
+      this.#client.dismiss()
       return
     }
     const request = readConnectRequest(new ByteReader(bytes, start + FRAME_LENGTH_BYTES, end))
     this.#knowsReadOnly = request.readOnly !== undefined
-    if (!coordinator.isServing) this.#whileCutOff(request)
+    if (!coordinator.isServing) this.#whilePartitioned(request)
     else if (request.sessionId === 0n && coordinator.isFull) this.#tooManySessions()
     else if (!coordinator.logins.begin(this.#connection.remoteHost)) this.#refuse('too_many_logins')
     else if (coordinator.isAhead(request.lastZxidSeen)) this.#catchUp(request)
-    else coordinator.join(this.#applicant, request)
+    else coordinator.join(this.#client, request)
   }
 
   grant({ timeoutMs, id, password }: Session): void {
@@ -70,21 +70,21 @@ export class Handshake {
     // The bytes are the connection's, which goes on using them.
     const request = { ...rest, password: password && new Uint8Array(password) }
     this.#coordinator.proposer.barrier((failure) => {
-      if (!this.#applicant.isJoining) return
+      if (!this.#client.isJoining) return
       if (failure !== undefined || this.#coordinator.isAhead(request.lastZxidSeen))
         this.#refuse('client_ahead')
-      else this.#coordinator.join(this.#applicant, request)
+      else this.#coordinator.join(this.#client, request)
     })
   }
 
   /** Without an answer, so that the client tries another server, unless it asked to be let in all the same. */
-  #whileCutOff(request: ConnectRequest): void {
-    const session = this.#coordinator.admitReader(this.#applicant, request)
+  #whilePartitioned(request: ConnectRequest): void {
+    const session = this.#coordinator.admitReader(this.#client, request)
     if (session === undefined) this.#refuse('server_cut_off')
     else if (!this.#coordinator.logins.begin(this.#connection.remoteHost)) this.#refuse('too_many_logins')
     else {
       this.isReadOnly = true
-      this.#applicant.welcome(session)
+      this.#client.attach(session)
     }
   }
 
@@ -97,7 +97,7 @@ export class Handshake {
 
   #refuse(why: Refusal): void {
     this.#coordinator.statistics.refuse(why)
-    this.#applicant.dismiss()
+    this.#client.dismiss()
   }
 
   #answer(timeoutMs: number, sessionId: bigint, password: Uint8Array): void {

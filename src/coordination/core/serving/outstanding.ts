@@ -2,7 +2,7 @@ import type { ResolvedServerOptions } from './options.ts'
 
 /** A connection that can be kept from sending more. */
 export interface Stallable {
-  readOn(): void
+  resumeReading(): void
 }
 
 /** Requests that wait. */
@@ -69,6 +69,6 @@ export class Outstanding {
     const stalled = [...this.#stalled]
     this.#stalled.clear()
     this.#sharing.clear()
-    for (const connection of stalled) connection.readOn()
+    for (const connection of stalled) connection.resumeReading()
   }
 }

@@ -31,7 +31,7 @@ interface Proposal {
   readonly data: Uint8Array
   readonly authors: Map<Proposing, number>
   /** Where it stands among all. */
-  readonly place: number
+  readonly sequence: number
   /** How often the log gave it back. */
   returns: number
 }
@@ -50,8 +50,8 @@ export class Proposer {
   #held: Proposal[] = []
   #heldBytes = 0
   #retry: Timer | undefined
-  #places = 0
-  #underWay = 0
+  #nextSequence = 0
+  #inFlight = 0
   /** What the log gave back; it waits until nothing behind it is under way. */
   #returned: Proposal[] = []
 
@@ -101,7 +101,7 @@ export class Proposer {
   #propose(): void {
     const proposal = this.#takeBatch()
     if (proposal === undefined || (!this.isHeldBack && this.#submit(proposal))) return
-    if (this.#heldBytes + proposal.data.length > HELD_BYTES_MAX) tellRefused([proposal])
+    if (this.#heldBytes + proposal.data.length > HELD_BYTES_MAX) notifyRefused([proposal])
     else {
       this.#held.push(proposal)
       this.#heldBytes += proposal.data.length
@@ -115,29 +115,34 @@ export class Proposer {
 
   #takeBatch(): Proposal | undefined {
     if (this.#batch.count === 0) return undefined
-    const proposal = { data: this.#batch.take(), authors: this.#authors, place: this.#places++, returns: 0 }
+    const proposal = {
+      data: this.#batch.take(),
+      authors: this.#authors,
+      sequence: this.#nextSequence++,
+      returns: 0,
+    }
     this.#authors = new Map()
     return proposal
   }
 
   /** False if it cannot be taken now. */
   #submit(proposal: Proposal): boolean {
-    this.#underWay++
+    this.#inFlight++
     const isTaken = this.#log.propose(proposal.data, (end) => {
-      this.#underWay--
+      this.#inFlight--
       if (end.type === 'returned' || (end.type === 'over' && isAwaited(proposal)))
         this.#returned.push(proposal)
       else if (end.type === 'rejected') this.#refuse([proposal])
-      else if (end.type === 'unknown') tellFailed(proposal, end.reason)
-      if (this.#underWay === 0 && this.#returned.length > 0) this.#takeBack()
+      else if (end.type === 'unknown') notifyFailed(proposal, end.reason)
+      if (this.#inFlight === 0 && this.#returned.length > 0) this.#requeueReturned()
     })
-    if (!isTaken) this.#underWay--
+    if (!isTaken) this.#inFlight--
     return isTaken
   }
 
   /** What came back goes before what has waited behind it. */
-  #takeBack(): void {
-    const returned = this.#returned.sort((one, other) => one.place - other.place)
+  #requeueReturned(): void {
+    const returned = this.#returned.sort((one, other) => one.sequence - other.sequence)
     this.#returned = []
     this.#held.unshift(...returned)
     for (const proposal of returned) this.#heldBytes += proposal.data.length
@@ -166,7 +171,7 @@ export class Proposer {
     this.#returned = []
     this.#held = []
     this.#heldBytes = 0
-    tellRefused(refused)
+    notifyRefused(refused)
   }
 }
 
@@ -176,12 +181,12 @@ function isAwaited({ authors }: Proposal): boolean {
 }
 
 /** Not those who saw it applied: it is only the leader's word that got lost. */
-function tellFailed({ authors }: Proposal, reason: string): void {
+function notifyFailed({ authors }: Proposal, reason: string): void {
   for (const [author, from] of authors) if (author.awaits(from)) author.proposalFailed(reason)
 }
 
 /** Each author once, with the first of its commands: being told, it may propose again. */
-function tellRefused(proposals: readonly Proposal[]): void {
+function notifyRefused(proposals: readonly Proposal[]): void {
   const authors = new Map<Proposing, number>()
   for (const proposal of proposals)
     for (const [author, from] of proposal.authors) if (!authors.has(author)) authors.set(author, from)

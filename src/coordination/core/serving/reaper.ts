@@ -1,10 +1,10 @@
 import type { Timer } from '../../../base/index.ts'
 import type { CoordinationMachine } from '../machine.ts'
-import type { Node } from '../node.ts'
+import type { Node } from '../tree/node.ts'
 import type { CoordinatorWorld } from './coordinator-world.ts'
 
 /** Nodes looked at in one turn: a fraction of a millisecond. */
-const NODES_PER_TURN = 5_000
+const NODES_PER_TICK = 5_000
 
 /**
  * Finds containers that had children and have none, and TTL nodes that nobody wrote to for long enough, and proposes
@@ -34,7 +34,7 @@ export class Reaper {
 
   start(): void {
     this.#aheadMs = this.#machine.leaseMs - this.#world.clock.monotonicMs()
-    this.#timer = this.#world.timers.after(this.#intervalMs, () => this.#turn())
+    this.#timer = this.#world.timers.after(this.#intervalMs, () => this.#scan())
   }
 
   stop(): void {
@@ -43,10 +43,10 @@ export class Reaper {
     this.#nodes = undefined
   }
 
-  #turn(): void {
+  #scan(): void {
     const leaseMs = this.#estimatedLeaseMs()
-    this.#nodes ??= this.#machine.tree.mortalNodes()
-    for (let i = 0; i < NODES_PER_TURN; i++) {
+    this.#nodes ??= this.#machine.tree.expiringNodes()
+    for (let i = 0; i < NODES_PER_TICK; i++) {
       const { done, value } = this.#nodes.next()
       if (done) {
         this.#nodes = undefined
@@ -54,7 +54,7 @@ export class Reaper {
       }
       if (value.isDue(leaseMs)) this.#propose(value.path)
     }
-    this.#timer = this.#world.timers.after(this.#nodes ? 0 : this.#intervalMs, () => this.#turn())
+    this.#timer = this.#world.timers.after(this.#nodes ? 0 : this.#intervalMs, () => this.#scan())
   }
 
   /** Replicated time goes on with the clock of the leader; the last entry may be old, and tells only the least that it is. */

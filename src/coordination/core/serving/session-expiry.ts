@@ -1,11 +1,11 @@
 import type { Timer } from '../../../base/index.ts'
 import type { Session } from '../session.ts'
 import { SessionLeases } from '../session-leases.ts'
-import { UNCONFIRMED_MS_MAX } from './attendance.ts'
 import type { CoordinatorWorld } from './coordinator-world.ts'
+import { SERVING_LEASE_MS } from './serving-lease.ts'
 
 /** What the leader knows of a server that has clients. */
-interface ServerHeard {
+interface ReportingServer {
   /** When it last said whom it had heard from. */
   reportedMs: number
   /** Whose clients are, or were, at it. */
@@ -43,9 +43,9 @@ export class SessionExpiry {
   readonly #tickMs: number
   readonly #leases: SessionLeases
   readonly #expire: (sessions: readonly Session[]) => void
-  readonly #servers = new Map<number, ServerHeard>()
+  readonly #servers = new Map<number, ReportingServer>()
   #graceMs = 0
-  #absentMs = 0
+  #stalledMs = 0
   #dueMs = 0
   #timer: Timer | undefined
 
@@ -79,27 +79,27 @@ export class SessionExpiry {
   }
 
   /** Of no interest unless this server leads. */
-  heardFrom(session: Session): void {
+  touch(session: Session): void {
     if (this.#timer) this.#leases.touch(session, this.#nowMs())
   }
 
   /** The session's client came to that server. */
   joined(server: number, session: Session): void {
     if (!this.#timer) return
-    const heard = this.#servers.get(server)
-    heard?.sessions.add(session)
-    this.#leases.touch(session, this.#nowMs() + (heard ? 0 : this.#graceMs))
+    const known = this.#servers.get(server)
+    known?.sessions.add(session)
+    this.#leases.touch(session, this.#nowMs() + (known ? 0 : this.#graceMs))
   }
 
   /** A server said that it has heard from these, and by now from nobody else; at first it names all that are at it. */
   reported(server: number, sessions: readonly Session[]): void {
     if (!this.#timer) return
-    const heard = this.#servers.get(server) ?? { reportedMs: 0, sessions: new Set() }
-    this.#servers.set(server, heard)
-    heard.reportedMs = this.#nowMs()
+    const known = this.#servers.get(server) ?? { reportedMs: 0, sessions: new Set() }
+    this.#servers.set(server, known)
+    known.reportedMs = this.#nowMs()
     for (const session of sessions) {
-      heard.sessions.add(session)
-      this.heardFrom(session)
+      known.sessions.add(session)
+      this.touch(session)
     }
   }
 
@@ -109,7 +109,7 @@ export class SessionExpiry {
   }
 
   #nowMs(): number {
-    return this.#world.clock.monotonicMs() - this.#absentMs
+    return this.#world.clock.monotonicMs() - this.#stalledMs
   }
 
   #arm(): void {
@@ -122,7 +122,7 @@ export class SessionExpiry {
 
   #tick(): void {
     const lateMs = this.#world.clock.monotonicMs() - this.#dueMs
-    if (lateMs > this.#tickMs * LATE_TICKS) this.#absentMs += lateMs
+    if (lateMs > this.#tickMs * LATE_TICKS) this.#stalledMs += lateMs
     this.#arm()
     const expired = this.#leases.expired(this.#knownUntilMs())
     if (expired.length > 0) this.#expire(expired)
@@ -133,7 +133,7 @@ export class SessionExpiry {
     const nowMs = this.#nowMs()
     let knownMs = nowMs
     for (const [server, { reportedMs, sessions }] of this.#servers) {
-      if (nowMs - reportedMs <= UNCONFIRMED_MS_MAX) knownMs = Math.min(knownMs, reportedMs)
+      if (nowMs - reportedMs <= SERVING_LEASE_MS) knownMs = Math.min(knownMs, reportedMs)
       else {
         // It serves nobody any more. Whom of its clients it answered last, nobody knows.
         this.#servers.delete(server)

@@ -1,5 +1,5 @@
-import type { Identities } from '../acl-table.ts'
 import type { Session } from '../session.ts'
+import type { Identities } from '../tree/acl-table.ts'
 import type { Zxid } from '../zxid.ts'
 import type { Stallable } from './outstanding.ts'
 
@@ -12,11 +12,11 @@ export interface SessionOwner extends Stallable {
   /** First by its address, then by what it proved. */
   readonly identities: Identities
   /** The connection is closed. */
-  readonly gone: boolean
+  readonly isClosed: boolean
   /** The session is this connection's. */
-  welcome(session: Session): void
+  attach(session: Session): void
   /** No such session, or not with that password. */
-  turnAway(): void
+  denySession(): void
   /** The session ended or moved away: what is written still leaves. */
   dismiss(): void
   /** A write or close was applied, or failed; `body` is valid during the call only. */
@@ -30,5 +30,5 @@ export interface SessionOwner extends Stallable {
   /** A line for people. */
   describe(): string
   /** It has more watches than it may; `bound` says which bound. */
-  overWatched(bound: string): void
+  exceededWatchLimit(bound: string): void
 }

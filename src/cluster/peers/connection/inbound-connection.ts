@@ -1,0 +1,151 @@
+import type { FenbuError } from '../../../base/index.ts'
+import { copyOf } from '../../../bytes/index.ts'
+import type { Connection, ConnectionHandler } from '../../../host/index.ts'
+import { clusterError } from '../../errors.ts'
+import { challengeResponse, checkPeer } from './credentials.ts'
+import { type LocalPeer, newNonce, transcriptOf, unexpected } from './outbound-connection.ts'
+import {
+  CONNECTION_KINDS,
+  type ConnectionKind,
+  PEER_VERSION,
+  type PeerFrame,
+  type PeerFrameOf,
+  peerProtocol,
+  readPeerFrame,
+  writePeerFrame,
+} from './peer-frames.ts'
+
+/** Of each name in a hello, and of its nonce: they are remembered, of whoever calls. */
+const FIELD_LENGTH_MAX = 255
+
+/** Who came: a member, or a visitor without a voice. */
+export interface InboundPeer {
+  readonly kind: ConnectionKind
+  readonly nodeId: string
+}
+
+/** What the accepting side does with what comes. */
+export interface InboundHandler {
+  /** Throws a typed error for a node that may not come in. */
+  admit(hello: PeerFrameOf<'hello'>, connection: Connection): void
+  message(peer: InboundPeer, group: string, payload: Uint8Array): void
+  request(peer: InboundPeer, group: string, payload: Uint8Array, answer: (payload: Uint8Array) => void): void
+  pinged(peer: InboundPeer, written: number): void
+  /** A connection is ended for what came over it. */
+  refused(code: string): void
+  /** Everything it sent was taken, and no more will come over this connection. */
+  disconnected(peer: InboundPeer, connection: Connection): void
+}
+
+/** The accepted end of a connection between nodes: what another node has to say comes in here. */
+export class InboundConnection implements ConnectionHandler {
+  readonly #connection: Connection
+  readonly #self: LocalPeer
+  readonly #handler: InboundHandler
+  readonly #idleTimeoutMs: number
+  #state: 'new' | 'greeting' | 'proving' | 'open' = 'new'
+  #hello: PeerFrameOf<'hello'> | undefined
+  #expectedProof: Uint8Array = new Uint8Array(0)
+  #peer: InboundPeer = { kind: 'admin', nodeId: '' }
+
+  constructor(connection: Connection, self: LocalPeer, handler: InboundHandler, idleTimeoutMs: number) {
+    this.#connection = connection
+    this.#self = self
+    this.#handler = handler
+    this.#idleTimeoutMs = idleTimeoutMs
+  }
+
+  frame(bytes: Uint8Array, start: number, end: number): void {
+    if (this.#state === 'new') {
+      if (!peerProtocol.isPreface(bytes, start, end))
+        throw clusterError(
+          'CLUSTER_PROTOCOL_VIOLATION',
+          'a connection between nodes begins with FNBPEER, version 1',
+        )
+      this.#state = 'greeting'
+      return
+    }
+    const frame = readPeerFrame(bytes, start, end)
+    if (this.#state === 'open') this.#dispatch(frame)
+    else if (this.#state === 'greeting' && frame.type === 'hello') this.#onHello(frame)
+    else if (this.#state === 'proving' && frame.type === 'proof') this.#admit(frame)
+    else throw unexpected(frame, this.#state)
+  }
+
+  refused({ code, message }: FenbuError): void {
+    this.#handler.refused(code)
+    this.#write({ type: 'refusal', code, message })
+  }
+
+  /** The last word to it may still be on its way. */
+  closed(): void {
+    if (this.#state === 'open') this.#handler.disconnected(this.#peer, this.#connection)
+  }
+
+  #onHello(hello: PeerFrameOf<'hello'>): void {
+    const { versionMin, versionMax, kind } = hello
+    if (versionMin > PEER_VERSION.MAX || versionMax < PEER_VERSION.MIN)
+      throw clusterError(
+        'CLUSTER_VERSION_MISMATCH',
+        `it speaks versions ${versionMin} to ${versionMax} of the peer protocol, this node ${PEER_VERSION.MIN} to ${PEER_VERSION.MAX}; ` +
+          'upgrade the older one, one version at a time',
+      )
+    if (CONNECTION_KINDS[kind] === undefined)
+      throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `there is no kind ${kind}`)
+    if (Object.values(hello).some((field) => typeof field !== 'number' && field.length > FIELD_LENGTH_MAX))
+      throw clusterError(
+        'CLUSTER_PROTOCOL_VIOLATION',
+        `it says hello in more than ${FIELD_LENGTH_MAX} letters`,
+      )
+    const { credentials, random } = this.#self
+    const { clusterId, nodeId } = this.#self.identity()
+    const welcome = {
+      version: Math.min(versionMax, PEER_VERSION.MAX),
+      clusterId,
+      nodeId,
+      nonce: newNonce(random),
+    }
+    // What outlives this call is copied.
+    this.#hello = { ...hello, nonce: copyOf(hello.nonce) }
+    const transcript = transcriptOf(this.#hello, welcome)
+    this.#expectedProof = challengeResponse(credentials, 'dialler', transcript)
+    this.#write({
+      type: 'welcome',
+      ...welcome,
+      proof: challengeResponse(credentials, 'accepter', transcript),
+    })
+    this.#state = 'proving'
+  }
+
+  #admit({ proof }: PeerFrameOf<'proof'>): void {
+    const hello = this.#hello!
+    checkPeer(this.#self.credentials, this.#connection, proof, this.#expectedProof)
+    const kind = CONNECTION_KINDS[hello.kind]!
+    if (kind !== 'admin') this.#handler.admit(hello, this.#connection)
+    this.#peer = { kind, nodeId: hello.nodeId }
+    this.#state = 'open'
+    this.#connection.established(this.#idleTimeoutMs)
+    this.#write({ type: 'ready' })
+  }
+
+  #dispatch(frame: PeerFrame): void {
+    const peer = this.#peer
+    if (frame.type === 'message' && peer.kind !== 'admin')
+      this.#handler.message(peer, frame.group, copyOf(frame.payload))
+    else if (frame.type === 'request') this.#answer(frame)
+    else if (frame.type === 'ping') {
+      this.#handler.pinged(peer, frame.written)
+      this.#write({ type: 'pong' })
+    } else throw unexpected(frame, `it was ${peer.kind === 'admin' ? 'an admin connection' : 'open'}`)
+  }
+
+  #answer({ id, group, payload }: PeerFrameOf<'request'>): void {
+    this.#handler.request(this.#peer, group, copyOf(payload), (answer) => {
+      if (!this.#connection.closed) this.#write({ type: 'answer', id, payload: answer })
+    })
+  }
+
+  #write(frame: PeerFrame): void {
+    writePeerFrame(this.#connection.writer, frame)
+  }
+}

@@ -1,0 +1,208 @@
+import type { FenbuError, Random } from '../../../base/index.ts'
+import { ByteWriter, copyOf } from '../../../bytes/index.ts'
+import type { Connection, ConnectionHandler } from '../../../host/index.ts'
+import { CLUSTER_ERRORS, type ClusterErrorCode, clusterError } from '../../errors.ts'
+import { challengeResponse, checkPeer, NONCE_BYTES, type PeerCredentials } from './credentials.ts'
+import type { NodeIdentity } from './node-identity.ts'
+import {
+  CONNECTION_KINDS,
+  type ConnectionKind,
+  PEER_VERSION,
+  type PeerFrame,
+  type PeerFrameOf,
+  peerProtocol,
+  readPeerFrame,
+  writePeerFrame,
+} from './peer-frames.ts'
+
+/** Who dials, and what it says of itself. */
+export interface LocalPeer {
+  identity(): NodeIdentity
+  /** Where it is reached itself; empty for a visitor. */
+  readonly address: string
+  /** Random, of this process. */
+  readonly bootId: string
+  readonly credentials: PeerCredentials
+  readonly random: Random
+  /** What the disk of this node has made durable, ever. */
+  written(): number
+}
+
+export interface OutboundOwner {
+  /** The other side has proved who it is, and this one not yet. Throws a typed error if another was meant. */
+  welcomed?(nodeId: string, clusterId: string): void
+  /** Messages and requests may be sent. `clusterId` is that of the other side; empty if it belongs to none. */
+  opened(nodeId: string, clusterId: string): void
+  /** Called once; nothing is sent any more. */
+  closed(reason: FenbuError): void
+}
+
+/** The answer to a request, or undefined: the connection broke, and nobody knows whether it was heard. */
+export type AnswerListener = (answer: Uint8Array | undefined) => void
+
+/** The dialled end of a connection between nodes: what this node has to say goes out here, and answers come back. */
+export class OutboundConnection implements ConnectionHandler {
+  readonly #connection: Connection
+  readonly #local: LocalPeer
+  readonly #owner: OutboundOwner
+  readonly #hello: PeerFrameOf<'hello'>
+  readonly #requests = new Map<number, AnswerListener>()
+  #nextRequest = 1
+  #isDraining = false
+  #state: 'greeting' | 'proving' | 'open' | 'closed' = 'greeting'
+  #peer: PeerFrameOf<'welcome'> | undefined
+
+  constructor(connection: Connection, kind: ConnectionKind, local: LocalPeer, owner: OutboundOwner) {
+    this.#connection = connection
+    this.#local = local
+    this.#owner = owner
+    const { identity, address, bootId, random } = local
+    this.#hello = {
+      type: 'hello',
+      versionMin: PEER_VERSION.MIN,
+      versionMax: PEER_VERSION.MAX,
+      kind: CONNECTION_KINDS.indexOf(kind),
+      ...identity(),
+      bootId,
+      address,
+      written: local.written(),
+      nonce: newNonce(random),
+    }
+  }
+
+  /** Says hello. */
+  begin(): void {
+    this.#connection.writer.bytes(peerProtocol.preface)
+    this.#connection.start(this)
+    this.#write(this.#hello)
+  }
+
+  get isOpen(): boolean {
+    return this.#state === 'open'
+  }
+
+  get queuedBytes(): number {
+    return this.#connection.unsentBytes
+  }
+
+  get outstanding(): number {
+    return this.#requests.size
+  }
+
+  message(group: string, payload: Uint8Array): void {
+    this.#write({ type: 'message', group, payload })
+  }
+
+  request(group: string, payload: Uint8Array, answered: AnswerListener): void {
+    const id = this.#nextRequest++
+    this.#requests.set(id, answered)
+    this.#write({ type: 'request', id, group, payload })
+  }
+
+  flush(): void {
+    this.#connection.flush()
+  }
+
+  ping(): void {
+    this.#write({ type: 'ping', written: this.#local.written() })
+  }
+
+  close(): void {
+    this.#connection.end()
+  }
+
+  /** Closes once all answers are here; silence ends it as it does every connection. */
+  drain(): void {
+    this.#isDraining = true
+    if (this.#requests.size === 0) this.#connection.end()
+  }
+
+  frame(bytes: Uint8Array, start: number, end: number): void {
+    const frame = readPeerFrame(bytes, start, end)
+    if (frame.type === 'refusal') throw refusalOf(frame, this.#state !== 'greeting')
+    if (this.#state === 'greeting' && frame.type === 'welcome') this.#prove(frame)
+    else if (this.#state === 'proving' && frame.type === 'ready') this.#open()
+    else if (this.#state === 'open' && frame.type === 'answer') this.#answered(frame)
+    else if (this.#state !== 'open' || frame.type !== 'pong') throw unexpected(frame, this.#state)
+  }
+
+  closed(reason: FenbuError): void {
+    this.#state = 'closed'
+    this.#connection.destroy()
+    const requests = [...this.#requests.values()]
+    this.#requests.clear()
+    for (const answered of requests) answered(undefined)
+    this.#owner.closed(reason)
+  }
+
+  #prove(welcome: PeerFrameOf<'welcome'>): void {
+    const { credentials } = this.#local
+    const transcript = transcriptOf(this.#hello, welcome)
+    checkPeer(
+      credentials,
+      this.#connection,
+      welcome.proof,
+      challengeResponse(credentials, 'accepter', transcript),
+    )
+    this.#owner.welcomed?.(welcome.nodeId, welcome.clusterId)
+    this.#state = 'proving'
+    this.#peer = welcome
+    this.#write({ type: 'proof', proof: challengeResponse(credentials, 'dialler', transcript) })
+  }
+
+  #open(): void {
+    this.#state = 'open'
+    const { nodeId, clusterId } = this.#peer!
+    this.#owner.opened(nodeId, clusterId)
+  }
+
+  #answered({ id, payload }: PeerFrameOf<'answer'>): void {
+    const answered = this.#requests.get(id)
+    if (answered === undefined) throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `nobody asked request ${id}`)
+    this.#requests.delete(id)
+    answered(copyOf(payload))
+    if (this.#isDraining) this.drain()
+  }
+
+  #write(frame: PeerFrame): void {
+    writePeerFrame(this.#connection.writer, frame)
+  }
+}
+
+export function newNonce(random: Random): Uint8Array {
+  const writer = new ByteWriter(NONCE_BYTES)
+  while (writer.length < NONCE_BYTES) writer.uint32(random.uint32())
+  return writer.take()
+}
+
+/** What the proofs of both sides cover. */
+export function transcriptOf(
+  hello: PeerFrameOf<'hello'>,
+  welcome: Pick<PeerFrameOf<'welcome'>, 'version' | 'clusterId' | 'nodeId' | 'nonce'>,
+): Parameters<typeof challengeResponse>[2] {
+  return {
+    dialler: [hello.clusterId, hello.nodeId, hello.incarnation, hello.bootId, String(hello.kind)],
+    diallerNonce: hello.nonce,
+    accepter: [welcome.clusterId, welcome.nodeId, String(welcome.version)],
+    accepterNonce: welcome.nonce,
+  }
+}
+
+export function unexpected({ type }: PeerFrame, state: string): Error {
+  return clusterError('CLUSTER_PROTOCOL_VIOLATION', `a frame "${type}" came while ${state}`)
+}
+
+/** All that a hello is refused for. Whoever listens on a port can say these, and nothing follows from them. */
+const REFUSALS_OF_HELLO: readonly ClusterErrorCode[] = [
+  'CLUSTER_VERSION_MISMATCH',
+  'CLUSTER_PROTOCOL_VIOLATION',
+  'CLUSTER_REFUSED',
+]
+
+/** A newer peer may have codes that this version does not know. */
+function refusalOf({ code, message }: PeerFrameOf<'refusal'>, isProven: boolean): Error {
+  const known = Object.hasOwn(CLUSTER_ERRORS, code) ? (code as ClusterErrorCode) : 'CLUSTER_REFUSED'
+  if (!isProven && !REFUSALS_OF_HELLO.includes(known))
+    return clusterError('CLUSTER_UNAUTHENTICATED', 'it refuses this node before it has proved who it is')
+  return clusterError(known, `the peer refuses this node: ${message}`, { outcome: 'not-executed' })
+}

@@ -1,0 +1,183 @@
+import { ByteReader, type ByteWriter } from '../../../bytes/index.ts'
+import type { Connection, ConnectionHandler } from '../../../host/index.ts'
+import {
+  type ConnectRequest,
+  coordinationError,
+  RESERVED_XID,
+  readConnectResponse,
+  type WatcherEvent,
+  watcherEvent,
+  operations as wire,
+  writeConnectRequest,
+} from '../../core/index.ts'
+import type { Credential } from '../credentials.ts'
+import type { WatchBatch } from '../watch/watch-batches.ts'
+import type { SessionIdentity } from './session-machine.ts'
+
+/** What a connection tells the session that it serves. Nothing more is told after `drop`. */
+export interface LinkOutput {
+  /** Anything at all. */
+  received(): void
+  accepted(session: SessionIdentity): void
+  /** The server does not know the session. */
+  refused(): void
+  /** The last transaction that the server had applied, from any packet while all watches are set. */
+  applied(zxid: bigint): void
+  /** A ping was answered that was sent at `sentMs`. */
+  acknowledged(sentMs: number): void
+  event(event: WatcherEvent): void
+  /** The watches are set by a server that had applied `zxid`; they were asked for with what happened since `seen`. */
+  watchesSet(batch: WatchBatch, seen: bigint, zxid: bigint): void
+  /** Credentials were accepted, or refused with an `error`: those that were sent first. */
+  credentialsAnswered(error: number): void
+  sessionClosed(): void
+  /** The body is in the reader if `error` is 0. */
+  reply(xid: number, error: number, reader: ByteReader): void
+  closed(reason: unknown): void
+}
+
+/** One connection to a server, as packets: the handshake, then requests and what answers them. */
+export class ServerLink {
+  readonly #connection: Connection
+  readonly #out: LinkOutput
+  readonly #reader = new ByteReader(new Uint8Array(0))
+  #handshaken = false
+  #dropped = false
+  /** When the pings without an answer were sent. */
+  readonly #pingsSentMs: number[] = []
+  /** Each setWatches without a reply. */
+  readonly #watchesAsked: { readonly batch: WatchBatch; readonly seen: bigint }[] = []
+  #closeXid: number | undefined
+
+  constructor(connection: Connection, out: LinkOutput) {
+    this.#connection = connection
+    this.#out = out
+  }
+
+  /** Begins to read. */
+  start(): void {
+    this.#connection.start(this.#handler())
+  }
+
+  /** For the frames of requests; what is written in one turn leaves in one system call. */
+  get writer(): ByteWriter {
+    return this.#connection.writer
+  }
+
+  get isSettingWatches(): boolean {
+    return this.#watchesAsked.length > 0
+  }
+
+  get oldestPingMs(): number | undefined {
+    return this.#pingsSentMs[0]
+  }
+
+  handshake(request: ConnectRequest): void {
+    this.#writeFrame((writer) => writeConnectRequest(writer, request))
+  }
+
+  authenticate({ scheme, secret }: Credential): void {
+    const credentials = new TextEncoder().encode(secret)
+    this.#writePacket(RESERVED_XID.AUTH, wire.auth.code, (writer) =>
+      wire.auth.request.write(writer, { type: 0, scheme, credentials }),
+    )
+  }
+
+  ping(nowMs: number): void {
+    this.#pingsSentMs.push(nowMs)
+    this.#writePacket(RESERVED_XID.PING, wire.ping.code)
+  }
+
+  closeSession(xid: number): void {
+    this.#closeXid = xid
+    this.#writePacket(xid, wire.closeSession.code)
+  }
+
+  /** In words that servers before 3.6 know, too, as long as nothing else is needed. */
+  setWatches(seen: bigint, batch: WatchBatch): void {
+    this.#watchesAsked.push({ batch, seen })
+    const { setWatches, setWatches2 } = wire
+    const { persistent, recursive } = batch
+    const { code, request } = persistent.length + recursive.length > 0 ? setWatches2 : setWatches
+    this.#writePacket(RESERVED_XID.SET_WATCHES, code, (writer) =>
+      request.write(writer, { relativeZxid: seen, ...batch }),
+    )
+  }
+
+  /** Ends it at once, without a word to the session; what it fails with says why. */
+  drop(reason: string): Error {
+    this.#dropped = true
+    this.#connection.destroy()
+    return coordinationError('COORDINATION_CONNECTION_LOSS', `${this.#connection.remoteAddress}: ${reason}`)
+  }
+
+  #handler(): ConnectionHandler {
+    return {
+      frame: (bytes, start, end) => {
+        if (this.#dropped) return
+        this.#reader.reset(bytes, start + 4, end)
+        this.#packet(this.#reader)
+      },
+      closed: (reason) => {
+        if (!this.#dropped) this.#out.closed(reason)
+      },
+    }
+  }
+
+  #packet(reader: ByteReader): void {
+    this.#out.received()
+    if (!this.#handshaken) {
+      this.#handshakeAnswered(reader)
+      return
+    }
+    const xid = reader.int32()
+    const zxid = reader.int64()
+    const error = reader.int32()
+    if (xid === RESERVED_XID.NOTIFICATION) {
+      // From ZooKeeper 3.9.1 on it has the transaction's zxid, of which more events may follow: it is not seen yet.
+      this.#out.event(watcherEvent.read(reader))
+      return
+    }
+    // Not from a connection that lacks watches, some or all: the next one asks what they missed since then.
+    if (xid !== RESERVED_XID.SET_WATCHES && xid !== this.#closeXid) this.#out.applied(zxid)
+    if (xid === RESERVED_XID.PING) this.#ponged()
+    else if (xid === RESERVED_XID.AUTH) this.#out.credentialsAnswered(error)
+    else if (xid === RESERVED_XID.SET_WATCHES) this.#watchesSet(zxid)
+    else if (xid === this.#closeXid) this.#out.sessionClosed()
+    else this.#out.reply(xid, error, reader)
+  }
+
+  #handshakeAnswered(reader: ByteReader): void {
+    const { sessionId, password, timeoutMs } = readConnectResponse(reader)
+    this.#handshaken = true
+    this.#connection.established()
+    if (timeoutMs <= 0) this.#out.refused()
+    else this.#out.accepted({ id: sessionId, password: new Uint8Array(password ?? []), timeoutMs })
+  }
+
+  #ponged(): void {
+    const sentMs = this.#pingsSentMs.shift()
+    if (sentMs !== undefined) this.#out.acknowledged(sentMs)
+  }
+
+  #watchesSet(zxid: bigint): void {
+    const asked = this.#watchesAsked.shift()
+    if (asked) this.#out.watchesSet(asked.batch, asked.seen, zxid)
+  }
+
+  #writePacket(xid: number, code: number, body?: (writer: ByteWriter) => void): void {
+    this.#writeFrame((writer) => {
+      writer.int32(xid)
+      writer.int32(code)
+      body?.(writer)
+    })
+  }
+
+  #writeFrame(body: (writer: ByteWriter) => void): void {
+    const { writer } = this.#connection
+    const at = writer.length
+    writer.int32(0)
+    body(writer)
+    writer.setInt32At(at, writer.length - at - 4)
+  }
+}

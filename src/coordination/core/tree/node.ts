@@ -1,0 +1,276 @@
+import { type ByteWriter, crc32 } from '../../../bytes/index.ts'
+import { mix, mixCounter } from '../hash.ts'
+import type { SessionState } from '../session.ts'
+import type { SessionTable } from '../session-table.ts'
+import type { Stamp } from '../stamp.ts'
+import { STAT_BYTES, STAT_OFFSET } from '../wire/stat.ts'
+import type { Zxid } from '../zxid.ts'
+import type { AclList, AclTable } from './acl-table.ts'
+import { FIELD, type NodeTable } from './node-table.ts'
+
+/** Bytes of the data's length in front of an image. */
+const LENGTH_BYTES = 4
+
+/** How a node goes by itself. */
+export interface ExpiryPolicy {
+  /** Of a container 0: it goes once it has no children, after it had some. Of a TTL node the time without new data, ms. */
+  readonly ttlMs: number
+  /** Replicated time of its creation or its last new data; kept of TTL nodes only. */
+  writtenLeaseMs: number
+}
+
+/** Where nodes are kept, and what they refer to. */
+export interface NodeContext {
+  readonly table: NodeTable
+  readonly acls: AclTable
+  readonly sessions: Pick<SessionTable, 'get'>
+  /** By node. */
+  readonly expiring: ReadonlyMap<number, ExpiryPolicy>
+}
+
+/**
+ * One node, as long as one looks at it: what is kept is its record. Its data and figures are there as the body of its getData
+ * reply (int32 length, data, Stat), so that answering is one copy.
+ */
+export class Node {
+  readonly id: number
+  readonly #context: NodeContext
+  readonly #table: NodeTable
+  #path: string | undefined
+
+  constructor(context: NodeContext, id: number, path?: string) {
+    this.#context = context
+    this.#table = context.table
+    this.id = id
+    this.#path = path
+  }
+
+  get path(): string {
+    this.#path ??= this.#table.pathOf(this.id)
+    return this.#path
+  }
+
+  get acl(): AclList {
+    return this.#context.acls.at(this.#table.get(this.id, FIELD.ACL))
+  }
+
+  /** The session it ends with. */
+  get owner(): SessionState | undefined {
+    if (!this.#isOwned()) return undefined
+    const high = this.#get(STAT_OFFSET.EPHEMERAL_OWNER) >>> 0
+    return this.#context.sessions.get(high, this.#get(STAT_OFFSET.EPHEMERAL_OWNER + 4) >>> 0)
+  }
+
+  get expiry(): ExpiryPolicy | undefined {
+    return this.#context.expiring.get(this.id)
+  }
+
+  get creates(): number {
+    return this.#table.get(this.id, FIELD.CREATES)
+  }
+
+  get childCount(): number {
+    return this.#table.get(this.id, FIELD.CHILDREN)
+  }
+
+  /** The snapshot that it is already in, or that it came after. */
+  get frozen(): number {
+    return this.#table.get(this.id, FIELD.FROZEN)
+  }
+
+  set frozen(generation: number) {
+    this.#table.set(this.id, FIELD.FROZEN, generation)
+  }
+
+  get version(): number {
+    return this.#get(STAT_OFFSET.VERSION)
+  }
+
+  get aversion(): number {
+    return this.#get(STAT_OFFSET.AVERSION)
+  }
+
+  /** Whether it goes by itself at this replicated time. */
+  isDue(leaseMs: number): boolean {
+    const { expiry } = this
+    if (expiry === undefined || this.childCount > 0) return false
+    const { ttlMs, writtenLeaseMs } = expiry
+    return ttlMs === 0 ? this.creates !== 0 : leaseMs - writtenLeaseMs > ttlMs
+  }
+
+  /** True if the data changed after `zxid`. */
+  changedAfter(zxid: Zxid): boolean {
+    return this.#after(STAT_OFFSET.MZXID, zxid)
+  }
+
+  /** True if a child came or went after `zxid`. */
+  childrenChangedAfter(zxid: Zxid): boolean {
+    return this.#after(STAT_OFFSET.PZXID, zxid)
+  }
+
+  get imageBytes(): number {
+    return this.#table.get(this.id, FIELD.IMAGE_BYTES)
+  }
+
+  /** With its length, as Jute has it. */
+  writePath(writer: ByteWriter): void {
+    const [bytes, end] = [this.#table.get(this.id, FIELD.PATH_BYTES), this.#table.imageAt(this.id)]
+    writer.int32(bytes)
+    writer.range(this.#table.bytesOf(this.id), end - bytes, end)
+  }
+
+  writeImage(writer: ByteWriter): void {
+    const at = this.#table.imageAt(this.id)
+    writer.range(this.#table.bytesOf(this.id), at, at + this.imageBytes)
+  }
+
+  writeStat(writer: ByteWriter): void {
+    const at = this.#statAt()
+    writer.range(this.#table.bytesOf(this.id), at, at + STAT_BYTES)
+  }
+
+  /** Of a node that has nothing yet. */
+  begin(data: Uint8Array | null, { zxid, wallMs }: Stamp, owner: SessionState | undefined): void {
+    const bytes = this.#table.bytesOf(this.id)
+    this.#putData(data)
+    const statAt = this.#statAt()
+    bytes.fill(0, statAt, statAt + STAT_BYTES)
+    putZxid(bytes, statAt + STAT_OFFSET.CZXID, zxid)
+    putZxid(bytes, statAt + STAT_OFFSET.MZXID, zxid)
+    putZxid(bytes, statAt + STAT_OFFSET.PZXID, zxid)
+    putMilliseconds(bytes, statAt + STAT_OFFSET.CTIME, wallMs)
+    putMilliseconds(bytes, statAt + STAT_OFFSET.MTIME, wallMs)
+    this.#put(STAT_OFFSET.DATA_LENGTH, data?.length ?? 0)
+    if (owner === undefined) return
+    this.#put(STAT_OFFSET.EPHEMERAL_OWNER, owner.idHigh)
+    this.#put(STAT_OFFSET.EPHEMERAL_OWNER + 4, owner.idLow)
+  }
+
+  /** False if an image contradicts itself, or names an owner that is not there. */
+  beginAs(image: Uint8Array): boolean {
+    if (image.length < LENGTH_BYTES + STAT_BYTES) return false
+    const bytes = this.#table.bytesOf(this.id)
+    const at = this.#table.imageAt(this.id)
+    bytes.set(image, at)
+    const length = getInt32(bytes, at)
+    if ((length === -1 ? 0 : length) !== image.length - LENGTH_BYTES - STAT_BYTES) return false
+    this.#hashData()
+    return this.owner !== undefined || !this.#isOwned()
+  }
+
+  /** `keepsOld`: returns where the old data are, which somebody may want back. */
+  replaceData(data: Uint8Array | null, { zxid, wallMs }: Stamp, keepsOld: boolean): number | undefined {
+    const imageBytes = imageBytesOf(data)
+    const moves = keepsOld || imageBytes !== this.imageBytes
+    const old = moves ? this.#table.resize(this.id, imageBytes, STAT_BYTES, keepsOld) : undefined
+    const bytes = this.#table.bytesOf(this.id)
+    const statAt = this.#statAt()
+    this.#putData(data)
+    putZxid(bytes, statAt + STAT_OFFSET.MZXID, zxid)
+    putMilliseconds(bytes, statAt + STAT_OFFSET.MTIME, wallMs)
+    putInt32(bytes, statAt + STAT_OFFSET.VERSION, nextVersion(getInt32(bytes, statAt + STAT_OFFSET.VERSION)))
+    putInt32(bytes, statAt + STAT_OFFSET.DATA_LENGTH, data?.length ?? 0)
+    return old
+  }
+
+  aclReplaced(): void {
+    this.#put(STAT_OFFSET.AVERSION, nextVersion(this.aversion))
+  }
+
+  resetAclVersion(): void {
+    this.#put(STAT_OFFSET.AVERSION, -1)
+  }
+
+  /** A child was created; `childrenChanged` follows. */
+  childCreated(): void {
+    this.#table.set(this.id, FIELD.CREATES, (this.creates + 1) | 0)
+  }
+
+  childrenChanged(zxid: Zxid): void {
+    this.#put(STAT_OFFSET.CVERSION, 2 * this.creates - this.childCount)
+    this.#put(STAT_OFFSET.NUM_CHILDREN, this.childCount)
+    putZxid(this.#table.bytesOf(this.id), this.#statAt() + STAT_OFFSET.PZXID, zxid)
+  }
+
+  /** Old data come back with their hash: a few bytes of a request can touch a megabyte. */
+  restoreStat(stat: Uint8Array): void {
+    this.#table.bytesOf(this.id).set(stat, this.#statAt())
+  }
+
+  /** What this node adds to the digest: path, data, Stat, creates, ACL, how it goes by itself. */
+  computeHash(): number {
+    const [table, id, statAt] = [this.#table, this.id, this.#statAt()]
+    const dataHash = table.get(id, FIELD.DATA_HASH) >>> 0
+    const statHash = crc32(table.bytesOf(id), statAt, statAt + STAT_BYTES, dataHash)
+    const hash = mix(mix(mix(table.get(id, FIELD.PATH_HASH), statHash), this.creates), this.acl.hash)
+    const { expiry } = this
+    if (expiry === undefined) return hash
+    return mixCounter(mixCounter(hash, expiry.ttlMs), expiry.writtenLeaseMs)
+  }
+
+  #isOwned(): boolean {
+    return (this.#get(STAT_OFFSET.EPHEMERAL_OWNER) | this.#get(STAT_OFFSET.EPHEMERAL_OWNER + 4)) !== 0
+  }
+
+  #statAt(): number {
+    return this.#table.endOf(this.id) - STAT_BYTES
+  }
+
+  #putData(data: Uint8Array | null): void {
+    const bytes = this.#table.bytesOf(this.id)
+    const at = this.#table.imageAt(this.id)
+    putInt32(bytes, at, data === null ? -1 : data.length)
+    if (data !== null) bytes.set(data, at + LENGTH_BYTES)
+    this.#hashData()
+  }
+
+  #hashData(): void {
+    const hash = crc32(this.#table.bytesOf(this.id), this.#table.imageAt(this.id), this.#statAt())
+    this.#table.set(this.id, FIELD.DATA_HASH, hash)
+  }
+
+  #after(offset: number, zxid: Zxid): boolean {
+    const epoch = this.#get(offset)
+    return epoch > zxid.epoch || (epoch === zxid.epoch && this.#get(offset + 4) >>> 0 > zxid.counter)
+  }
+
+  #get(offset: number): number {
+    return getInt32(this.#table.bytesOf(this.id), this.#statAt() + offset)
+  }
+
+  #put(offset: number, value: number): void {
+    putInt32(this.#table.bytesOf(this.id), this.#statAt() + offset, value)
+  }
+}
+
+/** What the image of a node with this data takes. */
+export function imageBytesOf(data: Uint8Array | null): number {
+  return LENGTH_BYTES + (data?.length ?? 0) + STAT_BYTES
+}
+
+/** -1 means "any version" in a request, so no node ever has it. */
+function nextVersion(version: number): number {
+  const next = (version + 1) | 0
+  return next === -1 ? 0 : next
+}
+
+function putZxid(bytes: Uint8Array, at: number, zxid: Zxid): void {
+  putInt32(bytes, at, zxid.epoch)
+  putInt32(bytes, at + 4, zxid.counter)
+}
+
+function putMilliseconds(bytes: Uint8Array, at: number, value: number): void {
+  putInt32(bytes, at, Math.floor(value / 0x1_0000_0000))
+  putInt32(bytes, at + 4, value >>> 0)
+}
+
+function putInt32(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value >>> 24
+  bytes[at + 1] = value >>> 16
+  bytes[at + 2] = value >>> 8
+  bytes[at + 3] = value
+}
+
+function getInt32(bytes: Uint8Array, at: number): number {
+  return (bytes[at]! << 24) | (bytes[at + 1]! << 16) | (bytes[at + 2]! << 8) | bytes[at + 3]!
+}

@@ -1,0 +1,92 @@
+import type { ManagementServer } from '../admin/index.ts'
+import type { FenbuError, World } from '../base/index.ts'
+import type { CoordinationServer } from '../coordination/server/index.ts'
+import { Listener, nodeClock, nodeRandom, nodeTimers } from '../host/index.ts'
+import type { MqServer } from '../mq/server/index.ts'
+import type { WriteAheadLog } from '../storage/index.ts'
+import { BaseServer } from './base-server.ts'
+import { COORDINATION_FOLDER } from './data-folder.ts'
+import { serverError } from './errors.ts'
+import { openServerLog } from './open-log.ts'
+
+/** Folder of what the message broker keeps beside the log. */
+const MQ_FOLDER = 'mq'
+
+/** What every feature is opened with. */
+interface FeatureSetup {
+  readonly world: World
+  readonly wal: WriteAheadLog
+  readonly nodeId: string
+  readonly onFailure: (error: FenbuError) => void
+}
+
+/** A server that stands alone. Opens in the order log, features, ports; closes in the reverse, and then its folder. */
+export class StandaloneServer extends BaseServer {
+  #coordination: CoordinationServer | undefined
+  #mq: MqServer | undefined
+  /** Where only AMQP is spoken. */
+  #amqpListener: Listener | undefined
+  #management: ManagementServer | undefined
+
+  override get amqpPort(): number {
+    return this.#amqpListener?.address.port ?? this.port
+  }
+
+  override get managementPort(): number | undefined {
+    return this.#management?.address.port
+  }
+
+  protected async openComponents(): Promise<void> {
+    const { clusterId, founders, nodeId } = this.identity
+    if (founders !== undefined)
+      throw serverError(
+        'SERVER_ROLE_DIFFERS',
+        `${this.data} belongs to a member of cluster ${clusterId}; start it with --cluster`,
+      )
+    const { port, amqpPort, managementPort } = this.options
+    const { files } = this.folder
+    const world: World = { clock: nodeClock, timers: nodeTimers, random: nodeRandom, files }
+    const onFailure = (error: FenbuError): void => this.die(error)
+    const wal = await openServerLog(world, this.folder)
+    this.log = wal
+    await this.folder.confirm()
+    wal.onFailure = onFailure
+    const setup = { world, wal, nodeId, onFailure }
+    await Promise.all([this.#openCoordination(setup), this.#openMq(setup)])
+    const services = [this.#coordination, this.#mq].flatMap((feature) => feature?.service() ?? [])
+    this.listener = await Listener.open({ ...this.admission, port, services })
+    if (this.#coordination) await this.openZookeeperPort(this.#coordination.service())
+    if (this.#mq === undefined) return
+    if (amqpPort !== undefined) {
+      const amqp = { port: amqpPort, services: [this.#mq.service()], authenticated: true }
+      this.#amqpListener = await Listener.open({ ...this.admission, ...amqp })
+    }
+    if (managementPort !== undefined) {
+      const { ManagementServer } = await import('../admin/index.ts')
+      this.#management = await ManagementServer.open({ port: managementPort, broker: this.#mq })
+    }
+  }
+
+  protected async closeComponents(drainTimeoutMs: number): Promise<void> {
+    await Promise.all([
+      this.closePorts(drainTimeoutMs),
+      this.#amqpListener?.close({ drainTimeoutMs }),
+      this.#management?.close({ drainTimeoutMs }),
+    ])
+    await this.#coordination?.close()
+    await this.#mq?.close()
+  }
+
+  async #openCoordination(setup: FeatureSetup): Promise<void> {
+    if (!this.options.only.includes('coordination')) return
+    const { CoordinationServer } = await import('../coordination/server/index.ts')
+    const options = this.options.coordination
+    this.#coordination = await CoordinationServer.open({ ...setup, folder: COORDINATION_FOLDER, options })
+  }
+
+  async #openMq(setup: FeatureSetup): Promise<void> {
+    if (!this.options.only.includes('mq')) return
+    const { MqServer } = await import('../mq/server/index.ts')
+    this.#mq = await MqServer.open({ ...setup, folder: MQ_FOLDER, options: this.options.mq })
+  }
+}

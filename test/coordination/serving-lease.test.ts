@@ -1,0 +1,38 @@
+import { expect, it } from 'vitest'
+import type { LogAccess, Session } from '../../src/coordination/core/index.ts'
+// Past the door: what a server tells its leader is between the two.
+import {
+  readReport,
+  ServingLease,
+  type ServingLeaseOwner,
+} from '../../src/coordination/core/serving/serving-lease.ts'
+import { readOnlySession } from '../../src/coordination/core/session.ts'
+import { ManualTime } from './manual-time.ts'
+
+const NO_ANSWER = (): void => undefined
+
+it('tells the leader whom it heard from before a snapshot took the place of its sessions', () => {
+  const time = new ManualTime()
+  const reports: (readonly bigint[])[] = []
+  const reportToLeader = (data: Uint8Array): void => void reports.push(readReport(data).sessionIds)
+  const attendant: ServingLeaseOwner = {
+    leadershipChanged: NO_ANSWER,
+    leaseRenewed: NO_ANSWER,
+    connectedSessions: () => [],
+    leaseExpired: NO_ANSWER,
+  }
+  const attendance = new ServingLease(
+    { clock: time, timers: time },
+    { epoch: 0, reign: undefined, reportToLeader } as unknown as LogAccess,
+    1,
+    attendant,
+  )
+  attendance.start()
+  const session = (id: bigint): Session => readOnlySession(id, new Uint8Array(16), 4_000)
+  attendance.touch(session(7n))
+  attendance.touch(session(8n))
+  attendance.replaced((id) => (id === 7n ? session(7n) : undefined))
+  time.advance(250)
+  expect(reports).toEqual([[], [7n]])
+  attendance.stop()
+})
