@@ -78,7 +78,8 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
     'rpc',
     'engines',
   ],
-  dal: ['id', 'transaction', 'engines'],
+  'dal/core': [],
+  dal: ['dal/core', 'id', 'transaction', 'engines'],
 
   admin: ['host'],
   server: [
@@ -125,6 +126,8 @@ const OUTERMOST = 'cli'
 /** Packages beside Node's own that an area may import; all others are an engine's, and lazy. */
 const PACKAGES: Readonly<Record<string, readonly string[]>> = {
   cli: ['commander'],
+  dal: ['kysely'],
+  'dal/core': ['kysely'],
   telemetry: ['@opentelemetry/api'],
   rpc: ['@opentelemetry/api'],
   'mq/client': ['@opentelemetry/api'],

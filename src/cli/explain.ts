@@ -41,6 +41,7 @@ async function allErrors(): Promise<ErrorTable<string>> {
     import('../consensus/index.ts'),
     import('../cluster/index.ts'),
     import('../coordination/core/index.ts'),
+    import('../dal/core/index.ts'),
     import('../engines/index.ts'),
     import('../registry/index.ts'),
     import('../governance/index.ts'),

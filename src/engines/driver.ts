@@ -2,7 +2,7 @@ import { engineError } from './errors.ts'
 
 /** Loads the package that speaks to an engine; fenbu does not bring it. Fails with `ENGINE_DRIVER_MISSING`. */
 export async function loadDriver<Driver>(
-  engine: { readonly scheme: string; readonly name: string; readonly driver: string },
+  engine: { readonly scheme: string; readonly name?: string; readonly driver: string },
   load: () => Promise<Driver>,
 ): Promise<Driver> {
   try {
@@ -12,7 +12,7 @@ export async function loadDriver<Driver>(
     const { scheme, name, driver } = engine
     throw engineError(
       'ENGINE_DRIVER_MISSING',
-      `${scheme}: needs the package "${driver}" (npm i ${driver}), or pass { ${name}: client }`,
+      `${scheme}: needs the package "${driver}" (npm i ${driver})${name ? `, or pass { ${name}: client }` : ''}`,
       { cause },
     )
   }

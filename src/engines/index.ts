@@ -20,6 +20,7 @@ export { ENGINE_ERRORS, type EngineErrorCode, engineError } from './errors.ts'
 export { type EtcdEngine, openEtcd } from './etcd/etcd.ts'
 export { type Finding, whyUnfit } from './finding.ts'
 export { parseHosts } from './hosts.ts'
+export { openMssql } from './mssql.ts'
 export { mysqlDiskFindings, mysqlFindings } from './mysql/findings.ts'
 export { mysqlQuery, openMysqlPool } from './mysql/mysql.ts'
 export { mysqlErrnoOf, mysqlRows, mysqlStatement } from './mysql/statements.ts'
@@ -27,6 +28,7 @@ export { openCoordinationEngine, openMqEngine } from './open-engine.ts'
 export { postgresFindings } from './postgres/findings.ts'
 export {
   isPostgresRefusal,
+  loadPostgresParsers,
   openPostgres,
   openPostgresPool,
   POSTGRES_ON_DISK,

@@ -2,6 +2,7 @@ import { existsSync, realpathSync } from 'node:fs'
 import { invalidOption } from '../base/index.ts'
 import { sqlitePathOf } from '../engines/index.ts'
 import type { Database } from './database.ts'
+import { groupOf, withMembers } from './database-group.ts'
 import { databasesOf } from './databases.ts'
 import type { Holder } from './decisions.ts'
 import { checkIdentities, reachOf } from './identities.ts'
@@ -42,7 +43,7 @@ const LOOK_MS = 20
  * `ENGINE_…` if it is out of reach.
  */
 export async function connect(options: TransactionsOptions): Promise<Transactions> {
-  const resolved = resolveTransactionsOptions(options)
+  const resolved = resolveTransactionsOptions(await withMembers(options))
   const databases = databasesOf(resolved.databases)
   const all = [...databases.values()]
   checkThatLogIsApart(resolved)
@@ -58,6 +59,7 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
     await transactions.open()
     const files = all.filter(({ dialect }) => dialect instanceof SqliteDialect)
     await Promise.all(files.map((file) => outwaitPromise(file, holders, resolved)))
+    for (const handle of Object.values(options.databases)) groupOf(handle)?.attach(transactions)
     return transactions
   } catch (error) {
     await transactions.close()

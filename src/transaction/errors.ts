@@ -202,7 +202,9 @@ const CONFLICTS = [
 ]
 
 export function isConflict(error: unknown): boolean {
-  return CONFLICTS.includes(String((error as { readonly code?: unknown } | null)?.code))
+  const { code, cause } = (error ?? {}) as { readonly code?: unknown; readonly cause?: unknown }
+  // fenbu/dal gives the errors of drivers codes of its own.
+  return String(code).startsWith('DAL_') ? isConflict(cause) : CONFLICTS.includes(String(code))
 }
 
 /** The snapshot of a PostgreSQL transaction is too old for what it tried to do. */

@@ -2,6 +2,7 @@ import type { TransactionId } from '../atomic-commit/index.ts'
 import { invalidOption, isFenbuError, shownError } from '../base/index.ts'
 import { Branch, type Work } from './branch.ts'
 import type { Database, PartLimits } from './database.ts'
+import { groupOf } from './database-group.ts'
 import { isConflict, TxAborted, txError } from './errors.ts'
 import type { DatabaseHandle, SessionOf } from './handle.ts'
 import { jsonOf } from './json.ts'
@@ -50,6 +51,10 @@ export class OpenTransaction implements Transaction, Work {
   refusedBy: string | undefined
   /** Other services that no longer had their promise when they were told to commit. */
   readonly goneInServices: string[] = []
+  /** Called after the commit, before `run` resolves. */
+  readonly commitListeners: (() => void)[] = []
+  /** The results of `use` for groups of databases. */
+  #groups: Map<DatabaseHandle, Promise<unknown>> | undefined
   /** Names its parts and events. It is not the `gid` where that belongs to a caller. */
   readonly #name: TransactionId
   /** Those of the branches that have their connection. */
@@ -87,6 +92,16 @@ export class OpenTransaction implements Transaction, Work {
 
   use<Handle extends DatabaseHandle>(handle: Handle): Promise<SessionOf<Handle>> {
     const database = this.#databases.get(handle)
+    const group = database ? undefined : groupOf(handle)
+    if (group) {
+      this.#groups ??= new Map()
+      if (!this.#groups.has(handle))
+        this.#groups.set(
+          handle,
+          group.join(this, (listener) => this.commitListeners.push(listener)),
+        )
+      return this.#groups.get(handle) as Promise<SessionOf<Handle>>
+    }
     if (database === undefined)
       return Promise.reject(
         invalidOption('tx.use', 'database', handle, 'what connect() was given under databases'),

@@ -11,6 +11,7 @@ import type { Client } from '../rpc/index.ts'
 import { Barrier } from './barrier.ts'
 import type { Branch } from './branch.ts'
 import type { Database } from './database.ts'
+import { firstMemberOf } from './database-group.ts'
 import type { Decisions } from './decisions.ts'
 import {
   isConflict,
@@ -101,6 +102,11 @@ export class Transactions implements AsyncClosable {
     return this
   }
 
+  /** The databases that take part, by name. A sharded database appears as one for each of its sources. */
+  get databases(): Readonly<Record<string, DatabaseHandle>> {
+    return this.#options.databases
+  }
+
   /** What waits and why, such as events while the broker is away; empty if all is well. */
   get problems(): readonly string[] {
     const problems = new Map([...this.#offices.problems, ...this.#steps.problems])
@@ -144,7 +150,7 @@ export class Transactions implements AsyncClosable {
   }
 
   #databaseOf(where: string, handle: DatabaseHandle): Database {
-    const database = this.#databases.get(handle)
+    const database = this.#databases.get(firstMemberOf(handle))
     if (database) return database
     throw invalidOption(where, 'database', handle, 'what connect() was given under databases')
   }
@@ -375,6 +381,7 @@ export class Transactions implements AsyncClosable {
         errorOf(begun, end, await Promise.all(transaction.branches.values()), office)
       )
     await this.#settled(transaction)
+    for (const listener of transaction.commitListeners) listener()
     for (const name of transaction.publishedIn) this.#outboxes.get(name)!.wake()
     const loss = transaction.lossOfSteps && (await lossOfSteps(transaction, office))
     if (loss) throw loss

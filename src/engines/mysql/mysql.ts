@@ -16,15 +16,25 @@ interface MysqlPool {
   end(): Promise<void>
 }
 
-/** A pool of connections to a database of MariaDB, for tools and ids; an application has its own. */
-export async function openMysqlPool(url: string): Promise<MysqlPool> {
+/** A pool of connections to MariaDB or MySQL. `settings` are pool options; `setupSql` runs on each new connection. */
+export async function openMysqlPool(
+  url: string,
+  settings: object = {},
+  setupSql?: string,
+): Promise<MysqlPool> {
   const { uri, ssl, isTlsOptional } = parseMysqlUrl(url)
   const { createPool } = await loadDriver(DRIVER, () => import('mysql2/promise'))
-  const options = { uri, connectTimeout: CONNECT_TIMEOUT_MS }
-  const pool = createPool({ ...options, ...(ssl && { ssl }) })
+  const options = { uri, connectTimeout: CONNECT_TIMEOUT_MS, ...settings }
+  const open = (tls: object): MysqlPool => {
+    const pool = createPool({ ...options, ...tls })
+    if (setupSql)
+      pool.pool.on('connection', (each) => each.query(setupSql, (error) => error && each.destroy()))
+    return pool
+  }
+  const pool = open({ ...(ssl && { ssl }) })
   if (!isTlsOptional || !(await lacksTls(pool))) return pool
   await pool.end()
-  return createPool(options)
+  return open({})
 }
 
 /** The first statement reports any other failure to connect. */

@@ -27,6 +27,7 @@ interface Notification {
 }
 
 interface PostgresPool {
+  on(event: 'connect', listener: (client: unknown) => void): unknown
   connect(): Promise<unknown>
   end(): Promise<void>
 }
@@ -89,10 +90,16 @@ export async function openPostgres(to: string | PostgresClient): Promise<Postgre
   )
 }
 
-/** A pool of connections to a PostgreSQL database, for tools; an application has its own. */
-export async function openPostgresPool(url: string): Promise<PostgresPool> {
+/** The function of `pg` that gives the parser for the text of a type, by its OID. */
+export async function loadPostgresParsers(): Promise<(oid: number) => unknown> {
   const { default: pg } = await loadDriver(DRIVER, () => import('pg'))
-  const pool = new pg.Pool(await postgresConfig(parsePostgresUrl(url), pg.Client))
+  return (oid) => pg.types.getTypeParser(oid)
+}
+
+/** A pool of connections to a PostgreSQL database. `settings` are options of the pool. */
+export async function openPostgresPool(url: string, settings: object = {}): Promise<PostgresPool> {
+  const { default: pg } = await loadDriver(DRIVER, () => import('pg'))
+  const pool = new pg.Pool({ ...(await postgresConfig(parsePostgresUrl(url), pg.Client)), ...settings })
   // The next one to ask gets a new connection, or the error.
   pool.on('error', () => {})
   return pool

@@ -82,6 +82,12 @@ export class SqliteConnection {
     return { rows: rows as readonly Row[], rowCount: rows.length }
   }
 
+  /** The result columns of a statement, with their declared types where they have one. It does not run the statement. */
+  columns(text: string): readonly { readonly name: string; readonly type: string | null }[] {
+    const statement = this.#connection.prepare(numbered(text))
+    return givesRows(statement) ? (statement.columns!() as { name: string; type: string | null }[]) : []
+  }
+
   /** Any number of statements, without values. */
   exec(text: string): void {
     this.#connection.exec(text)

@@ -1,0 +1,82 @@
+import type * as K from 'kysely'
+import { ast, codeOf, dalError, type Node } from '../core/index.ts'
+
+const { is, raw } = ast
+
+/** Session variables of a translated upsert. The caller resets them before the statement. */
+export const RESET_UPSERT = 'set @fenbu_skipped = 0, @fenbu_apply = 0'
+export const READ_SKIPPED = 'select @fenbu_skipped'
+/** The error of the subquery below, by which the statement reports a duplicate outside the conflict target. */
+export const OTHER_KEY_ERRNO = 1242
+
+/**
+ * Translates ON CONFLICT into ON DUPLICATE KEY UPDATE. The two differ in three ways, which the translation removes: MySQL
+ * reacts to every unique key, has no WHERE, and lets an assignment see the ones before it.
+ */
+export function withOnDuplicateKey({ onConflict, ...node }: K.InsertQueryNode): K.InsertQueryNode {
+  const { columns = [], updates = [], updateWhere, constraint, indexExpression, indexWhere } = onConflict!
+  const table = ast.tableName(node.into!)
+  const first = columns[0] ?? node.columns?.[0]
+  if (constraint || indexExpression || indexWhere || !first || !is(node.values, 'ValuesNode'))
+    throw unsupported(
+      table,
+      'needs a list of values and a conflict target of plain columns; use onDuplicateKeyUpdate',
+    )
+  const isTarget = ast.joined([raw`true`, ...columns.map((each) => raw`${each} = values(${each})`)], ' and ')
+  const applies = updates.length === 0 ? raw`false` : updateWhere ? inserted(updateWhere.where) : raw`true`
+  const decide = raw`if(@fenbu_apply := (${applies}) is true, 1, @fenbu_skipped := @fenbu_skipped + 1)`
+  const guard = raw`if(if(${isTarget}, ${decide}, (select 1 union all select 2)), ${first}, ${first})`
+  const assignments = ordered(table, updates).map(({ column, value }) => {
+    return update(
+      column,
+      updateWhere ? raw`if(@fenbu_apply, ${inserted(value)}, ${column})` : inserted(value),
+    )
+  })
+  return {
+    ...node,
+    onDuplicateKey: { kind: 'OnDuplicateKeyNode', updates: [update(first, guard), ...assignments] },
+  }
+}
+
+/** Puts each assignment before those that overwrite a column which it reads. */
+function ordered(table: string, updates: readonly K.ColumnUpdateNode[]): K.ColumnUpdateNode[] {
+  const reads = ({ value }: K.ColumnUpdateNode, name: string | undefined): boolean =>
+    ast.nodesOf(value).some((node) => {
+      const reference = ast.columnOf(node)
+      if (reference) return reference.column === name && reference.table !== 'excluded'
+      return (
+        is(node, 'RawNode') &&
+        codeOf(node)
+          .split(/[^\p{L}\p{N}_]+/u)
+          .includes(name ?? '')
+      )
+    })
+  const [left, sorted] = [new Set(updates), [] as K.ColumnUpdateNode[]]
+  while (left.size > 0) {
+    const isUnread = (each: K.ColumnUpdateNode): boolean =>
+      ![...left].some((other) => other !== each && reads(other, ast.columnOf(each.column)?.column))
+    const next = [...left].find(isUnread)
+    if (!next) throw unsupported(table, 'has assignments that read each other; use a separate UPDATE')
+    left.delete(next)
+    sorted.push(next)
+  }
+  return sorted
+}
+
+/** Replaces `excluded.x` by `values(x)`. */
+function inserted<Tree>(tree: Tree): Tree {
+  if (Array.isArray(tree)) return tree.map(inserted) as Tree
+  const node = tree as Node
+  if (typeof tree !== 'object' || is(node, 'ValueNode') || is(node, 'PrimitiveValueListNode')) return tree
+  if (is(node, 'ReferenceNode') && ast.columnOf(node)?.table === 'excluded')
+    return raw`values(${node.column})` as Tree
+  return Object.fromEntries(Object.entries(node).map(([key, member]) => [key, inserted(member)])) as Tree
+}
+
+function update(column: Node, value: Node): K.ColumnUpdateNode {
+  return { kind: 'ColumnUpdateNode', column, value }
+}
+
+function unsupported(table: string, problem: string): Error {
+  return dalError('DAL_UNSUPPORTED', `on MySQL, the onConflict clause for ${table} ${problem}`)
+}

@@ -1,0 +1,37 @@
+/** The engines that can be sharded. `mysql` includes MariaDB. */
+export type Flavor = 'postgres' | 'mysql' | 'sqlite'
+
+/** The declared type of a column, as far as the planner needs it. */
+export type ColumnKind =
+  | 'integer'
+  /** Text that is equal only if its bytes are, trailing spaces aside. */
+  | 'text'
+  /** Text under a collation that ignores case or accents. */
+  | 'folded-text'
+  | 'uuid'
+  /** A date, or a timestamp without time zone. */
+  | 'time'
+  /** A timestamp that the server converts from the session's time zone. */
+  | 'instant'
+  | 'enum'
+  /** A decimal, floating-point or boolean column. */
+  | 'scalar'
+  | 'other'
+
+export interface ColumnInfo {
+  readonly name: string
+  readonly kind: ColumnKind
+  /** The type as the engine prints it. */
+  readonly type: string
+  /** Digits of a second to which the engine rounds a timestamp; undefined if it does not round. */
+  readonly precision?: number | undefined
+  /** The default is a counter or a function call, and so differs between databases. */
+  readonly hasVolatileDefault: boolean
+  /** The engine changes the column on each update, as with MySQL's `on update current_timestamp`. */
+  readonly changesOnUpdate?: boolean
+  /** The column is computed from others and cannot be written. */
+  readonly isGenerated: boolean
+}
+
+/** The columns of configured tables, by logical table and column name. */
+export type Catalog = ReadonlyMap<string, ReadonlyMap<string, ColumnInfo>>

@@ -1,0 +1,24 @@
+export {
+  type Algorithm,
+  type AlgorithmSpec,
+  algorithmOf,
+  fingerprintOf,
+  type IntervalUnit,
+  type Shard,
+  type ShardFunction,
+} from './algorithms.ts'
+export type { Node } from './ast.ts'
+export * as ast from './ast.ts'
+export type { Catalog, ColumnInfo, ColumnKind, Flavor } from './catalog.ts'
+export { type DdlPlan, planDdl } from './ddl.ts'
+export { DAL_ERRORS, type DalErrorCode, dalError } from './errors.ts'
+export { columnIndex, countDefaults, isDefault, withIds, withRows } from './insert.ts'
+export { keyColumnOf, storedKey } from './keys.ts'
+export { actualName, Layout, type ShardedTable, specOf, type Table, type TableSpec } from './layout.ts'
+export { type KeyedRow, Merger } from './merge.ts'
+export { hiddenName, type MergePlan } from './merge-plan.ts'
+export { namesOf, type Plan, planQuery, type Unit } from './plan.ts'
+export { codeOf, isPlainRead } from './raw-sql.ts'
+export { Analysis } from './scopes.ts'
+export type { RawRow, RawValue, ValueType } from './sort-keys.ts'
+export { parseMs } from './time.ts'

@@ -1,0 +1,67 @@
+import type { Catalog, ColumnInfo, Flavor } from './catalog.ts'
+import { dalError } from './errors.ts'
+import type { ShardedTable } from './layout.ts'
+import { parseMs } from './time.ts'
+
+const UUID = /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i
+const UTC_TIME = /^\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d:\d\d(?:\.\d{1,3})?Z?)?$/
+
+/** The key column of a table. Fails if values that the database treats as equal could belong to different shards. */
+export function keyColumnOf(table: ShardedTable, catalog: Catalog): ColumnInfo {
+  const columns = catalog.get(table.name)
+  const column = columns?.get(table.key)
+  if (!column) {
+    const what = columns ? `has no column ${table.key}, its shard key` : 'does not exist'
+    throw dalError(
+      'DAL_TABLE_MISSING',
+      `${table.name} ${what}; run the migrations through the sharded dialect`,
+    )
+  }
+  if (table.algorithm.keyKinds.includes(column.kind)) return column
+  const advice =
+    column.kind === 'folded-text'
+      ? 'its collation treats different texts as equal; declare it with a binary collation, such as utf8mb4_bin'
+      : `its algorithm needs a column of the kind ${table.algorithm.keyKinds.join(' or ')}`
+  throw dalError(
+    'DAL_KEY_INVALID',
+    `${table.name}.${table.key} (${column.type}) cannot be the shard key: ${advice}`,
+  )
+}
+
+/**
+ * The one text that stands for all values which the column treats as equal: `4`, `4n`, `'4'` and, in an integer column,
+ * `'04'`. A time becomes its milliseconds since 1970. Undefined if engines could read the value in different ways.
+ */
+export function canonicalKey(value: unknown, { kind }: ColumnInfo): string | undefined {
+  const isInteger = typeof value === 'bigint' || Number.isSafeInteger(value)
+  if (kind === 'integer') {
+    if (isInteger) return String(value)
+    return typeof value === 'string' && /^[+-]?\d+$/.test(value) ? String(BigInt(value)) : undefined
+  }
+  if (kind === 'text') {
+    if (isInteger) return String(value)
+    return typeof value === 'string' ? withoutTrailingSpaces(value) : undefined
+  }
+  if (kind === 'uuid') return typeof value === 'string' && UUID.test(value) ? value.toLowerCase() : undefined
+  const isUtc = typeof value === 'string' && UTC_TIME.test(value) && (kind === 'time' || value.endsWith('Z'))
+  const ms = isUtc ? parseMs(value) : (value as { getTime?(): number } | null)?.getTime?.()
+  return Number.isFinite(ms) ? String(ms) : undefined
+}
+
+/** The same for a value in a condition. MySQL compares text with a number numerically, so that 4 also finds '04'. */
+export function comparedKey(value: unknown, column: ColumnInfo, flavor: Flavor): string | undefined {
+  const isNumeric = flavor === 'mysql' && column.kind === 'text' && typeof value !== 'string'
+  return isNumeric ? undefined : canonicalKey(value, column)
+}
+
+/** The same for a value as a session returns it. */
+export function storedKey(raw: unknown, column: ColumnInfo): string | undefined {
+  if (column.kind !== 'time' && column.kind !== 'instant') return canonicalKey(raw, column)
+  return parseMs(String(raw))?.toString()
+}
+
+export function withoutTrailingSpaces(text: string): string {
+  let end = text.length
+  while (text[end - 1] === ' ') end--
+  return text.slice(0, end)
+}

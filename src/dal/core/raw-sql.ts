@@ -1,0 +1,119 @@
+// Conservative checks of the text in `sql` fragments. This is no SQL parser: where a check cannot tell, it gives the answer
+// that makes the planner fan out or refuse.
+import type { RawNode } from 'kysely'
+import { is, isWrite, type Node, nodesOf, operatorOf } from './ast.ts'
+
+const QUOTED_OR_COMMENT = /'[^']*'|"[^"]*"|`[^`]*`|--.*|\/\*[\s\S]*?\*\//g
+
+/** Deterministic functions of one row. Any other name may be an aggregate, a set-returning function or a write. */
+const SCALAR_FUNCTIONS = new Set(
+  `abs ascii btrim cast ceil ceiling char_length character_length chr coalesce concat concat_ws date date_add date_format
+  date_part date_sub date_trunc datediff datetime day exp extract floor greatest hex hour if ifnull iif initcap instr json
+  json_array json_array_length json_build_array json_build_object json_extract json_object json_unquote json_value
+  jsonb_array_length jsonb_build_array jsonb_build_object jsonb_set json_set julianday least left length ln log lower lpad ltrim
+  md5 minute mod month nullif octet_length position pow power regexp_replace repeat replace reverse right round rpad rtrim
+  sign split_part sqrt strftime strpos substr substring to_char to_json to_jsonb trim trunc typeof unixepoch upper values year
+  all and any as between by case else exists from in is join like not on or row select then using when where
+  char decimal numeric timestamp varchar`.split(/\s+/),
+)
+/** Functions of one row whose result differs from call to call. */
+const VOLATILE_FUNCTIONS = new Set(['now', 'rand', 'random', 'uuid', 'gen_random_uuid'])
+const CURRENT_TIME = /\b(?:current_(?:timestamp|date|time)|localtime(?:stamp)?|utc_\w+)\b|'now'/i
+const READ_ONLY_AGGREGATES = /^(?:count|sum|avg|min|max|\w+_agg|json_arrayagg|json_group_array|group_concat)$/
+
+/** The text of a fragment without string literals and comments, with `?` for each parameter. */
+export function codeOf({ sqlFragments }: RawNode): string {
+  const text = sqlFragments.join(' ? ')
+  // Engines disagree on where a literal with a backslash, or after `#` or `$$`, ends.
+  if (/[\\#]|\$\w*\$/.test(text)) return text
+  return text.replace(QUOTED_OR_COMMENT, (found) =>
+    '"`'.includes(found[0]!) ? found.replace(/[()]/g, '') : ' ',
+  )
+}
+
+/** The code outside all parentheses; undefined if they are unbalanced or the text cannot be split safely. */
+export function topLevelCodeOf(node: RawNode): string | undefined {
+  if (node.sqlFragments.some((text) => text.includes('--'))) return undefined
+  const code = codeOf(node)
+  if (/[()]/.test(code) && /['#]|\$\w*\$/.test(code)) return code.replace(/[()]/g, ' ')
+  let [depth, top] = [0, '']
+  for (const char of code) {
+    if (char === '(') depth++
+    else if (char === ')' && --depth < 0) return undefined
+    else if (depth === 0) top += char === ')' ? ' ' : char
+  }
+  return depth === 0 ? top : undefined
+}
+
+/**
+ * True if a condition may bind more loosely than AND. Kysely puts no parentheses around a fragment, so
+ * `key = 4 and a or b` also matches rows with other keys.
+ */
+export function bindsLooserThanAnd(node: Node, pipesAreOr: boolean): boolean {
+  const check = (child: Node): boolean => bindsLooserThanAnd(child, pipesAreOr)
+  if (is(node, 'OrNode')) return true
+  if (is(node, 'AndNode')) return check(node.left) || check(node.right)
+  if (is(node, 'UnaryOperationNode')) return check(node.operand)
+  if (is(node, 'BinaryOperationNode')) {
+    if (pipesAreOr && operatorOf(node) === '||') return true
+    return check(node.leftOperand) || check(node.operator) || check(node.rightOperand)
+  }
+  if (!is(node, 'RawNode')) return false
+  const top = topLevelCodeOf(node)
+  if (top === undefined || /\b(?:or|xor|union)\b|;/i.test(top)) return true
+  return (pipesAreOr && top.includes('||')) || node.parameters.some(check)
+}
+
+/** True if a fragment may continue the statement with a clause of its own. */
+export function hasClause(node: RawNode): boolean {
+  const top = topLevelCodeOf(node)
+  return top === undefined || /\b(?:limit|offset|fetch|union|intersect|except|having|by|over)\b|;/i.test(top)
+}
+
+/** The first call in a node itself, outside raw subqueries, that may be more than a function of one row. */
+export function unknownCallOf(node: Node): string | undefined {
+  return callsOf(node, withoutSubqueries).find(
+    (name) => !SCALAR_FUNCTIONS.has(name) && !VOLATILE_FUNCTIONS.has(name),
+  )
+}
+
+/** The first expression in a statement that may give different results on different databases. */
+export function volatileCallIn(statement: Node): string | undefined {
+  for (const node of nodesOf(statement)) {
+    const call = callsOf(node).find((name) => !SCALAR_FUNCTIONS.has(name))
+    const time = is(node, 'RawNode') ? CURRENT_TIME.exec(node.sqlFragments.join(' '))?.[0] : undefined
+    if (call ?? time) return call ?? time
+  }
+  return undefined
+}
+
+/** True for a SELECT that surely neither writes nor locks nor uses session state, so that a replica can answer it. */
+export function isPlainRead(statement: Node): boolean {
+  const isPlainCall = (name: string): boolean =>
+    SCALAR_FUNCTIONS.has(name) || VOLATILE_FUNCTIONS.has(name) || READ_ONLY_AGGREGATES.test(name)
+  const isPlain = (node: Node): boolean =>
+    !isWrite(node) &&
+    !(is(node, 'SelectQueryNode') && node.endModifiers?.length) &&
+    !(is(node, 'RawNode') && /@(?![>@])|\b(?:update|share|insert|delete)\b/i.test(codeOf(node))) &&
+    callsOf(node).every(isPlainCall)
+  return is(statement, 'SelectQueryNode') && nodesOf(statement).every(isPlain)
+}
+
+function callsOf(node: Node, filter = (code: string): string => code): string[] {
+  if (is(node, 'FunctionNode')) return [node.func.toLowerCase()]
+  if (!is(node, 'RawNode')) return []
+  const calls = filter(codeOf(node)).matchAll(/([\p{L}\p{N}_.]+|["`?])\s*\(/gu)
+  return [...calls].map(([, name]) => name!.toLowerCase())
+}
+
+/** Removes each `(select …)`: its aggregates belong to the subquery. */
+function withoutSubqueries(code: string): string {
+  const start = code.search(/\(\s*select\b/i)
+  if (start < 0 || code.includes("'")) return code
+  for (let at = start, depth = 0; at < code.length; at++) {
+    if (code[at] === '(') depth++
+    else if (code[at] === ')' && --depth === 0)
+      return `${code.slice(0, start)} 0 ${withoutSubqueries(code.slice(at + 1))}`
+  }
+  return code
+}

@@ -1,0 +1,148 @@
+import type {
+  Compilable,
+  CompiledQuery,
+  DatabaseIntrospector,
+  Dialect,
+  DialectAdapter,
+  Driver,
+  Kysely,
+  QueryCompiler,
+} from 'kysely'
+import { checkKnownOptions, invalidOption } from '../base/index.ts'
+import { DATABASE_GROUP } from '../transaction/internal.ts'
+import { statementOf } from './compile/template.ts'
+import { DIALECT_OPTIONS, type DialectOptions, resolveOptions, type SourceOption } from './options.ts'
+import { Cluster } from './runtime/cluster.ts'
+import type { Router } from './runtime/connection.ts'
+import { databaseGroupOf } from './runtime/database-group.ts'
+import { DalDriver } from './runtime/driver.ts'
+import { COMPILED, command, type Query, takeHint } from './runtime/query.ts'
+import type { ReplicaStatus } from './runtime/replicas.ts'
+import { SingleRouter } from './runtime/single-router.ts'
+import { logicalIntrospector } from './sharding/introspector.ts'
+import { resolveShardedOptions, type ShardedOptions } from './sharding/options.ts'
+import { type Preview, previewOn } from './sharding/preview.ts'
+import { ShardRouter } from './sharding/shard-router.ts'
+
+/** A Kysely dialect of this module. Give each Kysely instance its own. */
+export interface DalDialect extends Dialect {
+  /** The state of each read replica. */
+  readonly replicas: readonly ReplicaStatus[]
+  /** A token for `route({ after })` that covers every write committed so far, so that another process can read them. */
+  position(): Promise<string>
+}
+
+/**
+ * A dialect for PostgreSQL, MySQL, MariaDB, SQLite or SQL Server, on which the same queries give the same values and errors.
+ *
+ * ```ts
+ * const db = new Kysely<Shop>({ dialect: dialect(process.env.DATABASE_URL) })
+ * ```
+ */
+export function dialect(source: SourceOption | undefined, options: DialectOptions = {}): DalDialect {
+  checkKnownOptions('dialect', options, DIALECT_OPTIONS)
+  const cluster = new Cluster(resolveOptions('dialect', [[undefined, source]], options))
+  return new FenbuDialect(cluster, new SingleRouter(cluster))
+}
+
+/**
+ * A dialect that spreads tables over several databases. A statement returns what one database would return, or is refused
+ * with a `DAL_*` code. The one exception: a read of several sources has no common snapshot.
+ *
+ * ```ts
+ * const db = new Kysely<Shop>({
+ *   dialect: sharded({
+ *     sources: { ds0: 'postgres://a/shop', ds1: 'postgres://b/shop' },
+ *     tables: { orders: { key: 'user_id', tablesPerSource: 2 }, regions: 'broadcast' },
+ *     transactions: { log: 'postgres://a/shop' },
+ *   }),
+ * })
+ * ```
+ */
+export function sharded(options: ShardedOptions): DalDialect {
+  const router = new ShardRouter(resolveShardedOptions(options))
+  return new FenbuDialect(router.cluster, router)
+}
+
+/** Shows where a query of a sharded database would run, without running it. It reads the types of the columns. */
+export async function preview(query: Compilable | CompiledQuery): Promise<Preview> {
+  const compiled: Query | undefined =
+    typeof (query as Compilable)?.compile === 'function'
+      ? (query as Compilable).compile()
+      : (query as CompiledQuery)
+  const router = compiled?.[COMPILED]?.router
+  if (!(router instanceof ShardRouter))
+    throw invalidOption('preview', 'query', query, 'a query of a Kysely instance whose dialect is sharded()')
+  // Kysely destroys only a driver that has run a statement.
+  return previewOn(router, compiled).finally(() =>
+    router.cluster.isStarted ? undefined : router.cluster.close(),
+  )
+}
+
+class FenbuDialect implements DalDialect {
+  readonly #cluster: Cluster
+  readonly #router: Router
+  readonly #shards: ShardRouter | undefined
+
+  constructor(cluster: Cluster, router: Router) {
+    this.#cluster = cluster
+    this.#router = router
+    this.#shards = router instanceof ShardRouter ? router : undefined
+  }
+
+  get replicas(): readonly ReplicaStatus[] {
+    return this.#cluster.replicas.flatMap((replicas) => replicas?.status ?? [])
+  }
+
+  async position(): Promise<string> {
+    return (await Promise.all(this.#cluster.replicas.map((replicas) => replicas?.position() ?? ''))).join(' ')
+  }
+
+  createDriver(): Driver {
+    return new DalDriver(this.#cluster, this.#router)
+  }
+
+  createQueryCompiler(): QueryCompiler {
+    const [router, sharded, { compile }] = [this.#router, this.#shards?.sharded, this.#cluster.engine]
+    return {
+      compileQuery(query, queryId): Query {
+        const hint = takeHint(queryId)
+        const template = compile(query, { sharded, queryId })
+        const compiled = { query, queryId, sql: template.sql, parameters: template.parameters }
+        return sharded || hint ? { ...compiled, [COMPILED]: { template, hint, router } } : compiled
+      },
+    }
+  }
+
+  createAdapter(): DialectAdapter {
+    const adapter = this.#cluster.engine.createAdapter()
+    return this.#shards ? shardedAdapter(adapter, this.#shards) : adapter
+  }
+
+  createIntrospector(db: Kysely<unknown>): DatabaseIntrospector {
+    const own = this.#cluster.engine.createIntrospector(db)
+    const introspector = this.#shards ? logicalIntrospector(own, db, this.#shards) : own
+    return Object.assign(introspector, {
+      [DATABASE_GROUP]: databaseGroupOf(this.#cluster, db, this.#shards !== undefined),
+    })
+  }
+}
+
+/** Migrations run outside a transaction, under a lock in the first source, with the journal making them resumable. */
+function shardedAdapter(adapter: DialectAdapter, { cluster, journal }: ShardRouter): DialectAdapter {
+  const { lockSql } = cluster.engine.sharding!
+  const step = (which: 'acquire' | 'release') => async (db: Kysely<unknown>) => {
+    const query = command(`-- ${which} the migration lock`, async (connection) => {
+      if (which === 'acquire') journal.migrations.set(connection, { seen: new Set() })
+      else journal.migrations.delete(connection)
+      if (lockSql)
+        await connection.use(0, { isSticky: true }, (session) => session.query(statementOf(lockSql[which])))
+    })
+    await db.executeQuery(query)
+  }
+  return Object.create(adapter, {
+    supportsTransactionalDdl: { value: false },
+    acquireMigrationLock: { value: step('acquire') },
+    releaseMigrationLock: { value: step('release') },
+  })
+}

@@ -1,0 +1,77 @@
+import type { DatabaseIntrospector, DialectAdapter, Kysely, QueryResult, TransactionSettings } from 'kysely'
+import type { DatabaseHandle } from '../../transaction/index.ts'
+import type { Compile, Statement } from '../compile/template.ts'
+import type { ColumnInfo, DalErrorCode, Flavor, Node, RawRow, RawValue, ValueType } from '../core/index.ts'
+import type { Session } from './session.ts'
+
+export type Decode = (raw: NonNullable<RawValue>) => unknown
+
+export interface ResultColumn {
+  readonly name: string
+  readonly type: ValueType
+  /** Undefined if the raw value is the JavaScript value. */
+  readonly decode: Decode | undefined
+}
+
+/** The result of a statement before its values are decoded. */
+export interface RawResult extends Omit<QueryResult<never>, 'rows'> {
+  readonly columns: readonly ResultColumn[]
+  readonly rows: readonly RawRow[]
+}
+
+export interface PoolOptions {
+  /** The name of the database in error messages. */
+  readonly label: string
+  readonly size: number
+  readonly connectTimeoutMs: number
+  readonly lockTimeoutMs: number | undefined
+}
+
+export interface Pool {
+  /** Rejects with the driver's error if no connection is free or can be made within `connectTimeoutMs`. */
+  acquire(): Promise<Session>
+  close(): Promise<void>
+}
+
+/** A database in the form that `fenbu/transaction` takes. */
+export interface Participant {
+  readonly handle: DatabaseHandle
+  close(): Promise<void>
+}
+
+/** Everything in which one kind of database differs from the others. */
+export interface Engine {
+  readonly name: Flavor | 'mssql'
+  readonly compile: Compile
+  createAdapter(): DialectAdapter
+  createIntrospector(db: Kysely<unknown>): DatabaseIntrospector
+  openPool(url: string, options: PoolOptions): Promise<Pool>
+  /** The statements that begin a transaction. */
+  beginSql(settings: TransactionSettings): readonly string[]
+  /** The code of a driver's error, if it has one in this module. */
+  classify(error: unknown): DalErrorCode | undefined
+  /** Runs a query that needs several statements on this engine. Undefined if one statement does it. */
+  emulate?(session: Session, node: Node, compile: (node: Node) => Statement): Promise<RawResult> | undefined
+  /** Undefined if the engine cannot take part in distributed transactions, and so cannot be sharded. */
+  readonly sharding?: ShardingSupport
+  readonly replication?: ReplicationSupport
+}
+
+export interface ShardingSupport {
+  openParticipant(url: string, options: PoolOptions): Promise<Participant>
+  /** Wraps what `tx.use` returned. `control` is a pool of the same database. */
+  adopt(lent: unknown, label: string, control: Pool): Session
+  /** The columns of a table in their order; empty if it does not exist. */
+  columnsOf(session: Session, table: string): Promise<ColumnInfo[]>
+  /** Counts the prepared transactions of `fenbu/transaction`. */
+  countInDoubt(session: Session): Promise<number>
+  /** Statements that take and release a lock of the session, which lets one process at a time migrate or rebalance. */
+  readonly lockSql?: { readonly acquire: string; readonly release: string }
+}
+
+export interface ReplicationSupport {
+  /** Selects, on the primary, a position that includes every committed write. */
+  readonly positionSql: string
+  /** Selects, on a replica, 1 if it has applied the primary's writes up to that position. */
+  reached(position: string): Statement
+}

@@ -1,0 +1,132 @@
+// SQL Server, through Kysely's own driver for `tedious`. Experimental: CI has no SQL Server.
+import type { DatabaseConnection, MssqlDialectConfig, QueryResult, TransactionSettings } from 'kysely'
+import { CompiledQuery, MssqlAdapter, MssqlDriver, MssqlIntrospector } from 'kysely'
+import { openMssql } from '../../engines/index.ts'
+import { compileMssql } from '../compile/mssql-compiler.ts'
+import type { Statement } from '../compile/template.ts'
+import type { DalErrorCode, RawRow } from '../core/index.ts'
+import type { Engine, RawResult } from './engine.ts'
+import { abortedError, type SavepointCommand, Session } from './session.ts'
+import { scalarParameter } from './values.ts'
+
+const CODES: Readonly<Record<string, DalErrorCode>> = {
+  ...{ 2601: 'DAL_UNIQUE_VIOLATION', 2627: 'DAL_UNIQUE_VIOLATION' },
+  ...{ 1205: 'DAL_DEADLOCK', 3960: 'DAL_DEADLOCK', 1222: 'DAL_TIMEOUT', ETIMEOUT: 'DAL_TIMEOUT' },
+  ...{ 596: 'DAL_CONNECTION_LOST', ESOCKET: 'DAL_CONNECTION_LOST', ECLOSE: 'DAL_CONNECTION_LOST' },
+  EINVALIDSTATE: 'DAL_CONNECTION_LOST',
+}
+/** The number that foreign keys share with check constraints. */
+const CONSTRAINT_CONFLICT = 547
+
+class MssqlSession extends Session {
+  readonly #driver: MssqlDriver
+  readonly #connection: DatabaseConnection
+  readonly #prefix: string
+
+  constructor(
+    driver: MssqlDriver,
+    connection: DatabaseConnection,
+    label: string,
+    lockTimeoutMs: number | undefined,
+  ) {
+    super(mssql, label)
+    this.#driver = driver
+    this.#connection = connection
+    // A setting lasts only for the sp_executesql call that makes it.
+    this.#prefix = lockTimeoutMs === undefined ? '' : `set lock_timeout ${lockTimeoutMs}; `
+  }
+
+  protected async run(statement: Statement): Promise<RawResult> {
+    return resultOf(await this.#connection.executeQuery(this.#compiled(statement)))
+  }
+
+  protected async *runStream(statement: Statement, rows: number): AsyncGenerator<RawResult> {
+    for await (const result of this.#connection.streamQuery<object>(this.#compiled(statement), rows))
+      yield resultOf(result)
+  }
+
+  override async begin(settings: TransactionSettings = {}): Promise<void> {
+    await this.#call(this.#driver.beginTransaction(this.#connection as never, settings))
+    this.isInTransaction = true
+  }
+
+  override async commit(): Promise<void> {
+    if (this.isAborted) throw abortedError(this)
+    await this.#call(this.#driver.commitTransaction(this.#connection as never))
+    this.isInTransaction = false
+  }
+
+  /** The server refuses the rollback if it has already rolled back, as after a deadlock. */
+  override async rollback(): Promise<void> {
+    if (this.isInTransaction)
+      await this.#driver.rollbackTransaction(this.#connection as never).catch(() => {})
+    this.isInTransaction = false
+    this.isAborted = false
+  }
+
+  /** SQL Server keeps a savepoint until the transaction ends. */
+  override async savepoint(command: SavepointCommand, name: string): Promise<void> {
+    if (command === 'create') await this.#call(this.#driver.savepoint(this.#connection as never, name))
+    if (command === 'rollback')
+      await this.#call(this.#driver.rollbackToSavepoint(this.#connection as never, name))
+  }
+
+  protected abortsTransaction(error: unknown): boolean {
+    return mssql.classify(error) === 'DAL_DEADLOCK'
+  }
+
+  release(): void {
+    void this.#driver.releaseConnection(this.#connection as never)
+  }
+
+  #call(pending: Promise<void>): Promise<void> {
+    return pending.catch((error) => Promise.reject(this.failure(error)))
+  }
+
+  /** Dates go as text: the driver would send them as `datetime`, which is exact only to 3 ms. */
+  #compiled({ sql, parameters }: Statement): CompiledQuery {
+    const prefix = /^\s*(?:select|insert|update|delete|merge|with)\b/i.test(sql) ? this.#prefix : ''
+    return CompiledQuery.raw(
+      prefix + sql,
+      parameters.map((each) => scalarParameter(each)),
+    )
+  }
+}
+
+/** The driver has decoded the values already. */
+function resultOf({ rows, ...counts }: QueryResult<object>): RawResult {
+  const columns = Object.keys(rows[0] ?? {}).map(
+    (name) => ({ name, type: 'other', decode: undefined }) as const,
+  )
+  return { ...counts, columns, rows: rows.map((row) => Object.values(row) as RawRow) }
+}
+
+export const mssql: Engine = {
+  name: 'mssql',
+  compile: compileMssql,
+  createAdapter: () => Object.create(new MssqlAdapter(), { supportsReturning: { value: true } }),
+  createIntrospector: (db) => new MssqlIntrospector(db),
+  beginSql: () => ['begin transaction'],
+
+  async openPool(url, { label, size, connectTimeoutMs, lockTimeoutMs }) {
+    const { tarn, tedious, connect } = await openMssql(url, connectTimeoutMs)
+    const options = { min: 0, max: size, acquireTimeoutMillis: connectTimeoutMs, propagateCreateError: true }
+    const config = { tarn: { ...tarn, options }, tedious: { ...tedious, connectionFactory: connect } }
+    const driver = new MssqlDriver(config as MssqlDialectConfig)
+    return {
+      acquire: async () => new MssqlSession(driver, await driver.acquireConnection(), label, lockTimeoutMs),
+      close: () => driver.destroy(),
+    }
+  },
+
+  classify(error) {
+    // A statement that raises several errors rejects with all of them.
+    const { number, code, message } = Object(Array.isArray(error) ? error[0] : error) as Record<
+      string,
+      unknown
+    >
+    if (number === CONSTRAINT_CONFLICT)
+      return /FOREIGN KEY|REFERENCE/.test(String(message)) ? 'DAL_FOREIGN_KEY_VIOLATION' : undefined
+    return CODES[String(number ?? code)]
+  },
+}

@@ -1,0 +1,268 @@
+import type { Readable } from 'node:stream'
+import { MysqlAdapter, MysqlIntrospector } from 'kysely'
+import { openMysqlPool } from '../../engines/index.ts'
+import { compileMysql } from '../compile/compilers.ts'
+import { type Statement, statementOf } from '../compile/template.ts'
+import type { ColumnKind, DalErrorCode, RawRow, RawValue, ValueType } from '../core/index.ts'
+import type { Decode, Engine, PoolOptions, RawResult, ResultColumn } from './engine.ts'
+import { emulateOnMysql } from './mysql-emulation.ts'
+import { Semaphore } from './semaphore.ts'
+import { isNetworkError, Session } from './session.ts'
+import { decodeBoolean, decodeJson, decodeTime, scalarParameter } from './values.ts'
+
+interface Field {
+  readonly name: string
+  readonly columnType: number
+  readonly columnLength: number
+  readonly characterSet: number
+  readonly flags: number
+  /** MariaDB marks its JSON columns, which are text, in this way. */
+  readonly extendedFormat?: string
+  readonly extendedTypeName?: string
+}
+
+interface Header {
+  readonly insertId: number | string
+  readonly affectedRows: number
+  readonly changedRows: number
+}
+
+type ByteRow = readonly (Buffer | null)[]
+
+interface Connection {
+  readonly threadId: number
+  /** The callback API below the promise API; only it can stream. */
+  readonly connection: { query(options: object): { stream(options: object): Readable } }
+  query(options: object): Promise<[unknown, unknown]>
+  release(): void
+  destroy(): void
+}
+
+/** By the type byte of the protocol. */
+const TYPES = new Map<number, readonly [ValueType, Decode?]>([
+  ...[1, 2, 3, 9, 13].map((type) => [type, ['integer', Number]] as const),
+  ...[7, 10, 12, 14].map((type) => [type, ['ordered', decodeTime]] as const),
+  [0, ['decimal']],
+  // The text of a FLOAT has six digits, so different values may look the same.
+  [4, ['other', Number]],
+  [5, ['double', Number]],
+  [6, ['ordered']],
+  [8, ['integer']],
+  [11, ['other']],
+  [245, ['other', decodeJson]],
+  [246, ['decimal']],
+])
+const [TINY, BIT, GEOMETRY, BINARY_CHARSET, ENUM_OR_SET_FLAGS] = [1, 16, 255, 63, 256 | 2048]
+
+const CODES: Readonly<Record<number, DalErrorCode>> = {
+  ...{ 1062: 'DAL_UNIQUE_VIOLATION', 1586: 'DAL_UNIQUE_VIOLATION' },
+  ...{ 1216: 'DAL_FOREIGN_KEY_VIOLATION', 1217: 'DAL_FOREIGN_KEY_VIOLATION' },
+  ...{ 1451: 'DAL_FOREIGN_KEY_VIOLATION', 1452: 'DAL_FOREIGN_KEY_VIOLATION' },
+  ...{ 1020: 'DAL_DEADLOCK', 1213: 'DAL_DEADLOCK', 1614: 'DAL_DEADLOCK' },
+  ...{
+    1205: 'DAL_TIMEOUT',
+    1317: 'DAL_TIMEOUT',
+    1969: 'DAL_TIMEOUT',
+    3024: 'DAL_TIMEOUT',
+    3572: 'DAL_TIMEOUT',
+  },
+  ...{ 1053: 'DAL_CONNECTION_LOST', 1927: 'DAL_CONNECTION_LOST', 4031: 'DAL_CONNECTION_LOST' },
+}
+
+const COLUMNS = `select column_name, column_type, data_type, collation_name, datetime_precision, column_default, extra
+from information_schema.columns where table_schema = database() and table_name = ? order by ordinal_position`
+const LOCK_NAME = `concat('fenbu_dal.', md5(database()))`
+
+class MysqlSession extends Session {
+  readonly #connection: Connection
+  readonly #onRelease: () => void
+
+  constructor(connection: Connection, label: string, onRelease = (): void => {}) {
+    super(mysql, label)
+    this.#connection = connection
+    this.#onRelease = onRelease
+  }
+
+  protected async run(statement: Statement): Promise<RawResult> {
+    const described = statement.describe && (await this.run(statement.describe)).columns
+    let [result, fields] = await this.#connection.query(optionsOf(statement))
+    // A procedure returns its result sets, then a header.
+    if (Array.isArray((fields as unknown[] | undefined)?.[0]))
+      [result, fields] = [result, fields].map((list) => (list as unknown[])[0])
+    if (Array.isArray(result)) {
+      const convert = converterOf(fields as Field[])
+      return { columns: described ?? (fields as Field[]).map(columnOf), rows: result.map(convert) }
+    }
+    const { insertId, affectedRows, changedRows } = result as Header
+    const counts = { numAffectedRows: BigInt(affectedRows), numChangedRows: BigInt(changedRows) }
+    return {
+      columns: [],
+      rows: [],
+      ...counts,
+      ...(String(insertId) !== '0' && { insertId: BigInt(insertId) }),
+    }
+  }
+
+  protected async *runStream(statement: Statement, size: number): AsyncGenerator<RawResult> {
+    // Also fails if the connection was lent by a transaction that has ended, which the callback API would not notice.
+    let { columns } = await this.run(statement.describe ?? statementOf('do 0'))
+    const query = this.#connection.connection.query(optionsOf(statement))
+    const stream = query.stream({ highWaterMark: size })
+    let convert: (row: ByteRow) => RawRow
+    stream.once('fields', (fields: Field[]) => {
+      convert = converterOf(fields)
+      if (!statement.describe) columns = fields.map(columnOf)
+    })
+    const iterator = stream[Symbol.asyncIterator]()
+    let next = await iterator.next()
+    try {
+      do {
+        const rows: RawRow[] = []
+        for (; !next.done && rows.length < size; next = await iterator.next()) rows.push(convert!(next.value))
+        yield { columns, rows }
+      } while (!next.done)
+    } finally {
+      // The server sends the whole result; the only other way to stop it is to close the connection.
+      if (this.isInTransaction) while (!next.done) next = await iterator.next()
+      else if (!next.done && !stream.errored) this.isLost = true
+    }
+  }
+
+  protected abortsTransaction(error: unknown): boolean {
+    return mysql.classify(error) === 'DAL_DEADLOCK'
+  }
+
+  override interruptSql(scope: 'statement' | 'session'): string {
+    if (scope === 'session') this.isLost = true
+    return `kill ${scope === 'session' ? 'connection' : 'query'} ${this.#connection.threadId}`
+  }
+
+  release(): void {
+    if (this.isLost || this.isInTransaction) this.#connection.destroy()
+    else this.#connection.release()
+    this.#onRelease()
+  }
+}
+
+/** Values arrive as bytes, so the options of the pool do not change results. */
+function optionsOf({ sql, parameters }: Statement): object {
+  const values = parameters.map((each) => {
+    const value = scalarParameter(each, (iso) => iso.replace('T', ' ').replace(/(?:\.000)?Z/, ''))
+    return value instanceof Uint8Array && !Buffer.isBuffer(value) ? Buffer.from(value) : value
+  })
+  return { sql, values, rowsAsArray: true, typeCast: false, nestTables: false }
+}
+
+function isBytes({ columnType, characterSet }: Field): boolean {
+  return (
+    !TYPES.has(columnType) &&
+    (characterSet === BINARY_CHARSET || columnType === BIT || columnType === GEOMETRY)
+  )
+}
+
+function converterOf(fields: readonly Field[]): (row: ByteRow) => RawRow {
+  const areBytes = fields.map(isBytes)
+  return (row) =>
+    row.map((bytes, at): RawValue => bytes && (areBytes[at] ? Buffer.from(bytes) : bytes.toString()))
+}
+
+function columnOf(field: Field): ResultColumn {
+  const { name, columnType, columnLength, flags, extendedFormat, extendedTypeName } = field
+  if (extendedFormat === 'json') return { name, type: 'other', decode: decodeJson }
+  if (columnType === TINY && columnLength === 1) return { name, type: 'integer', decode: decodeBoolean }
+  const known = TYPES.get(columnType)
+  if (known) return { name, type: known[0], decode: known[1] }
+  // MariaDB's uuid and inet6 sort by their stored bytes.
+  const type = flags & ENUM_OR_SET_FLAGS || extendedTypeName ? 'enum' : isBytes(field) ? 'ordered' : 'text'
+  return { name, type, decode: undefined }
+}
+
+function kindOf(type: string, base: string, collation: string | null): ColumnKind {
+  if (type === 'tinyint(1)' || /^(?:decimal|double|float)$/.test(base)) return 'scalar'
+  if (/^(?:tiny|small|medium|big)?int$/.test(base)) return 'integer'
+  if (base === 'date' || base === 'datetime' || base === 'timestamp') return 'time'
+  if (base === 'uuid') return 'uuid'
+  if (base === 'enum') return 'enum'
+  if (/char$|text$/.test(base)) return collation?.endsWith('_bin') ? 'text' : 'folded-text'
+  return 'other'
+}
+
+async function openDriverPool(url: string, { size, connectTimeoutMs, lockTimeoutMs }: PoolOptions) {
+  const options = { connectionLimit: size, connectTimeout: connectTimeoutMs, supportBigNumbers: true }
+  const settings = [`time_zone = '+00:00'`]
+  if (lockTimeoutMs !== undefined)
+    settings.push(`innodb_lock_wait_timeout = ${Math.ceil(lockTimeoutMs / 1_000)}`)
+  return openMysqlPool(url.replace(/^mariadb:/, 'mysql:'), options, `set ${settings.join(', ')}`)
+}
+
+export const mysql: Engine = {
+  name: 'mysql',
+  compile: compileMysql,
+  createAdapter: () => Object.create(new MysqlAdapter(), { supportsReturning: { value: true } }),
+  createIntrospector: (db) => new MysqlIntrospector(db),
+  emulate: emulateOnMysql,
+
+  async openPool(url, options) {
+    const pool = await openDriverPool(url, options)
+    // The pool of mysql2 lets a caller wait for a free connection without limit.
+    const slots = new Semaphore(options.size)
+    return {
+      async acquire() {
+        if (!(await slots.acquire(options.connectTimeoutMs)))
+          throw new Error('timeout while all connections are in use')
+        try {
+          const connection = (await pool.getConnection()) as unknown as Connection
+          return new MysqlSession(connection, options.label, () => slots.release())
+        } catch (error) {
+          slots.release()
+          throw error
+        }
+      },
+      close: () => pool.end(),
+    }
+  },
+
+  beginSql({ isolationLevel, accessMode }) {
+    const modes = [isolationLevel && `isolation level ${isolationLevel}`, accessMode].filter(Boolean)
+    return modes.length > 0 ? [`set transaction ${modes.join(', ')}`, 'begin'] : ['begin']
+  },
+
+  classify(error) {
+    const { errno, fatal, message } = Object(error) as { errno?: number; fatal?: boolean; message?: string }
+    const isLost = fatal || isNetworkError(error) || /connection is in closed state$/.test(message ?? '')
+    return isLost ? 'DAL_CONNECTION_LOST' : CODES[errno ?? 0]
+  },
+
+  sharding: {
+    async openParticipant(url, options) {
+      const pool = await openDriverPool(url, options)
+      return { handle: pool, close: () => pool.end() }
+    },
+    adopt: (lent, label) => new MysqlSession(lent as Connection, label),
+    async columnsOf(session, table) {
+      const { rows } = await session.query(statementOf(COLUMNS, table))
+      return rows.map((row) => {
+        const [name, type, base, collation, precision, fallback, extra] = row.map((each) =>
+          each instanceof Uint8Array ? Buffer.from(each).toString() : (each as string | null),
+        )
+        const isGenerated = /(?:virtual|stored) generated/i.test(extra!)
+        return {
+          name: name!,
+          type: type!,
+          kind: kindOf(type!, base!, collation!),
+          precision: base === 'date' || precision === null ? undefined : Number(precision),
+          isGenerated,
+          hasVolatileDefault:
+            /auto_increment|default_generated/i.test(extra!) || /^[^']*\w\(/.test(fallback ?? ''),
+          changesOnUpdate: /on update/i.test(extra!),
+        }
+      })
+    },
+    /** The server lists the branches of all its databases. */
+    countInDoubt: async (session) => (await session.query(statementOf('xa recover'))).rows.length,
+    lockSql: {
+      acquire: `select get_lock(${LOCK_NAME}, 31536000)`,
+      release: `select release_lock(${LOCK_NAME})`,
+    },
+  },
+}

@@ -1,0 +1,127 @@
+import type { TransactionSettings } from 'kysely'
+import { isFenbuError } from '../../base/index.ts'
+import { type Statement, statementOf } from '../compile/template.ts'
+import { dalError, type RawValue } from '../core/index.ts'
+import type { Engine, RawResult } from './engine.ts'
+
+/** One connection. It gives driver errors their codes and tracks the state of its transaction. */
+export abstract class Session {
+  readonly engine: Engine
+  readonly label: string
+  isInTransaction = false
+  /** The database has aborted the open transaction. */
+  isAborted = false
+  /** The connection is unusable and does not return to its pool. */
+  isLost = false
+
+  constructor(engine: Engine, label: string) {
+    this.engine = engine
+    this.label = label
+  }
+
+  protected abstract run(statement: Statement): Promise<RawResult>
+  /** Yields at least one result, and none with more than `rows` rows. */
+  protected abstract runStream(statement: Statement, rows: number): AsyncIterable<RawResult>
+  /** True if the failure of a statement has aborted the whole transaction. */
+  protected abstract abortsTransaction(error: unknown): boolean
+  abstract release(): void
+  /** The statement with which another session cancels the running statement, or ends this session. */
+  interruptSql?(scope: 'statement' | 'session'): string
+
+  async query(statement: Statement): Promise<RawResult> {
+    try {
+      const result = await this.run(statement)
+      // PostgreSQL accepts a statement again only after a rollback to a savepoint.
+      if (this.engine.name === 'postgres') this.isAborted = false
+      return result
+    } catch (error) {
+      throw this.failure(error)
+    }
+  }
+
+  async *stream(statement: Statement, rows: number): AsyncGenerator<RawResult> {
+    try {
+      yield* this.runStream(statement, rows)
+    } catch (error) {
+      throw this.failure(error)
+    }
+  }
+
+  /** The first column of the first row. */
+  async scalar(sql: string, ...parameters: readonly unknown[]): Promise<RawValue | undefined> {
+    return (await this.query({ sql, parameters })).rows[0]?.[0]
+  }
+
+  async begin(settings: TransactionSettings = {}): Promise<void> {
+    for (const sql of this.engine.beginSql(settings)) await this.query(statementOf(sql))
+    this.isInTransaction = true
+  }
+
+  async commit(): Promise<void> {
+    if (this.isAborted) throw abortedError(this)
+    await this.query(statementOf('commit'))
+    this.isInTransaction = false
+  }
+
+  /** Never fails: closing the connection also rolls back. */
+  async rollback(): Promise<void> {
+    if (this.isInTransaction && !this.isLost)
+      await this.query(statementOf('rollback')).catch(() => {
+        this.isLost = true
+      })
+    this.isInTransaction = false
+    this.isAborted = false
+  }
+
+  async savepoint(command: SavepointCommand, name: string): Promise<void> {
+    await this.query(statementOf(savepointSql(this.engine, command, name)))
+  }
+
+  /** Runs statements so that all take effect or none, within the open transaction or in a new one. */
+  async atomically<Result>(action: () => Promise<Result>): Promise<Result> {
+    const isNested = this.isInTransaction
+    await (isNested ? this.savepoint('create', 'fenbu_atomic') : this.begin())
+    try {
+      const result = await action()
+      await (isNested ? this.savepoint('release', 'fenbu_atomic') : this.commit())
+      return result
+    } catch (error) {
+      if (!isNested) await this.rollback()
+      else await this.savepoint('rollback', 'fenbu_atomic').catch(() => (this.isAborted = true))
+      throw error
+    }
+  }
+
+  protected failure(error: unknown): unknown {
+    const code = isFenbuError(error) ? undefined : this.engine.classify(error)
+    if (code === 'DAL_CONNECTION_LOST') this.isLost = true
+    if (this.isInTransaction && (this.isLost || this.abortsTransaction(error))) this.isAborted = true
+    if (code) return dalError(code, `${this.label}: ${(error as Error).message}`, { cause: error })
+    // The stack of a driver's error ends at its socket; this adds the caller.
+    if (error instanceof Error && !isFenbuError(error)) error.stack += new Error().stack!.replace(/^.*/, '')
+    return error
+  }
+}
+
+export type SavepointCommand = 'create' | 'rollback' | 'release'
+
+export function savepointSql({ name: engine }: Engine, command: SavepointCommand, name: string): string {
+  const release = engine === 'mysql' ? 'release savepoint' : 'release'
+  return `${{ create: 'savepoint', rollback: 'rollback to', release }[command]} ${quoted(engine, name)}`
+}
+
+export function quoted(engine: Engine['name'], name: string): string {
+  const quote = engine === 'mysql' ? '`' : '"'
+  return `${quote}${name.replaceAll(quote, quote + quote)}${quote}`
+}
+
+export function abortedError({ label }: Session): Error {
+  const message = `an earlier error has aborted the transaction in ${label}; roll it back and retry it`
+  return dalError('DAL_TRANSACTION_ABORTED', message)
+}
+
+const NETWORK_ERRORS = /^(?:ECONNRESET|ECONNABORTED|EPIPE|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|ERR_STREAM_\w+)$/
+
+export function isNetworkError(error: unknown): boolean {
+  return NETWORK_ERRORS.test(String((error as { readonly code?: unknown } | null)?.code))
+}

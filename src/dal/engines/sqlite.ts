@@ -1,0 +1,334 @@
+import { setTimeout as sleep } from 'node:timers/promises'
+import { SqliteAdapter, SqliteIntrospector } from 'kysely'
+import { isSqliteBusy, type SqliteConnection, sqliteOf } from '../../engines/index.ts'
+import { openSqlite, type SqliteClient } from '../../transaction/index.ts'
+import { compileSqlite } from '../compile/compilers.ts'
+import { type Statement, statementOf } from '../compile/template.ts'
+import { type ColumnKind, dalError, type RawValue } from '../core/index.ts'
+import type { Decode, Engine, Pool, PoolOptions, RawResult, ResultColumn } from './engine.ts'
+import { Semaphore } from './semaphore.ts'
+import { quoted, Session } from './session.ts'
+import { decoderOf, scalarParameter } from './values.ts'
+
+const LOCK_TIMEOUT_MS = 5_000
+/** Poll interval for a write lock that another process holds. */
+const POLL_MS = 2
+const WRITE =
+  /^(?!.* temp(?: table |\.)fenbu_cursor\b)\s*(?:insert|update|delete|replace|create|drop|alter)\b|^\s*with\b.*\b(?:insert|update|delete)\b/is
+const INSERT = /^\s*(?:insert|replace)\b|^\s*with\b.*\binsert\b/is
+
+type Rows = { readonly rows: readonly Record<string, RawValue>[]; readonly rowCount: number }
+
+abstract class SqliteSession extends Session {
+  protected abstract send(sql: string, values: readonly unknown[]): Promise<Rows>
+  /** A connection to the same file that can prepare statements. */
+  protected abstract get describer(): SqliteConnection
+
+  protected async run({ sql, parameters, describe }: Statement): Promise<RawResult> {
+    const { rows, rowCount } = await this.send(
+      sql,
+      parameters.map((each) => scalarParameter(each)),
+    )
+    const returnsRows =
+      /\b(?:select|returning|values|pragma|explain)\b/i.test(sql) && !/^\s*(?:create|alter|drop)\b/i.test(sql)
+    const own = returnsRows ? this.describer.columns(sql) : []
+    if (own.length > 0) {
+      const columns = (describe ? this.describer.columns(describe.sql) : own).map(columnOf)
+      return { columns, rows: rows.map((row) => own.map(({ name }) => bufferOf(row[name] as RawValue))) }
+    }
+    const result = { columns: [], rows: [], numAffectedRows: BigInt(rowCount) }
+    if (!INSERT.test(sql)) return result
+    const last = await this.send('select last_insert_rowid() as id', [])
+    return { ...result, insertId: BigInt(last.rows[0]!['id'] as number) }
+  }
+
+  /** Reads from a temporary copy of the result: a driver's iterator would hold its snapshot until it is garbage collected. */
+  protected async *runStream(
+    { sql, parameters, describe }: Statement,
+    size: number,
+  ): AsyncGenerator<RawResult> {
+    const columns = this.describer.columns(describe?.sql ?? sql).map(columnOf)
+    const names = columns.map((_, at) => `c${at}`)
+    const values = parameters.map((each) => scalarParameter(each))
+    await this.send(`create temp table fenbu_cursor (${names.join(', ')})`, [])
+    try {
+      await this.send(`insert into temp.fenbu_cursor ${sql}`, values)
+      for (let read = 0, count = size; count === size; read += count) {
+        const { rows } = await this.send('select * from temp.fenbu_cursor where rowid > ? limit ?', [
+          read,
+          size,
+        ])
+        count = rows.length
+        yield { columns, rows: rows.map((row) => names.map((name) => bufferOf(row[name] as RawValue))) }
+      }
+    } finally {
+      await this.send('drop table if exists temp.fenbu_cursor', [])
+    }
+  }
+}
+
+class OwnSession extends SqliteSession {
+  readonly #pool: SqlitePool
+  readonly #connection: SqliteConnection
+  #holdsWriteLock = false
+
+  constructor(pool: SqlitePool, connection: SqliteConnection) {
+    super(sqlite, pool.label)
+    this.#pool = pool
+    this.#connection = connection
+  }
+
+  protected get describer(): SqliteConnection {
+    return this.#connection
+  }
+
+  protected async send(sql: string, values: readonly unknown[]): Promise<Rows> {
+    const connection = this.#connection
+    if (this.isAborted)
+      throw dalError('DAL_TRANSACTION_ABORTED', `${this.label} has rolled the transaction back; retry it`)
+    if (connection.isAtWork || !WRITE.test(sql)) return connection.query(sql, values)
+    await this.#lock()
+    try {
+      const result = connection.query<Rows['rows'][number]>(sql, values)
+      connection.exec('commit')
+      return result
+    } finally {
+      this.#unlock()
+    }
+  }
+
+  /** Takes the write lock at once: SQLite cannot wait for it after a transaction has read. */
+  override async begin({ accessMode }: { readonly accessMode?: string } = {}): Promise<void> {
+    if (accessMode === 'read only') this.#connection.exec('begin')
+    else await this.#lock()
+    this.isInTransaction = true
+  }
+
+  override async commit(): Promise<void> {
+    await super.commit()
+    this.#unlock()
+  }
+
+  override async rollback(): Promise<void> {
+    this.#unlock()
+    this.isInTransaction = false
+    this.isAborted = false
+  }
+
+  protected abortsTransaction(): boolean {
+    return !this.#connection.isAtWork
+  }
+
+  release(): void {
+    this.#unlock()
+    this.#pool.release(this.#connection)
+  }
+
+  async #lock(): Promise<void> {
+    const { writer, lockTimeoutMs } = this.#pool
+    const deadline = performance.now() + lockTimeoutMs
+    this.#holdsWriteLock = await writer.acquire(lockTimeoutMs)
+    try {
+      while (this.#holdsWriteLock) {
+        if (tryLock(this.#connection)) return
+        if (performance.now() > deadline) break
+        await sleep(POLL_MS)
+      }
+      throw dalError(
+        'DAL_TIMEOUT',
+        `${this.label}: another transaction has held the write lock for ${lockTimeoutMs} ms`,
+      )
+    } catch (error) {
+      this.#unlock()
+      throw error
+    }
+  }
+
+  #unlock(): void {
+    if (this.#connection.isAtWork) this.#connection.exec('rollback')
+    if (this.#holdsWriteLock) this.#pool.writer.release()
+    this.#holdsWriteLock = false
+  }
+}
+
+/** A prepared branch of `fenbu/transaction` counts as the holder of the write lock. */
+function tryLock(connection: SqliteConnection): boolean {
+  try {
+    connection.exec('begin immediate')
+  } catch (error) {
+    if (isSqliteBusy(error)) return false
+    throw error
+  }
+  if (countPrepared(connection) === 0) return true
+  connection.exec('rollback')
+  return false
+}
+
+function countPrepared(connection: SqliteConnection): number {
+  const exists = connection.query(`select 1 from sqlite_schema where name = 'fenbu_prepared'`).rowCount > 0
+  return exists ? connection.query('select 1 from fenbu_prepared').rowCount : 0
+}
+
+class LentSession extends SqliteSession {
+  readonly #client: SqliteClient
+  readonly #control: SqlitePool
+
+  constructor(client: SqliteClient, label: string, control: SqlitePool) {
+    super(sqlite, label)
+    this.#client = client
+    this.#control = control
+  }
+
+  protected get describer(): SqliteConnection {
+    return this.#control.describer
+  }
+
+  protected send(sql: string, values: readonly unknown[]): Promise<Rows> {
+    return this.#client.query(sql, values)
+  }
+
+  /** `fenbu/transaction` notices that itself. */
+  protected abortsTransaction(): boolean {
+    return false
+  }
+
+  release(): void {}
+}
+
+class SqlitePool implements Pool {
+  readonly label: string
+  readonly lockTimeoutMs: number
+  /** Lets the writers of this pool take the write lock in order. */
+  readonly writer = new Semaphore(1)
+  readonly #slots: Semaphore
+  readonly #connectTimeoutMs: number
+  readonly #connect: () => SqliteConnection
+  readonly #idle: SqliteConnection[] = []
+  #describer: SqliteConnection | undefined
+  #isClosed = false
+
+  constructor(
+    connect: () => SqliteConnection,
+    { label, size, connectTimeoutMs, lockTimeoutMs }: PoolOptions,
+  ) {
+    this.label = label
+    this.lockTimeoutMs = lockTimeoutMs ?? LOCK_TIMEOUT_MS
+    this.#slots = new Semaphore(size)
+    this.#connectTimeoutMs = connectTimeoutMs
+    this.#connect = connect
+  }
+
+  /** The query makes the connection reload a schema that has changed. */
+  get describer(): SqliteConnection {
+    this.#describer ??= this.#connect()
+    this.#describer.query('select 1 from sqlite_schema limit 0')
+    return this.#describer
+  }
+
+  async acquire(): Promise<Session> {
+    if (!(await this.#slots.acquire(this.#connectTimeoutMs)))
+      throw new Error('timeout while all connections are in use')
+    try {
+      return new OwnSession(this, this.#idle.pop() ?? (await this.#open()))
+    } catch (error) {
+      this.#slots.release()
+      throw error
+    }
+  }
+
+  release(connection: SqliteConnection): void {
+    if (this.#isClosed) connection.close()
+    else this.#idle.push(connection)
+    this.#slots.release()
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    for (const connection of [...this.#idle.splice(0), this.#describer]) connection?.close()
+    this.#describer = undefined
+  }
+
+  async #open(): Promise<SqliteConnection> {
+    const connection = this.#connect()
+    for (const deadline = performance.now() + this.#connectTimeoutMs; ; await sleep(POLL_MS)) {
+      try {
+        connection.exec('pragma journal_mode = wal; pragma synchronous = full; pragma temp_store = file')
+        return connection
+      } catch (error) {
+        if (isSqliteBusy(error) && performance.now() < deadline) continue
+        connection.close()
+        throw error
+      }
+    }
+  }
+}
+
+const decoders = new Map<string, Decode | undefined>()
+
+function columnOf({ name, type }: { readonly name: string; readonly type: string | null }): ResultColumn {
+  if (type && !decoders.has(type)) decoders.set(type, decoderOf(type))
+  return { name, type: 'dynamic', decode: type ? decoders.get(type) : undefined }
+}
+
+function bufferOf(value: RawValue): RawValue {
+  return value instanceof Uint8Array ? Buffer.from(value.buffer, value.byteOffset, value.length) : value
+}
+
+async function kindOf(session: Session, table: string, name: string, type: string): Promise<ColumnKind> {
+  if (/int/i.test(type)) return 'integer'
+  if (/^(?:date|timestamp)/i.test(type)) return 'time'
+  if (/^(?:dec|num|real|double|float|bool)/i.test(type)) return 'scalar'
+  if (!/char|text|clob|^uuid$/i.test(type)) return 'other'
+  // A compound SELECT takes the collation of its first arm, and no pragma tells that of a column.
+  const column = `select ${quoted('sqlite', name)} as x from ${quoted('sqlite', table)} where 0`
+  const distinct = await session.scalar(`select count(*) from (${column} union select 'a' union select 'A')`)
+  return distinct === 1 ? 'folded-text' : /^uuid$/i.test(type) ? 'uuid' : 'text'
+}
+
+export const sqlite: Engine = {
+  name: 'sqlite',
+  compile: compileSqlite,
+  createAdapter: () => Object.create(new SqliteAdapter(), { supportsMultipleConnections: { value: true } }),
+  createIntrospector: (db) => new SqliteIntrospector(db),
+  openPool: async (url, options) => new SqlitePool((await sqliteOf(url)).connect, options),
+  beginSql: () => ['begin'],
+
+  /** The drivers differ in their codes, but all pass on SQLite's messages. */
+  classify(error) {
+    const message = String((error as Error | null)?.message)
+    if (message.startsWith('UNIQUE constraint failed')) return 'DAL_UNIQUE_VIOLATION'
+    if (message.startsWith('FOREIGN KEY constraint failed')) return 'DAL_FOREIGN_KEY_VIOLATION'
+    return isSqliteBusy(error) ? 'DAL_TIMEOUT' : undefined
+  },
+
+  sharding: {
+    async openParticipant(url) {
+      const file = await openSqlite(url)
+      return { handle: file, close: () => file.close() }
+    },
+    adopt: (lent, label, control) => new LentSession(lent as SqliteClient, label, control as SqlitePool),
+    async columnsOf(session, table) {
+      const sql =
+        'select name, type, dflt_value, hidden, pk, max(pk) over () as keys from pragma_table_xinfo(?) order by cid'
+      const columns = []
+      for (const [name, declared, fallback, hidden, pk, keys] of (
+        await session.query(statementOf(sql, table))
+      ).rows) {
+        const type = declared as string
+        const isRowId = pk === 1 && keys === 1 && type.toLowerCase() === 'integer'
+        columns.push({
+          name: name as string,
+          type,
+          kind: await kindOf(session, table, name as string, type),
+          isGenerated: hidden !== 0,
+          hasVolatileDefault: isRowId || /^[^']*(?:\w\(|current_)/i.test(String(fallback)),
+        })
+      }
+      return columns
+    },
+    async countInDoubt(session) {
+      const exists = await session.scalar(`select 1 from sqlite_schema where name = 'fenbu_prepared'`)
+      return exists ? Number(await session.scalar('select count(*) from fenbu_prepared')) : 0
+    },
+  },
+}

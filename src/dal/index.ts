@@ -1,0 +1,8 @@
+export { DAL_ERRORS, type DalErrorCode, type IntervalUnit, type ShardFunction } from './core/index.ts'
+export { type DalDialect, dialect, preview, sharded } from './dialect.ts'
+export type { ColumnType } from './engines/values.ts'
+export type { DialectOptions, ReplicatedSource, SourceOption } from './options.ts'
+export { type Hint, route } from './runtime/query.ts'
+export type { ReplicaStatus } from './runtime/replicas.ts'
+export type { IdOption, ShardedOptions, ShardedTableOptions, TableOption } from './sharding/options.ts'
+export type { Preview } from './sharding/preview.ts'

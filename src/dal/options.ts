@@ -1,0 +1,148 @@
+import {
+  checkKnownOptions,
+  checkRecord,
+  invalidOption,
+  TIMER_MS_MAX,
+  urlOption,
+  wholeNumberOption,
+  withoutCredentials,
+} from '../base/index.ts'
+import type { Decode, Engine } from './engines/engine.ts'
+import { mssql } from './engines/mssql.ts'
+import { mysql } from './engines/mysql.ts'
+import { postgres } from './engines/postgres.ts'
+import { sqlite } from './engines/sqlite.ts'
+import { type ColumnType, decoderOf } from './engines/values.ts'
+
+/** A primary with read replicas. PostgreSQL only. */
+export interface ReplicatedSource {
+  readonly primary: string | URL
+  readonly replicas?: readonly (string | URL)[]
+  /** A replica that is further behind gets no reads, in ms. Default 1 000. The lag is checked four times as often. */
+  readonly maxLagMs?: number
+}
+
+/** The URL of a database (`postgres:`, `mysql:`, `mariadb:`, `sqlite:`, `mssql:`), or a primary with replicas. */
+export type SourceOption = string | URL | ReplicatedSource
+
+export interface DialectOptions {
+  /** Types of result columns by name, for values whose type the driver cannot tell, such as `count(*)` on SQLite. */
+  readonly columns?: Readonly<Record<string, ColumnType>>
+  /** Connections to each database. Default 10. Too small: statements wait for a connection. */
+  readonly poolSize?: number
+  /** Longest wait for a connection, new or from the pool, in ms. Default 10 000. */
+  readonly connectTimeoutMs?: number
+  /** Longest wait for a lock, in ms; MySQL rounds it up to seconds. Default: that of the server, 5 000 on SQLite. */
+  readonly lockTimeoutMs?: number
+}
+
+export const DIALECT_OPTIONS: readonly string[] = ['columns', 'poolSize', 'connectTimeoutMs', 'lockTimeoutMs']
+
+interface ResolvedSource {
+  readonly name: string
+  readonly primary: string
+  readonly replicas: readonly string[]
+  readonly maxLagMs: number
+}
+
+export interface ResolvedOptions {
+  readonly engine: Engine
+  readonly sources: readonly ResolvedSource[]
+  readonly columns: ReadonlyMap<string, Decode>
+  readonly poolSize: number
+  readonly connectTimeoutMs: number
+  readonly lockTimeoutMs: number | undefined
+}
+
+const ENGINES = new Map(
+  Object.entries({ postgres, postgresql: postgres, mysql, mariadb: mysql, sqlite, mssql }),
+)
+const COLUMN_TYPE = /^(?:boolean|number|bigint|decimal(?:\(\d+, ?\d+\))?|timestamp|json)$/
+
+/** A source without a name is called by its URL. */
+export function resolveOptions(
+  where: string,
+  given: readonly (readonly [name: string | undefined, SourceOption | undefined])[],
+  options: DialectOptions,
+): ResolvedOptions {
+  const sources = given.map(([name, source]) => resolveSource(where, name, source))
+  const engine = engineOf(where, sources[0]!.primary)
+  for (const { name, primary, replicas } of sources) {
+    const other = [primary, ...replicas].find((url) => engineOf(where, url) !== engine)
+    if (other)
+      throw invalidOption(
+        where,
+        `a URL of ${name}`,
+        withoutCredentials(other),
+        `a ${engine.name} URL, like the first`,
+      )
+    if (replicas.length > 0 && !engine.replication)
+      throw invalidOption(
+        where,
+        `replicas of ${name}`,
+        replicas,
+        'none: only PostgreSQL replicas are supported',
+      )
+  }
+  checkRecord(where, 'columns', options.columns ?? {}, '{ name: type, … }')
+  const columns = Object.entries(options.columns ?? {}).map(([name, type]) => {
+    if (COLUMN_TYPE.test(type)) return [name, decoderOf(type)!] as const
+    throw invalidOption(
+      where,
+      `columns.${name}`,
+      type,
+      'boolean, number, bigint, decimal, decimal(p,s), timestamp, json',
+    )
+  })
+  const timeOf = (name: 'connectTimeoutMs' | 'lockTimeoutMs'): number =>
+    wholeNumberOption(where, name, options[name], 10_000, 1, TIMER_MS_MAX)
+  return {
+    engine,
+    sources,
+    columns: new Map(columns),
+    poolSize: wholeNumberOption(where, 'poolSize', options.poolSize, 10, 1),
+    connectTimeoutMs: timeOf('connectTimeoutMs'),
+    lockTimeoutMs: options.lockTimeoutMs === undefined ? undefined : timeOf('lockTimeoutMs'),
+  }
+}
+
+function resolveSource(
+  where: string,
+  name: string | undefined,
+  source: SourceOption | undefined,
+): ResolvedSource {
+  const isReplicated = typeof source === 'object' && source !== null && !(source instanceof URL)
+  if (isReplicated) checkKnownOptions(where, source, ['primary', 'replicas', 'maxLagMs'])
+  const {
+    primary,
+    replicas = [],
+    maxLagMs,
+  } = isReplicated ? source : ({ primary: source } as ReplicatedSource)
+  if (!Array.isArray(replicas)) throw invalidOption(where, 'replicas', replicas, 'a list of URLs')
+  const [url, ...others] = [primary, ...replicas].map((each) => {
+    if (typeof each === 'string' || each instanceof URL) return urlOption(where, each)
+    throw invalidOption(
+      where,
+      name ?? 'url',
+      each,
+      'the URL of a database, such as postgres://localhost/shop',
+    )
+  })
+  return {
+    name: name ?? withoutCredentials(url!),
+    primary: url!,
+    replicas: others,
+    maxLagMs: wholeNumberOption(where, 'maxLagMs', maxLagMs, 1_000, 40, TIMER_MS_MAX),
+  }
+}
+
+function engineOf(where: string, url: string): Engine {
+  const engine = ENGINES.get(url.split(':', 1)[0]!)
+  if (engine) return engine
+  throw invalidOption(
+    where,
+    'url',
+    withoutCredentials(url),
+    'a postgres:, mysql:, mariadb:, sqlite: or mssql: URL',
+  )
+}

@@ -1,0 +1,56 @@
+import { withoutCredentials } from '../../base/index.ts'
+import type { DatabaseHandle, Transactions } from '../../transaction/index.ts'
+import type { Decode, Engine } from '../engines/engine.ts'
+import type { ResolvedOptions } from '../options.ts'
+import { Replicas } from './replicas.ts'
+import { LazyPool, Source } from './source.ts'
+
+/** The databases behind one dialect. */
+export class Cluster {
+  readonly engine: Engine
+  readonly sources: readonly Source[]
+  /** By source; undefined for a source without replicas. */
+  readonly replicas: readonly (Replicas | undefined)[]
+  readonly columns: ReadonlyMap<string, Decode>
+  readonly lockTimeoutMs: number | undefined
+  readonly isBestEffort: boolean
+  /** Kysely has started the driver, and so will destroy it. */
+  isStarted = false
+  /** The coordinator for writes to several sources. */
+  transactions: Transactions | undefined
+  /** The sources as that coordinator knows them, if the application opened them itself. */
+  handles: readonly DatabaseHandle[] | undefined
+  /** Called before a source is used. Returns a promise if the recorded layout must be read again first. */
+  checkLayout: (source: number) => Promise<void> | undefined = () => undefined
+
+  constructor(options: ResolvedOptions, isBestEffort = false) {
+    const { engine, poolSize: size, connectTimeoutMs, lockTimeoutMs } = options
+    this.engine = engine
+    this.columns = options.columns
+    this.lockTimeoutMs = lockTimeoutMs
+    this.isBestEffort = isBestEffort
+    const poolOptions = { size, connectTimeoutMs, lockTimeoutMs }
+    this.sources = options.sources.map(
+      ({ name, primary }) => new Source(engine, primary, { ...poolOptions, label: name }),
+    )
+    this.replicas = options.sources.map(({ replicas, maxLagMs }, index) => {
+      const pools = replicas.map((url) => {
+        const label = withoutCredentials(url)
+        const open = (size: number): LazyPool => new LazyPool(engine, url, { ...poolOptions, size, label })
+        return { url: label, pool: open(size), control: open(1) }
+      })
+      return pools.length > 0
+        ? new Replicas(this.sources[index]!, engine.replication!, pools, maxLagMs)
+        : undefined
+    })
+  }
+
+  async handleOf(source: number): Promise<DatabaseHandle> {
+    return this.handles?.[source] ?? this.sources[source]!.handle()
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.replicas.map((replicas) => replicas?.close()))
+    await Promise.all(this.sources.map((source) => source.close()))
+  }
+}

@@ -1,0 +1,190 @@
+import type { CompiledQuery, DatabaseConnection, QueryResult, TransactionSettings } from 'kysely'
+import { invalidOption, isFenbuError } from '../../base/index.ts'
+import { statementOf } from '../compile/template.ts'
+import { dalError } from '../core/index.ts'
+import type { RawResult } from '../engines/engine.ts'
+import type { Session } from '../engines/session.ts'
+import { decoded } from '../engines/values.ts'
+import type { Cluster } from './cluster.ts'
+import { commandOf, type Query } from './query.ts'
+import type { Freshness } from './replicas.ts'
+import { JoinedTransaction, type Lender, LocalTransaction, type Transaction } from './transaction.ts'
+
+/** The use that a statement makes of one source. */
+export interface Access {
+  /** The tables, for error messages, if the statement may write. */
+  readonly writes?: string | undefined
+  /** Set if a replica may answer. */
+  readonly freshness?: Freshness | undefined
+  /** The statement may change session state, so later statements on this connection need the same session. */
+  readonly isSticky?: boolean
+}
+
+/** Decides where the statements of a dialect run. */
+export interface Router {
+  open(): Promise<void>
+  close(): Promise<void>
+  execute(connection: Connection, query: Query): Promise<RawResult>
+  stream(connection: Connection, query: Query, rows: number): AsyncIterable<RawResult>
+}
+
+/** Kysely's connection. It takes real connections from the pools only when a statement needs them. */
+export class Connection implements DatabaseConnection, Lender {
+  transaction: Transaction | undefined
+  readonly #cluster: Cluster
+  readonly #router: Router
+  /** Sessions that stay with this connection until it is released, by source. */
+  readonly #sticky: (Session | undefined)[] = []
+  /** The sessions on which a statement is in flight, with their sources. */
+  #active: (readonly [number, Session])[] = []
+
+  constructor(cluster: Cluster, router: Router) {
+    this.#cluster = cluster
+    this.#router = router
+  }
+
+  async executeQuery<Row>(query: CompiledQuery): Promise<QueryResult<Row>> {
+    const command = commandOf(query)
+    if (!command) return decoded(await this.#router.execute(this, query), this.#cluster.columns)
+    await command(this)
+    return { rows: [] }
+  }
+
+  async *streamQuery<Row>(query: CompiledQuery, chunkSize = 100): AsyncIterableIterator<QueryResult<Row>> {
+    if (!Number.isInteger(chunkSize) || chunkSize <= 0)
+      throw invalidOption('stream', 'chunkSize', chunkSize, 'a positive integer')
+    const isSelect = query.query.kind === 'SelectQueryNode' || /^\s*select\b/i.test(query.sql)
+    const results = isSelect
+      ? this.#router.stream(this, query, chunkSize)
+      : [await this.#router.execute(this, query)]
+    for await (const result of results)
+      if (result.rows.length > 0) yield decoded(result, this.#cluster.columns)
+  }
+
+  /** Kysely 0.29 calls these two when the signal of a statement aborts. */
+  cancelQuery(): Promise<void> {
+    return this.#interrupt('statement')
+  }
+
+  killSession(): Promise<void> {
+    return this.#interrupt('session')
+  }
+
+  /** Runs `action` on a session of the source. A read that a replica fails to answer runs again on the primary. */
+  async use<Result>(
+    source: number,
+    access: Access,
+    action: (session: Session) => Promise<Result>,
+  ): Promise<Result> {
+    const lease = await this.lease(source, access)
+    try {
+      return await action(lease.session)
+    } catch (error) {
+      // A standby cancels a read that conflicts with the writes that it replays.
+      if (!lease.isReplica || !(lease.session.isLost || isFenbuError(error, 'DAL_DEADLOCK'))) throw error
+    } finally {
+      lease.end()
+    }
+    return this.use(source, {}, action)
+  }
+
+  /** A session of the source until `end` is called. */
+  async lease(source: number, { writes, freshness, isSticky }: Access): Promise<Lease> {
+    const { transaction } = this
+    if (writes !== undefined) transaction?.willWrite([source], writes)
+    const replicas =
+      freshness && !transaction && !this.#sticky[source] ? this.#cluster.replicas[source] : undefined
+    if (replicas) await this.#cluster.checkLayout(source)
+    const replica = replicas && (await replicas.acquire(freshness!))
+    const session = replica ?? (await (transaction ? transaction.session(source) : this.borrow(source)))
+    if (isSticky && !replica && !(transaction instanceof JoinedTransaction)) this.#sticky[source] = session
+    const active = [replica ? -1 : source, session] as const
+    this.#active.push(active)
+    const end = (): void => {
+      this.#active = this.#active.filter((each) => each !== active)
+      if (transaction) return
+      if (writes !== undefined) this.#cluster.sources[source]!.writes++
+      this.giveBack(source, session)
+    }
+    return { session, isReplica: replica !== undefined, end }
+  }
+
+  /** Runs the statements of `action`, which write to these sources, as one statement. */
+  async writeAtomically<Result>(
+    sources: readonly number[],
+    tables: string,
+    action: () => Promise<Result>,
+  ): Promise<Result> {
+    const outer = this.transaction
+    const transaction = outer ?? (await this.#newTransaction({}, sources.length > 1))
+    this.transaction = transaction
+    try {
+      transaction.willWrite(sources, tables)
+      // One order for all statements, so that they do not deadlock on the write locks of SQLite files or on pool slots.
+      for (const source of sources.toSorted((a, b) => a - b)) await transaction.session(source)
+      if (outer) return await outer.atomically(action)
+      const result = await action()
+      await transaction.commit()
+      return result
+    } catch (error) {
+      if (!outer) await transaction.rollback()
+      throw error
+    } finally {
+      this.transaction = outer
+    }
+  }
+
+  async begin(settings: TransactionSettings): Promise<void> {
+    if (this.transaction)
+      throw dalError('DAL_UNSUPPORTED', 'this connection is already in a transaction; use a savepoint')
+    const isSingle = this.#cluster.sources.length === 1
+    const transaction = await this.#newTransaction(settings, !isSingle && settings.accessMode !== 'read only')
+    if (isSingle) await transaction.session(0)
+    this.transaction = transaction
+  }
+
+  /** A failed commit keeps the transaction, which Kysely then rolls back. */
+  async end(commits: boolean): Promise<void> {
+    await (commits ? this.transaction?.commit() : this.transaction?.rollback())
+    this.transaction = undefined
+  }
+
+  async borrow(source: number): Promise<Session> {
+    const sticky = this.#sticky[source]
+    if (sticky) return sticky
+    const check = this.#cluster.checkLayout(source)
+    if (check) await check
+    return this.#cluster.sources[source]!.pool.acquire()
+  }
+
+  giveBack(source: number, session: Session): void {
+    if (this.#sticky[source] !== session) session.release()
+  }
+
+  async release(): Promise<void> {
+    if (this.transaction) await this.end(false)
+    for (const session of this.#sticky.splice(0)) session?.release()
+  }
+
+  async #newTransaction(settings: TransactionSettings, maySpanSources: boolean): Promise<Transaction> {
+    const { transactions } = this.#cluster
+    if (transactions && maySpanSources) return JoinedTransaction.begin(this.#cluster, transactions, settings)
+    return new LocalTransaction(this.#cluster, this, settings)
+  }
+
+  /** A statement on a replica runs to its end. */
+  async #interrupt(scope: 'statement' | 'session'): Promise<void> {
+    for (const [source, session] of this.#active)
+      await this.#cluster.sources[source]?.control.use(async (control) => {
+        // The session may have gone on to another caller's statement meanwhile.
+        const isActive = this.#active.some(([, each]) => each === session)
+        if (isActive && session.interruptSql) await control.query(statementOf(session.interruptSql(scope)))
+      })
+  }
+}
+
+export interface Lease {
+  readonly session: Session
+  readonly isReplica: boolean
+  end(): void
+}

@@ -1,0 +1,88 @@
+import type { DatabaseConnection, Driver, TransactionSettings } from 'kysely'
+import { type SavepointCommand, savepointSql } from '../engines/session.ts'
+import type { Cluster } from './cluster.ts'
+import { Connection, type Router } from './connection.ts'
+import { command } from './query.ts'
+
+/** Kysely's driver. Transaction control goes through `executeQuery`, so that Kysely's `log` sees it. */
+export class DalDriver implements Driver {
+  readonly #cluster: Cluster
+  readonly #router: Router
+  /** Connections of `tx.use`, on which Kysely's transactions are savepoints. */
+  readonly #nested = new WeakSet<DatabaseConnection>()
+
+  constructor(cluster: Cluster, router: Router) {
+    this.#cluster = cluster
+    this.#router = router
+  }
+
+  async init(): Promise<void> {
+    try {
+      await this.#router.open()
+    } catch (error) {
+      // Kysely does not destroy a driver that has failed to start.
+      await this.destroy()
+      throw error
+    }
+    this.#cluster.isStarted = true
+    for (const replicas of this.#cluster.replicas) replicas?.start()
+  }
+
+  async acquireConnection(): Promise<DatabaseConnection> {
+    return new Connection(this.#cluster, this.#router)
+  }
+
+  async beginTransaction(connection: Connection, settings: TransactionSettings): Promise<void> {
+    if (
+      connection.transaction &&
+      !this.#nested.has(connection) &&
+      !settings.isolationLevel &&
+      !settings.accessMode
+    ) {
+      await this.savepoint(connection, 'fenbu_nested')
+      return void this.#nested.add(connection)
+    }
+    const statements = this.#cluster.engine.beginSql(settings)
+    for (const sql of statements.slice(0, -1)) await connection.executeQuery(command(sql, () => {}))
+    await connection.executeQuery(command(statements.at(-1)!, () => connection.begin(settings)))
+  }
+
+  async commitTransaction(connection: Connection): Promise<void> {
+    if (!this.#nested.has(connection))
+      return void (await connection.executeQuery(command('commit', () => connection.end(true))))
+    await this.releaseSavepoint(connection, 'fenbu_nested')
+    this.#nested.delete(connection)
+  }
+
+  async rollbackTransaction(connection: Connection): Promise<void> {
+    if (this.#nested.delete(connection)) return this.rollbackToSavepoint(connection, 'fenbu_nested')
+    await connection.executeQuery(command('rollback', () => connection.end(false)))
+  }
+
+  savepoint(connection: Connection, name: string): Promise<void> {
+    return this.#savepoint(connection, 'create', name)
+  }
+
+  rollbackToSavepoint(connection: Connection, name: string): Promise<void> {
+    return this.#savepoint(connection, 'rollback', name)
+  }
+
+  releaseSavepoint(connection: Connection, name: string): Promise<void> {
+    return this.#savepoint(connection, 'release', name)
+  }
+
+  releaseConnection(connection: Connection): Promise<void> {
+    return connection.release()
+  }
+
+  async destroy(): Promise<void> {
+    this.#cluster.isStarted = false
+    await this.#router.close()
+    await this.#cluster.close()
+  }
+
+  async #savepoint(connection: Connection, what: SavepointCommand, name: string): Promise<void> {
+    const sql = savepointSql(this.#cluster.engine, what, name)
+    await connection.executeQuery(command(sql, () => connection.transaction!.savepoint(what, name)))
+  }
+}

@@ -1,0 +1,81 @@
+import { CompiledQuery, type KyselyPlugin, type QueryId } from 'kysely'
+import { booleanOption, checkKnownOptions, invalidOption } from '../../base/index.ts'
+import type { Template } from '../compile/template.ts'
+import type { Connection, Router } from './connection.ts'
+import type { Freshness } from './replicas.ts'
+
+/** Tells the dialect where statements run. */
+export interface Hint {
+  /** Use only the shard of this key, whatever the conditions say. Inserted rows still go by their own keys. */
+  readonly key?: string | number | bigint | Date
+  /** Use only the source of this name. Raw SQL may then name actual tables. */
+  readonly source?: string
+  /** Read from the primary. */
+  readonly primary?: boolean
+  /** Accept a replica that lacks the latest writes of this process, as long as its lag is within `maxLagMs`. */
+  readonly stale?: boolean
+  /** Accept a replica only if it has the writes up to this result of `position()`, perhaps from another process. */
+  readonly after?: string
+}
+
+/** A compiled query with what this module's compiler adds. `CompiledQuery.raw` makes one without. */
+export interface Query extends CompiledQuery {
+  readonly [COMPILED]?: {
+    readonly template: Template
+    readonly hint: Hint | undefined
+    readonly router: Router
+  }
+}
+
+export const COMPILED: unique symbol = Symbol('fenbu.compiled')
+
+/** Holds a hint from the plugin until the compiler, which runs right after it, takes it. */
+const pendingHints = new WeakMap<QueryId, Hint>()
+const commands = new WeakMap<CompiledQuery, Command>()
+
+type Command = (connection: Connection) => Promise<void> | void
+
+/** A Kysely plugin that carries a hint: `db.withPlugin(route({ key: 7 }))`. It also works on a single query. */
+export function route(hint: Hint): KyselyPlugin {
+  checkKnownOptions('route', hint, ['key', 'source', 'primary', 'stale', 'after'])
+  if ('key' in hint && (hint.key === undefined || hint.key === null))
+    throw invalidOption('route', 'key', hint.key, 'a shard key')
+  booleanOption('route', 'primary', hint.primary, false)
+  booleanOption('route', 'stale', hint.stale, false)
+  if (hint.after !== undefined && !/^[\w.@/:,-]*(?: [\w.@/:,-]*)*$/.test(hint.after))
+    throw invalidOption('route', 'after', hint.after, 'a result of position()')
+  return {
+    transformQuery({ node, queryId }) {
+      pendingHints.set(queryId, { ...pendingHints.get(queryId), ...hint })
+      // A subquery is transformed, but never compiled under its own id.
+      queueMicrotask(() => pendingHints.delete(queryId))
+      return node
+    },
+    transformResult: async ({ result }) => result,
+  }
+}
+
+export function takeHint(queryId: QueryId): Hint | undefined {
+  const hint = pendingHints.get(queryId)
+  if (hint) pendingHints.delete(queryId)
+  return hint
+}
+
+/** Undefined if the hint asks for the primary. */
+export function freshnessOf(hint: Hint | undefined, source: number): Freshness | undefined {
+  if (hint?.primary) return undefined
+  if (hint?.after === undefined) return hint?.stale ? 'any' : 'own-writes'
+  const position = hint.after.split(' ')[source]
+  return position ? { position } : undefined
+}
+
+/** A query that runs `action` on the connection instead of SQL. Kysely's `log` shows it as `sql`. */
+export function command(sql: string, action: Command): CompiledQuery {
+  const query = CompiledQuery.raw(sql)
+  commands.set(query, action)
+  return query
+}
+
+export function commandOf(query: CompiledQuery): Command | undefined {
+  return query.query.kind === 'RawNode' ? commands.get(query) : undefined
+}

@@ -1,0 +1,45 @@
+import { invalidOption } from '../../base/index.ts'
+import { isPlainRead } from '../core/index.ts'
+import type { RawResult } from '../engines/engine.ts'
+import type { Cluster } from './cluster.ts'
+import type { Access, Connection, Router } from './connection.ts'
+import { COMPILED, freshnessOf, type Query } from './query.ts'
+
+/** Sends every statement to the only source, or to one of its replicas. */
+export class SingleRouter implements Router {
+  readonly #cluster: Cluster
+
+  constructor(cluster: Cluster) {
+    this.#cluster = cluster
+  }
+
+  async open(): Promise<void> {}
+
+  async close(): Promise<void> {}
+
+  execute(connection: Connection, query: Query): Promise<RawResult> {
+    const { engine } = this.#cluster
+    return connection.use(
+      0,
+      this.#accessOf(query),
+      (session) => engine.emulate?.(session, query.query, engine.compile) ?? session.query(query),
+    )
+  }
+
+  async *stream(connection: Connection, query: Query, rows: number): AsyncGenerator<RawResult> {
+    const { session, end } = await connection.lease(0, this.#accessOf(query))
+    try {
+      yield* session.stream(query, rows)
+    } finally {
+      end()
+    }
+  }
+
+  #accessOf(query: Query): Access {
+    const hint = query[COMPILED]?.hint
+    if (hint?.source !== undefined)
+      throw invalidOption('route', 'source', hint.source, 'none: dialect() has one source')
+    if (this.#cluster.replicas[0] && isPlainRead(query.query)) return { freshness: freshnessOf(hint, 0) }
+    return { writes: 'the database', isSticky: true }
+  }
+}

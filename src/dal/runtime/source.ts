@@ -1,0 +1,100 @@
+import { isFenbuError, shownError } from '../../base/index.ts'
+import type { DatabaseHandle } from '../../transaction/index.ts'
+import { dalError } from '../core/index.ts'
+import type { Engine, Participant, Pool, PoolOptions } from '../engines/engine.ts'
+import type { Session } from '../engines/session.ts'
+
+/** A pool that is opened on first use, and again after it was closed. */
+export class LazyPool {
+  readonly #engine: Engine
+  readonly #url: string
+  readonly #options: PoolOptions
+  #opening: Promise<Pool> | undefined
+  #pool: Pool | undefined
+
+  constructor(engine: Engine, url: string, options: PoolOptions) {
+    this.#engine = engine
+    this.#url = url
+    this.#options = options
+  }
+
+  open(): Promise<Pool> {
+    this.#opening ??= this.#engine.openPool(this.#url, this.#options).then(
+      (pool) => (this.#pool = pool),
+      (error) => {
+        this.#opening = undefined
+        throw error
+      },
+    )
+    return this.#opening
+  }
+
+  /** Fails with `DAL_UNAVAILABLE`. */
+  async acquire(): Promise<Session> {
+    try {
+      return await (this.#pool ?? (await this.open())).acquire()
+    } catch (cause) {
+      throw unavailable(this.#options.label, cause)
+    }
+  }
+
+  async use<Result>(action: (session: Session) => Promise<Result>): Promise<Result> {
+    const session = await this.acquire()
+    try {
+      return await action(session)
+    } finally {
+      session.release()
+    }
+  }
+
+  async close(): Promise<void> {
+    const opening = this.#opening
+    this.#opening = undefined
+    await (await opening?.catch(() => undefined))?.close()
+    this.#pool = undefined
+  }
+}
+
+/** One primary database. */
+export class Source {
+  readonly name: string
+  readonly pool: LazyPool
+  /** For the layout, the catalog and health checks, which must not wait for connections that transactions hold. */
+  readonly control: LazyPool
+  /** Counts the writes that this process has committed. */
+  writes = 0
+  readonly #openParticipant: () => Promise<Participant>
+  #participant: Promise<Participant> | undefined
+
+  constructor(engine: Engine, url: string, options: PoolOptions) {
+    this.name = options.label
+    this.pool = new LazyPool(engine, url, options)
+    this.control = new LazyPool(engine, url, { ...options, size: 2 })
+    this.#openParticipant = () => engine.sharding!.openParticipant(url, options)
+  }
+
+  /** The database for `fenbu/transaction`, with connections of its own. */
+  async handle(): Promise<DatabaseHandle> {
+    this.#participant ??= this.#openParticipant().catch((error) => {
+      this.#participant = undefined
+      throw error
+    })
+    return (await this.#participant).handle
+  }
+
+  async close(): Promise<void> {
+    const participant = await this.#participant?.catch(() => undefined)
+    this.#participant = undefined
+    await Promise.all([this.pool.close(), this.control.close(), participant?.close()])
+  }
+}
+
+/** Errors of fenbu, such as a missing driver, say more than `DAL_UNAVAILABLE` would. */
+export function unavailable(label: string, cause: unknown): unknown {
+  if (isFenbuError(cause)) return cause
+  return dalError(
+    'DAL_UNAVAILABLE',
+    `no connection to ${label}: ${shownError(cause)}; check that it is running`,
+    { cause },
+  )
+}

@@ -1,0 +1,212 @@
+// The table `fenbu_layout` of each source: docs/internals/dal.md describes it.
+import { randomUUID } from 'node:crypto'
+import { isFenbuError } from '../../base/index.ts'
+import { ast, dalError, type Layout, specOf, type TableSpec } from '../core/index.ts'
+import type { Session } from '../engines/session.ts'
+import type { Cluster } from '../runtime/cluster.ts'
+import { createOwnTable, run, tableExists } from './own-tables.ts'
+
+const { raw, value } = ast
+
+const VERSION = 1
+/** A process reads the record of a source again before it uses that source, if its last read is older than this. */
+export const RECHECK_MS = 1_000
+
+export interface LayoutRecord {
+  readonly version: number
+  /** Shared by the sources that belong together. */
+  readonly id: string
+  /** The name of the source that holds this record. */
+  readonly source: string
+  /** `creating`: the other sources may have no record yet. */
+  readonly state: 'creating' | 'ready' | 'copying' | 'cleaning'
+  readonly sources: readonly string[]
+  readonly tables: Readonly<Record<string, TableSpec>>
+  /** The layout that a rebalance leads to. */
+  readonly target?: Pick<LayoutRecord, 'sources' | 'tables'> | undefined
+}
+
+export function describeLayout(layout: Layout): Pick<LayoutRecord, 'sources' | 'tables'> {
+  const tables = [...layout.tables.values()].sort((a, b) => (a.name < b.name ? -1 : 1))
+  return {
+    sources: layout.sources,
+    tables: Object.fromEntries(tables.map((table) => [table.name, specOf(table)])),
+  }
+}
+
+export async function readRecord(session: Session): Promise<LayoutRecord | undefined> {
+  if (!(await tableExists(session, 'fenbu_layout'))) return undefined
+  const text = await session.scalar('select layout from fenbu_layout')
+  const record = text === undefined ? undefined : (JSON.parse(text as string) as LayoutRecord)
+  if (!record || record.version === VERSION) return record
+  throw mismatch(
+    `${session.label} has a layout of version ${record.version}, and this fenbu reads version ${VERSION}; upgrade fenbu`,
+  )
+}
+
+/** Replaces `expected`, or with undefined creates the record. Does nothing if another process has changed it first. */
+export async function writeRecord(
+  session: Session,
+  expected: LayoutRecord | undefined,
+  record: LayoutRecord,
+): Promise<void> {
+  const text = value(JSON.stringify(record))
+  if (expected) {
+    await run(
+      session,
+      raw`update fenbu_layout set layout = ${text} where layout = ${value(JSON.stringify(expected))}`,
+    )
+    return
+  }
+  await createOwnTable(session, 'fenbu_layout', 'slot integer primary key, layout TEXT not null')
+  await run(session, raw`insert into fenbu_layout values (1, ${text})`).catch((error) => {
+    if (!isFenbuError(error, 'DAL_UNIQUE_VIOLATION')) throw error
+  })
+}
+
+/** Compares the configured layout with the recorded one, and records it where it is new. */
+export class LayoutGuard {
+  /** Tables that the databases have recorded and this configuration lacks. Statements on them are refused. */
+  readonly unconfigured: Set<string> = new Set()
+  readonly #cluster: Cluster
+  readonly #wanted: Pick<LayoutRecord, 'sources' | 'tables'>
+  readonly #checkedAtMs: number[] = []
+  readonly #checks: (Promise<void> | undefined)[] = []
+  #id: string | undefined
+
+  constructor(cluster: Cluster, layout: Layout) {
+    this.#cluster = cluster
+    this.#wanted = describeLayout(layout)
+  }
+
+  /** A source that is down is checked when it is first used, unless something must be recorded. */
+  async open(): Promise<void> {
+    const { sources } = this.#cluster
+    const results = await Promise.allSettled(sources.map(({ control }) => control.use(readRecord)))
+    const failures = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []))
+    const records = results.map((result) => (result.status === 'fulfilled' ? result.value : null))
+    this.#id = records.find((record) => record)?.id
+    for (const [source, record] of records.entries()) if (record) this.#compare(source, record)
+    const isComplete = records.every((record) => record === null || (record && this.#isComplete(record)))
+    if (
+      failures.length > 0 &&
+      (!isComplete || !this.#id || !failures.every((error) => isFenbuError(error, 'DAL_UNAVAILABLE')))
+    )
+      throw failures[0]
+    if (!isComplete) await this.#record()
+  }
+
+  check(source: number): Promise<void> | undefined {
+    if (performance.now() - (this.#checkedAtMs[source] ?? -Infinity) < RECHECK_MS) return undefined
+    this.#checks[source] ??= this.#read(source).finally(() => {
+      this.#checks[source] = undefined
+    })
+    return this.#checks[source]
+  }
+
+  /** Fails unless a session is connected to that source. */
+  async checkSession(source: number, session: Session): Promise<void> {
+    this.#compare(source, (await readRecord(session)) ?? this.#refuseEmpty(source))
+  }
+
+  async #read(source: number): Promise<void> {
+    const startMs = performance.now()
+    await this.#cluster.sources[source]!.control.use((session) => this.checkSession(source, session))
+    this.#checkedAtMs[source] = startMs
+  }
+
+  #isComplete({ state, tables }: LayoutRecord): boolean {
+    return state === 'ready' && Object.keys(this.#wanted.tables).every((name) => Object.hasOwn(tables, name))
+  }
+
+  /** The first source is written first and becomes ready last, so that a start after a crash can tell new sources from lost ones. */
+  async #record(): Promise<void> {
+    const { sources } = this.#cluster
+    const records = await Promise.all(sources.map(({ control }) => control.use(readRecord)))
+    const read = (source: number) => sources[source]!.control.use(readRecord)
+    // Another process may have started meanwhile.
+    if (!records[0] && records.some(Boolean) && !(await read(0))) this.#refuseEmpty(0)
+    for (const name of Object.keys(this.#wanted.tables))
+      if (!records.some((record) => record?.tables[name])) await this.#checkUnused(name)
+    const first = await this.#ensure(0, {
+      version: VERSION,
+      id: randomUUID(),
+      source: sources[0]!.name,
+      state: 'creating',
+      ...this.#wanted,
+    })
+    for (let source = 1; source < sources.length; source++) {
+      if (first.state === 'ready' && !(await read(source))) this.#refuseEmpty(source)
+      await this.#ensure(source, { ...first, source: sources[source]!.name, state: 'ready' })
+    }
+    await this.#ensure(0, first, 'ready')
+  }
+
+  /** Creates the record of a source, or adds the tables that it lacks. */
+  #ensure(source: number, initial: LayoutRecord, state?: 'ready'): Promise<LayoutRecord> {
+    return this.#cluster.sources[source]!.control.use(async (session) => {
+      for (;;) {
+        const record = await readRecord(session)
+        if (record && source === 0) this.#id = record.id
+        if (record) this.#compare(source, record)
+        const next = record
+          ? { ...record, state: state ?? record.state, tables: { ...record.tables, ...this.#wanted.tables } }
+          : initial
+        if (JSON.stringify(next) === JSON.stringify(record)) return next
+        await writeRecord(session, record, next)
+      }
+    })
+  }
+
+  /** A table that was unsharded until now is in the first source, where the new placement would hide its rows. */
+  async #checkUnused(name: string): Promise<void> {
+    const spec = this.#wanted.tables[name]!
+    for (const [source, { control }] of this.#cluster.sources.entries()) {
+      const isInPlace =
+        spec.type === 'unsharded'
+          ? spec.source === source
+          : spec.type === 'broadcast' && this.#wanted.sources.length === 1
+      if (isInPlace || !(await control.use((session) => tableExists(session, name)))) continue
+      // A process that started a moment earlier may have recorded the table and created it.
+      if ((await control.use(readRecord))?.tables[name]) return
+      throw mismatch(
+        `${name} is newly configured as ${spec.type}, but ${this.#wanted.sources[source]} has a plain table of that name; rename it, create ${name} anew and copy the rows`,
+      )
+    }
+  }
+
+  #compare(source: number, record: LayoutRecord): void {
+    const { sources, tables } = this.#wanted
+    const name = sources[source]!
+    if (record.state === 'copying' || record.state === 'cleaning')
+      throw dalError(
+        'DAL_REBALANCING',
+        `${name} is being rebalanced (${Object.keys(record.tables).join(', ')}); wait for fenbu dal rebalance, or run it again`,
+      )
+    if (record.sources.join() !== sources.join())
+      throw mismatch(
+        `the sources are configured as ${sources.join(', ')}, but ${name} has recorded ${record.sources.join(', ')}; use those, or add a source with fenbu dal rebalance`,
+      )
+    if (record.source !== name)
+      throw mismatch(`the URL of ${name} leads to the database of ${record.source}; correct the URL`)
+    if (record.id !== this.#id)
+      throw mismatch(`${name} belongs to another set of shards than the other sources; correct the URLs`)
+    for (const [table, spec] of Object.entries(record.tables)) {
+      if (!Object.hasOwn(tables, table)) this.unconfigured.add(table)
+      else if (JSON.stringify(tables[table]) !== JSON.stringify(spec))
+        throw mismatch(
+          `${table} is configured as ${JSON.stringify(tables[table])}, but ${name} has recorded ${JSON.stringify(spec)}; use that, or move the rows with fenbu dal rebalance`,
+        )
+    }
+  }
+
+  #refuseEmpty(source: number): never {
+    throw mismatch(
+      `${this.#wanted.sources[source]} has no recorded layout, but other sources have; correct its URL, or restore it from a backup`,
+    )
+  }
+}
+
+export function mismatch(message: string): Error {
+  return dalError('DAL_LAYOUT_MISMATCH', message)
+}

@@ -1,0 +1,66 @@
+import type { Statement } from '../compile/template.ts'
+import { actualName, ast, type MergePlan, type Shard } from '../core/index.ts'
+import type { Query } from '../runtime/query.ts'
+import { renderChange } from './ddl-journal.ts'
+import type { ShardRouter } from './shard-router.ts'
+
+/** The statements that a query would send, and the way in which their results would be combined. */
+export interface Preview {
+  /** `single`: one statement. `merge`: a read of several shards. `split`, `broadcast`: an atomic write of several. */
+  readonly route: 'single' | 'merge' | 'split' | 'broadcast' | 'ddl'
+  readonly statements: readonly {
+    readonly source: string
+    /** The actual tables of the statement. */
+    readonly tables: readonly string[]
+    readonly sql: string
+    readonly parameters: readonly unknown[]
+  }[]
+  /** The steps that run in this process, in order. */
+  readonly merge: readonly string[]
+}
+
+export async function previewOn(router: ShardRouter, query: Query): Promise<Preview> {
+  const entry = (source: number, tables: readonly string[], { sql, parameters }: Statement) => {
+    return { source: router.layout.sources[source]!, tables, sql, parameters }
+  }
+  if (ast.isDdl(query.query)) {
+    const change = router.journal.changeOf(query.query, await router.journal.entries())
+    const tablesOf = (shard: Shard): string[] => (change.table ? [actualName(change.table, shard)] : [])
+    const statements = router.journal
+      .shardsOf(change)
+      .map((shard) => entry(shard.source, tablesOf(shard), renderChange(change, shard)))
+    return { route: 'ddl', statements, merge: [] }
+  }
+  const planned = await router.plan(query)
+  const { plan, analysis } = planned
+  const tablesOf = (suffixOf: (table: string) => string): string[] =>
+    analysis.tables.map(({ name, type }) => (type === 'sharded' ? `${name}_${suffixOf(name)}` : name))
+  if (plan.type !== 'merge') {
+    const units = plan.type === 'single' ? [plan.unit] : plan.units
+    const statements = units.map((unit) =>
+      entry(unit.source, tablesOf(unit.suffixOf), router.statementOf(planned, unit)),
+    )
+    return { route: plan.type, statements, merge: [] }
+  }
+  const statements = [...router.mergeStatements(plan)].map(([source, statement]) => {
+    const tables = plan.shards.flatMap((shard) =>
+      shard.source === source ? tablesOf(() => shard.suffix) : [],
+    )
+    return entry(source, [...new Set(tables)], statement)
+  })
+  return { route: 'merge', statements, merge: stepsOf(plan.merge) }
+}
+
+function stepsOf({ grouping, order, offset, limit }: MergePlan): string[] {
+  const aggregates = grouping?.outputs.flatMap((term) => term?.type ?? []) ?? []
+  const steps = [
+    'concatenate',
+    grouping?.keys.length && 'group',
+    aggregates.length > 0 && `aggregate (${aggregates.join(', ')})`,
+    grouping?.having && 'filter by HAVING',
+    order.length > 0 && 'sort',
+    offset > 0 && `skip ${offset}`,
+    limit !== undefined && `take ${limit}`,
+  ]
+  return steps.filter((step) => typeof step === 'string')
+}

@@ -1,0 +1,424 @@
+import type { InsertQueryNode } from 'kysely'
+import { invalidOption, isFenbuError } from '../../base/index.ts'
+import { connect, type Transactions } from '../../transaction/index.ts'
+import { render, type Statement } from '../compile/template.ts'
+import {
+  Analysis,
+  ast,
+  countDefaults,
+  dalError,
+  type Flavor,
+  isPlainRead,
+  type Layout,
+  Merger,
+  type Node,
+  namesOf,
+  type Plan,
+  planQuery,
+  type RawRow,
+  type Unit,
+  withIds,
+} from '../core/index.ts'
+import type { RawResult } from '../engines/engine.ts'
+import type { Session } from '../engines/session.ts'
+import { Cluster } from '../runtime/cluster.ts'
+import type { Access, Connection, Lease, Router } from '../runtime/connection.ts'
+import { COMPILED, freshnessOf, type Hint, type Query } from '../runtime/query.ts'
+import { CatalogCache } from './catalog.ts'
+import { DdlJournal } from './ddl-journal.ts'
+import { fanOutStatements, mergeStreams } from './fan-out.ts'
+import { LayoutGuard, mismatch } from './layout-record.ts'
+import type { ResolvedShardedOptions } from './options.ts'
+
+/** Rows that a stream fetches from a source at a time, at least. */
+const FETCH_ROWS_MIN = 1_000
+
+/** A query with its plan. */
+export interface Planned {
+  readonly query: Query
+  readonly analysis: Analysis
+  readonly plan: Plan
+  readonly hint: Hint | undefined
+  /** The last id that was generated for an insert. */
+  readonly lastId?: unknown
+}
+
+type MergePlanned = Planned & { readonly plan: Plan & { readonly type: 'merge' } }
+
+/** Plans each statement and runs it on its shards. */
+export class ShardRouter implements Router {
+  readonly cluster: Cluster
+  readonly layout: Layout
+  /** The names of the sharded tables. */
+  readonly sharded: ReadonlySet<string>
+  readonly journal: DdlJournal
+  readonly #options: ResolvedShardedOptions
+  readonly #guard: LayoutGuard
+  readonly #catalog: CatalogCache
+  /** The coordinator that was connected here, and so is closed here. */
+  #ownTransactions: Transactions | undefined
+
+  constructor(options: ResolvedShardedOptions) {
+    const { layout } = options
+    this.#options = options
+    this.layout = layout
+    this.cluster = new Cluster(options, options.isBestEffort)
+    this.sharded = new Set(
+      [...layout.tables.values()].flatMap(({ type, name }) => (type === 'sharded' ? [name] : [])),
+    )
+    this.journal = new DdlJournal(this.cluster, layout, this.sharded)
+    this.#guard = new LayoutGuard(this.cluster, layout)
+    this.#catalog = new CatalogCache(this.cluster, layout)
+    this.cluster.checkLayout = (source) => this.#guard.check(source)
+  }
+
+  async open(): Promise<void> {
+    await this.#guard.open()
+    const { transactions } = this.#options
+    if (!transactions) return
+    if ('run' in transactions) return this.#useTransactions(transactions)
+    const handles = await Promise.all(
+      this.cluster.sources.map(async (source) => [source.name, await source.handle()]),
+    )
+    this.#ownTransactions = await connect({ ...transactions, databases: Object.fromEntries(handles) })
+    this.cluster.transactions = this.#ownTransactions
+  }
+
+  async close(): Promise<void> {
+    await this.#ownTransactions?.close()
+    this.#ownTransactions = undefined
+    this.cluster.transactions = undefined
+  }
+
+  async execute(connection: Connection, query: Query): Promise<RawResult> {
+    if (ast.isDdl(query.query)) return this.#executeDdl(connection, query)
+    const planned = this.#planNow(query) ?? (await this.plan(query))
+    const { plan, analysis } = planned
+    try {
+      if (plan.type === 'merge') return await this.#merge(connection, planned as MergePlanned)
+      const result = await (plan.type === 'single'
+        ? this.#single(connection, planned, plan.unit)
+        : this.#write(connection, planned, plan.units))
+      return analysis.target?.type === 'sharded' ? withInsertId(result, planned.lastId) : result
+    } catch (error) {
+      throw withTables(error, analysis)
+    }
+  }
+
+  async *stream(connection: Connection, query: Query, size: number): AsyncGenerator<RawResult> {
+    const planned = await this.plan(query)
+    const { plan } = planned
+    const leases: Lease[] = []
+    const streams: AsyncGenerator<RawResult>[] = []
+    const open = async (source: number, statement: Statement, rows: number): Promise<void> => {
+      leases.push(await connection.lease(source, this.#accessOf(planned, source)))
+      streams.push(leases.at(-1)!.session.stream(statement, rows))
+    }
+    try {
+      if (plan.type === 'single') {
+        await open(plan.unit.source, this.statementOf(planned, plan.unit), size)
+        return yield* streams[0]!
+      }
+      if (plan.type !== 'merge' || plan.merge.grouping) return yield await this.execute(connection, query)
+      const { offset, limit } = plan.merge
+      const statements = fanOutStatements(
+        this.cluster.engine,
+        this.sharded,
+        plan.shards,
+        plan.merge,
+        limit === undefined ? undefined : offset + limit,
+      )
+      for (const [source, statement] of [...statements].sort(([a], [b]) => a - b))
+        await open(source, statement, Math.max(size, FETCH_ROWS_MIN))
+      const first = await settled(streams.map(async (stream) => (await stream.next()).value as RawResult))
+      const { merger, columns } = await this.#mergerOf(planned as MergePlanned, first[0]!)
+      for await (const rows of mergeStreams(streams, first, merger, plan.merge, size)) yield { columns, rows }
+    } catch (error) {
+      throw withTables(error, planned.analysis)
+    } finally {
+      await Promise.allSettled(streams.map((stream) => stream.return(undefined)))
+      for (const lease of leases) lease.end()
+    }
+  }
+
+  /** Generates missing ids and reads the columns of the tables first, where that is needed. */
+  async plan(query: Query): Promise<Planned> {
+    const { node, lastId } = await this.#withIds(query.query)
+    const analysis = this.#analyse(query, node)
+    await this.#catalog.load(analysis.tables).catch((error) => Promise.reject(withTables(error, analysis)))
+    return { ...this.#planned(query, analysis), lastId }
+  }
+
+  statementOf({ query }: Planned, { node, suffixOf }: Unit): Statement {
+    const template = query[COMPILED]?.template
+    if (node !== query.query)
+      return render(this.cluster.engine.compile(node, { sharded: this.sharded }), suffixOf)
+    return template?.holes.length ? render(template, suffixOf) : query
+  }
+
+  /** The statements of a merge in memory, which fetch at most one row more than the budget. */
+  mergeStatements({ shards, merge }: MergePlanned['plan']): Map<number, Statement> {
+    const needed = merge.grouping || merge.limit === undefined ? Infinity : merge.offset + merge.limit
+    return fanOutStatements(
+      this.cluster.engine,
+      this.sharded,
+      shards,
+      merge,
+      Math.min(needed, this.#options.maxMergeRows + 1),
+    )
+  }
+
+  /** The common case, which needs no I/O. */
+  #planNow(query: Query): Planned | undefined {
+    if (query.query.kind === 'InsertQueryNode' && this.#options.ids.size > 0) return undefined
+    const analysis = this.#analyse(query, query.query)
+    return analysis.tables.every((table) => this.#catalog.has(table))
+      ? this.#planned(query, analysis)
+      : undefined
+  }
+
+  #analyse(query: Query, node: Node): Analysis {
+    const analysis = new Analysis(node, this.layout)
+    for (const { name } of analysis.tables) this.#checkConfigured(name)
+    const compiled = query[COMPILED]
+    const isIntact =
+      compiled?.router === this &&
+      compiled.template.sql === query.sql &&
+      compiled.template.parameters === query.parameters
+    if (isIntact || analysis.occurrences.length === 0) return analysis
+    const message = `the compiled query on ${namesOf(analysis)} was changed or comes from another dialect, so it cannot be routed; execute the query builder`
+    throw dalError('DAL_RAW_SQL', message)
+  }
+
+  #checkConfigured(table: string): void {
+    if (this.#guard.unconfigured.has(table))
+      throw mismatch(
+        `the databases have recorded a layout for ${table}, but this configuration lacks it; add it to tables`,
+      )
+  }
+
+  #planned(query: Query, analysis: Analysis): Planned {
+    const hint = query[COMPILED]?.hint
+    const context = {
+      layout: this.layout,
+      catalog: this.#catalog.catalog,
+      flavor: this.cluster.engine.name as Flavor,
+    }
+    return {
+      query,
+      analysis,
+      hint,
+      plan: planQuery(analysis, context, hint && { key: hint.key, source: this.#sourceOf(hint) }),
+    }
+  }
+
+  #sourceOf(hint: Hint | undefined): number | undefined {
+    if (hint?.source === undefined) return undefined
+    const { sources } = this.layout
+    if (sources.includes(hint.source)) return sources.indexOf(hint.source)
+    throw invalidOption('route', 'source', hint.source, sources.join(', '))
+  }
+
+  async #withIds(node: Node): Promise<{ node: Node; lastId?: unknown }> {
+    const id =
+      ast.is(node, 'InsertQueryNode') && node.into
+        ? this.#options.ids.get(ast.tableName(node.into))
+        : undefined
+    if (!id) return { node }
+    const { column, from } = id
+    const ids: unknown[] = []
+    for (let left = countDefaults(node as InsertQueryNode, column); left > 0; left--)
+      ids.push(await (typeof from === 'function' ? from() : from.take()))
+    return ids.length === 0
+      ? { node }
+      : { node: withIds(node as InsertQueryNode, column, ids), lastId: ids.at(-1) }
+  }
+
+  async #executeDdl(connection: Connection, query: Query): Promise<RawResult> {
+    for (const node of ast.nodesOf(query.query))
+      if (ast.is(node, 'TableNode')) this.#checkConfigured(ast.tableName(node))
+    const source = this.#sourceOf(query[COMPILED]?.hint)
+    try {
+      if (source !== undefined)
+        return await connection.use(source, { writes: 'the schema', isSticky: true }, (session) =>
+          session.query(query),
+        )
+      await this.journal.execute(connection, query.query)
+      return { columns: [], rows: [] }
+    } finally {
+      this.#catalog.clear()
+    }
+  }
+
+  /** Raw SQL and statements on plain tables may set session state, as a migration lock or a temporary table does. */
+  #accessOf({ analysis, hint }: Planned, source: number): Access {
+    const { root, occurrences } = analysis
+    const isSticky = occurrences.length === 0 && analysis.target === undefined
+    if (this.cluster.replicas[source] && isPlainRead(root)) return { freshness: freshnessOf(hint, source) }
+    const isRead =
+      root.kind === 'SelectQueryNode'
+        ? !analysis.scopes.some(({ node }) => ast.isWrite(node))
+        : ast.is(root, 'RawNode') && /^\s*select\b/i.test(root.sqlFragments[0]!)
+    return isRead ? { isSticky } : { isSticky, writes: namesOf(analysis) || 'the database' }
+  }
+
+  #single(connection: Connection, planned: Planned, unit: Unit): Promise<RawResult> {
+    const { plan, analysis } = planned
+    const source =
+      (plan.type === 'single' && plan.isPortable ? connection.transaction?.sources[0] : undefined) ??
+      unit.source
+    if (unit.node.kind === 'RawNode' && /^\s*(?:alter|create|drop)\b/i.test(planned.query.sql))
+      this.#catalog.clear()
+    const migration = this.journal.migrations.get(connection)
+    if (migration) migration.table ??= analysis.tables[0]?.name
+    const recordsMigration =
+      migration && ast.isWrite(unit.node) && analysis.tables[0]?.name === migration.table
+    return connection.use(source, this.#accessOf(planned, source), (session) => {
+      if (!recordsMigration) return this.#run(session, planned, unit)
+      return session.atomically(async () => {
+        await this.journal.completeMigration(session)
+        return this.#run(session, planned, unit)
+      })
+    })
+  }
+
+  #run(session: Session, planned: Planned, unit: Unit): Promise<RawResult> {
+    const compile = (node: Node): Statement => this.statementOf(planned, { ...unit, node })
+    return (
+      this.cluster.engine.emulate?.(session, unit.node, compile) ??
+      session.query(this.statementOf(planned, unit))
+    )
+  }
+
+  async #write(connection: Connection, planned: Planned, units: readonly Unit[]): Promise<RawResult> {
+    const sources = [...new Set(units.map(({ source }) => source))]
+    const results = await connection.writeAtomically(sources, planned.analysis.target!.name, async () => {
+      // One order for all statements, so that two of them cannot deadlock across sources.
+      const ordered = units.toSorted(
+        (a, b) => a.source - b.source || a.suffixOf('').localeCompare(b.suffixOf('')),
+      )
+      const byUnit = new Map<Unit, RawResult>()
+      for (const unit of ordered)
+        byUnit.set(
+          unit,
+          await connection.use(unit.source, {}, (session) => this.#run(session, planned, unit)),
+        )
+      return units.map((unit) => byUnit.get(unit)!)
+    })
+    return planned.plan.type === 'broadcast' ? results[0]! : combined(units, results)
+  }
+
+  async #merge(connection: Connection, planned: MergePlanned): Promise<RawResult> {
+    const statements = [...this.mergeStatements(planned.plan)].sort(([a], [b]) => a - b)
+    // Sources join a transaction one at a time.
+    if (connection.transaction)
+      for (const [source] of statements) await connection.transaction.session(source)
+    const results = await settled(
+      statements.map(([source, statement]) =>
+        connection.use(source, this.#accessOf(planned, source), (session) => session.query(statement)),
+      ),
+    )
+    const { maxMergeRows } = this.#options
+    const { grouping, limit, offset } = planned.plan.merge
+    const rows = results.flatMap((result) => result.rows)
+    // With a LIMIT within the budget, each source has returned at most that many rows.
+    if (rows.length > maxMergeRows && (grouping || limit === undefined || offset + limit > maxMergeRows)) {
+      const advice = grouping
+        ? 'narrow the WHERE, add the shard key to GROUP BY'
+        : 'use stream(), page by a WHERE on the sort key'
+      const message = `merging the shards of ${namesOf(planned.analysis)} needs more than ${maxMergeRows} rows in memory; ${advice}, or raise maxMergeRows`
+      throw dalError('DAL_ROW_BUDGET', message)
+    }
+    const { merger, columns } = await this.#mergerOf(planned, results[0]!)
+    return { columns, rows: merger.merge(rows) }
+  }
+
+  async #mergerOf(
+    { plan }: MergePlanned,
+    { columns }: RawResult,
+  ): Promise<{ merger: Merger; columns: RawResult['columns'] }> {
+    const hasText = columns
+      .slice(columns.length - plan.merge.hidden)
+      .some(({ type }) => type.endsWith('text'))
+    const isDefaultCollationBinary =
+      hasText && (await this.#catalog.isDefaultCollationBinary(plan.shards.map(({ source }) => source)))
+    const context = { flavor: this.cluster.engine.name as Flavor, isDefaultCollationBinary }
+    const merger = new Merger(
+      plan.merge,
+      columns.map(({ type }) => type),
+      context,
+    )
+    return { merger, columns: columns.slice(0, columns.length - plan.merge.hidden) }
+  }
+
+  /** Checks that the databases which the application's coordinator has under the sources' names are those sources. */
+  async #useTransactions(transactions: Transactions): Promise<void> {
+    const { engine, sources } = this.cluster
+    const handles = sources.map(({ name }) => {
+      const handle = transactions.databases[name]
+      if (handle && !('selectFrom' in handle)) return handle
+      throw invalidOption(
+        'sharded',
+        `transactions.databases.${name}`,
+        handle,
+        'a pool or SQLite file for each source, under its name',
+      )
+    })
+    for (const [index, { name, control }] of sources.entries())
+      await transactions.run({ independent: true }, async (tx) => {
+        const session = engine.sharding!.adopt(await tx.use(handles[index]!), name, await control.open())
+        await this.#guard.checkSession(index, session)
+        if (
+          engine.name === 'mysql' &&
+          (await session.scalar('select timestampdiff(second, utc_timestamp(), now())')) !== '0'
+        )
+          throw invalidOption(
+            'sharded',
+            `the time zone of transactions.databases.${name}`,
+            'not UTC',
+            "time_zone = '+00:00' on its connections",
+          )
+      })
+    this.cluster.handles = handles
+    this.cluster.transactions = transactions
+  }
+}
+
+/** Like `Promise.all`, but waits for all, so that no statement is still running when the caller sees an error. */
+async function settled<Value>(promises: readonly Promise<Value>[]): Promise<Value[]> {
+  const results = await Promise.allSettled(promises)
+  return results.map((result) => {
+    if (result.status === 'rejected') throw result.reason
+    return result.value
+  })
+}
+
+/** Adds up the counts. The rows of a batch insert return in the order of the batch, unless some were skipped. */
+function combined(units: readonly Unit[], results: readonly RawResult[]): RawResult {
+  let rows: readonly RawRow[] = results.flatMap((result) => result.rows)
+  const positions = units.flatMap((unit) => unit.positions ?? [])
+  if (positions.length === rows.length) {
+    const ordered = new Array<RawRow>(rows.length)
+    for (const [at, position] of positions.entries()) ordered[position] = rows[at]!
+    rows = ordered
+  }
+  const counts = (['numAffectedRows', 'numChangedRows'] as const)
+    .filter((name) => results[0]![name] !== undefined)
+    .map((name) => [name, results.reduce((sum, result) => sum + result[name]!, 0n)])
+  return { columns: results[0]!.columns, rows, ...Object.fromEntries(counts) }
+}
+
+/** The row id of one actual table means nothing to the caller; a generated integer does. */
+function withInsertId({ insertId: _, ...result }: RawResult, lastId: unknown): RawResult {
+  return typeof lastId === 'bigint' || Number.isSafeInteger(lastId)
+    ? { ...result, insertId: BigInt(lastId as number) }
+    : result
+}
+
+/** Names the logical tables in an error about a source that is down. */
+function withTables(error: unknown, analysis: Analysis): unknown {
+  const isDown = isFenbuError(error, 'DAL_UNAVAILABLE') || isFenbuError(error, 'DAL_CONNECTION_LOST')
+  const prefix = `the statement on ${namesOf(analysis)} failed: `
+  if (!isDown || analysis.tables.length === 0 || error.message.startsWith(prefix)) return error
+  return dalError(error.code, prefix + error.message, { cause: error.cause, outcome: error.outcome })
+}

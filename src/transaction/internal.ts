@@ -1,0 +1,1 @@
+export { DATABASE_GROUP, type DatabaseGroup } from './database-group.ts'

@@ -1,0 +1,5 @@
+import { differential } from './differential.ts'
+import { portability } from './portability.ts'
+
+portability('mariadb')
+differential('mariadb', 500)
