@@ -17,6 +17,7 @@ export const VERBS: readonly Verb[] = [
   { name: 'mq', load: async () => (await import('./verbs/mq.ts')).mqCommand() },
   { name: 'id', load: async () => (await import('./verbs/id.ts')).idCommand() },
   { name: 'tx', load: async () => (await import('./verbs/tx.ts')).txCommand() },
+  { name: 'dal', load: async () => (await import('./verbs/dal.ts')).dalCommand() },
   { name: 'doctor', load: async () => (await import('./verbs/doctor.ts')).doctorCommand() },
   { name: 'rules', load: async () => (await import('./verbs/rules.ts')).rulesCommand() },
   { name: 'zk', load: async () => (await import('./verbs/zk.ts')).zkCommand() },

@@ -1,5 +1,5 @@
 // One repository, run unchanged on every engine.
-import { sql } from 'kysely'
+import { type Kysely, sql } from 'kysely'
 import { beforeAll, describe, expect, it } from 'vitest'
 import { databases, failure } from './databases.ts'
 
@@ -8,8 +8,8 @@ export function portability(engine, givenUrl?) {
     const made = databases(engine)
     // SQL Server's driver tells neither JSON from text nor the scale of a decimal.
     const declared = engine === 'mssql' ? { profile: 'json', balance: 'decimal(12,2)' } : {}
-    let url
-    let db
+    let url = givenUrl
+    let db: Kysely<unknown>
     const add = (email, more = {}) =>
       db
         .insertInto('account')
@@ -19,7 +19,7 @@ export function portability(engine, givenUrl?) {
     const find = (email) => db.selectFrom('account').selectAll().where('email', '=', email).executeTakeFirst()
 
     beforeAll(async () => {
-      url = givenUrl ?? (await made.url())
+      url ??= await made.url()
       db = made.plain(url, { columns: { total: 'number', ...declared } })
       for (const table of ['post', 'account']) await db.schema.dropTable(table).ifExists().execute()
       await db.schema

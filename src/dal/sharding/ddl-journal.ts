@@ -217,7 +217,7 @@ export async function markDone(session: Session, step: string): Promise<void> {
   await run(session, raw`insert into fenbu_step values (${value(step)}, 'done')`)
 }
 
-function stepOf(seq: number, { suffix }: Shard): string {
+export function stepOf(seq: number, { suffix }: Shard): string {
   return `ddl/${seq}/${suffix}`
 }
 

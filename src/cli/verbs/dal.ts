@@ -1,0 +1,153 @@
+import { readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { inspect } from 'node:util'
+import { Command } from 'commander'
+import { isFenbuError, shownError } from '../../base/index.ts'
+import type { ShardedOptions } from '../../dal/index.ts'
+import type { RebalanceProgress } from '../../dal/internal.ts'
+import { cliError } from '../errors.ts'
+import { print, printJson } from '../output.ts'
+
+interface Flags {
+  readonly config: string
+  readonly json?: true
+  readonly dryRun?: true
+}
+
+const BAR_WIDTH = 30
+const BAR_INTERVAL_MS = 100
+
+const EXAMPLES = `
+The configuration is the argument of sharded(): a JSON file, or a module that exports it as default.
+
+Examples:
+  fenbu dal explain --config shards.js "db.selectFrom('orders').selectAll().where('user_id', '=', 7)"
+  fenbu dal rebalance --config shards.js --dry-run     count the rows that a new source would get
+  fenbu dal rebalance --config shards.js               move them; stop the application first`
+
+export function dalCommand(): Command {
+  const subcommand = (name: string, description: string): Command =>
+    new Command(name)
+      .description(description)
+      .requiredOption('--config <file>', 'the options of sharded()')
+      .option('--json', 'print one JSON document')
+      .addHelpText('after', EXAMPLES)
+  return new Command('dal')
+    .description('Show how queries are routed to shards, and add shards.')
+    .addHelpText('after', EXAMPLES)
+    .addCommand(
+      subcommand('explain', 'Show the route and the SQL of a query without running it.')
+        .argument('<query>', 'a Kysely query as JavaScript; it can use db, sql and route')
+        .action(explainQuery),
+    )
+    .addCommand(
+      subcommand('rebalance', 'Move rows to the shards that the configuration adds. Run it again to resume.')
+        .option('--dry-run', 'only count the rows')
+        .action(rebalanceShards),
+    )
+}
+
+async function explainQuery(code: string, { config, json }: Flags): Promise<void> {
+  const { Kysely, sql, sharded, preview, route } = await loadDal()
+  const dialect = sharded(await readConfig(config))
+  // A query that ends in execute() must not run.
+  const driver = Object.assign(dialect.createDriver(), {
+    init: () => Promise.reject(invalidQuery('it calls execute(); leave that out')),
+  })
+  const db = new Kysely({ dialect: Object.assign(dialect, { createDriver: () => driver }) })
+  let query: Parameters<typeof preview>[0]
+  try {
+    const built = await new Function('db', 'sql', 'route', `return (${code}\n)`)(db, sql, route)
+    query = built.compile(db)
+  } catch (error) {
+    throw isFenbuError(error) ? error : invalidQuery(shownError(error))
+  }
+  const plan = await preview(query)
+  const show = (parameters: readonly unknown[]): string => inspect(parameters, { breakLength: Infinity })
+  if (json)
+    return printJson(
+      JSON.parse(JSON.stringify(plan, (_, each) => (typeof each === 'bigint' ? String(each) : each))),
+    )
+  print(
+    `route: ${plan.route}`,
+    ...plan.statements.flatMap(({ source, tables, sql: text, parameters }) => [
+      `${source}: ${tables.join(', ')}`,
+      `  ${text}`,
+      ...(parameters.length > 0 ? [`  parameters: ${show(parameters)}`] : []),
+    ]),
+    ...(plan.merge.length > 0 ? [`merge: ${plan.merge.join(', ')}`] : []),
+  )
+}
+
+async function rebalanceShards({ config, json, dryRun }: Flags): Promise<void> {
+  const { rebalance } = await loadDal()
+  const result = await rebalance(await readConfig(config), {
+    dryRun: dryRun === true,
+    onProgress: progressBar(),
+  }).finally(() => {
+    if (process.stderr.isTTY) process.stderr.write('\r\u001b[K')
+  })
+  if (json) return printJson(result)
+  if (!result.hasChanged) return print('The databases already have this layout.')
+  print(
+    ...result.tables.flatMap(({ name, rows, newShards }) =>
+      newShards.length > 0 ? [`${name}: ${rows} rows to ${newShards.join(', ')}`] : [],
+    ),
+    dryRun
+      ? 'Nothing was changed.'
+      : 'Counts and checksums match. Start the application with this configuration.',
+  )
+}
+
+/** A bar on a terminal; elsewhere a line for each tenth of a phase. */
+function progressBar(): (progress: RebalanceProgress) => void {
+  let [shownAtMs, shownStep] = [-Infinity, '']
+  return ({ phase, done, total }) => {
+    const share = total === 0 ? 1 : Math.min(done / total, 1)
+    const step = `${phase} ${Math.floor(share * 10)}`
+    const { isTTY } = process.stderr
+    if (step === shownStep && !(isTTY && performance.now() - shownAtMs >= BAR_INTERVAL_MS)) return
+    shownAtMs = performance.now()
+    shownStep = step
+    const line = `${phase.padEnd(6)} [${'#'.repeat(Math.floor(share * BAR_WIDTH)).padEnd(BAR_WIDTH, '.')}] ${done}/${total} rows`
+    process.stderr.write(isTTY ? `\r${line}\u001b[K` : `${line}\n`)
+  }
+}
+
+async function loadDal() {
+  try {
+    return { ...(await import('../../dal/index.ts')), ...(await import('../../dal/internal.ts')) }
+  } catch (cause) {
+    if ((cause as { readonly code?: unknown }).code !== 'ERR_MODULE_NOT_FOUND') throw cause
+    const { engineError } = await import('../../engines/index.ts')
+    throw engineError('ENGINE_DRIVER_MISSING', 'fenbu dal needs the package "kysely" (npm i kysely)', {
+      cause,
+    })
+  }
+}
+
+async function readConfig(file: string): Promise<ShardedOptions> {
+  try {
+    const config = file.endsWith('.json')
+      ? JSON.parse(readFileSync(file, 'utf8'))
+      : (await import(pathToFileURL(resolve(file)).href)).default
+    if (config?.sources) return config
+  } catch (cause) {
+    // The message of a JSON error quotes the file, which may hold passwords.
+    const reason =
+      cause instanceof SyntaxError && file.endsWith('.json') ? 'it is not valid JSON' : shownError(cause)
+    throw cliError('CLI_ARGUMENT_INVALID', `--config ${file} cannot be read: ${reason}`)
+  }
+  throw cliError(
+    'CLI_ARGUMENT_INVALID',
+    `--config ${file} has no sources; write export default { sources, tables }`,
+  )
+}
+
+function invalidQuery(reason: string): Error {
+  return cliError(
+    'CLI_ARGUMENT_INVALID',
+    `the query is no Kysely query, such as db.selectFrom('orders').selectAll(): ${reason}`,
+  )
+}
