@@ -1,6 +1,7 @@
 import { parseTransactionId, type TransactionId } from '../atomic-commit/index.ts'
 import { Branch } from './branch.ts'
 import type { Database, Held } from './database.ts'
+import { withMembers } from './database-group.ts'
 import { databasesOf } from './databases.ts'
 import type { DecisionView, Holder } from './decisions.ts'
 import { txError } from './errors.ts'
@@ -47,7 +48,8 @@ type Targets = Pick<TransactionsOptions, 'log' | 'databases'>
  * Lists the transactions in doubt in these databases, oldest first, with their state in the log. Changes nothing. Branches in
  * other schemas of a MariaDB server are left out, except those of the transaction `named`.
  */
-export async function listInDoubt({ log, databases }: Targets, named?: string): Promise<readonly InDoubt[]> {
+export async function listInDoubt(targets: Targets, named?: string): Promise<readonly InDoubt[]> {
+  const { log, databases } = await withMembers(targets)
   const all = [...databasesOf(databases).values()]
   const reach = await reachOf(log, all)
   const answers = await Promise.all(all.map((database) => preparedIn(database, named)))

@@ -88,7 +88,7 @@ async function findRun(name: string | undefined): Promise<RunRecord> {
 
 async function readBooks(record: RunRecord, engines: string | undefined): Promise<Ledger> {
   const named = engines === undefined ? undefined : readEngines(engines)
-  const books = await Books.open(named?.databases ?? record.databases, record.run)
+  const books = await Books.open({ ...record.databases, ...named?.databases }, record.run)
   try {
     // A shop that is open may be about to deliver.
     if (isAlive(record.pid)) await leftoversFinished(books)

@@ -14,6 +14,8 @@ export interface Engines {
 export interface Databases {
   readonly orders: string
   readonly stock: string
+  /** The number of databases over which the orders are sharded; 0 or undefined if they are not. */
+  readonly shards?: number | undefined
 }
 
 /** Reads one URL, or one for each kind with a comma between them. Each may name several hosts, with commas too. */

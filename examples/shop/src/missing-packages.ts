@@ -11,7 +11,7 @@ interface Package {
 }
 
 /** The packages that these options need and that are not installed. fenbu itself brings no driver. */
-export async function missingPackages({ engines, mail }: ShopOptions): Promise<readonly Package[]> {
+export async function missingPackages({ engines, mail, shards }: ShopOptions): Promise<readonly Package[]> {
   const urls = engines.databases ? [engines.databases.orders, engines.databases.stock] : ['sqlite:']
   const uses = (scheme: string): boolean => urls.some((url) => url.startsWith(scheme))
   const missing: Package[] = []
@@ -23,6 +23,7 @@ export async function missingPackages({ engines, mail }: ShopOptions): Promise<r
   if (uses('postgres') && !isInstalled('pg')) missing.push({ name: 'pg', purpose: 'for PostgreSQL' })
   if (uses('mysql') && !isInstalled('mysql2'))
     missing.push({ name: 'mysql2', purpose: 'for MariaDB and MySQL' })
+  if (shards > 0 && !isInstalled('kysely')) missing.push({ name: 'kysely', purpose: 'for --shards' })
   if (mail !== 'log' && !isInstalled('nodemailer'))
     missing.push({ name: 'nodemailer', purpose: 'for --mail' })
   return missing

@@ -12,6 +12,8 @@ export interface ShopOptions {
   readonly mode: ModeName
   /** Each order holds the lock of its item. */
   readonly lock: boolean
+  /** The number of databases over which the orders are sharded; 0 if they are not. */
+  readonly shards: number
   /** A process for each role, or one for all. */
   readonly shape: (typeof SHAPES)[number]
   /** So many fenbu servers of its own keep the registry together. Undefined: one does, or that of an earlier run. */
@@ -57,6 +59,8 @@ Options
                      MariaDB: mysql://…), or in two schemas of a single postgres://…
   --mode MODE        how an order and its goods are written together: xa, tcc, saga or message (saga)
   --lock             each order holds the lock of its item, and the books check its fencing token
+  --shards N         keep the orders through fenbu/dal in N databases (2 to 8) with two tables each: SQLite files, or
+                     schemas of the postgres://… for the orders
   --shape SHAPE      services: a process for each role (default); monolith: one for all of them and the server
   --cluster N        keep registry and locks on N fenbu servers, 3 or 5, which outlive the loss of 1 or 2; one more does
                      the messages
@@ -88,6 +92,7 @@ export function readShopOptions(args: readonly string[], now: Date): ShopOptions
       mode: { type: 'string' },
       lock: { type: 'boolean' },
       shape: { type: 'string' },
+      shards: { type: 'string' },
       cluster: { type: 'string' },
       port: { type: 'string' },
       orders: { type: 'string' },
@@ -123,6 +128,7 @@ export function readShopOptions(args: readonly string[], now: Date): ShopOptions
     engines,
     mode: oneOf('--mode', values.mode ?? 'saga', MODE_NAMES),
     lock: values.lock ?? false,
+    shards: values.shards === undefined ? 0 : whole('--shards', values.shards, 2, 8),
     shape,
     cluster,
     orders,

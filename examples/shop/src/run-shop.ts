@@ -141,7 +141,12 @@ async function openEngines(
   // Only the same mode finishes what it has left.
   if (before && before.mode !== mode)
     throw new Error(`the run ${run} was begun with --mode ${before.mode}; give that to open it again`)
-  const databases = engines.databases ?? folder.databases
+  const shards = before?.databases.shards ?? 0
+  if (before && shards !== options.shards)
+    throw new Error(
+      `the run ${run} was begun ${shards ? `with --shards ${shards}` : 'without --shards'}; open it in the same way`,
+    )
+  const databases = { ...(engines.databases ?? folder.databases), shards: options.shards || undefined }
   await Books.prepare(databases, run, options.stock).catch((error: unknown) => {
     throw new Error(`the books cannot be opened: ${messages(error)}`)
   })

@@ -24,7 +24,7 @@ const ROLES = {
 export type RoleName = keyof typeof ROLES
 
 const OPTIONS = [
-  ...['role', 'data', 'server-port', 'port', 'mode', 'lock', 'mail'],
+  ...['role', 'data', 'server-port', 'port', 'mode', 'shards', 'lock', 'mail'],
   ...['chaos-seed', 'chaos-share', 'store-at-once', 'each-ms', 'buyer-at-once'],
 ]
 
@@ -80,5 +80,5 @@ async function openBooks(options: RoleOptions): Promise<Books> {
   const { databases } = readEngines(options.text('engines'))
   if (databases === undefined) throw new Error('--engines names no databases for the books')
   const { Books } = await import('./books/books.ts')
-  return await Books.open(databases, options.text('run'))
+  return await Books.open({ ...databases, shards: options.number('shards', 0) }, options.text('run'))
 }

@@ -136,11 +136,12 @@ export class Shop {
 
   /** All are told the same, and each role reads what is its own. */
   #employ(name: string, role: RoleName | 'all', engines: string): SupervisedProcess {
-    const { run, mode, lock, mail, port, orders, burst, seed } = this.#options
+    const { run, mode, shards, lock, mail, port, orders, burst, seed } = this.#options
     const told = {
       role,
       run,
       mode,
+      shards,
       lock,
       cache: this.#folder.cache,
       ...(orders !== undefined && { 'chaos-seed': seed, 'chaos-share': DYING_SHARE }),

@@ -89,7 +89,7 @@ async function rebalanceShards({ config, json, dryRun }: Flags): Promise<void> {
     if (process.stderr.isTTY) process.stderr.write('\r\u001b[K')
   })
   if (json) return printJson(result)
-  if (!result.hasChanged) return print('The databases already have this layout.')
+  if (!result.hasChanged) return void print('The databases already have this layout.')
   print(
     ...result.tables.flatMap(({ name, rows, newShards }) =>
       newShards.length > 0 ? [`${name}: ${rows} rows to ${newShards.join(', ')}`] : [],

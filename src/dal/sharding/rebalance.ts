@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { statementOf } from '../compile/template.ts'
-import { actualName, algorithmOf, ast, dalError, type Layout, type Shard, type Table } from '../core/index.ts'
+import { actualName, algorithmOf, ast, type Layout, type Shard, type Table } from '../core/index.ts'
 import { quoted, type Session } from '../engines/session.ts'
 import { Cluster } from '../runtime/cluster.ts'
 import { applyChange, type Entry, incomplete, readEntries, stepOf } from './ddl-journal.ts'

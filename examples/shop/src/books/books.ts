@@ -6,7 +6,7 @@ import { OrderBook } from './order-book.ts'
 import { StockBook } from './stock-book.ts'
 import { logOf, makeSchema, openStore } from './store.ts'
 
-type Side = keyof Databases
+type Side = 'orders' | 'stock'
 
 /**
  * After how long a silence others finish what a killed process has left. Short, since an SQLite file that has promised to
@@ -30,6 +30,7 @@ export class Books {
   /** Before the processes of a run start: makes its tables, and puts so many of each item on shelves that are new. */
   static async prepare(databases: Databases, run: string, pieces: number): Promise<void> {
     for (const side of ['orders', 'stock'] as const) await makeSchema(databases[side], schemaOf(side, run))
+    for (const schema of shardSchemas(databases, run).slice(1)) await makeSchema(databases.orders, schema)
     const books = await Books.open(databases, run)
     try {
       await books.orders.prepare()
@@ -42,7 +43,13 @@ export class Books {
   }
 
   static async open(databases: Databases, run: string): Promise<Books> {
-    const orders = new OrderBook(await openStore(databases.orders, schemaOf('orders', run)))
+    // Kysely is loaded only for shards.
+    const orders = databases.shards
+      ? new (await import('./sharded-orders.ts')).ShardedOrders(
+          databases.orders,
+          shardSchemas(databases, run),
+        )
+      : new OrderBook(await openStore(databases.orders, schemaOf('orders', run)))
     const stock = new StockBook(await openStore(databases.stock, schemaOf('stock', run)))
     return new Books(orders, stock, logOf(databases.orders, schemaOf('orders', run)))
   }
@@ -51,7 +58,8 @@ export class Books {
   async connect(sides: readonly Side[], topics: readonly EventTopic[] = []): Promise<Transactions> {
     const databases = Object.fromEntries(sides.map((side) => [side, this[side].store.handle]))
     // Who commits in one database and publishes nothing leaves nothing that others wait for.
-    const lease = (sides.length > 1 || topics.length > 0) && { leaseMs: LEASE_MS }
+    const isSharded = sides.includes('orders') && 'selectFrom' in this.orders.store.handle
+    const lease = (sides.length > 1 || isSharded || topics.length > 0) && { leaseMs: LEASE_MS }
     const transactions = await connect({ log: this.#log, databases, topics, ...lease })
     this.#connected.push(transactions)
     return transactions
@@ -84,6 +92,10 @@ export class Books {
     // Other runs use the same servers, and have logs of their own.
     return found.flatMap(({ gid, state }) => (state === 'unknown' ? [] : [gid]))
   }
+}
+
+function shardSchemas({ shards = 1 }: Databases, run: string): string[] {
+  return Array.from({ length: shards }, (_, at) => (at === 0 ? schemaOf('orders', run) : `shard${at}_${run}`))
 }
 
 function schemaOf(side: Side, run: string): string {

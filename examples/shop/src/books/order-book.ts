@@ -8,7 +8,7 @@ import type { Store } from './store.ts'
 /** That the customer was told of an order; `refused`: of another one under its request id, which was not taken. */
 type Note = 'notified' | 'refused'
 
-interface OrderRow {
+export interface OrderRow {
   readonly id: string
   readonly number: string
   readonly item: string
@@ -101,7 +101,7 @@ export class OrderBook {
   }
 }
 
-function orderOf({ placed_at_ms, accepted_at_ms, ...order }: OrderRow): Order {
+export function orderOf({ placed_at_ms, accepted_at_ms, ...order }: OrderRow): Order {
   const acceptedAtMs = accepted_at_ms === null ? {} : { acceptedAtMs: Number(accepted_at_ms) }
   return { ...order, placedAtMs: Number(placed_at_ms), ...acceptedAtMs }
 }

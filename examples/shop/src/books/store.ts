@@ -74,7 +74,7 @@ async function openPostgres(url: string, schema: string): Promise<Store> {
   }
 }
 
-function withSearchPath(url: string, schema: string): string {
+export function withSearchPath(url: string, schema: string): string {
   const own = new URL(url)
   own.searchParams.set('options', `-c search_path="${schema}"`)
   return own.href
