@@ -86,7 +86,7 @@ class OwnSession extends SqliteSession {
     const connection = this.#connection
     if (this.isAborted)
       throw dalError('DAL_TRANSACTION_ABORTED', `${this.label} has rolled the transaction back; retry it`)
-    if (connection.isAtWork || !WRITE.test(sql)) return connection.query(sql, values)
+    if (connection.inTransaction || !WRITE.test(sql)) return connection.query(sql, values)
     await this.#lock()
     try {
       const result = connection.query<Rows['rows'][number]>(sql, values)
@@ -116,7 +116,7 @@ class OwnSession extends SqliteSession {
   }
 
   protected abortsTransaction(): boolean {
-    return !this.#connection.isAtWork
+    return !this.#connection.inTransaction
   }
 
   release(): void {
@@ -145,7 +145,7 @@ class OwnSession extends SqliteSession {
   }
 
   #unlock(): void {
-    if (this.#connection.isAtWork) this.#connection.exec('rollback')
+    if (this.#connection.inTransaction) this.#connection.exec('rollback')
     if (this.#holdsWriteLock) this.#pool.writer.release()
     this.#holdsWriteLock = false
   }
