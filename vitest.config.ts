@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
-import { joinedTests } from './test/joined.ts'
+import { bundledTests } from './test/bundle.ts'
 import { mutantOf, mutantPlugin } from './test/mutants/plugin.ts'
 
 /** Export conditions under which `import 'fenbu'` loads the source. */
@@ -37,7 +37,7 @@ const MUTANT = process.env['FENBU_MUTANT']
 
 export default defineConfig({
   plugins: [
-    joinedTests({
+    bundledTests({
       files: MUTANT ? /\.test\.ts$/ : BUNDLED,
       sourcemap: true,
       plugins: MUTANT ? [mutantPlugin(mutantOf(MUTANT))] : [],

@@ -18,7 +18,7 @@ const entryPoints = Object.values(manifest.exports).flatMap((target) =>
 const used = new Set([
   ...[...entryPoints, ...Object.values(manifest.bin)].map((path) => join(root, path)),
   // These are loaded by computed paths.
-  ...[...compiled].filter((path) => /-main\.js$|^joined[\\/]/.test(relative(dist, path))),
+  ...[...compiled].filter((path) => /-main\.js$|^bundles[\\/]/.test(relative(dist, path))),
 ])
 // Every quoted relative path counts: an import, a lazy import or `new URL()`. Declarations name the source file.
 for (const path of used)

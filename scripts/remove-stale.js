@@ -1,5 +1,5 @@
-// node scripts/remove-stale.js [DIST SRC]: removes from dist, and names, what no source in src makes any more. The
-// compiler adds and replaces, and never deletes.
+// node scripts/remove-stale.js [DIST SRC]: removes and lists the files of DIST that have no source in SRC. The compiler
+// never deletes its old output.
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join, relative } from 'node:path'
 

@@ -3,22 +3,22 @@ import { createSocket } from 'node:dgram'
 import { type EventEmitter, once } from 'node:events'
 import { createServer } from 'node:net'
 
-/** Below the ports that a kernel hands out by itself, to listeners and to outgoing connections. */
+/** Below the kernel's range of ephemeral ports. */
 const [PORT_MIN, PORT_END] = [16_000, 32_000]
 
 /**
- * A port of loopback that no other test gets, also while its server is starting or has been killed: the UDP port of the
- * same number stays bound as a claim until this thread ends.
+ * Returns a loopback port that no other test gets, even while its server is starting or down. The UDP port with the
+ * same number stays bound as a reservation until this thread ends.
  */
 export async function freePort(): Promise<number> {
   for (;;) {
     const port = randomInt(PORT_MIN, PORT_END)
-    const claim = createSocket('udp4').bind(port, '127.0.0.1')
-    if ((await listens(claim)) && (await isFree(port))) {
-      claim.unref()
+    const reservation = createSocket('udp4').bind(port, '127.0.0.1')
+    if ((await listens(reservation)) && (await isFree(port))) {
+      reservation.unref()
       return port
     }
-    claim.close()
+    reservation.close()
   }
 }
 

@@ -7,12 +7,12 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** Below the root, so that what the package needs is found. */
 const PACKAGE = join(ROOT, '.fenbu', 'published')
 
-/** The folder `dist` of the package as it is published, with the modules of servers joined: made anew. */
+/** The folder `dist` of the package as it is published, with the server bundled, built afresh. */
 export function publish() {
   rmSync(PACKAGE, { recursive: true, force: true })
   for (const part of ['package.json', 'dist'])
     cpSync(join(ROOT, part), join(PACKAGE, part), { recursive: true })
   const dist = join(PACKAGE, 'dist')
-  execFileSync(process.execPath, [join(ROOT, 'scripts/join.js'), dist])
+  execFileSync(process.execPath, [join(ROOT, 'scripts/bundle.js'), dist])
   return dist
 }

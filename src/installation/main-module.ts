@@ -9,6 +9,6 @@ export type Main = 'host/disk/disk-thread-main' | 'server/embedded-server-main' 
  */
 export function mainModule(main: Main): URL {
   if (import.meta.url.endsWith('.ts')) return new URL(`../../dist/${main}.js`, import.meta.url)
-  const joined = new URL(`../joined/${main.replaceAll('/', '-')}.js`, import.meta.url)
-  return existsSync(joined) ? joined : new URL(`../${main}.js`, import.meta.url)
+  const bundle = new URL(`../bundles/${main.replaceAll('/', '-')}.js`, import.meta.url)
+  return existsSync(bundle) ? bundle : new URL(`../${main}.js`, import.meta.url)
 }

@@ -6,7 +6,10 @@ import { fenbu } from '../cli/command-line.ts'
 import { type CodeBlock, codeBlocks, pages, withoutComments } from './markdown.ts'
 import { runPrograms } from './run-programs.ts'
 
-const blocks = pages().flatMap((page) => codeBlocks(page))
+// The examples in doc comments are fragments, not programs.
+const blocks = pages()
+  .filter((page) => !page.startsWith('docs/reference/api/'))
+  .flatMap((page) => codeBlocks(page))
 const programs = blocks.filter(({ language }) => language === 'ts' || language === 'js')
 /** A translated program does what the first one does. */
 const isTold = (i: number): boolean =>

@@ -10,7 +10,7 @@ interface Manifest {
 
 const examples = readdirSync('examples').map((name) => `examples/${name}`)
 
-it.each(['.', 'bench', 'test/interop', ...examples])(
+it.each(['.', 'bench', 'test/interop', 'scripts/docs', ...examples])(
   'docs/internals/dependencies.md says why each package is there that %s needs',
   (folder) => {
     const page = readFileSync('docs/internals/dependencies.md', 'utf8')

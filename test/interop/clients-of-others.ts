@@ -4,31 +4,34 @@ import { createRequire } from 'node:module'
 import { join } from 'node:path'
 
 const FOLDER = import.meta.dirname
-/** Whoever makes it installs; the others wait. */
-const CLAIM = join(FOLDER, 'node_modules.installing')
-const LOOK_MS = 100
+/** The process that creates this directory installs; the others wait. */
+const INSTALL_LOCK = join(FOLDER, 'node_modules.installing')
+const POLL_MS = 100
 
-/** A package of `test/interop`, installed when it is first needed; several test files may ask at once. */
+/**
+ * Loads a package of `test/interop`, and installs that directory's packages on first use. Several test files may call
+ * it at once.
+ */
 export async function clientOfOthers(name: string): Promise<unknown> {
   const isThere = (): boolean => existsSync(join(FOLDER, 'node_modules', name, 'package.json'))
-  while (!isThere() || existsSync(CLAIM)) {
-    if (!claimed()) {
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
+  while (!isThere() || existsSync(INSTALL_LOCK)) {
+    if (!tryLock()) {
+      await new Promise((resolve) => setTimeout(resolve, POLL_MS))
       continue
     }
     try {
       if (!isThere())
         execFileSync('npm', ['ci', '--ignore-scripts', '--no-audit', '--no-fund', '--prefix', FOLDER])
     } finally {
-      rmSync(CLAIM, { recursive: true })
+      rmSync(INSTALL_LOCK, { recursive: true })
     }
   }
   return createRequire(join(FOLDER, 'package.json'))(name)
 }
 
-function claimed(): boolean {
+function tryLock(): boolean {
   try {
-    mkdirSync(CLAIM)
+    mkdirSync(INSTALL_LOCK)
     return true
   } catch {
     return false

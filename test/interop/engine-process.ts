@@ -9,8 +9,8 @@ export interface EngineProcess {
 }
 
 /**
- * Starts a server that stays in the foreground, and waits until what it prints says that it is ready. It ends with
- * whoever runs the tests.
+ * Starts a server in the foreground, and waits until its output says that it is ready. It is killed when this process
+ * ends.
  */
 export async function startEngine(
   program: string,

@@ -5,7 +5,7 @@ import { MUTANTS } from './index.ts'
 import type { Mutant } from './mutant.ts'
 import { ROOT } from './root.ts'
 
-/** Loads the source with the one change of that mutant in it. */
+/** A bundler plugin that applies the mutant to its source file. */
 export function mutantPlugin(mutant: Mutant): Plugin {
   return {
     name: 'mutant',
@@ -16,17 +16,17 @@ export function mutantPlugin(mutant: Mutant): Plugin {
   }
 }
 
-/** The source with the change; throws unless there is exactly one place for it. */
+/** Applies the mutant. Throws unless its text occurs exactly once. */
 function mutated(source: string, { id, file, find, replace }: Mutant): string {
   const [before, after, ...more] = source.split(find)
   if (before === undefined || after === undefined || more.length > 0)
     throw new Error(
-      `mutant "${id}": its text stands ${source.split(find).length - 1} times in ${file}, not once`,
+      `mutant "${id}": its text occurs ${source.split(find).length - 1} times in ${file}, not once`,
     )
   return before + replace + after
 }
 
-/** Why the list cannot be used; empty if it can. */
+/** Lists duplicate ids, texts that do not match the source, and missing test files. */
 export function problemsOf(mutants: readonly Mutant[]): string[] {
   const problems: string[] = []
   const ids = new Set<string>()

@@ -2,7 +2,7 @@
 // of the tests. `scripts/mutants.js` passes the selection in FENBU_MUTANTS.
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config'
 import { conditions } from '../../vitest.config.ts'
-import { joinedTests } from '../joined.ts'
+import { bundledTests } from '../bundle.ts'
 import { MUTANTS } from './index.ts'
 import type { Mutant } from './mutant.ts'
 import { mutantPlugin, problemsOf } from './plugin.ts'
@@ -50,7 +50,7 @@ function project(
   return {
     root: ROOT,
     plugins: [
-      joinedTests({
+      bundledTests({
         files: /\.(test|fixture)\.ts$/,
         sourcemap: !mutant,
         plugins: mutant ? [mutantPlugin(mutant)] : [],

@@ -60,7 +60,7 @@ describe('the package, installed into an empty project', () => {
       ...manifest.files.map((path) => path.split('/*')[0]!),
     ]
     for (const path of sources) cpSync(path, join(copy, path), { recursive: true })
-    run('node', ['scripts/join.js', join(copy, 'dist')])
+    run('node', ['scripts/bundle.js', join(copy, 'dist')])
     run('node', ['scripts/ignore-unused.js', copy])
     const tarball = run('npm', ['pack', '--ignore-scripts', '--silent'], copy).trim()
     project = installInEmptyProject(folder, join(copy, tarball))

@@ -1,32 +1,29 @@
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { type Plugin as JoinPlugin, rolldown } from 'rolldown'
+import { type Plugin as BundlePlugin, rolldown } from 'rolldown'
 import type { Plugin } from 'vitest/config'
 import { ROOT } from './mutants/root.ts'
 
-/** Node finds our packages from there, and Vitest leaves to Node what lies in `node_modules`. */
-const FOLDER = join(ROOT, 'node_modules/.cache/joined-tests')
+/** Below `node_modules`, so that Node resolves our packages from there and Vitest does not transform the bundles. */
+const FOLDER = join(ROOT, 'node_modules/.cache/bundled-tests')
 
-export interface JoinOptions {
-  /** The paths of the test files that are joined. */
+export interface BundleOptions {
+  /** Paths of the test files to bundle. */
   readonly files: RegExp
-  /** Stack traces lead to the sources. */
+  /** True to map stack traces to the source. */
   readonly sourcemap: boolean
-  readonly plugins: readonly JoinPlugin[]
+  readonly plugins: readonly BundlePlugin[]
 }
 
-/**
- * Joins a test file with all that it imports of ours, and lets Node load that. Vitest would fetch hundreds of modules one by
- * one, and reach each imported name through a getter for every door on its way (ADR 135).
- */
-export function joinedTests(options: JoinOptions): Plugin {
+/** A Vitest plugin that bundles a test file with its imports, and lets Node load the result (ADR 0135). */
+export function bundledTests(options: BundleOptions): Plugin {
   const folders: string[] = []
   return {
-    name: 'joined tests',
+    name: 'bundled tests',
     enforce: 'pre',
     configureVitest({ vitest, experimental_defineCacheKeyGenerator: define }) {
-      // The key of the cache knows nothing of what the file imports.
+      // The cache key does not cover the file's imports.
       define(({ id }) => (options.files.test(id) ? false : null))
       vitest.onClose(() => folders.splice(0).forEach((folder) => void rmSync(folder, { recursive: true })))
     },
@@ -35,32 +32,32 @@ export function joinedTests(options: JoinOptions): Plugin {
       mkdirSync(FOLDER, { recursive: true })
       const folder = mkdtempSync(`${FOLDER}/`)
       folders.push(folder)
-      return `import ${JSON.stringify(await joinInto(folder, path, options))}`
+      return `import ${JSON.stringify(await bundleInto(folder, path, options))}`
     },
   }
 }
 
-async function joinInto(dir: string, test: string, { plugins, sourcemap }: JoinOptions): Promise<string> {
-  const joined = await rolldown({
+async function bundleInto(dir: string, test: string, { plugins, sourcemap }: BundleOptions): Promise<string> {
+  const bundle = await rolldown({
     input: { test },
     platform: 'node',
-    // All packages but the helpers for `using`, which Rolldown has in itself.
+    // All packages except Rolldown's own helpers for `using`.
     external: /^(?!@oxc-project\/runtime)[^./\0]/,
     tsconfig: false,
     transform: { target: 'node20' },
     checks: { ineffectiveDynamicImport: false, pluginTimings: false },
-    plugins: [...plugins, OWN_PLACES],
+    plugins: [...plugins, SOURCE_LOCATIONS],
   })
   const names = { entryFileNames: '[name].mjs', chunkFileNames: '[name].mjs' }
-  await joined
+  await bundle
     .write({ dir, sourcemap, keepNames: true, comments: false, ...names })
-    .finally(() => joined.close())
+    .finally(() => bundle.close())
   return join(dir, 'test.mjs')
 }
 
-/** Each module still finds the files that lie beside its source. */
-const OWN_PLACES: JoinPlugin = {
-  name: 'own places',
+/** Keeps `import.meta` pointing at each module's source file. */
+const SOURCE_LOCATIONS: BundlePlugin = {
+  name: 'source locations',
   transform: {
     filter: { code: 'import.meta' },
     handler(source, filename) {

@@ -1,14 +1,14 @@
-// node scripts/join.js [DIST]: bundles the modules of a server and of its threads into few files, in DIST/joined. Only the
-// packed package has them (src/installation/main-module.ts): `postpack` removes them again.
+// node scripts/bundle.js [DIST]: bundles the modules of a server and of its threads into DIST/bundles. Only the packed
+// package has them (src/installation/main-module.ts); `postpack` removes them again.
 import { join, resolve } from 'node:path'
 import { rolldown } from 'rolldown'
 
 const MAINS = ['host/disk/disk-thread-main', 'server/embedded-server-main', 'server/index']
 
 const dist = resolve(process.argv[2] ?? 'dist')
-const joined = await rolldown({
+const bundle = await rolldown({
   input: Object.fromEntries(MAINS.map((main) => [main.replaceAll('/', '-'), join(dist, `${main}.js`)])),
   platform: 'node',
   external: (id) => id.startsWith('node:'),
 })
-await joined.write({ dir: join(dist, 'joined'), chunkFileNames: '[name].js' })
+await bundle.write({ dir: join(dist, 'bundles'), chunkFileNames: '[name].js' })

@@ -1,0 +1,80 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Application, Converter, ReflectionKind } from 'typedoc'
+import { configurationPage } from './configuration-page.js'
+import { GENERATED } from './markdown.js'
+
+/** The API reference by TypeDoc, one page for each entry point, and the configuration page. Returns `[path, text]` pairs. */
+export async function apiPages(directory) {
+  const out = mkdtempSync(join(tmpdir(), 'fenbu-api-'))
+  try {
+    const app = await Application.bootstrapWithPlugins(typedocOptions(out))
+    app.converter.on(Converter.EVENT_RESOLVE_BEGIN, ({ project }) => keepPublicApi(project))
+    const project = await app.convert()
+    if (!project) throw new Error('TypeDoc could not read the source')
+    await app.generateOutputs(project)
+    return [
+      ...readdirSync(out).map((name) => [
+        `${directory}/${name}`,
+        `${GENERATED}\n${readFileSync(join(out, name), 'utf8')}`,
+      ]),
+      ['docs/reference/configuration.md', configurationPage(project)],
+    ]
+  } finally {
+    rmSync(out, { recursive: true })
+  }
+}
+
+function typedocOptions(out) {
+  const { exports } = JSON.parse(readFileSync('package.json', 'utf8'))
+  return {
+    name: 'API reference',
+    entryPoints: Object.values(exports).flatMap((entry) => entry['fenbu-src'] ?? []),
+    tsconfig: join(import.meta.dirname, 'tsconfig.json'),
+    plugin: [import.meta.resolve('typedoc-plugin-markdown')],
+    out,
+    readme: 'none',
+    router: 'module',
+    flattenOutputFiles: true,
+    disableSources: true,
+    excludeInternal: true,
+    excludeExternals: true,
+    skipErrorChecking: true,
+    logLevel: 'Error',
+    hidePageHeader: true,
+    hideBreadcrumbs: true,
+    parametersFormat: 'table',
+    interfacePropertiesFormat: 'table',
+    classPropertiesFormat: 'table',
+    typeAliasPropertiesFormat: 'table',
+    typeDeclarationFormat: 'table',
+    propertyMembersFormat: 'table',
+    tableColumnSettings: { hideInherited: true, hideModifiers: true, hideOverrides: true },
+  }
+}
+
+/** Names each module as users import it, and removes what is deprecated or exported only through a `deprecated.ts`. */
+function keepPublicApi(project) {
+  for (const module of project.getChildrenByKind(ReflectionKind.Module)) {
+    const directory = module.name === 'index' ? 'src' : `src/${module.name}`
+    const deprecated = deprecatedNames(directory)
+    for (const child of [...(module.children ?? [])])
+      if (deprecated.has(child.name)) project.removeReflection(child)
+    module.name = directory.replace('src', 'fenbu')
+  }
+  for (const reflection of Object.values(project.reflections))
+    if (project.reflections[reflection.id] && reflection.isDeprecated()) project.removeReflection(reflection)
+}
+
+function deprecatedNames(directory) {
+  if (!readdirSync(directory).includes('deprecated.ts')) return new Set()
+  const source = readFileSync(`${directory}/deprecated.ts`, 'utf8').replaceAll(/\/\*[\s\S]*?\*\/|\/\/.*/g, '')
+  const declared = [...source.matchAll(/^export (?:const|type|function|class|interface) (\w+)/gm)].map(
+    ([, name]) => name,
+  )
+  const reExported = [...source.matchAll(/^export (?:type )?\{([^}]*)\}/gm)].flatMap(([, names]) =>
+    names.match(/\w+(?=\s*(,|$))/g),
+  )
+  return new Set([...declared, ...reExported])
+}
