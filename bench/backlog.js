@@ -100,9 +100,9 @@ const secondsSince = (ms) => rounded((performance.now() - ms) / 1000)
 export function report({ count, fillS, residentMb, beside, drainS, peakMb, emptyPeakMb }) {
   const flow = ({ perSecond, cpuUs }) => `${perSecond} (${cpuUs} µs)`
   const rows = [
-    ['seconds to fill it, confirmed, and to empty it, acknowledged', `${fillS}, ${drainS}`, ''],
+    ['seconds to fill (with confirms) and to drain (with acks)', `${fillS}, ${drainS}`, ''],
     [`resident memory at the start and after each ${count / STEPS}, MB`, residentMb.join(', '), ''],
-    ['the most resident memory of the whole run, MB', peakMb, emptyPeakMb],
+    ['peak resident memory, MB', peakMb, emptyPeakMb],
     [
       'messages through another durable queue while they wait, per second',
       flow(beside.full),
@@ -110,7 +110,7 @@ export function report({ count, fillS, residentMb, beside, drainS, peakMb, empty
     ],
     ['with ÷ without', beside.ratio, ''],
   ]
-  return `${table([`${count} persistent messages of ${BODY_BYTES} B in one queue`, 'with the backlog', 'a broker without'], rows)}
+  return `${table([`${count} persistent messages of ${BODY_BYTES} B in one queue`, 'with the backlog', 'without a backlog'], rows)}
 
-In brackets the time of the processor that the broker takes for a message.`
+The broker's CPU time for each message is in brackets.`
 }

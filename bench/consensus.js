@@ -62,9 +62,9 @@ export function report({ figures }) {
   const heading = ['servers', 'in flight', 'changes/s', 'p50', '÷ etcd', '÷ bare log', 'client, cores']
   return `${table(heading, rows)}
 
-Changes of values of ${VALUE.length} bytes, durable on a majority before they are answered; all servers on this machine, sharing
-its disk. etcd is Debian's, asked over @grpc/grpc-js, whose own cost is in the last column (fenbu's client first) and part of
-its figure. The bare log is one write-ahead log in one process: what the disk allows.`
+Writes of ${VALUE.length} bytes, fsynced on a majority before the reply. All servers share one machine and one disk. etcd is Debian's, called through
+@grpc/grpc-js, whose cost is part of its figure; the last column gives the CPU use of fenbu's client and of etcd's. The bare log is one
+write-ahead log in one process, which shows the limit of the disk.`
 }
 
 async function compare(sides, servers, inFlight, { rounds, roundMs, warmUpMs }, log) {
@@ -85,7 +85,7 @@ async function compare(sides, servers, inFlight, { rounds, roundMs, warmUpMs }, 
   return { servers, inFlight, sides: figures, ratios: { etcd: ratio('etcd'), log: ratio('log') } }
 }
 
-/** Keeps so many changes under way for a while. */
+/** Keeps a number of writes in flight for a while. */
 async function load({ put }, inFlight, forMs) {
   const cpu = process.cpuUsage()
   const startedMs = performance.now()

@@ -38,8 +38,8 @@ const QUICK = {
 const COUNTS = [1, 3]
 /** What etcd does, too. */
 const ETCD_OPERATIONS = ['get', 'set']
-/** What befalls the leader of three servers. */
-const STROKES = { 'kill -9': 'SIGKILL', frozen: 'SIGSTOP' }
+/** Faults of the leader of three servers. */
+const FAULTS = { 'kill -9': 'SIGKILL', frozen: 'SIGSTOP' }
 /** Of ratios to ZooKeeper: our operations per second divided by its. */
 const GOALS = { get1: 3, set1: 1.5, create1: 1.3, get3: 2, set3: 1.2 }
 
@@ -146,7 +146,7 @@ async function compareFanOut(result, engines, { rounds, roundMs }, log) {
     result.perSecond[name].fanOut1 = Math.round(median(rates[at]))
   if (engines.length > 1) result.ratios.fanOut1 = rounded(median(rates[0]) / median(rates[1]))
   log(
-    `changes told to ${WATCHERS}: ${rates.map((each) => Math.round(median(each))).join(' and ')} per second`,
+    `changes notified to ${WATCHERS}: ${rates.map((each) => Math.round(median(each))).join(' and ')} per second`,
   )
 }
 
@@ -171,7 +171,7 @@ async function compareIdle(result, engines, { rounds, roundMs, sessions }, log) 
 /** Medians, by what befell the leader. */
 async function strike(name, servers, { strokes }, log) {
   const gaps = {}
-  for (const [stroke, signal] of Object.entries(STROKES)) {
+  for (const [stroke, signal] of Object.entries(FAULTS)) {
     const found = []
     for (let i = 0; i < strokes; i++) found.push(Math.round(await failOverGapMs(servers, signal)))
     log(`leader of ${name}, ${stroke}: ${found.join(', ')} ms without a write`)
@@ -180,9 +180,23 @@ async function strike(name, servers, { strokes }, log) {
   return gaps
 }
 
+const ROW_NAMES = {
+  children: 'getChildren',
+  mixed: 'reads and writes in turn',
+  fanOut: 'watch fan-out',
+  getIdle: 'get beside idle sessions',
+}
+
+/** `setAlone3` becomes "set, one at a time, 3 servers". */
+function rowName(key) {
+  const [, operation, alone, servers] = /^(.+?)(Alone)?(\d)$/.exec(key)
+  const load = alone ? ', one at a time' : ''
+  return `${ROW_NAMES[operation] ?? operation}${load}, ${servers === '1' ? '1 server' : `${servers} servers`}`
+}
+
 export function report({ ratios, p99Ratios, etcdRatios, perSecond, gapMs, idle }) {
   const rows = Object.keys(perSecond.fenbu).map((key) => [
-    key,
+    rowName(key),
     perSecond.fenbu[key],
     perSecond.zookeeper?.[key] ?? '',
     ratios[key] ?? '',
@@ -190,7 +204,7 @@ export function report({ ratios, p99Ratios, etcdRatios, perSecond, gapMs, idle }
     p99Ratios[key] ?? '',
     etcdRatios[key] ?? '',
   ])
-  const gaps = Object.keys(STROKES).map((stroke) => [
+  const gaps = Object.keys(FAULTS).map((stroke) => [
     stroke,
     gapMs.fenbu[stroke],
     gapMs.zookeeper?.[stroke] ?? '',
@@ -212,15 +226,14 @@ export function report({ ratios, p99Ratios, etcdRatios, perSecond, gapMs, idle }
   ]
   return `${table(head, rows)}
 
-The digit is the number of servers. ${CONNECTIONS} connections with ${LOADS.full.inFlight} requests in flight on each, over all servers;
-\`Alone\`: one request at a time, of three servers at a follower (etcd: at any). Nodes of ${DATA_BYTES} bytes; a multi changes ten of them and counts as one, \`mixed\` reads and writes in
-turn, \`fanOut\` counts changes that ${WATCHERS} watchers were told, \`getIdle\` reads beside idle sessions. Every write is on the disk, or on
-those of a majority, before it is answered; all servers share one machine and one disk. ZooKeeper is Debian's 3.8 and etcd
-Debian's 3.4, over gRPC, whose client takes part of its time; all were warmed up for as long.
+The load is ${CONNECTIONS} connections with ${LOADS.full.inFlight} requests in flight on each, spread over the servers. Rows marked "one at a time" use one
+connection, to a follower if there are three servers (for etcd, to any member). Znodes have ${DATA_BYTES} bytes, a multi changes ten of them, and the
+fan-out row has ${WATCHERS} watchers. Every write is fsynced, on a majority, before its reply. All servers share one machine and one disk, and
+were warmed up equally. ZooKeeper is Debian's 3.8. etcd is Debian's 3.4 over gRPC, and its figures include the cost of that client.
 
-${table(['leader of three', 'fenbu, ms without a write', 'ZooKeeper, ms'], gaps)}
+${table(['fault of the leader', 'fenbu, ms without a write', 'ZooKeeper, ms'], gaps)}
 
-The longest time between two writes of a client that knows the other two servers, median of ${FULL.strokes}.
+Fail-over time: the longest gap between two writes of a client that is connected to the other two servers, median of ${FULL.strokes} rounds.
 
 ${table(['idle sessions of', 'how many', 'opened in ms', 'KiB of memory for each'], idleRows)}`
 }

@@ -65,8 +65,8 @@ export function report({ ratios, cpuNs, versions }) {
   ])
   return `${table(['', 'for each call', 'CPU, ns', 'fenbu ÷ this'], rows)}
 
-CPU time of one call of an async function that answers at once, one after the other; below 1 fenbu costs less. A breaker
-alone is compared with a breaker alone, everything with everything.
+CPU time for each sequential call of an async function that returns at once. A ratio below 1 means that fenbu costs less. Breakers are
+compared with breakers, and full policies with full policies.
 
 ${Object.entries(versions)
   .map(([name, version]) => `${name} ${version}`)

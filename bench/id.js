@@ -111,10 +111,10 @@ export function report({ ratios, perSecond, duplicates, versions }) {
   const rows = Object.entries(perSecond).map(([name, rate]) => [name, rate, duplicates[name]])
   return `${table(['ids per second', 'measured', 'goal'], kinds)}
 
-${table(['', 'ids per second', `of ${duplicates.of} in a row came twice`], rows)}
+${table(['', 'ids per second', `duplicates among ${duplicates.of} consecutive ids`], rows)}
 
-One process, one id for each call, in bursts of a tenth of a second. A snowflake has 4096 numbers for a millisecond: ours run
-ahead of the clock by a second at most where more are wanted, and then wait for it; others begin the millisecond again.
+One process, one id for each call, in bursts of a tenth of a second. A snowflake has 4096 numbers for a millisecond: beyond that, fenbu runs
+ahead of the clock by at most a second and then waits, while the other library reuses the millisecond.
 
 ${Object.entries(versions)
   .map((pair) => pair.join(' '))

@@ -140,7 +140,7 @@ export async function run({ log, quick }) {
 export function report({ perSecond, ratios, versions }) {
   const row = (what, name) => [what, perSecond.one[name], perSecond.many[name]]
   const figures = table(
-    ['locks taken and given back, per second', 'one at a time', `${IN_FLIGHT} at a time`],
+    ['locks acquired and released per second', 'one at a time', `${IN_FLIGHT} at a time`],
     [
       row('fenbu, on its own server', 'fenbu'),
       row("Curator's recipe through the same client, on the same server", 'curator'),

@@ -97,11 +97,11 @@ export async function runFlow(broker, { bytes, acknowledges, isDurable = false, 
   const some = Buffer.concat(Array.from({ length: PER_WRITE }, () => one))
   const window = (isDurable ? WINDOW.durable : WINDOW.transient) / copies
   let published = 0
-  let isOver = false
+  let isDone = false
   const publish = () => {
     const delivered = consuming.delivered / copies
     const done = isDurable ? Math.min(publishing.confirmed, delivered) : delivered
-    for (; !isOver && published - done < window; published += PER_WRITE) publishing.write(some)
+    for (; !isDone && published - done < window; published += PER_WRITE) publishing.write(some)
   }
   publishing.onProgress = publish
   consuming.onProgress = publish
@@ -112,7 +112,7 @@ export async function runFlow(broker, { bytes, acknowledges, isDurable = false, 
   const count = consuming.delivered - before
   const rate = (count * 1000) / (performance.now() - startMs)
   const us = (cpuUs(broker) - startUs) / count
-  isOver = true
+  isDone = true
   while (consuming.delivered < published * copies) await passed(5)
   for (const queue of queues) await publishing.delete(queue)
   publishing.end()
@@ -246,6 +246,5 @@ export function report({ flows, latency, idle, backlog, readyMs }) {
 
 ${table(['', 'fenbu', 'RabbitMQ'], more)}
 
-RabbitMQ is Debian's 3.10 without plugins. In brackets the time of the processor that the broker takes for a message. What is durable is
-on the disk before it is confirmed: fenbu syncs each batch.`
+RabbitMQ is Debian's 3.10 without plugins. The broker's CPU time for each message is in brackets. Durable messages are fsynced before they are confirmed.`
 }

@@ -51,7 +51,7 @@ async function compare(pairs, one, { rounds, roundMs, warmUp }, log) {
   }
   const results = Object.fromEntries(pairs.map(({ name }) => [name, []]))
   for (let i = 0; i < rounds; i++) {
-    // Whoever comes first in a round must not always be the same.
+    // Rotates the order of the stacks from round to round.
     for (const pair of rotated(pairs, i))
       results[pair.name].push(await pair.round({ ...question, ms: roundMs }))
     log(`${one.label}: round ${i + 1} of ${rounds}`)

@@ -23,7 +23,7 @@ const WRITES = {
 }
 const PAUSE_MS = 10
 const GOAL_MS = 10
-const LOOK_MS = 100
+const POLL_MS = 100
 const CALL_MS = 120_000
 const ROUNDS = { full: 3, quick: 1 }
 
@@ -56,10 +56,10 @@ export async function run({ log, quick }) {
     const firstEpoch = await epoch()
     for (let round = 0; round < (quick ? ROUNDS.quick : ROUNDS.full); round++) {
       await phase('taken', WRITES.small, () => newSnapshot(servers, places))
-      await phase('not under way', WRITES.small, () => delay(quick ? LOOK_MS : 3_000))
+      await phase('none', WRITES.small, () => delay(quick ? POLL_MS : 3_000))
       await phase('taken, under writes of 512 KiB', WRITES.large, () => newSnapshot(servers, places))
       servers.signal(behind, 'SIGSTOP')
-      // What was in the log before the last but one is no longer there; the first may be under way already.
+      // The log is truncated up to the second newest snapshot, and the first may already be in progress.
       for (let i = 0; i < 3; i++) await writeDuring(client, nodes, WRITES.large, newSnapshot(servers, steady))
       await wakeForSnapshot(servers, behind)
       await phase('sent, installed and loaded', WRITES.small, () => caughtUp(servers, behind, leader))
@@ -86,7 +86,7 @@ export function report({ nodes, phases, elections }) {
     ]
   })
   const head = [
-    'a snapshot is',
+    'snapshot phase',
     'leader',
     'follower',
     'follower that falls behind',
@@ -96,12 +96,10 @@ export function report({ nodes, phases, elections }) {
   ]
   return `${table(head, rows)}
 
-A tree of ${nodes} nodes on three servers; a client makes ${WRITES.small.count} writes of 1 KiB all over it, and
-as many ${PAUSE_MS} ms after their answers. Elections meanwhile: ${elections}. For each round, the longest time in ms by which a timer of the
-event loop was late; the goal is ${GOAL_MS}. In brackets: by the clock. Before them: the time in which the thread itself ran,
-collecting garbage included; not that in which it waited for a core (all share one machine), for the collector's threads, or with
-the whole machine, as the idle process shows. On a machine of its own a server
-would lie between the two. Who installs a snapshot is watched from its first part until it has caught up with the log.`
+Three servers hold ${nodes} znodes. A client sends ${WRITES.small.count} writes of 1 KiB to random znodes, waits ${PAUSE_MS} ms after their replies, and repeats.
+Elections during the run: ${elections}. Each cell gives the longest event-loop delay of each round, in ms; the goal is ${GOAL_MS}. The first figures count
+only the thread's own CPU time, including garbage collection. Those in brackets are wall-clock time, which includes waiting for a core
+of the shared machine, as the idle process shows. A server on its own machine would lie between the two. The follower that installs snapshot phase measured from the first chunk until it has caught up.`
 }
 
 const pathOf = (number) => `/${number % FOLDERS}/node-${number}`
@@ -122,10 +120,10 @@ async function stopsOf(child) {
 async function writeDuring(client, nodes, { count, data, nodes: written }, work) {
   const anyPath = () => pathOf(randomInt(written) * (nodes / written))
   const beganMs = performance.now()
-  let isOver = false
+  let isDone = false
   let longestMs = 0
   const write = async () => {
-    while (!isOver) {
+    while (!isDone) {
       const startedMs = performance.now()
       await Promise.all(Array.from({ length: count }, () => client.set(anyPath(), data)))
       longestMs = Math.max(longestMs, performance.now() - startedMs)
@@ -133,7 +131,7 @@ async function writeDuring(client, nodes, { count, data, nodes: written }, work)
     }
   }
   const end = () => {
-    isOver = true
+    isDone = true
   }
   await Promise.all([write(), work.finally(end)])
   return { longestWaitMs: Math.round(longestMs), seconds: Math.round((performance.now() - beganMs) / 1000) }
@@ -141,12 +139,12 @@ async function writeDuring(client, nodes, { count, data, nodes: written }, work)
 
 async function newSnapshot(servers, places) {
   const before = places.map((place) => servers.snapshots(place).at(-1))
-  while (places.some((place, at) => servers.snapshots(place).at(-1) === before[at])) await delay(LOOK_MS)
+  while (places.some((place, at) => servers.snapshots(place).at(-1) === before[at])) await delay(POLL_MS)
 }
 
 /** Until it has what the leader had a moment before. */
 async function caughtUp(servers, place, leader) {
-  for (let zxid = 0n; zxid === 0n || (await servers.zxid(place)) < zxid; await delay(LOOK_MS))
+  for (let zxid = 0n; zxid === 0n || (await servers.zxid(place)) < zxid; await delay(POLL_MS))
     zxid = await servers.zxid(leader)
 }
 

@@ -1,5 +1,5 @@
-// Transfers between two databases of PostgreSQL: by fenbu/transaction, by two-phase commit that somebody writes by hand, and
-// by two commits that know nothing of each other.
+// Transfers between two PostgreSQL databases: with fenbu/transaction, with hand-written two-phase commit, and with two
+// plain commits.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -15,7 +15,7 @@ export const title = 'Transactions over two databases'
 const FULL = { warmUp: { 1: 3_000, 16: 12_000 }, rounds: 40, roundMs: 200 }
 const QUICK = { warmUp: { 1: 1, 16: 1 }, rounds: 1, roundMs: 100 }
 const AT_A_TIME = [1, 16]
-/** Nobody has accounts of another: two who take the same ones in both databases at a time may wait for each other for ever. */
+/** Each worker has its own accounts, because a deadlock across two databases is never detected. */
 const ACCOUNTS = 16_000
 const WAYS = {
   fenbu: 'fenbu',
@@ -155,9 +155,9 @@ export function report({ ratios, perSecond, nodeUs, postgresUs, versions }) {
   ]
   return `${table(head, rows)}
 
-An update in each of two databases of one PostgreSQL, which syncs what it confirms. The goal is 0.95 of what two-phase commit by
-hand does, whose decisions are synced into a file that no other process reads: after a crash nobody finishes them. Both
-prepare both databases; fenbu also writes a receipt in each. Each way has a process of its own, and they take turns in short rounds,
+Each transaction updates two databases of one PostgreSQL with fsync on. The goal is 0.95 of hand-written two-phase commit, which fsyncs its
+decisions to a file but has no recovery. Both prepare both databases; fenbu also writes a commit marker in each. Each variant has its own
+process, and they alternate in short rounds,
 after at least ${FULL.warmUp[1] + FULL.warmUp[16]} transfers each. Until then the ratio is lower, at first about 0.65: fenbu has more code to be compiled.
 
 pg ${versions.pg}`

@@ -20,7 +20,7 @@ export async function failOverGapMs(servers, signal) {
     const struckMs = performance.now()
     let longestMs = 0
     for (let lastMs = struckMs; lastMs < struckMs + AFTER_MS + longestMs; ) {
-      // One whose fate is unknown is no write: the next one counts.
+      // A write with an unknown outcome does not count.
       const isDone = await client.set('/gap', new Uint8Array(100), { timeoutMs: CALL_MS }).then(
         () => true,
         () => false,

@@ -21,7 +21,7 @@ export class Load {
   #sent = []
   #latencies
 
-  /** `onEvent` is told of every event of a watch. */
+  /** `onEvent` receives every watch event. */
   constructor(onEvent = () => undefined) {
     this.onEvent = onEvent
   }
@@ -49,12 +49,12 @@ export class Load {
     })
   }
 
-  /** Sends a frame whose answer nobody waits for. */
+  /** Sends a frame without waiting for its reply. */
   tell(frame) {
     this.#socket.write(frame)
   }
 
-  /** Keeps so many requests under way until `stop`. */
+  /** Keeps a number of requests in flight until `stop`. */
   start(operation, connection, inFlight) {
     this.#request = requestsOf(operation, connection)
     this.#running = true
@@ -63,7 +63,7 @@ export class Load {
     this.#send(inFlight)
   }
 
-  /** Resolves with the answers so far, and how long they took, once nothing is under way. */
+  /** Resolves with the number of replies and their latencies, once no request is in flight. */
   stop() {
     this.#running = false
     const counted = { answers: this.#answered, latencies: this.#latencies }

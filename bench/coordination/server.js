@@ -1,4 +1,4 @@
-// The `fenbu` command, which tells its parent how long it has stood still.
+// The `fenbu` command, which also reports its event-loop delays to its parent.
 
 import { reportStops } from '../harness/stops.js'
 

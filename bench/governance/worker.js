@@ -1,4 +1,5 @@
-// node worker.js GUARD: calls a function through it as it is told, one call after the other, and says what that cost.
+// node worker.js GUARD: on its parent's request, calls a function through the guard sequentially and reports the CPU
+// time.
 const GUARDS = {
   bare: async () => (fn) => fn(),
   'fenbu breaker': async () => {

@@ -2,9 +2,9 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 
 const INTRODUCTION = `# Benchmarks
 
-Written by the benches themselves (\`npm run bench -- NAME --write docs/reference/benchmarks.md\`; \`--help\` names them). Read the
-ratios: both sides ran on the same machine, in the same run, in rounds that alternate, and every figure is the median
-of its rounds. Absolute figures are those of one machine on one day.
+Each section is written by its benchmark: \`npm run bench -- NAME --write docs/reference/benchmarks.md\`. Compare the ratios: both
+sides ran on the same machine in alternating rounds, and each figure is the median of its rounds. Absolute figures apply only to
+that machine.
 
 `
 

@@ -13,7 +13,7 @@ export async function peers(names, log) {
   return Object.fromEntries(names.map((name) => [name, installed(name)]))
 }
 
-/** Without native parts and without scripts of strangers. */
+/** Installs without native add-ons and without install scripts. */
 async function install(log) {
   log('installing what fenbu is measured against: npm ci --ignore-scripts --omit=optional, in bench/')
   const npm = spawn('npm', ['ci', '--ignore-scripts', '--omit=optional', '--no-audit', '--no-fund'], {

@@ -10,7 +10,7 @@ export function quantile(sorted, share) {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))]
 }
 
-/** Three significant digits: more than a bench can tell apart. */
+/** Rounds to three significant digits, which is more than a benchmark can resolve. */
 export function rounded(value) {
   return Number(value.toPrecision(3))
 }

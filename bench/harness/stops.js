@@ -1,8 +1,8 @@
 // How long the event loop of this thread stands still. Linux only.
 import { openSync, readSync } from 'node:fs'
 
-const LOOK_MS = 1
-/** Shorter stops are not told. */
+const POLL_MS = 1
+/** Shorter delays are not reported. */
 const STOP_MS_MIN = 2
 
 /**
@@ -12,8 +12,8 @@ const STOP_MS_MIN = 2
 export function reportStops() {
   const stops = []
   process.once('message', () => watch((stop) => stops.push(stop)))
-  // After the next look, which may still tell of the time before.
-  process.on('message', () => setTimeout(() => process.send(stops.splice(0)), 2 * LOOK_MS))
+  // After the next sample, which may still cover the time before.
+  process.on('message', () => setTimeout(() => process.send(stops.splice(0)), 2 * POLL_MS))
 }
 
 /** Of each kind by itself, in whole ms. */
@@ -34,8 +34,8 @@ function watch(late) {
   let last = look()
   setInterval(() => {
     const now = look()
-    const wallMs = now.atMs - last.atMs - LOOK_MS
+    const wallMs = now.atMs - last.atMs - POLL_MS
     if (wallMs >= STOP_MS_MIN) late({ wallMs, cpuMs: Math.min(wallMs, now.ranMs - last.ranMs) })
     last = now
-  }, LOOK_MS).unref()
+  }, POLL_MS).unref()
 }

@@ -51,7 +51,7 @@ export function message(queue, body, isPersistent, exchange = '') {
 export class RawClient {
   delivered = 0
   confirmed = 0
-  /** Told after each piece of data that had deliveries or confirms. */
+  /** Called after each chunk that had deliveries or confirms. */
   onProgress = () => {}
   /** `each`: one acknowledgement per message; a number: one for so many; undefined: none. */
   acknowledges = undefined

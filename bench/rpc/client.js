@@ -1,4 +1,4 @@
-// node client.js STACK PORT: makes calls as it is told, and answers with what it has measured.
+// node client.js STACK PORT: makes calls on its parent's request, and reports the measurements.
 import { deepStrictEqual } from 'node:assert'
 import { subscribe } from 'node:diagnostics_channel'
 import { quantile } from '../harness/statistics.js'
@@ -58,8 +58,7 @@ function transferred() {
 }
 
 /**
- * Keeps `inFlight` calls under way, each from a caller that awaits it, for `ms`, and for longer until there were
- * `callsMin`, though not beyond `msMax`.
+ * Keeps `inFlight` awaited calls in flight for `ms`, and until there were `callsMin` calls, but at most for `msMax`.
  */
 async function run(question) {
   const { inFlight, ms, callsMin = 0, msMax = ms } = question

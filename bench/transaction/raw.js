@@ -1,4 +1,4 @@
-// The same transfers without fenbu, as somebody writes them who wants nothing but speed.
+// The same transfers without fenbu, written only for speed.
 import { open } from 'node:fs/promises'
 
 /** Adds to an account of each database, in a transaction that is left open. */
@@ -23,7 +23,7 @@ export function plainCommits(pools) {
   }
 }
 
-/** Two-phase commit by hand, with a decision in a file. Nobody would finish what a crash leaves. */
+/** Hand-written two-phase commit, with the decision in a file and no recovery. */
 export async function rawTwoPhase(pools, path) {
   const log = await DecisionFile.open(path)
   let number = 0
