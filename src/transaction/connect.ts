@@ -1,25 +1,25 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { invalidOption } from '../base/index.ts'
 import { sqlitePathOf } from '../engines/index.ts'
-import type { Database } from './database.ts'
-import { groupOf, withMembers } from './database-group.ts'
-import { databasesOf } from './databases.ts'
-import type { Holder } from './decisions.ts'
-import { checkIdentities, reachOf } from './identities.ts'
-import { openDecisions } from './open-decisions.ts'
+import { checkIdentities, identitiesOf } from './coordinator/identities.ts'
+import type { CoordinatorInfo } from './log/decision-log.ts'
+import { openDecisionLog } from './log/open.ts'
 import {
   type ResolvedTransactionsOptions,
   resolveTransactionsOptions,
   type TransactionsOptions,
 } from './options.ts'
-import { checkThatItPrepares, preparedIn, withSession } from './session.ts'
-import { NODE_FILE_WORLD } from './sqlite/file-world.ts'
-import { SqliteDialect } from './sqlite/sqlite-dialect.ts'
+import { databasesOf } from './resource/databases.ts'
+import type { ResourceManager } from './resource/resource-manager.ts'
+import { checkCanPrepare, preparedIn, withSession } from './resource/session.ts'
+import { SqliteDialect } from './resource/sqlite/dialect.ts'
+import { NODE_FILE_WORLD } from './resource/sqlite/file-world.ts'
+import { groupOf, withMembers } from './run/database-group.ts'
 import { Transactions } from './transactions.ts'
 import { NODE_WORLD, pause } from './world.ts'
 
 /** How often is looked whether a file is free again, ms. */
-const LOOK_MS = 20
+const POLL_MS = 20
 
 /**
  * Transactions over several databases of PostgreSQL, MariaDB, MySQL and SQLite: all commit, or none. Resolves when every
@@ -47,18 +47,20 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
   const databases = databasesOf(resolved.databases)
   const all = [...databases.values()]
   checkThatLogIsApart(resolved)
-  if (all.length > 1) await Promise.all(all.map(checkThatItPrepares))
-  await Promise.all(all.map((each) => withSession(each, async (session) => each.dialect.mark?.(session))))
-  const reach = await reachOf(resolved.log, all)
+  if (all.length > 1) await Promise.all(all.map(checkCanPrepare))
+  await Promise.all(
+    all.map((each) => withSession(each, async (session) => each.dialect.createIdentity?.(session))),
+  )
+  const identities = await identitiesOf(resolved.log, all)
   const lastAgent = all.find(({ name }) => name === resolved.lastAgent)
-  const decisions = await openDecisions(resolved.log, reach, resolved.leaseMs, lastAgent)
-  const transactions = new Transactions(decisions, databases, resolved, NODE_WORLD)
+  const decisionLog = await openDecisionLog(resolved.log, identities, resolved.leaseMs, lastAgent)
+  const transactions = new Transactions(decisionLog, databases, resolved, NODE_WORLD)
   try {
-    const holders = await decisions.holders(reach)
-    checkIdentities(holders, reach)
+    const coordinators = await decisionLog.coordinators(identities)
+    checkIdentities(coordinators, identities)
     await transactions.open()
     const files = all.filter(({ dialect }) => dialect instanceof SqliteDialect)
-    await Promise.all(files.map((file) => outwaitPromise(file, holders, resolved)))
+    await Promise.all(files.map((file) => awaitRecovery(file, coordinators, resolved)))
     for (const handle of Object.values(options.databases)) groupOf(handle)?.attach(transactions)
     return transactions
   } catch (error) {
@@ -71,18 +73,18 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
  * Nobody can write to a file that has promised something, and the lease of a process that has just died lasts longer than
  * a writer waits. What this process cannot finish, or not in time, is left to `problems` and `fenbu tx list`.
  */
-async function outwaitPromise(
-  file: Database,
-  holders: readonly Holder[],
+async function awaitRecovery(
+  file: ResourceManager,
+  coordinators: readonly CoordinatorInfo[],
   { leaseMs, commitTimeoutMs }: ResolvedTransactionsOptions,
 ): Promise<void> {
   const [found] = await preparedIn(file)
-  if (!found || !holders.some(({ name, missing }) => name === found.coordinator && missing.length === 0))
+  if (!found || !coordinators.some(({ name, missing }) => name === found.coordinator && missing.length === 0))
     return
   const { clock } = NODE_FILE_WORLD
   const untilMs = clock.monotonicMs() + 2 * leaseMs + commitTimeoutMs
   while (clock.monotonicMs() < untilMs && (await preparedIn(file))[0]?.transaction === found.transaction)
-    await pause(NODE_FILE_WORLD, LOOK_MS)
+    await pause(NODE_FILE_WORLD, POLL_MS)
 }
 
 /** SQLite has one writer per file: a decision would wait for a transaction that waits for it. */

@@ -165,7 +165,7 @@ export const txError: (
   details?: ErrorDetails,
 ) => FenbuError<TransactionErrorCode> = errorFactory(TX_ERRORS)
 
-export function partForgotten(gid: string, databases: readonly string[], flag = '--repaired'): Error {
+export function heuristicRollback(gid: string, databases: readonly string[], flag = '--repaired'): Error {
   const text = `${gid} is committed, but its part in ${databases.join(', ')} was lost or rolled back: make its changes there by hand, then run fenbu tx resolve ${flag} ${gid}`
   return txError('TX_PART_FORGOTTEN', text)
 }

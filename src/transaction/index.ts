@@ -1,11 +1,8 @@
 export { connect } from './connect.ts'
-export type { Held } from './database.ts'
-export { type TransactionErrorCode, TX_ERRORS, TxAborted, TxOutcomeUnknown } from './errors.ts'
-export type { DatabaseHandle, KyselyInstance, MysqlPool, PostgresPool, SessionOf } from './handle.ts'
 export {
   commitUnknown,
   databasesLeftOut,
-  endCalledPart,
+  endRemoteBranch,
   forgetDatabase,
   forgetSteps,
   heldBy,
@@ -13,17 +10,21 @@ export {
   listInDoubt,
   markRepaired,
   rollBackUnknown,
-} from './in-doubt.ts'
-export type { Transaction } from './open-transaction.ts'
+} from './coordinator/in-doubt.ts'
+export * from './deprecated.ts'
+export { type TransactionErrorCode, TX_ERRORS, TxAborted, TxOutcomeUnknown } from './errors.ts'
 export type { KeysOptions, RunOptions, TransactionsOptions } from './options.ts'
-export type { EventTopic } from './outbox.ts'
-export { PARTICIPANT_METHODS } from './services/definition.ts'
-export type { ParticipantMethods, ParticipantOf } from './services/participant.ts'
-export type { Participant } from './services/protocol.ts'
-export type { ParticipatingService } from './services/remote-service.ts'
-export { openSqlite, type SqliteClient, type SqliteDatabase } from './sqlite/sqlite-file.ts'
-export { currentStep, type StepCall } from './steps/running-step.ts'
-export type { Step, StepFunctions } from './steps/step.ts'
-export { stepHandler } from './steps/step-handler.ts'
-export { STUCK_CHANNEL, type StuckStep } from './steps/steps.ts'
+export type { EventTopic } from './outbox/outbox.ts'
+export { PARTICIPANT_METHODS } from './remote/definition.ts'
+export type { ParticipantMethods, ParticipantOf } from './remote/participant.ts'
+export type { Participant } from './remote/protocol.ts'
+export type { ParticipatingService } from './remote/remote-service.ts'
+export type { DatabaseHandle, KyselyInstance, MysqlPool, PostgresPool, SessionOf } from './resource/handle.ts'
+export type { HeldLocks } from './resource/resource-manager.ts'
+export { openSqlite, type SqliteClient, type SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
+export type { Transaction } from './run/open-transaction.ts'
+export { currentStep, type StepCall } from './saga/running-step.ts'
+export type { Step, StepFunctions } from './saga/step.ts'
+export { stepHandler } from './saga/step-handler.ts'
+export { STUCK_CHANNEL, type StuckStep } from './saga/steps.ts'
 export type { Transactions } from './transactions.ts'

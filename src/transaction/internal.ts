@@ -1,1 +1,1 @@
-export { DATABASE_GROUP, type DatabaseGroup } from './database-group.ts'
+export { DATABASE_GROUP, type DatabaseGroup } from './run/database-group.ts'

@@ -7,9 +7,9 @@ import {
   withoutCredentials,
 } from '../base/index.ts'
 import type { CoordinationClient, PostgresClient } from '../engines/index.ts'
-import type { DatabaseHandle } from './handle.ts'
-import type { EventTopic } from './outbox.ts'
-import type { SqliteDatabase } from './sqlite/sqlite-file.ts'
+import type { EventTopic } from './outbox/outbox.ts'
+import type { DatabaseHandle } from './resource/handle.ts'
+import type { SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
 
 /** What `connect` needs, and times in milliseconds, which are optional. */
 export interface TransactionsOptions {

@@ -8,38 +8,38 @@ import {
   type Timer,
 } from '../base/index.ts'
 import type { Client } from '../rpc/index.ts'
-import { Barrier } from './barrier.ts'
-import type { Branch } from './branch.ts'
-import type { Database } from './database.ts'
-import { firstMemberOf } from './database-group.ts'
-import type { Decisions } from './decisions.ts'
+import type { Begun, TransactionCoordinator } from './coordinator/coordinator.ts'
+import { RecoveryManager } from './coordinator/recovery.ts'
 import {
+  heuristicRollback,
   isConflict,
   isSerializationFailure,
-  partForgotten,
   TxAborted,
   TxOutcomeUnknown,
   txError,
 } from './errors.ts'
-import type { DatabaseHandle } from './handle.ts'
-import { Keys } from './keys.ts'
-import { enclose, transactionToJoin } from './nesting.ts'
-import type { Begun, Office } from './office.ts'
-import { Offices } from './offices.ts'
-import { OpenTransaction, type Transaction } from './open-transaction.ts'
+import type { DecisionLog } from './log/decision-log.ts'
 import { checkRunOptions, type ResolvedTransactionsOptions, type RunOptions } from './options.ts'
-import { type EventTopic, Outbox } from './outbox.ts'
-import { openReceipts } from './receipts.ts'
-import { CalledParts, type PartHost } from './services/called-parts.ts'
-import { CalledTransaction } from './services/called-transaction.ts'
-import { type ParticipantMethods, type ParticipantOf, participantOf } from './services/participant.ts'
-import type { Participant } from './services/protocol.ts'
-import { type ParticipatingService, RemoteService } from './services/remote-service.ts'
-import { alone } from './steps/guard.ts'
-import { runningStep } from './steps/running-step.ts'
-import type { Step, StepFunctions } from './steps/step.ts'
-import { Steps } from './steps/steps.ts'
-import { locateTables } from './table-names.ts'
+import { type EventTopic, Outbox } from './outbox/outbox.ts'
+import { type ParticipantMethods, type ParticipantOf, participantOf } from './remote/participant.ts'
+import type { Participant } from './remote/protocol.ts'
+import { RemoteBranches, type RemoteBranchHost } from './remote/remote-branches.ts'
+import { type ParticipatingService, RemoteService } from './remote/remote-service.ts'
+import { SubordinateTransaction } from './remote/subordinate-transaction.ts'
+import type { Branch } from './resource/branch.ts'
+import { openMarkers } from './resource/commit-markers.ts'
+import type { DatabaseHandle } from './resource/handle.ts'
+import type { ResourceManager } from './resource/resource-manager.ts'
+import { locateTables } from './resource/table-names.ts'
+import { firstMemberOf } from './run/database-group.ts'
+import { IdempotencyKeys } from './run/idempotency-keys.ts'
+import { OpenTransaction, type Transaction } from './run/open-transaction.ts'
+import { enclose, transactionToJoin } from './run/propagation.ts'
+import { Barrier } from './saga/barrier.ts'
+import { oncePerDatabase } from './saga/guard.ts'
+import { runningStep } from './saga/running-step.ts'
+import type { Step, StepFunctions } from './saga/step.ts'
+import { Steps } from './saga/steps.ts'
 import { type TransactionWorld, within } from './world.ts'
 
 /** What is decided is carried out whatever happens; this long `run` waits to see it, ms. */
@@ -54,37 +54,38 @@ type Work<Result> = (tx: Transaction) => Promise<Result>
 
 /** Transactions over several databases; see `connect`. */
 export class Transactions implements AsyncClosable {
-  readonly #decisions: Decisions
-  readonly #databases: ReadonlyMap<DatabaseHandle, Database>
+  readonly #log: DecisionLog
+  readonly #databases: ReadonlyMap<DatabaseHandle, ResourceManager>
   readonly #options: ResolvedTransactionsOptions
   readonly #world: TransactionWorld
-  readonly #offices: Offices
+  readonly #recovery: RecoveryManager
   readonly #steps: Steps
-  readonly #keys: Keys | undefined
+  readonly #keys: IdempotencyKeys | undefined
   readonly #topics: ReadonlyMap<string, EventTopic>
   /** By database; none where nothing is published. */
   readonly #outboxes: ReadonlyMap<string, Outbox>
-  readonly #calledParts: CalledParts[] = []
+  readonly #remoteBranches: RemoteBranches[] = []
   #poll: Timer | undefined
   #running = new Map<number, Promise<unknown>>()
   #runs = 0
   #closing: Promise<void> | undefined
 
   constructor(
-    decisions: Decisions,
-    databases: ReadonlyMap<DatabaseHandle, Database>,
+    decisionLog: DecisionLog,
+    databases: ReadonlyMap<DatabaseHandle, ResourceManager>,
     options: ResolvedTransactionsOptions,
     world: TransactionWorld,
   ) {
-    this.#decisions = decisions
+    this.#log = decisionLog
     this.#databases = databases
     this.#options = options
     this.#world = world
     const all = [...databases.values()]
-    this.#steps = new Steps(decisions.sagas, options.timeoutMs, world)
-    this.#offices = new Offices(decisions, [...all, this.#steps.database], options, world)
+    this.#steps = new Steps(decisionLog.sagas, options.timeoutMs, world)
+    this.#recovery = new RecoveryManager(decisionLog, [...all, this.#steps.database], options, world)
     const { keys, timeoutMs } = options
-    this.#keys = keys && new Keys(databases.get(keys.database)!, keys.retentionMs, timeoutMs, world.clock)
+    this.#keys =
+      keys && new IdempotencyKeys(databases.get(keys.database)!, keys.retentionMs, timeoutMs, world.clock)
     this.#topics = new Map(options.topics.map((topic) => [topic.name, topic]))
     const publishing = options.topics.length > 0 ? all : []
     this.#outboxes = new Map(
@@ -94,11 +95,11 @@ export class Transactions implements AsyncClosable {
 
   /** Resolves when it can begin transactions, and has looked for what others left behind. */
   async open(): Promise<this> {
-    await openReceipts([...this.#databases.values()])
+    await openMarkers([...this.#databases.values()])
     await Promise.all([...this.#databases.values()].map(locateTables))
-    await this.#offices.open()
+    await this.#recovery.open()
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.open()))
-    this.#sendLeft()
+    this.#pollOutboxes()
     return this
   }
 
@@ -109,7 +110,7 @@ export class Transactions implements AsyncClosable {
 
   /** What waits and why, such as events while the broker is away; empty if all is well. */
   get problems(): readonly string[] {
-    const problems = new Map([...this.#offices.problems, ...this.#steps.problems])
+    const problems = new Map([...this.#recovery.problems, ...this.#steps.problems])
     for (const [name, { problem }] of this.#outboxes)
       if (problem !== undefined) problems.set(`events in ${name} wait`, problem)
     return [...problems].map(([what, why]) => `${what}: ${shownError(why)}`)
@@ -149,7 +150,7 @@ export class Transactions implements AsyncClosable {
     return new Barrier(this.#databaseOf(where, handle), this.#world.clock)
   }
 
-  #databaseOf(where: string, handle: DatabaseHandle): Database {
+  #databaseOf(where: string, handle: DatabaseHandle): ResourceManager {
     const database = this.#databases.get(firstMemberOf(handle))
     if (database) return database
     throw invalidOption(where, 'database', handle, 'what connect() was given under databases')
@@ -250,7 +251,7 @@ export class Transactions implements AsyncClosable {
       const step = runningStep()
       if (step === undefined) throw txError('TX_NO_STEP', 'a guarded function was called outside of a step')
       await barrier.table.open()
-      const result = await alone(step, barrier.database, () =>
+      const result = await oncePerDatabase(step, barrier.database, () =>
         this.#behindBarrier(
           barrier,
           (branch, perform) => barrier.step(branch, step, perform),
@@ -279,11 +280,11 @@ export class Transactions implements AsyncClosable {
     methods: Methods,
   ): ParticipantOf<Methods> {
     const own = this.#databaseOf('participant', database)
-    const host: PartHost = {
+    const host: RemoteBranchHost = {
       owner: this,
       open: (name) => {
         if (this.#closing) throw txError('TX_UNAVAILABLE', `${name} was not begun: close() was called`)
-        return new CalledTransaction(
+        return new SubordinateTransaction(
           own,
           name,
           undefined,
@@ -296,9 +297,9 @@ export class Transactions implements AsyncClosable {
       run: (work) => this.#start(work),
       sendEvents: () => this.#outboxes.get(own.name)?.wake(),
     }
-    const parts = new CalledParts(own, host, this.#options, this.#world)
-    this.#calledParts.push(parts)
-    return participantOf(parts, methods)
+    const branches = new RemoteBranches(own, host, this.#options, this.#world)
+    this.#remoteBranches.push(branches)
+    return participantOf(branches, methods)
   }
 
   /**
@@ -340,28 +341,28 @@ export class Transactions implements AsyncClosable {
 
   async #close(): Promise<void> {
     await Promise.allSettled(this.#running.values())
-    await Promise.all(this.#calledParts.map((parts) => parts.close()))
+    await Promise.all(this.#remoteBranches.map((branches) => branches.close()))
     this.#poll?.cancel()
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.close()))
     await this.#steps.close()
-    await this.#offices.close()
-    await this.#decisions.close()
+    await this.#recovery.close()
+    await this.#log.close()
   }
 
   /** Also events of processes that are gone. */
-  #sendLeft(): void {
+  #pollOutboxes(): void {
     if (this.#outboxes.size === 0) return
     for (const outbox of this.#outboxes.values()) outbox.wake()
-    this.#poll = this.#world.timers.after(POLL_MS, () => this.#sendLeft())
+    this.#poll = this.#world.timers.after(POLL_MS, () => this.#pollOutboxes())
   }
 
   async #run<Result>(work: (tx: OpenTransaction) => Promise<Result>): Promise<Result> {
     if (this.#closing) throw txError('TX_UNAVAILABLE', 'no transaction was begun: close() was called')
-    const office = this.#offices.present ?? (await this.#offices.own())
-    const begun = await office.begin()
+    const coordinator = this.#recovery.current ?? (await this.#recovery.own())
+    const begun = await coordinator.begin()
     const transaction = new OpenTransaction(
       begun.id,
-      office,
+      coordinator,
       this.#databases,
       this.#topics,
       this.#steps,
@@ -369,26 +370,26 @@ export class Transactions implements AsyncClosable {
     )
     let result: Result
     try {
-      result = await this.#work(work, transaction, office, begun)
+      result = await this.#work(work, transaction, coordinator, begun)
     } catch (error) {
-      throw await this.#abandon(transaction, office, error)
+      throw await this.#abandon(transaction, coordinator, error)
     }
-    office.commit(begun.id)
-    const end = await this.#endOf(begun, office)
+    coordinator.commit(begun.id)
+    const end = await this.#endOf(begun, coordinator)
     if (end.type !== 'committed')
       throw (
-        (await lossOfSteps(transaction, office)) ??
-        errorOf(begun, end, await Promise.all(transaction.branches.values()), office)
+        (await lossOfSteps(transaction, coordinator)) ??
+        errorOf(begun, end, await Promise.all(transaction.branches.values()), coordinator)
       )
     await this.#settled(transaction)
     for (const listener of transaction.commitListeners) listener()
     for (const name of transaction.publishedIn) this.#outboxes.get(name)!.wake()
-    const loss = transaction.lossOfSteps && (await lossOfSteps(transaction, office))
+    const loss = transaction.lossOfSteps && (await lossOfSteps(transaction, coordinator))
     if (loss) throw loss
-    if (transaction.goneInServices.length > 0)
-      throw partForgotten(begun.id, transaction.goneInServices, '--steps-done')
-    const { forgottenIn } = transaction
-    if (forgottenIn.length > 0) throw partForgotten(begun.id, forgottenIn)
+    if (transaction.heuristicServices.length > 0)
+      throw heuristicRollback(begun.id, transaction.heuristicServices, '--steps-done')
+    const { heuristicDatabases } = transaction
+    if (heuristicDatabases.length > 0) throw heuristicRollback(begun.id, heuristicDatabases)
     transaction.dropBranches()
     return result
   }
@@ -402,13 +403,13 @@ export class Transactions implements AsyncClosable {
   #work<Result>(
     work: (tx: OpenTransaction) => Promise<Result>,
     transaction: OpenTransaction,
-    office: Office,
+    coordinator: TransactionCoordinator,
     begun: Begun,
   ): Promise<Result> {
     return new Promise((resolve, reject) => {
       let isWorking = true
       // To make an error takes longer than all else that is done here.
-      void begun.ended.then((end) => isWorking && reject(errorOf(begun, end, [], office)))
+      void begun.ended.then((end) => isWorking && reject(errorOf(begun, end, [], coordinator)))
       enclose(this, transaction, () => transaction.perform(work)).then((result) => {
         isWorking = false
         resolve(result)
@@ -417,13 +418,17 @@ export class Transactions implements AsyncClosable {
   }
 
   /** Rolls back what has failed at its work, and resolves with what its caller is told. */
-  async #abandon(transaction: OpenTransaction, office: Office, error: unknown): Promise<unknown> {
-    office.abort(transaction.gid)
+  async #abandon(
+    transaction: OpenTransaction,
+    coordinator: TransactionCoordinator,
+    error: unknown,
+  ): Promise<unknown> {
+    coordinator.abort(transaction.gid)
     // If it is the time that is over, the function may still be at work.
-    if (transaction.isOver) await this.#settled(transaction)
-    else transaction.cutOff()
+    if (transaction.hasReturned) await this.#settled(transaction)
+    else transaction.revoke()
     return (
-      (await lossOfSteps(transaction, office)) ??
+      (await lossOfSteps(transaction, coordinator)) ??
       transaction.endedWithin ??
       this.#explained(error, transaction)
     )
@@ -437,14 +442,14 @@ export class Transactions implements AsyncClosable {
       return aborted('TX_ABORTED', error)
     if (!isConflict(error)) return error
     // To run it again would not help then.
-    const orphan = refusedBy && this.#offices.orphanIn(refusedBy)
+    const orphan = refusedBy && this.#recovery.orphanIn(refusedBy)
     return orphan ? aborted('TX_ABORTED', orphan) : aborted('TX_CONFLICT', error)
   }
 
   /** The votes have a limit of their own; then the decision is written, for as long again. */
-  #endOf({ ended }: Begun, office: Office): Promise<TransactionEnd> {
+  #endOf({ ended }: Begun, coordinator: TransactionCoordinator): Promise<TransactionEnd> {
     return within(this.#world, 2 * this.#options.commitTimeoutMs, ended, () => {
-      const why = office.problem === undefined ? 'no answer in time' : shownError(office.problem)
+      const why = coordinator.problem === undefined ? 'no answer in time' : shownError(coordinator.problem)
       return { type: 'unknown', reason: `the decision could not be written yet (${why})` }
     })
   }
@@ -453,23 +458,28 @@ export class Transactions implements AsyncClosable {
 /** Steps leave no receipt: those that a successor has told are gone from the log, too. */
 async function lossOfSteps(
   { lossOfSteps: loss }: OpenTransaction,
-  office: Office,
+  coordinator: TransactionCoordinator,
 ): Promise<Error | undefined> {
-  return loss && (await office.isSurelyHeld()) ? loss : undefined
+  return loss && (await coordinator.confirmLease()) ? loss : undefined
 }
 
-function errorOf({ id }: Begun, end: TransactionEnd, branches: readonly Branch[], office: Office): Error {
+function errorOf(
+  { id }: Begun,
+  end: TransactionEnd,
+  branches: readonly Branch[],
+  coordinator: TransactionCoordinator,
+): Error {
   const reason = end.type === 'committed' ? 'it has ended' : end.reason
   const problems = branches.map(({ problem }) => problem).filter((problem) => problem !== undefined)
   const endedWithin = problems.find((problem) => isFenbuError(problem, 'TX_ENDED_WITHIN'))
   if (endedWithin) return endedWithin
-  const problem = problems[0] ?? office.problem
+  const problem = problems[0] ?? coordinator.problem
   const because = problem === undefined ? reason : `${reason}: ${shownError(problem)}`
   if (end.type === 'unknown')
     return new TxOutcomeUnknown(id, `whether ${id} was committed is not known: ${because}`, problem)
   const code = isConflict(problem) ? 'TX_CONFLICT' : 'TX_ABORTED'
   const where = branches.map(({ database }) => database).join(', ') || 'its databases'
-  const advice = office.isLost
+  const advice = coordinator.isFenced
     ? `; this process was silent for leaseMs, and nothing is changed in ${where}: run it again`
     : ''
   return new TxAborted(code, id, `${id} was rolled back: ${because}${advice}`, problem)

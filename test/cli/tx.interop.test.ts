@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { TransactionId } from '../../src/atomic-commit/index.ts'
 import { connect } from '../../src/transaction/index.ts'
-import { receiptOf } from '../../src/transaction/receipts.ts'
+import { commitMarkerOf } from '../../src/transaction/resource/commit-markers.ts'
 import { startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type Bank, type BankServer, startBankServer } from '../transaction/bank.ts'
 import { leaveMysqlBranch, openMixedBank } from '../transaction/mixed-bank.ts'
@@ -194,7 +194,7 @@ describe('fenbu tx', () => {
 async function prepare(bank: Bank, gid: string): Promise<void> {
   for (const side of ['left', 'right'] as const) {
     await bank[side].query('create table if not exists sale (id text)')
-    const { owner, low, high } = receiptOf({ transaction: gid as TransactionId, database: side })
+    const { owner, low, high } = commitMarkerOf({ transaction: gid as TransactionId, database: side })
     const marker = `insert into fenbu_receipt values ('${owner}', '${low}', '${high}')`
     await bank[side].query(
       `begin; insert into sale values ('${gid}'); ${marker}; prepare transaction 'fenbu:${gid}:${side}'`,

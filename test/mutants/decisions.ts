@@ -6,8 +6,8 @@ const AGENT = ['test/transaction/last-agent.interop.test.ts']
 export const DECISION_MUTANTS: readonly Mutant[] = [
   {
     id: 'replicated decision log takes decisions of a former holder',
-    file: 'src/transaction/tree/tree-office.ts',
-    find: "{ type: 'check', path: this.#holder, version: ANY_VERSION }, ",
+    file: 'src/transaction/log/zookeeper/lease.ts',
+    find: "{ type: 'check', path: this.#path, version: ANY_VERSION }, ",
     replace: '',
     why: 'One database would commit what another was told to roll back.',
     tests: TREE,
@@ -15,7 +15,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'replicated decision log calls a decision refused that it has',
-    file: 'src/transaction/tree/tree-office.ts',
+    file: 'src/transaction/log/zookeeper/lease.ts',
     find: "'COORDINATION_NODE_EXISTS')) return true",
     replace: "'COORDINATION_NODE_EXISTS')) return false",
     why: 'One lost answer would cost the office and all its transactions.',
@@ -24,7 +24,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'replicated decision log believes what a new session reads',
-    file: 'src/transaction/tree/log-tree.ts',
+    file: 'src/transaction/log/zookeeper/log-tree.ts',
     find: 'if (this.client.session?.id === session) return result',
     replace: 'return result',
     why: 'A decision that a server lacks so far would be taken for a rollback.',
@@ -33,7 +33,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'replicated decision log believes a stale read of a saga',
-    file: 'src/transaction/tree/tree-saga-log.ts',
+    file: 'src/transaction/log/zookeeper/saga-log.ts',
     find: ' && round > 0',
     replace: '',
     why: 'Steps of a committed transaction would be cancelled.',
@@ -42,7 +42,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'replicated decision log changes a saga that others have changed',
-    file: 'src/transaction/tree/tree-saga-log.ts',
+    file: 'src/transaction/log/zookeeper/saga-log.ts',
     find: ', { version: node.version }',
     replace: '',
     why: 'Steps would be both confirmed and cancelled.',
@@ -51,7 +51,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'replicated decision log leaves out an office that changes hands',
-    file: 'src/transaction/tree/tree-decisions.ts',
+    file: 'src/transaction/log/zookeeper/decision-log.ts',
     find: 'if (nodes.includes(undefined)) continue',
     replace: '',
     why: 'Its committed transactions would be rolled back as unknown.',
@@ -60,7 +60,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'replicated decision log is sent more than a packet holds',
-    file: 'src/transaction/decision-writer.ts',
+    file: 'src/transaction/coordinator/decision-writer.ts',
     find: 'DECISIONS_MAX = 200',
     replace: 'DECISIONS_MAX = 20_000',
     why: 'After a burst nothing would ever be decided again.',
@@ -69,7 +69,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'replicated decision log goes on in a backup',
-    file: 'src/transaction/tree/log-tree.ts',
+    file: 'src/transaction/log/zookeeper/log-tree.ts',
     find: 'identity !== this.identity',
     replace: 'false',
     why: 'What was decided after the backup would be rolled back.',
@@ -78,7 +78,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'last agent of the decision log commits for a former holder',
-    file: 'src/transaction/postgres/postgres-agent.ts',
+    file: 'src/transaction/log/postgres/last-agent.ts',
     find: "' and epoch =",
     replace: "' and epoch >=",
     why: 'It would commit what the next holder has rolled back elsewhere.',
@@ -87,7 +87,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'last agent of the decision log believes its snapshot of the office',
-    file: 'src/transaction/postgres/postgres-agent.ts',
+    file: 'src/transaction/log/postgres/last-agent.ts',
     find: ' for key share))',
     replace: '))',
     why: 'In repeatable read it would not see that another has taken over.',
@@ -96,8 +96,8 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'last agent of the decision log is given up while its commit is under way',
-    file: 'src/transaction/postgres/postgres-agent.ts',
-    find: 'if (!part!.ended) return undefined',
+    file: 'src/transaction/log/postgres/last-agent.ts',
+    find: 'if (!lock!.ended) return undefined',
     replace: '',
     why: 'The others would be rolled back, and it would commit after all.',
     tests: AGENT,
@@ -105,7 +105,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'last agent of the decision log is called aborted when its decision is forgotten',
-    file: 'src/transaction/postgres/postgres-agent.ts',
+    file: 'src/transaction/log/postgres/last-agent.ts',
     find: "else 'superseded'",
     replace: "else 'rolled-back'",
     why: 'Whoever runs it again would buy twice.',
@@ -114,7 +114,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'last agent of the decision log lets the others commit before it has',
-    file: 'src/transaction/agent-writer.ts',
+    file: 'src/transaction/coordinator/last-agent-writer.ts',
     find: 'this.#uncertain.set(transaction, waiting)',
     replace: 'this.#written.add(transaction)',
     why: 'A deferred constraint would roll back one half.',
@@ -123,7 +123,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'key of a torn transaction is still given its result',
-    file: 'src/transaction/postgres/postgres-dialect.ts',
+    file: 'src/transaction/resource/postgres/dialect.ts',
     find: 'isBegunSql: IS_BEGUN,',
     replace: '',
     why: 'A repetition would hear of a success where only one database has committed.',
@@ -132,8 +132,8 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'saga is taken by an old note',
-    file: 'src/transaction/tree/tree-saga-log.ts',
-    find: ' || !isFree(noteOf(node, nowMs), names, nowMs)',
+    file: 'src/transaction/log/zookeeper/saga-log.ts',
+    find: ' || !isFree(summaryOf(node, nowMs), names, nowMs)',
     replace: '',
     why: 'All processes would tell its steps at once.',
     tests: ['test/transaction/decisions.test.ts'],

@@ -12,8 +12,8 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   {
     id: 'simulated file promises before its sync',
     file: `${CORE}/file-part.ts`,
-    find: 'this.#host.sync(promised)',
-    replace: 'promised.resolve()',
+    find: 'this.#host.sync(waiter)',
+    replace: 'waiter.resolve()',
     why: 'After a loss of power one file has committed, and the other knows nothing.',
     ...FILES,
   },
@@ -28,7 +28,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   {
     id: 'simulated file is written under a promise',
     file: `${CORE}/file-part.ts`,
-    find: 'writer.lock() ?? writer.held()',
+    find: 'writer.lock() ?? writer.busyIfPrepared()',
     replace: 'writer.lock()',
     why: 'The redo would put old rows over newer ones.',
     ...FILES,
@@ -36,7 +36,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   {
     id: 'simulated file is rolled back by who has left it',
     file: `${CORE}/file-part.ts`,
-    find: 'if (this.#hasTurn) this.#host.writer.rollBack()',
+    find: 'if (this.#hasMutex) this.#host.writer.rollBack()',
     replace: 'this.#host.writer.rollBack()',
     why: 'The next transaction would lose its work.',
     ...FILES,
@@ -76,7 +76,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   {
     id: 'simulated file gives two their turn',
     file: `${CORE}/turns.ts`,
-    find: 'if (this.#isTaken) break',
+    find: 'if (this.#isLocked) break',
     replace: '',
     why: 'Two transactions would share one connection.',
     ...FILES,
@@ -84,7 +84,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   {
     id: 'simulated event leaves before its commit is on disk',
     file: `${CORE}/file-participant.ts`,
-    find: 'this.host.sync(before(waiter, () => waiter.resolve(result)))',
+    find: 'this.host.sync(andThen(waiter, () => waiter.resolve(result)))',
     replace: 'waiter.resolve(result)',
     why: 'An order that a loss of power takes back would be shipped.',
     ...EVENTS,
@@ -92,8 +92,8 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   {
     id: 'simulated event is forgotten that the broker has not confirmed',
     file: `${CORE}/relay.ts`,
-    find: 'host.forget(sent, forgotten)',
-    replace: 'host.forget(events, forgotten)',
+    find: 'host.remove(sent, removed)',
+    replace: 'host.remove(events, removed)',
     why: 'An order would never be shipped.',
     ...EVENTS,
   },

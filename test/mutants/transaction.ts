@@ -9,7 +9,10 @@ const SAGA_LOG = { tests: ['test/transaction/saga-log.test.ts'] }
 const SAGAS = { tests: ['test/transaction/cores.sim.test.ts'], title: 'steps' }
 const FORGETTING = { tests: ['test/transaction/sqlite-losses.test.ts'], title: 'tells ' }
 const CORE = 'src/transaction/core'
-const GUARD = { file: 'src/transaction/lent/statement-guard.ts', tests: ['test/transaction/lent.test.ts'] }
+const GUARD = {
+  file: 'src/transaction/resource/proxy/statement-guard.ts',
+  tests: ['test/transaction/lent.test.ts'],
+}
 
 export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
@@ -38,15 +41,15 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction tells a decision before it is written',
-    file: 'src/transaction/office.ts',
-    find: 'this.#writer.after(write, tell)',
-    replace: 'tell()',
+    file: 'src/transaction/coordinator/coordinator.ts',
+    find: 'this.#writer.after(write, send)',
+    replace: 'send()',
     why: 'After a crash the next coordinator would roll back what one database has committed already.',
     tests: TESTS,
   },
   {
     id: 'transaction is called aborted after a lost answer of the log',
-    file: 'src/transaction/decision-writer.ts',
+    file: 'src/transaction/coordinator/decision-writer.ts',
     find: 'mayBeWritten ||= !isFenbuError',
     replace: 'mayBeWritten &&= !isFenbuError',
     why: 'Whoever runs it again would buy twice.',
@@ -55,7 +58,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction is called aborted when its lease cannot be kept',
-    file: 'src/transaction/decision-writer.ts',
+    file: 'src/transaction/coordinator/decision-writer.ts',
     find: 'for (const id of decided) this.#uncertain.add(id)',
     replace: '',
     why: 'The decision may be on disk, and whoever took over carries it out.',
@@ -64,7 +67,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction runs again under its key',
-    file: 'src/transaction/keys.ts',
+    file: 'src/transaction/run/idempotency-keys.ts',
     find: 'if (first) return decoded(this.#resultOf(first, key))',
     replace: '',
     why: 'A repeated request would buy twice.',
@@ -72,7 +75,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction takes another request for a repetition',
-    file: 'src/transaction/keys.ts',
+    file: 'src/transaction/run/idempotency-keys.ts',
     find: 'if (first.request === digest) return first',
     replace: 'return first',
     why: 'It would get the result of the first one, and never be done.',
@@ -80,7 +83,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction is called undone while another has its key',
-    file: 'src/transaction/keys.ts',
+    file: 'src/transaction/run/idempotency-keys.ts',
     find: 'throw new TxOutcomeUnknown(error.gid, text, error)',
     replace: 'throw error',
     why: 'The caller would ask again under a new key.',
@@ -88,7 +91,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction commits half of a nested run',
-    file: 'src/transaction/open-transaction.ts',
+    file: 'src/transaction/run/open-transaction.ts',
     find: '    this.#checkJoined()\n',
     replace: '',
     why: 'What it did before it failed would stay.',
@@ -96,7 +99,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction lets a nested run commit after its rollback',
-    file: 'src/transaction/nesting.ts',
+    file: 'src/transaction/run/propagation.ts',
     find: 'joinable.transaction.hasSucceeded',
     replace: 'joinable.transaction.isOver',
     why: 'The rest of a failed function would commit alone.',
@@ -113,7 +116,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction takes a copied log for the original',
-    file: 'src/transaction/sqlite/log-identity.ts',
+    file: 'src/transaction/log/sqlite/identity.ts',
     find: 'then id else $3 end',
     replace: 'then id else id end',
     why: 'Two coordinators with one identity would roll back what the other commits.',
@@ -121,7 +124,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction waits for a clock that was set back',
-    file: 'src/transaction/sqlite/sqlite-decisions.ts',
+    file: 'src/transaction/log/sqlite/decision-log.ts',
     find: 'connection.query(CAP_LEASES)',
     replace: '',
     why: 'Files that have promised would take no write for an hour.',
@@ -130,23 +133,23 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'receipt is not asked for',
-    file: 'src/transaction/branch.ts',
-    find: 'receipts === undefined || receipts.has',
-    replace: 'receipts !== undefined || receipts.has',
+    file: 'src/transaction/resource/branch.ts',
+    find: 'markers === undefined || markers.has',
+    replace: 'markers !== undefined || markers.has',
     why: 'Nobody would hear that a part is missing.',
     ...FORGETTING,
   },
   {
     id: 'receipt is not written',
-    file: 'src/transaction/sqlite/sqlite-dialect.ts',
-    find: 'if (receipt)',
+    file: 'src/transaction/resource/sqlite/dialect.ts',
+    find: 'if (marker)',
     replace: 'if (false)',
     why: 'Somebody would be told to make changes a second time.',
     ...FORGETTING,
   },
   {
     id: 'receipt is given for what is still owed',
-    file: 'src/transaction/office.ts',
+    file: 'src/transaction/coordinator/coordinator.ts',
     find: 'participants.includes(name as NodeId)',
     replace: 'false',
     why: 'A part that is lost before it hears the decision would pass for committed.',
@@ -154,24 +157,24 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'receipt is given for what is forgotten',
-    file: 'src/transaction/account.ts',
-    find: 'placesOf([...this.forgotten])',
+    file: 'src/transaction/coordinator/marker-tracker.ts',
+    find: 'positionsOf([...this.heuristic])',
     replace: '[]',
     why: 'The error would go away though nobody has repaired anything.',
     ...FORGETTING,
   },
   {
     id: 'transaction recovery takes all connections',
-    file: 'src/transaction/offices.ts',
-    find: 'fewAtATime(database, FINISHING_MAX)',
-    replace: 'fewAtATime(database, Number.POSITIVE_INFINITY)',
+    file: 'src/transaction/coordinator/recovery.ts',
+    find: 'withConnectionLimit(database, RECOVERY_CONNECTIONS_MAX)',
+    replace: 'withConnectionLimit(database, Number.POSITIVE_INFINITY)',
     why: 'The application would wait until a thousand others are finished.',
     tests: TESTS,
     title: 'leave connections to the application while many are',
   },
   {
     id: 'transaction lets go of a promise that it has not heard of',
-    file: 'src/transaction/branch.ts',
+    file: 'src/transaction/resource/branch.ts',
     find: "return isPrepared ? 'forgotten' : 'no'",
     replace: "return 'no'",
     why: 'Its rows would stay locked until somebody looks for what is left.',
@@ -180,7 +183,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction believes that a lost answer was a commit',
-    file: 'src/transaction/branch.ts',
+    file: 'src/transaction/resource/branch.ts',
     find: 'mayHoldIt)\n      return false',
     replace: 'mayHoldIt)\n      return true',
     why: 'The decision would be forgotten, and what the database has promised rolled back.',
@@ -189,9 +192,9 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction rolls back what the next coordinator decides',
-    file: 'src/transaction/branch.ts',
-    find: "else if (this.#state === 'prepared') this.#finish(!this.#dialect.letsGoOfPrepared, 'left')",
-    replace: "else if (this.#state === 'prepared') await this.#decide('rollback')",
+    file: 'src/transaction/resource/branch.ts',
+    find: "else if (this.#state === 'prepared') this.#finish(!this.#dialect.detachesPrepared, 'left')",
+    replace: "else if (this.#state === 'prepared') await this.#applyDecision('rollback')",
     why: 'A process that wakes up late would undo in one database what is committed in the other.',
     tests: TESTS,
     title: 'are not called aborted if the office was',
@@ -199,7 +202,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'transaction in a file begins while it keeps a promise',
     file: `${CORE}/file-part.ts`,
-    find: 'writer.lock() ?? writer.held()',
+    find: 'writer.lock() ?? writer.busyIfPrepared()',
     replace: 'writer.lock()',
     why: 'Customers would be told to try again while somebody else buys.',
     tests: FILE_TESTS,
@@ -214,7 +217,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction in a file does not check at the end what may wait until then',
-    file: 'src/transaction/sqlite/writer.ts',
+    file: 'src/transaction/resource/sqlite/writer.ts',
     find: 'if (after.length > 0 && hasNewValue(danglingValues(connection, key), after))',
     replace: 'if (false)',
     why: 'An order could stay that refers to a customer who does not exist.',
@@ -222,7 +225,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction in a file is open to whoever writes past it',
-    file: 'src/transaction/sqlite/schema.ts',
+    file: 'src/transaction/resource/sqlite/schema.ts',
     find: "['insert', 'update', 'delete']",
     replace: '[]',
     why: 'What was promised could not be done any more, and the other database has committed.',
@@ -231,15 +234,15 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'transaction in a file promises before it is on disk',
     file: `${CORE}/file-part.ts`,
-    find: 'this.#host.sync(promised)',
-    replace: 'promised.resolve()',
+    find: 'this.#host.sync(waiter)',
+    replace: 'waiter.resolve()',
     why: 'After a loss of power one database has committed, and the other knows nothing.',
     tests: DISK_TESTS,
     title: 'nobody hears of anything that is not on',
   },
   {
     id: 'transaction is decided before that is on disk',
-    file: 'src/transaction/sqlite/sqlite-decisions.ts',
+    file: 'src/transaction/log/sqlite/decision-log.ts',
     find: 'await this.#file.sync()\n    return isHeld',
     replace: 'return isHeld',
     why: 'After a loss of power the rest of what one database has committed would be rolled back.',
@@ -247,8 +250,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction is forgotten before its end is on disk',
-    file: 'src/transaction/branch.ts',
-    find: 'if (this.#dialect.keep) await this.#dialect.keep(decision)',
+    file: 'src/transaction/resource/branch.ts',
+    find: 'if (this.#dialect.syncDecision) await this.#dialect.syncDecision(decision)',
     replace: '',
     why: 'After a loss of power a file has its promise again, and nobody knows the decision.',
     tests: DISK_TESTS,
@@ -256,7 +259,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction in a file does not write down what a replacement removes',
-    file: 'src/transaction/sqlite/schema.ts',
+    file: 'src/transaction/resource/sqlite/schema.ts',
     find: 'obstacles.length === 0}',
     replace: 'false}',
     why: 'The commit would break a unique key, for ever.',
@@ -265,7 +268,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction in a file rounds what it writes down',
-    file: 'src/transaction/sqlite/values.ts',
+    file: 'src/transaction/resource/sqlite/values.ts',
     find: "then 'i' ||",
     replace: 'then 0.0 +',
     why: 'Long numbers would be others after the commit.',
@@ -273,7 +276,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'SQLite redo evaluates CHECK constraints again',
-    file: 'src/transaction/sqlite/redo.ts',
+    file: 'src/transaction/resource/sqlite/redo.ts',
     find: 'ignore_check_constraints = on',
     replace: 'ignore_check_constraints = off',
     why: 'The commit would fail after the decision, and block the file.',
@@ -281,7 +284,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'SQLite redo trusts rowids after a VACUUM',
-    file: 'src/transaction/sqlite/remap.ts',
+    file: 'src/transaction/resource/sqlite/remap.ts',
     find: 'contents.get(rowid!) === JSON.stringify(row)',
     replace: 'true',
     why: 'The commit would overwrite another row.',
@@ -290,7 +293,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'SQLite branch that only sets a header field votes read-only',
-    file: 'src/transaction/sqlite/writer.ts',
+    file: 'src/transaction/resource/sqlite/writer.ts',
     find: ' || this.#sideEffects!.exist',
     replace: '',
     why: 'It would commit before the decision.',
@@ -307,7 +310,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction in a file goes on after SQLite has rolled it back',
-    file: 'src/transaction/sqlite/writer.ts',
+    file: 'src/transaction/resource/sqlite/writer.ts',
     find: 'if (!connection.inTransaction) throw this.#whyEnded()',
     replace: '',
     why: 'Each further statement would commit by itself.',
@@ -349,8 +352,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'steps are undone from the first one on',
     file: `${CORE}/settlement.ts`,
-    find: 'this.#left.slice(-1)',
-    replace: 'this.#left.slice(0, 1)',
+    find: 'this.#remaining.slice(-1)',
+    replace: 'this.#remaining.slice(0, 1)',
     why: 'What a later step stands on would be gone before that is undone.',
     ...SAGAS,
   },
@@ -366,7 +369,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'steps that are gone from the log pass for lost after a takeover',
     file: 'src/transaction/transactions.ts',
-    find: '(await office.isSurelyHeld())',
+    find: '(await coordinator.confirmLease())',
     replace: 'true',
     why: 'Somebody would confirm them a second time.',
     tests: ['test/transaction/steps.test.ts'],
@@ -375,8 +378,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'steps are forgotten before the last one has heard',
     file: `${CORE}/settlement.ts`,
-    find: 'else if (this.#left.length === 0)',
-    replace: 'else if (this.#left.length <= 1)',
+    find: 'else if (this.#remaining.length === 0)',
+    replace: 'else if (this.#remaining.length <= 1)',
     why: 'It would stay reserved, or done, for ever.',
     ...SAGAS,
   },
@@ -384,13 +387,13 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     id: 'step that failed is taken for undone',
     file: `${CORE}/settlement.ts`,
     find: 'this.#problem ??= problem',
-    replace: 'this.#left = this.#left.filter((step) => step.number !== number)',
+    replace: 'this.#remaining = this.#remaining.filter((step) => step.number !== number)',
     why: 'A service that is away for a moment would keep what was to be put back.',
     ...SAGAS,
   },
   {
     id: 'step begins before it is on record',
-    file: 'src/transaction/steps/step-calls.ts',
+    file: 'src/transaction/saga/step-calls.ts',
     find: 'await this.#add([...this.#steps])',
     replace: 'this.#add([...this.#steps]).catch(() => {})',
     why: 'After a crash nobody would know that there is something to undo.',
@@ -398,7 +401,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'steps are committed that another process cancels',
-    file: 'src/transaction/steps/saga-database.ts',
+    file: 'src/transaction/saga/saga-resource.ts',
     find: "if (!(await decide(session, transaction, 'confirm')))",
     replace: "if (!(await decide(session, transaction, 'confirm')) && transaction === undefined)",
     why: 'A process that wakes up late would call done what is undone.',
@@ -406,7 +409,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction commits without a step that has failed',
-    file: 'src/transaction/steps/saga-database.ts',
+    file: 'src/transaction/saga/saga-resource.ts',
     find: 'callsOf(session).check()',
     replace: '',
     why: 'The order would be there, and nothing taken from the shelf.',
@@ -414,7 +417,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'steps have two decisions',
-    file: 'src/transaction/sql-saga-log.ts',
+    file: 'src/transaction/log/sql-saga-log.ts',
     find: 'where gid = $1 and decision is null`',
     replace: 'where gid = $1`',
     why: 'What was sold would be put back, since another process was slower.',
@@ -422,7 +425,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'step begins after the others were cancelled',
-    file: 'src/transaction/sql-saga-log.ts',
+    file: 'src/transaction/log/sql-saga-log.ts',
     find: "'update fenbu_saga set steps = $2 where gid = $1 and decision is null'",
     replace: "'update fenbu_saga set steps = $2 where gid = $1'",
     why: 'Nobody would undo it.',
@@ -430,7 +433,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'steps are told by two processes at once',
-    file: 'src/transaction/sql-saga-log.ts',
+    file: 'src/transaction/log/sql-saga-log.ts',
     find: 'where gid = $1 and attempt = $2`\n    const taken',
     replace: 'where gid = $1 and attempt <= $2 + 1`\n    const taken',
     why: 'Services that cannot be guarded would be asked twice each time.',
@@ -438,7 +441,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction is still joined by what a handler has left running',
-    file: 'src/transaction/context.ts',
+    file: 'src/transaction/run/context.ts',
     find: '(call === undefined ||',
     replace: '(call === undefined || call.ended ||',
     why: 'Work that was called committed would be rolled back with a stranger.',
@@ -447,8 +450,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'torn message passes for handled',
-    file: 'src/transaction/barrier.ts',
-    find: 'return this.#checkFinished(branch, id, who)',
+    file: 'src/transaction/saga/barrier.ts',
+    find: 'return this.#checkFinished(branch, id, branchKey)',
     replace: 'return',
     why: 'Half of its work would be missing, and nobody told.',
     tests: ['test/transaction/messages.test.ts'],
@@ -456,8 +459,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'torn cancel passes for done',
-    file: 'src/transaction/barrier.ts',
-    find: 'if (mark === operation) await',
+    file: 'src/transaction/saga/barrier.ts',
+    find: 'if (op === operation) await',
     replace: 'if (false) await',
     why: 'Half of a refund would be missing.',
     tests: ['test/transaction/guarded.test.ts'],
@@ -465,7 +468,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'torn action is undone as a whole',
-    file: 'src/transaction/barrier.ts',
+    file: 'src/transaction/saga/barrier.ts',
     find: '[UNFINISHED])).length === 0',
     replace: '[UNFINISHED])).length < 0',
     why: 'More would be given back than was taken.',

@@ -1,5 +1,5 @@
 import { describe, onTestFinished } from 'vitest'
-import { PostgresDecisions } from '../../src/transaction/postgres/postgres-decisions.ts'
+import { PostgresDecisionLog } from '../../src/transaction/log/postgres/decision-log.ts'
 import { configuredPg, mysqlWithArrays, mysqlWithNestedTables, pgWithOwnParsers } from './configured-pools.ts'
 import { itIsALogOfDecisions } from './decisions-contract.ts'
 import { itKeepsMessages, itPassesOpenTransactions } from './messages-contract.ts'
@@ -30,7 +30,7 @@ describe('a log under global type parsers, a search_path and a serializable defa
 
   itIsASagaLog(async () => {
     const { url, plain } = await configuredPg('serializable')
-    const decisions = await PostgresDecisions.open(url, [], 10_000)
+    const decisions = await PostgresDecisionLog.open(url, [], 10_000)
     onTestFinished(() => decisions.close())
     const later = (ms) => plain(`update fenbu_saga set due_ms = due_ms - ${ms}, begun_ms = begun_ms - ${ms}`)
     return { log: decisions.sagas, later }

@@ -1,7 +1,7 @@
 import { copyFile, symlink } from 'node:fs/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { forgetDatabase, openSqlite, type Transactions } from '../../src/transaction/index.ts'
-import type { SqliteFile } from '../../src/transaction/sqlite/sqlite-file.ts'
+import type { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
 import { type FileBank, move, openFileBank } from './file-bank.ts'
 import { gate } from './impatient.ts'
 

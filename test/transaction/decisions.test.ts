@@ -3,9 +3,9 @@ import type { WriteId } from '../../src/consensus/index.ts'
 import { coordinationError } from '../../src/coordination/core/index.ts'
 import type { CoordinationClient } from '../../src/coordination/index.ts'
 import { startServer, type TestServer } from '../../src/testing/index.ts'
-import { DecisionWriter } from '../../src/transaction/decision-writer.ts'
+import { DecisionWriter } from '../../src/transaction/coordinator/decision-writer.ts'
 import { listInDoubt, openSqlite } from '../../src/transaction/index.ts'
-import { HOLDERS, SAGAS } from '../../src/transaction/tree/log-tree.ts'
+import { HOLDERS, SAGAS } from '../../src/transaction/log/zookeeper/log-tree.ts'
 import { NODE_WORLD } from '../../src/transaction/world.ts'
 import { commitOf, itIsALogOfDecisions, join, LEASE_MS, viewOf } from './decisions-contract.ts'
 import { add, move, openFileBank } from './file-bank.ts'
@@ -66,7 +66,7 @@ describe('the log in the tree of fenbu', () => {
 
   it('takes over nothing with what a new session has read from a server that lags', async () => {
     const { log, later } = openTree(server.url)
-    const office = await (await join(log)).take()
+    const office = await (await join(log)).acquire()
     await office.write([commitOf(office, 1)])
     await later(LEASE_MS + 1)
     const { client, moveOn } = lagging(log)
@@ -75,27 +75,27 @@ describe('the log in the tree of fenbu', () => {
       return client.children(path)
     }
     const next = await join(altered(client, { children }))
-    await expect(next.takeAbandoned([], [])).rejects.toMatchObject({ code: 'TX_UNAVAILABLE' })
+    await expect(next.acquireExpired([], [])).rejects.toMatchObject({ code: 'TX_UNAVAILABLE' })
   })
 
   it('lists an office that changes hands while it is read', async () => {
     const { log } = openTree(server.url)
     const decisions = await join(log)
-    await (await decisions.take()).leave(false)
-    const get = vi.fn(log.get).mockImplementationOnce((path) => decisions.take().then(() => log.get(path)))
-    expect(await (await viewOf(altered(log, { get }))).holders([])).toMatchObject([{ epoch: 2 }])
+    await (await decisions.acquire()).release(false)
+    const get = vi.fn(log.get).mockImplementationOnce((path) => decisions.acquire().then(() => log.get(path)))
+    expect(await (await viewOf(altered(log, { get }))).coordinators([])).toMatchObject([{ epoch: 2 }])
   })
 
   it('has one holder of an office also when a backup gives the same epoch again', async () => {
     const { log } = openTree(server.url)
     const decisions = await join(log)
     const holder = async (): Promise<string> => `${HOLDERS}/${(await log.children(HOLDERS)).children[0]}`
-    await (await decisions.take()).leave(true)
+    await (await decisions.acquire()).release(true)
     const backup = { path: await holder(), ...(await log.get(await holder())) }
-    const before = await decisions.take()
+    const before = await decisions.acquire()
     await log.delete(await holder())
     await log.create(backup.path, backup.data)
-    expect((await decisions.take()).records).toEqual(before.records)
+    expect((await decisions.acquire()).records).toEqual(before.records)
     expect(await before.write([commitOf(before, 1)])).toBe(false)
   })
 
@@ -104,7 +104,7 @@ describe('the log in the tree of fenbu', () => {
     const call = vi.fn(log.call.bind(log))
     const decisions = await join(altered(log, { call: call as never }))
     call.mockResolvedValue({ stat: { dataLength: 0, mzxid: 1n << 52n } })
-    await expect(decisions.takeAbandoned([], [])).rejects.toMatchObject({ code: 'TX_LOG_COPIED' })
+    await expect(decisions.acquireExpired([], [])).rejects.toMatchObject({ code: 'TX_LOG_COPIED' })
   })
 
   it('hands on steps that were claimed before the clock was set back', async () => {
@@ -113,7 +113,7 @@ describe('the log in the tree of fenbu', () => {
     await sagas.add('a/1/1', [STEP])
     await sagas.decide('a/1/1', 'cancel')
     await later(-LEASE_MS)
-    expect(await sagas.take([STEP.name])).toHaveLength(1)
+    expect(await sagas.leaseDue([STEP.name])).toHaveLength(1)
   })
 
   it('reads neither sagas that wait nor those that end soon, however often it looks', async () => {
@@ -125,19 +125,19 @@ describe('the log in the tree of fenbu', () => {
       await others.add(gid, [STEP])
       await others.postpone((await others.decide(gid, 'cancel'))!, [STEP], 100_000, 'away')
     }
-    await sagas.take([STEP.name])
+    await sagas.leaseDue([STEP.name])
     for (const call of [get, children]) call.mockClear()
-    expect([await sagas.take([STEP.name]), await sagas.undecided()]).toEqual([[], []])
+    expect([await sagas.leaseDue([STEP.name]), await sagas.undecided()]).toEqual([[], []])
     expect(new Set(await sagas.gids())).toEqual(new Set(stuck))
     expect(children).not.toHaveBeenCalled()
     await others.add('b/1/1', [STEP])
-    await sagas.take([STEP.name])
+    await sagas.leaseDue([STEP.name])
     expect(get.mock.calls.filter(([path]) => path !== SAGAS)).toEqual([])
     expect(await sagas.undecided()).toEqual(['b/1/1'])
     await later(100_000)
-    expect(await sagas.take([STEP.name])).toHaveLength(stuck.length)
+    expect(await sagas.leaseDue([STEP.name])).toHaveLength(stuck.length)
     // By their notes these are due, too.
-    expect(await others.take([STEP.name])).toEqual([])
+    expect(await others.leaseDue([STEP.name])).toEqual([])
   })
 
   it('takes sagas that were open, had other steps or were not there when it last looked', async () => {
@@ -146,13 +146,13 @@ describe('the log in the tree of fenbu', () => {
     await others.add('a/1/1', [STEP])
     await others.add('a/1/2', [{ ...STEP, name: 'unknown' }])
     const foreign = await others.decide('a/1/2', 'cancel')
-    await sagas.take([STEP.name])
+    await sagas.leaseDue([STEP.name])
     await others.add('a/1/3', [STEP])
-    await sagas.take([STEP.name])
+    await sagas.leaseDue([STEP.name])
     await others.postpone(foreign!, [STEP], 0, 'away')
     for (const gid of ['a/1/1', 'a/1/3']) await others.decide(gid, 'cancel')
     await later(120_000)
-    expect(await sagas.take([STEP.name])).toHaveLength(3)
+    expect(await sagas.leaseDue([STEP.name])).toHaveLength(3)
   })
 
   it('ends nothing that was promised when it is lost, and says so', async () => {
@@ -172,7 +172,7 @@ describe('the log in the tree of fenbu', () => {
   })
 
   it('takes more decisions at a time than a packet holds', async () => {
-    const office = await (await join(openTree(server.url).log)).take()
+    const office = await (await join(openTree(server.url).log)).acquire()
     const participants = Array(20).fill('d'.repeat(60))
     const answers: boolean[] = []
     const writer = new DecisionWriter(office, NODE_WORLD, (_, isAccepted) => answers.push(isAccepted))

@@ -4,10 +4,10 @@ import { tmpdir } from 'node:os'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import type { TransactionId } from '../../src/atomic-commit/index.ts'
 import { postgresFindings } from '../../src/engines/index.ts'
-import { Branch } from '../../src/transaction/branch.ts'
-import { databaseOf } from '../../src/transaction/handle.ts'
-import { connect, endCalledPart, listInDoubt, openSqlite } from '../../src/transaction/index.ts'
-import { preparedIn } from '../../src/transaction/session.ts'
+import { connect, endRemoteBranch, listInDoubt, openSqlite } from '../../src/transaction/index.ts'
+import { Branch } from '../../src/transaction/resource/branch.ts'
+import { databaseOf } from '../../src/transaction/resource/handle.ts'
+import { preparedIn } from '../../src/transaction/resource/session.ts'
 import { EXIT, fenbu } from '../cli/command-line.ts'
 import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
 import { poolOf } from './bank.ts'
@@ -68,7 +68,7 @@ describe('two deployments on one MariaDB server', () => {
       expect((await staging.start()).problems).toEqual([])
       expect(await listInDoubt(staging)).toEqual([])
       expect((await staging.tx('resolve', '--roll-back-unknown')).stdout).toBe('0 finished\n')
-      const branch = Branch.found(databaseOf('stock', staging.databases.stock), gid as TransactionId)
+      const branch = Branch.recovered(databaseOf('stock', staging.databases.stock), gid as TransactionId)
       await expect.poll(() => branch.abort(), WAIT).toBe(true)
 
       expect(await listInDoubt(production)).toMatchObject([{ gid, state: 'committed', databases: ['stock'] }])
@@ -104,7 +104,7 @@ describe('two deployments on one MariaDB server', () => {
     connection.destroy()
     expect(await listInDoubt(staging)).toEqual([])
     expect(await listInDoubt(production)).toMatchObject([{ gid: name, state: 'called' }])
-    expect(await endCalledPart(production, name, 'abort')).toBe(true)
+    expect(await endRemoteBranch(production, name, 'abort')).toBe(true)
   })
 })
 
@@ -123,7 +123,7 @@ it('a MariaDB branch that commits after recovery has listed it is not reported a
   await expect.poll(() => listed.length, WAIT).toBe(1)
   await expect.poll(async () => (await databases.stock.query('select id from sale'))[0], WAIT).toHaveLength(1)
   // The coordinator has forgotten the transaction, so it answers the outdated listing with a presumed abort.
-  const branch = Branch.found(stock, listed[0]!.transaction)
+  const branch = Branch.recovered(stock, listed[0]!.transaction)
   expect([await branch.abort(), branch.problem]).toEqual([true, undefined])
 })
 

@@ -10,7 +10,7 @@ import {
   type Transactions,
   type TransactionsOptions,
 } from '../../src/transaction/index.ts'
-import type { SqliteFile } from '../../src/transaction/sqlite/sqlite-file.ts'
+import type { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
 
 /** Two accounts of 100, each in an SQLite file of its own. */
 export interface FileBank {

@@ -1,14 +1,14 @@
 import { expect, it, onTestFinished } from 'vitest'
-import type { Database, Dialect, Session } from '../../src/transaction/database.ts'
-import { databasesOf } from '../../src/transaction/databases.ts'
 import {
   listInDoubt,
   markRepaired,
   type Transaction,
   type TransactionsOptions,
 } from '../../src/transaction/index.ts'
-import { openDecisions } from '../../src/transaction/open-decisions.ts'
+import { openDecisionLog } from '../../src/transaction/log/open.ts'
 import { resolveTransactionsOptions } from '../../src/transaction/options.ts'
+import { databasesOf } from '../../src/transaction/resource/databases.ts'
+import type { Dialect, ResourceManager, Session } from '../../src/transaction/resource/resource-manager.ts'
 import { SETTLE_MS, Transactions } from '../../src/transaction/transactions.ts'
 import { NODE_WORLD } from '../../src/transaction/world.ts'
 import { read } from './services-contract.ts'
@@ -29,7 +29,7 @@ class Teller {
   #cutOffFrom = ''
   #nowMs = 0
   #targets!: Targets
-  #right!: Database
+  #right!: ResourceManager
 
   static async start(targets: Targets): Promise<Teller> {
     const teller = new Teller()
@@ -39,7 +39,7 @@ class Teller {
     teller.#right = databases.get(handle)!
     databases.set(handle, { ...teller.#right, dialect: teller.#faulty(teller.#right.dialect) })
     const options = resolveTransactionsOptions({ ...targets, timeoutMs: LONG_MS, commitTimeoutMs: LONG_MS })
-    const decisions = await openDecisions(targets.log, ['left', 'right'], LONG_MS)
+    const decisions = await openDecisionLog(targets.log, ['left', 'right'], LONG_MS)
     const clock = { ...NODE_WORLD.clock, monotonicMs: () => teller.#nowMs }
     // It waits for a part for as long as that can be asked.
     const after = (ms: number, action: () => void) =>
@@ -69,12 +69,12 @@ class Teller {
   }
 
   #faulty(dialect: Dialect): Dialect {
-    const end: Dialect['end'] = async (session, part, decision) => {
+    const end: Dialect['complete'] = async (session, part, decision) => {
       const { next } = this
       this.next = undefined
       if (next === undefined && part.transaction !== this.#cutOffFrom)
-        return dialect.end(session, part, decision)
-      if (next) await dialect.end(session, part, next)
+        return dialect.complete(session, part, decision)
+      if (next) await dialect.complete(session, part, next)
       if (this.isCutOff) this.#cutOffFrom = part.transaction
       this.later()
       throw new Error('the connection was reset')

@@ -1,6 +1,6 @@
 import { onTestFinished } from 'vitest'
-import { databasesOf } from '../../src/transaction/databases.ts'
 import { resolveTransactionsOptions, type TransactionsOptions } from '../../src/transaction/options.ts'
+import { databasesOf } from '../../src/transaction/resource/databases.ts'
 import { Transactions } from '../../src/transaction/transactions.ts'
 import { NODE_WORLD } from '../../src/transaction/world.ts'
 import { SimpleDecisions } from './simple-decisions.ts'

@@ -1,9 +1,9 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it, onTestFinished } from 'vitest'
-import { databaseOf } from '../../src/transaction/handle.ts'
 import { connect, type DatabaseHandle, openSqlite, type Transaction } from '../../src/transaction/index.ts'
-import { withSession } from '../../src/transaction/session.ts'
+import { databaseOf } from '../../src/transaction/resource/handle.ts'
+import { withSession } from '../../src/transaction/resource/session.ts'
 import { openFileBank } from './file-bank.ts'
 
 type Open = () => Promise<readonly [url: string, database: DatabaseHandle]>

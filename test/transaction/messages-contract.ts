@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished } from 'vitest'
-import { claimMsOf } from '../../src/transaction/claim.ts'
-import { databaseOf } from '../../src/transaction/handle.ts'
 import { connect, type DatabaseHandle } from '../../src/transaction/index.ts'
-import { mariadbDialect } from '../../src/transaction/mariadb/mariadb-dialect.ts'
-import { alone } from '../../src/transaction/mariadb/tables.ts'
-import { withSession } from '../../src/transaction/session.ts'
+import { workLeaseMsOf } from '../../src/transaction/log/work-lease.ts'
+import { databaseOf } from '../../src/transaction/resource/handle.ts'
+import { mysqlDialect } from '../../src/transaction/resource/mysql/dialect.ts'
+import { inOwnTransaction } from '../../src/transaction/resource/mysql/tables.ts'
+import { withSession } from '../../src/transaction/resource/session.ts'
 import { openFileBank } from './file-bank.ts'
 import { gate } from './impatient.ts'
 
@@ -50,7 +50,7 @@ async function eventsIn(database: DatabaseHandle): Promise<number> {
   const text = 'select 1 from fenbu_outbox'
   // At the pool's isolation level MariaDB may show uncommitted events, or wait for them.
   const rows = await withSession(opened, (session) =>
-    opened.dialect === mariadbDialect ? alone(session, text) : session.query(text),
+    opened.dialect === mysqlDialect ? inOwnTransaction(session, text) : session.query(text),
   )
   return rows.length
 }
@@ -94,9 +94,9 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
     })
     const database = databaseOf('database', handle)
     const takeAtOnce = async (name: string) => {
-      const { take } = database.dialect.tables!.events
+      const { leaseDue: take } = database.dialect.tables!.events
       const other = () =>
-        withSession(database, (session) => take(session, 'fenbu_outbox', [name], 10, claimMsOf(DAY_MS)))
+        withSession(database, (session) => take(session, 'fenbu_outbox', [name], 10, workLeaseMsOf(DAY_MS)))
       let overtaking: ReturnType<typeof other> | undefined
       const own = await withSession(database, (session) => {
         // The other one comes right after this one has looked for events.
@@ -107,7 +107,7 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
               await overtaking
             }
           })
-        return take({ ...session, query }, 'fenbu_outbox', [name], 10, claimMsOf(DAY_MS))
+        return take({ ...session, query }, 'fenbu_outbox', [name], 10, workLeaseMsOf(DAY_MS))
       })
       return [...own, ...(await overtaking!)]
     }

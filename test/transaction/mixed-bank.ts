@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import mysql from 'mysql2/promise'
 import { onTestFinished } from 'vitest'
 import type { TransactionId } from '../../src/atomic-commit/index.ts'
-import { receiptOf } from '../../src/transaction/receipts.ts'
+import { commitMarkerOf } from '../../src/transaction/resource/commit-markers.ts'
 import { type Bank, type BankServer, START } from './bank.ts'
 
 /** Returns the URL of a new database on that server. */
@@ -46,7 +46,7 @@ export async function leaveMysqlBranch(
   database: string,
   work: string,
 ): Promise<void> {
-  const { owner, low, high } = receiptOf({ transaction: gid as TransactionId, database })
+  const { owner, low, high } = commitMarkerOf({ transaction: gid as TransactionId, database })
   const marker = `insert into fenbu_receipt values ('${owner}', '${low}', '${high}')`
   const xid = `'${gid}','${database}'`
   const connection = await mysql.createConnection({ uri, multipleStatements: true })

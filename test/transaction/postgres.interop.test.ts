@@ -1,7 +1,5 @@
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import type { Session } from '../../src/transaction/database.ts'
-import { databaseOf } from '../../src/transaction/handle.ts'
 import {
   connect,
   forgetDatabase,
@@ -10,9 +8,11 @@ import {
   type Transaction,
   type Transactions,
 } from '../../src/transaction/index.ts'
-import { postgresReceipts } from '../../src/transaction/postgres/receipts.ts'
-import { postgresTables } from '../../src/transaction/postgres/tables.ts'
-import { withSession } from '../../src/transaction/session.ts'
+import { databaseOf } from '../../src/transaction/resource/handle.ts'
+import { postgresMarkers } from '../../src/transaction/resource/postgres/commit-markers.ts'
+import { postgresTables } from '../../src/transaction/resource/postgres/tables.ts'
+import type { Session } from '../../src/transaction/resource/resource-manager.ts'
+import { withSession } from '../../src/transaction/resource/session.ts'
 import { clientOfOthers } from '../interop/clients-of-others.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { type Bank, type BankServer, endBeneath, interrupt, poolOf, startBankServer } from './bank.ts'
@@ -413,10 +413,10 @@ describe('a transaction over two PostgreSQL databases', () => {
   })
 
   it.each([
-    ['fenbu_receipt', (session: Session) => postgresReceipts.make(session)],
+    ['fenbu_receipt', (session: Session) => postgresMarkers.create(session)],
     [
       'work',
-      (session: Session) => postgresTables.makeTable(session, 'work', 'a text, b text, c text', '(a)'),
+      (session: Session) => postgresTables.createTable(session, 'work', 'a text, b text, c text', '(a)'),
     ],
   ])(
     'does not wait for a promise in the table %s, which another process made a moment earlier',

@@ -1,8 +1,8 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
-import { reachOf } from '../../src/transaction/identities.ts'
-import { TreeDecisions } from '../../src/transaction/tree/tree-decisions.ts'
+import { identitiesOf } from '../../src/transaction/coordinator/identities.ts'
+import { ZooKeeperDecisionLog } from '../../src/transaction/log/zookeeper/decision-log.ts'
 import { fenbu } from '../cli/command-line.ts'
 import { ClusterProcesses } from '../cluster/processes/cluster-processes.ts'
 import { loopbackHosts } from '../cluster/processes/hosts.ts'
@@ -46,8 +46,8 @@ describe('a log on three servers, whose leader is killed with -9 together with t
   })
 
   it('is called unfit by fenbu doctor when the majority is gone, and refused when it is restored from a backup', async () => {
-    const inUse = await TreeDecisions.open(urlOf('any'), await reachOf(urlOf('any'), []), 1_000)
-    await inUse.take()
+    const inUse = await ZooKeeperDecisionLog.open(urlOf('any'), await identitiesOf(urlOf('any'), []), 1_000)
+    await inUse.acquire()
     await inUse.close()
     expect((await fenbu('doctor', urlOf('any'))).stdout).toContain(': well')
     const leader = await cluster.leader('coordination')

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { SagaStep } from '../../src/transaction/core/index.ts'
-import type { SagaLog } from '../../src/transaction/saga-log.ts'
+import type { SagaLog } from '../../src/transaction/log/saga-log.ts'
 
 const step = (number: number, name = `step ${number}`): SagaStep => {
   return { number, name, input: '{"sku":"tea"}', hasConfirm: number === 1 }
@@ -36,12 +36,12 @@ export function itIsASagaLog(
     const { log, later } = await open()
     await log.add('a/1/1', [step(1)])
     await log.add('a/1/1', [step(1), step(2)])
-    expect(await log.take(NAMES)).toEqual([])
+    expect(await log.leaseDue(NAMES)).toEqual([])
     const first = await log.decide('a/1/1', 'cancel')
-    expect(await log.take(NAMES)).toEqual([])
+    expect(await log.leaseDue(NAMES)).toEqual([])
     await later(31_000)
-    expect(await log.take(['step 1'])).toEqual([])
-    const taken = await Promise.all([log.take(NAMES), log.take(NAMES)])
+    expect(await log.leaseDue(['step 1'])).toEqual([])
+    const taken = await Promise.all([log.leaseDue(NAMES), log.leaseDue(NAMES)])
     const [second] = taken.flat()
     expect(taken.flat()).toEqual([expect.objectContaining({ gid: 'a/1/1', attempt: 2 })])
     expect(second!.ageMs).toBeGreaterThanOrEqual(31_000)
@@ -50,7 +50,9 @@ export function itIsASagaLog(
     await log.postpone(second!, [step(1)], 0, 'nobody is there')
     const waiting = { gid: 'a/1/1', decision: 'cancel', steps: [step(1)], problem: 'nobody is there' }
     expect(await log.waiting()).toEqual([expect.objectContaining(waiting)])
-    expect(await log.take(['step 1'])).toEqual([expect.objectContaining({ steps: [step(1)], attempt: 3 })])
+    expect(await log.leaseDue(['step 1'])).toEqual([
+      expect.objectContaining({ steps: [step(1)], attempt: 3 }),
+    ])
     await log.forget('a/1/1')
     expect(await log.waiting()).toEqual([])
   })
@@ -62,7 +64,7 @@ export function itIsASagaLog(
       await log.decide(`a/1/${number}`, 'cancel')
     }
     await later(31_000)
-    const found = [...(await log.take(['known'])), ...(await log.take(['known']))]
+    const found = [...(await log.leaseDue(['known'])), ...(await log.leaseDue(['known']))]
     expect(found).toHaveLength(30)
   })
 }

@@ -1,19 +1,19 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { currentCall, type ServiceOptions } from '../../src/rpc/index.ts'
-import { databasesOf } from '../../src/transaction/databases.ts'
-import { databaseOf } from '../../src/transaction/handle.ts'
 import {
   connect,
   type DatabaseHandle,
-  endCalledPart,
+  endRemoteBranch,
   listInDoubt,
   type Transaction,
   type TransactionsOptions,
 } from '../../src/transaction/index.ts'
-import { openDecisions } from '../../src/transaction/open-decisions.ts'
+import { openDecisionLog } from '../../src/transaction/log/open.ts'
 import { resolveTransactionsOptions } from '../../src/transaction/options.ts'
-import { partName } from '../../src/transaction/services/protocol.ts'
-import { withSession } from '../../src/transaction/session.ts'
+import { remoteBranchName } from '../../src/transaction/remote/protocol.ts'
+import { databasesOf } from '../../src/transaction/resource/databases.ts'
+import { databaseOf } from '../../src/transaction/resource/handle.ts'
+import { withSession } from '../../src/transaction/resource/session.ts'
 import { SETTLE_MS, Transactions } from '../../src/transaction/transactions.ts'
 import { NODE_WORLD } from '../../src/transaction/world.ts'
 import { callFrom, MemoryRegistry, serve } from '../rpc/fixture.ts'
@@ -44,7 +44,7 @@ async function startBuyer({ log, left }: FileBank): Promise<Transactions> {
   const options = resolveTransactionsOptions({ log, databases: { left }, ...PATIENT })
   const after = (ms: number, action: () => void) =>
     NODE_WORLD.timers.after(ms === SETTLE_MS ? LONG_MS : ms, action)
-  const decisions = await openDecisions(log, ['left'], LONG_MS)
+  const decisions = await openDecisionLog(log, ['left'], LONG_MS)
   const buyer = new Transactions(decisions, databasesOf({ left }), options, {
     ...NODE_WORLD,
     timers: { after },
@@ -83,7 +83,7 @@ export async function openTrade(stock: DatabaseHandle, options: Partial<Transact
       callFrom(registry).service<typeof provided>(service, more)
     const client = clientWith({})
     /** The calls of one part, without a transaction that keeps them in order. */
-    const part = client.with({ metadata: { 'fenbu-part': partName(GID, 'secret') } })
+    const part = client.with({ metadata: { 'fenbu-part': remoteBranchName(GID, 'secret') } })
     return { seller, provided, client, clientWith, part }
   }
   const [buyer, first] = await Promise.all([startBuyer(bank), startSeller()])
@@ -155,7 +155,7 @@ export function itTakesPartForCallers(open: () => Promise<DatabaseHandle>): void
     const run = buy(async () => {
       await seller.close()
       registry.remove('instance-1')
-      await endCalledPart(targets, (await listInDoubt(targets))[0]!.gid, 'abort')
+      await endRemoteBranch(targets, (await listInDoubt(targets))[0]!.gid, 'abort')
       await startSeller()
     })
     await expect(run).rejects.toMatchObject({ code: 'TX_PART_FORGOTTEN' })

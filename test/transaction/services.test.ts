@@ -2,12 +2,12 @@ import { describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { defineService } from '../../src/rpc/index.ts'
 import {
-  endCalledPart,
+  endRemoteBranch,
   listInDoubt,
   PARTICIPANT_METHODS,
   type TransactionsOptions,
 } from '../../src/transaction/index.ts'
-import { partName } from '../../src/transaction/services/protocol.ts'
+import { remoteBranchName } from '../../src/transaction/remote/protocol.ts'
 import { callFrom, serve } from '../rpc/fixture.ts'
 import { add, openFileBank } from './file-bank.ts'
 import { GID, itTakesPartForCallers, openTrade, REGRET } from './services-contract.ts'
@@ -149,7 +149,7 @@ describe('a part in the SQLite file of another service', () => {
 
   it('is neither begun by a forged name, nor ended without its secret', async () => {
     const { client, part, books } = await open({ lockTimeoutMs: 1 })
-    const name = partName(GID, 'secret')
+    const name = remoteBranchName(GID, 'secret')
     for (const forged of [
       GID,
       `${name}'; --`,
@@ -180,7 +180,7 @@ describe('a part in the SQLite file of another service', () => {
   ] as const)('is reported if somebody made it %s against the decision', async (decision, problem) => {
     const { buy, buyer, targets } = await open()
     const run = buy(async () => {
-      await endCalledPart(targets, (await listInDoubt(targets))[0]!.gid, decision)
+      await endRemoteBranch(targets, (await listInDoubt(targets))[0]!.gid, decision)
       if (decision === 'commit') throw REGRET
     })
     await expect(run).rejects.toThrow()

@@ -1,7 +1,7 @@
-import type { Database, Session } from '../../src/transaction/database.ts'
-import type { PostgresPool } from '../../src/transaction/handle.ts'
-import { IS_BEGUN } from '../../src/transaction/postgres/beginning.ts'
-import { postgresDialect } from '../../src/transaction/postgres/postgres-dialect.ts'
+import type { PostgresPool } from '../../src/transaction/resource/handle.ts'
+import { postgresDialect } from '../../src/transaction/resource/postgres/dialect.ts'
+import { IS_BEGUN } from '../../src/transaction/resource/postgres/limits.ts'
+import type { ResourceManager, Session } from '../../src/transaction/resource/resource-manager.ts'
 
 interface NotePool extends PostgresPool {
   connect(): Promise<NoteSession>
@@ -9,7 +9,7 @@ interface NotePool extends PostgresPool {
 }
 
 /** A database of notes, which understands what a transaction says to it, and remembers that. */
-export class SimpleDatabase implements Database {
+export class SimpleDatabase implements ResourceManager {
   readonly name: string
   readonly dialect = postgresDialect
   /** What is committed, in order. */

@@ -1,5 +1,5 @@
 import type { CoordinatorRecord } from '../../src/atomic-commit/index.ts'
-import type { Decisions, HeldOffice } from '../../src/transaction/decisions.ts'
+import type { CoordinatorLease, DecisionLog } from '../../src/transaction/log/decision-log.ts'
 import { SimpleSagaLog } from './simple-saga-log.ts'
 
 interface Office {
@@ -9,20 +9,23 @@ interface Office {
 }
 
 /** Decisions in memory, for several processes of one test. Leases end when `abandon` is called. */
-export class SimpleDecisions implements Decisions {
+export class SimpleDecisions implements DecisionLog {
   readonly sagas: SimpleSagaLog = new SimpleSagaLog()
   readonly offices: Map<string, Office> = new Map()
   /** Called before records are written, and again after; what it throws, the process that writes gets. */
   onWrite: (records: readonly CoordinatorRecord[], when: 'before' | 'after') => void | Promise<void> =
     () => {}
 
-  async take(): Promise<HeldOffice> {
+  async acquire(): Promise<CoordinatorLease> {
     const name = `c${this.offices.size + 1}`
     this.offices.set(name, { epoch: 0, isHeld: false, commits: new Map() })
     return this.#held(name)
   }
 
-  async takeAbandoned(names: readonly string[], own: readonly string[]): Promise<readonly HeldOffice[]> {
+  async acquireExpired(
+    names: readonly string[],
+    own: readonly string[],
+  ): Promise<readonly CoordinatorLease[]> {
     const free = [...this.offices].filter(([name, { isHeld }]) => !isHeld && !own.includes(name))
     return free
       .filter(([name, { commits }]) => commits.size > 0 || names.includes(name))
@@ -41,7 +44,7 @@ export class SimpleDecisions implements Decisions {
   async close(): Promise<void> {}
   async [Symbol.asyncDispose](): Promise<void> {}
 
-  #held(name: string): HeldOffice {
+  #held(name: string): CoordinatorLease {
     const office = this.offices.get(name)!
     const epoch = ++office.epoch
     office.isHeld = true
@@ -62,7 +65,7 @@ export class SimpleDecisions implements Decisions {
         if (office.epoch === epoch) office.isHeld = true
         return office.epoch === epoch
       },
-      leave: async () => {
+      release: async () => {
         if (office.epoch === epoch) office.isHeld = false
       },
     }

@@ -1,6 +1,6 @@
 import { SagaLedger } from '../../src/models/saga/saga-ledger.ts'
 import type { Decision, Saga, SagaStep } from '../../src/transaction/core/index.ts'
-import type { SagaLog, WaitingSaga } from '../../src/transaction/saga-log.ts'
+import type { SagaLog, WaitingSaga } from '../../src/transaction/log/saga-log.ts'
 
 const CLAIM_MS = 30_000
 
@@ -27,7 +27,7 @@ export class SimpleSagaLog implements SagaLog {
     return this.#ledger.entries.get(gid)?.decision
   }
 
-  async take(names: readonly string[]): Promise<readonly Saga[]> {
+  async leaseDue(names: readonly string[]): Promise<readonly Saga[]> {
     return this.#ledger.take(names, this.nowMs)
   }
 

@@ -1,7 +1,6 @@
 import { open, rm, writeFile } from 'node:fs/promises'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { TransactionId } from '../../src/atomic-commit/index.ts'
-import { databaseOf } from '../../src/transaction/handle.ts'
 import {
   commitUnknown,
   openSqlite,
@@ -9,7 +8,8 @@ import {
   type SqliteClient,
   TxAborted,
 } from '../../src/transaction/index.ts'
-import type { SqliteFile } from '../../src/transaction/sqlite/sqlite-file.ts'
+import { databaseOf } from '../../src/transaction/resource/handle.ts'
+import type { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
 import { add, type FileBank, move, openFileBank } from './file-bank.ts'
 import { itTellsLostPromisesFromKeptOnes } from './forgetting.ts'
 

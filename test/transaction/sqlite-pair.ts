@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os'
 import { onTestFinished } from 'vitest'
 import type { TransactionId } from '../../src/atomic-commit/index.ts'
 import { type SqliteConnection, sqliteOf } from '../../src/engines/index.ts'
-import { databaseOf } from '../../src/transaction/handle.ts'
 import { openSqlite } from '../../src/transaction/index.ts'
+import { databaseOf } from '../../src/transaction/resource/handle.ts'
 
 export async function temporaryDirectory(): Promise<string> {
   const directory = await mkdtemp(`${tmpdir()}/fenbu-redo-`)
@@ -28,8 +28,8 @@ export async function openBranchFile(path: string, setup: string) {
       const errors = []
       for (const text of statements) errors.push(await session.query(text).then(() => undefined, messageOf))
       try {
-        const { hasChanged } = await dialect.look(session, part)
-        await (hasChanged ? dialect.prepare(session, part) : dialect.commit(session, part))
+        const { hasChanged } = await dialect.inspect(session, part)
+        await (hasChanged ? dialect.prepare(session, part) : dialect.commitOnePhase(session, part))
         return { errors, vote: hasChanged ? 'yes' : 'read-only' }
       } catch (refusal) {
         await dialect.rollBack(session, part)
@@ -40,7 +40,7 @@ export async function openBranchFile(path: string, setup: string) {
     },
     async end(decision: 'commit' | 'rollback') {
       const session = await open()
-      return dialect.end(session, part, decision).finally(() => session.release(false))
+      return dialect.complete(session, part, decision).finally(() => session.release(false))
     },
     async close() {
       await file.close()

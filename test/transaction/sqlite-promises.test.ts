@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished, vi } from 'vitest'
 import type { TransactionId } from '../../src/atomic-commit/index.ts'
 import { SqliteConnection, sqliteOf } from '../../src/engines/sqlite/sqlite.ts'
-import { databaseOf } from '../../src/transaction/handle.ts'
-import { Wal } from '../../src/transaction/sqlite/wal.ts'
+import { databaseOf } from '../../src/transaction/resource/handle.ts'
+import { Wal } from '../../src/transaction/resource/sqlite/wal.ts'
 import { add, openFileBank } from './file-bank.ts'
 
 /** What follows from what has happened has happened, too. */
@@ -17,7 +17,7 @@ it('a file that has promised refuses whoever writes past its transactions, and l
   const part = { transaction: 'c/1/1' as TransactionId, database: 'left' }
   await dialect.begin(session, part, { lockTimeoutMs: 1_000, timeoutMs: 1_000 })
   await session.query('update account set balance = 90')
-  await dialect.look(session, part)
+  await dialect.inspect(session, part)
   await dialect.prepare(session, part)
 
   const stranger = (await sqliteOf(`sqlite:${left.path}`)).connect()
@@ -33,7 +33,7 @@ it('a file that has promised refuses whoever writes past its transactions, and l
   const waiting = left.query('update account set balance = balance + 1')
   await left.query('create table if not exists account (id)')
   const migrating = left.query('alter table account rename column id to number')
-  await dialect.end(session, part, 'commit')
+  await dialect.complete(session, part, 'commit')
   session.release(false)
   await Promise.all([waiting, migrating])
   expect((await left.query('select balance from account')).rows).toEqual([{ balance: 91 }])

@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { EventTopic } from '../../src/transaction/index.ts'
-import { NODE_FILE_WORLD } from '../../src/transaction/sqlite/file-world.ts'
+import { NODE_FILE_WORLD } from '../../src/transaction/resource/sqlite/file-world.ts'
 import { add, move, openFileBank, openFiles } from './file-bank.ts'
 import { connectImpatient, gate } from './impatient.ts'
 

@@ -2,7 +2,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, type Transaction } from '../../src/transaction/index.ts'
-import { PostgresDecisions } from '../../src/transaction/postgres/postgres-decisions.ts'
+import { PostgresDecisionLog } from '../../src/transaction/log/postgres/decision-log.ts'
 import { type Bank, type BankServer, startBankServer } from './bank.ts'
 import { itDoesStepsForOthers } from './market.ts'
 import { itIsASagaLog } from './saga-log-contract.ts'
@@ -18,7 +18,7 @@ const WAIT = { timeout: 30_000 }
 describe('the log of steps in PostgreSQL', () => {
   itIsASagaLog(async () => {
     const { urls, left } = await server.open()
-    const decisions = await PostgresDecisions.open(urls.left, [], 10_000)
+    const decisions = await PostgresDecisionLog.open(urls.left, [], 10_000)
     onTestFinished(() => decisions.close())
     const later = async (ms: number): Promise<void> => {
       await left.query('update fenbu_saga set due_ms = due_ms - $1, begun_ms = begun_ms - $1', [ms])

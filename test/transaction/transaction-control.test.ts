@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { seededRandom } from '../../src/sim/random.ts'
-import { splitStatements } from '../../src/transaction/lent/split-statements.ts'
-import { classify } from '../../src/transaction/lent/transaction-control.ts'
+import { splitStatements } from '../../src/transaction/resource/proxy/split-statements.ts'
+import { classify } from '../../src/transaction/resource/proxy/transaction-control.ts'
 
 const kindsOf = (text, syntax, quotes = syntax === 'mysql' ? `'"` : '') =>
   classify(text, syntax, quotes).controls.map(({ kind }) => kind)

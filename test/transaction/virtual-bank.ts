@@ -1,8 +1,8 @@
 import { isFenbuError } from '../../src/base/index.ts'
 import { between, chance, type Draws, pick, seededRandom, VirtualTime } from '../../src/sim/index.ts'
-import { databasesOf } from '../../src/transaction/databases.ts'
+import { SqliteDecisionLog } from '../../src/transaction/log/sqlite/decision-log.ts'
 import { resolveTransactionsOptions } from '../../src/transaction/options.ts'
-import { SqliteDecisions } from '../../src/transaction/sqlite/sqlite-decisions.ts'
+import { databasesOf } from '../../src/transaction/resource/databases.ts'
 import { Transactions } from '../../src/transaction/transactions.ts'
 import { pause } from '../../src/transaction/world.ts'
 import { Disk, type FileName, FileProcess } from './virtual-machine.ts'
@@ -130,7 +130,7 @@ export class VirtualBank {
       },
     }
     const options = resolveTransactionsOptions({ log, databases: { left, right }, topics: [sold], ...TIMES })
-    const decisions = await SqliteDecisions.open(log, ['left', 'right'], TIMES.leaseMs)
+    const decisions = await SqliteDecisionLog.open(log, ['left', 'right'], TIMES.leaseMs)
     const transactions = await new Transactions(
       decisions,
       databasesOf({ left, right }),

@@ -2,9 +2,9 @@ import { copyFileSync, mkdirSync, statSync, truncateSync } from 'node:fs'
 import type { Timers } from '../../src/base/index.ts'
 import { type SqliteConnection, sqliteOf } from '../../src/engines/index.ts'
 import { between, chance, type Draws, type VirtualTime } from '../../src/sim/index.ts'
-import type { FileWorld } from '../../src/transaction/sqlite/file-world.ts'
-import { NOW_MS, PREPARED } from '../../src/transaction/sqlite/schema.ts'
-import { SqliteFile } from '../../src/transaction/sqlite/sqlite-file.ts'
+import type { FileWorld } from '../../src/transaction/resource/sqlite/file-world.ts'
+import { NOW_MS, PREPARED } from '../../src/transaction/resource/sqlite/schema.ts'
+import { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
 
 const FILES = ['left', 'right', 'log'] as const
 export type FileName = (typeof FILES)[number]

@@ -204,7 +204,7 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
   }
   const part = flags.commitPart ?? flags.rollBackPart
   if (part !== undefined) {
-    if (!(await transaction.endCalledPart(targets, part, flags.commitPart ? 'commit' : 'abort')))
+    if (!(await transaction.endRemoteBranch(targets, part, flags.commitPart ? 'commit' : 'abort')))
       throw cliError('CLI_ARGUMENT_INVALID', `${part} waits for no caller: name it as fenbu tx list does`)
     print('1 finished')
     return

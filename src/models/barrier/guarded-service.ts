@@ -1,5 +1,5 @@
 import { between, chance, type Draws, type Host, type Run } from '../../sim/index.ts'
-import { judge, judgeMessage, marksOf, marksOfMessage } from '../../transaction/core/index.ts'
+import { barrierOpsOf, barrierVerdict, messageOpsOf, messageVerdict } from '../../transaction/core/index.ts'
 import { type BarrierAnswer, type BarrierCall, type BarrierTypes, RETENTION_MS } from './barrier-types.ts'
 import { type MarkTable, rowOf } from './mark-table.ts'
 
@@ -56,13 +56,13 @@ export class GuardedService {
       added,
     } = transaction
     if (wish === 'message' || wish === 'other message') {
-      if (this.#add(transaction, marksOfMessage(wish))) this.#obey(transaction, judgeMessage(added))
+      if (this.#add(transaction, messageOpsOf(wish))) this.#obey(transaction, messageVerdict(added))
       return
     }
-    const marks = marksOf(wish)
+    const marks = barrierOpsOf(wish)
     if (!this.#add(transaction, marks)) return
     const fresh = marks.filter((mark) => added.includes(mark))
-    this.#obey(transaction, judge(wish, fresh))
+    this.#obey(transaction, barrierVerdict(wish, fresh))
   }
 
   /** False if it has to wait. */

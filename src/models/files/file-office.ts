@@ -67,7 +67,7 @@ export class FileOffice implements CoordinatorOutput<TwoPhaseMessage> {
     const write = () => log.update((tables) => records.reduce(withDecision, tables))
     const reject = (): void => this.#life.die()
     if (forced) log.participant.change(write, { resolve: () => this.#written(id), reject })
-    else log.participant.insist(write, { resolve() {}, reject })
+    else log.participant.retryWhileBusy(write, { resolve() {}, reject })
   }
 
   sendNow(to: NodeId, { type, transaction }: TwoPhaseMessage): void {
@@ -124,12 +124,12 @@ export class FileOffice implements CoordinatorOutput<TwoPhaseMessage> {
     const kept = (): void => {
       if (decision === 'commit') this.#answered(file, gid, 'acknowledge')
     }
-    participant.end(gid, decision, {
+    participant.complete(gid, decision, {
       resolve: (wasThere) => {
         if (wasThere && !begun) this.#life.saw(`${decision} by recovery`)
         if (!wasThere && decision === 'commit') this.#life.saw('commit told again')
         leave()
-        participant.keep(decision, { resolve: kept, reject: leave })
+        participant.syncDecision(decision, { resolve: kept, reject: leave })
       },
       reject: leave,
     })

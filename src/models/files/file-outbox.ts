@@ -1,4 +1,4 @@
-import { before, Relay, type RelayHost, type Waiter } from '../../transaction/core/index.ts'
+import { andThen, Relay, type RelayHost, type Waiter } from '../../transaction/core/index.ts'
 import { BROKER } from './files-types.ts'
 import type { Life } from './life.ts'
 import type { OpenFile } from './open-file.ts'
@@ -13,7 +13,7 @@ const POLL_MS = 200
 
 /** The table and the broker, as the shipped relay of one process has them. */
 export class FileOutbox implements RelayHost<number> {
-  readonly takenMax = 6
+  readonly batchSize = 6
   readonly relay: Relay<number> = new Relay(this)
   readonly #life: Life
   readonly #file: OpenFile
@@ -44,17 +44,17 @@ export class FileOutbox implements RelayHost<number> {
     waiter?.resolve()
   }
 
-  take(waiter: Waiter<readonly number[]>): void {
+  leaseDue(waiter: Waiter<readonly number[]>): void {
     let taken: number[] = []
     const claim = (rows: readonly OutboxRow[]): readonly OutboxRow[] => {
       const nowMs = this.#nowMs
       taken = []
-      for (const { id, dueMs } of rows) if (dueMs <= nowMs && taken.push(id) === this.takenMax) break
+      for (const { id, dueMs } of rows) if (dueMs <= nowMs && taken.push(id) === this.batchSize) break
       return taken.length === 0 ? rows : dueAt(rows, taken, nowMs + CLAIM_MS)
     }
     this.#change(
       claim,
-      before(waiter, () => waiter.resolve(taken)),
+      andThen(waiter, () => waiter.resolve(taken)),
     )
   }
 
@@ -64,8 +64,8 @@ export class FileOutbox implements RelayHost<number> {
     if (this.#life.reaches()) this.#life.machine.host.send(BROKER, { type: 'publish', id })
   }
 
-  forget(ids: readonly number[], waiter: Waiter): void {
-    if (ids.length === this.takenMax) this.#life.saw('full batch')
+  remove(ids: readonly number[], waiter: Waiter): void {
+    if (ids.length === this.batchSize) this.#life.saw('full batch')
     this.#change((rows) => rows.filter(({ id }) => !ids.includes(id)), waiter)
   }
 

@@ -1,6 +1,6 @@
 import type { TransactionEnd, TransactionId, Vote } from '../../atomic-commit/index.ts'
 import { below } from '../../sim/index.ts'
-import { FilePart } from '../../transaction/core/index.ts'
+import { FileBranch } from '../../transaction/core/index.ts'
 import type { Deeds } from './audit.ts'
 import type { Life } from './life.ts'
 import { DISK_FULL, type OpenFile } from './open-file.ts'
@@ -29,7 +29,7 @@ export class FileTransaction {
   readonly #files: readonly OpenFile[]
   readonly #deeds: Deeds
   /** By file, those that have begun. */
-  readonly #parts: (FilePart<Tables> | undefined)[]
+  readonly #parts: (FileBranch<Tables> | undefined)[]
   #hasEnded = false
 
   constructor(gid: TransactionId, work: Work, life: Life, files: readonly OpenFile[]) {
@@ -47,7 +47,7 @@ export class FileTransaction {
       performed(!this.#hasEnded)
       return
     }
-    const part = new FilePart(this.#files[file]!.participant)
+    const part = new FileBranch(this.#files[file]!.participant)
     part.begin(LOCK_TIMEOUT_MS, {
       resolve: () => {
         this.#parts[file] = part
@@ -57,7 +57,7 @@ export class FileTransaction {
           this.#life.after(below(this.#life.machine.random, WORK_MS), () => this.perform(performed, at + 1))
       },
       reject() {
-        part.leave(true)
+        part.release(true)
         performed(false)
       },
     })

@@ -1,11 +1,11 @@
 import { assert } from '../../base/index.ts'
 import {
+  Busy,
   type FileHost,
   FileParticipant,
-  type FilePromises,
   type FileWriter,
   GroupSync,
-  Taken,
+  type PreparedStore,
   type Waiter,
 } from '../../transaction/core/index.ts'
 import type { Contents } from './files-disk.ts'
@@ -13,7 +13,7 @@ import type { Life } from './life.ts'
 import type { Machine } from './machine.ts'
 import type { Tables } from './tables.ts'
 
-const TAKEN = new Taken('somebody else has the file')
+const TAKEN = new Busy('somebody else has the file')
 export const DISK_FULL: Error = new Error('the disk is full')
 
 /** What SQLite is to the shipped participant: one file, as one process has it open. */
@@ -21,7 +21,7 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
   readonly clock: FileHost<Tables>['clock']
   readonly timers: Life
   readonly waitMs = 100
-  readonly lookMs = 12
+  readonly pollMs = 12
   readonly writer: FileWriter<Tables> = this
   readonly participant: FileParticipant<Tables>
   /** As the transaction that has the lock sees them. */
@@ -49,7 +49,7 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
   }
 
   /** A statement outside of any transaction. Under a promise the guards refuse it, unless it changes nothing. */
-  update(change: (tables: Tables) => Tables): Taken | undefined {
+  update(change: (tables: Tables) => Tables): Busy | undefined {
     if (!this.#isFree()) return TAKEN
     const { tables, promise } = this.committed
     const changed = change(tables)
@@ -68,7 +68,7 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
     }
   }
 
-  withPromises<Result>(action: (promises: FilePromises<Tables>) => Result): Result | Taken {
+  withPrepared<Result>(action: (promises: PreparedStore<Tables>) => Result): Result | Busy {
     if (!this.#isFree()) return TAKEN
     let { tables, promise } = this.committed
     const result = action({
@@ -103,7 +103,7 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
     return 'conflict'
   }
 
-  lock(): Taken | undefined {
+  lock(): Busy | undefined {
     assert(!this.#hasLock, 'one transaction at a time has the connection')
     if (!this.#isFree()) return TAKEN
     this.#machine.locks[this.#file] = this.#life
@@ -112,7 +112,7 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
     return undefined
   }
 
-  held(): Taken | undefined {
+  busyIfPrepared(): Busy | undefined {
     return this.#promise && TAKEN
   }
 
@@ -123,13 +123,13 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
     return false
   }
 
-  takeBack(): Tables {
+  extractRedo(): Tables {
     const redo = this.tables
     this.tables = this.committed.tables
     return redo
   }
 
-  promise(gid: string, _database: string, redo: Tables): void {
+  storePrepared(gid: string, _database: string, redo: Tables): void {
     this.#promise = { gid, redo }
   }
 

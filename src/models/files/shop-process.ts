@@ -1,4 +1,4 @@
-import { judgeMessage, marksOfMessage } from '../../transaction/core/index.ts'
+import { messageOpsOf, messageVerdict } from '../../transaction/core/index.ts'
 import { FileOffice } from './file-office.ts'
 import { FileOutbox } from './file-outbox.ts'
 import { BROKER, FILES, type Letter, type Sale } from './files-types.ts'
@@ -62,8 +62,8 @@ export class ShopProcess {
     let isNew = false
     const pass = (tables: Tables): Tables | undefined => {
       const there = kindsOf(tables, id)
-      const added = marksOfMessage(type).filter((mark) => !there.includes(mark))
-      const verdict = judgeMessage(added)
+      const added = messageOpsOf(type).filter((mark) => !there.includes(mark))
+      const verdict = messageVerdict(added)
       isNew = verdict === 'do'
       if (!isNew) this.life.saw(verdict === 'skip' ? 'came twice' : 'id reused')
       return verdict === 'reused'

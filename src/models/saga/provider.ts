@@ -1,5 +1,5 @@
 import type { Host } from '../../sim/index.ts'
-import { judge, marksOf } from '../../transaction/core/index.ts'
+import { barrierOpsOf, barrierVerdict } from '../../transaction/core/index.ts'
 import type { SagaDisk } from './saga-disk.ts'
 import type { CallStep, SagaTypes } from './saga-types.ts'
 
@@ -17,8 +17,8 @@ export class Provider {
   }
 
   called(from: number, { id, gid, number, operation, isPossible }: CallStep): void {
-    const marks = marksOf(operation).filter((mark) => !this.#tables.has(gid, number, mark))
-    const verdict = judge(operation, marks)
+    const marks = barrierOpsOf(operation).filter((mark) => !this.#tables.has(gid, number, mark))
+    const verdict = barrierVerdict(operation, marks)
     const isDone = verdict === 'do' && isPossible
     if (verdict === 'skip') this.#saw(marks.includes('action') ? 'called off before it came' : 'came twice')
     if (verdict === 'too late') this.#saw(verdict)

@@ -10,12 +10,12 @@ export type Verdict = 'do' | 'skip' | 'too late' | 'forgotten'
  * The marks that an operation leaves where it works, in the transaction of its work and in this order; one that is there
  * already stays as it is. Who comes to an end marks the action as well: if that comes later, it finds itself done.
  */
-export function marksOf(operation: StepOperation): readonly StepOperation[] {
+export function barrierOpsOf(operation: StepOperation): readonly StepOperation[] {
   return operation === 'action' ? ['action'] : ['action', operation]
 }
 
 /** What to do, by those of its marks that were not there before. */
-export function judge(operation: StepOperation, added: readonly StepOperation[]): Verdict {
+export function barrierVerdict(operation: StepOperation, added: readonly StepOperation[]): Verdict {
   const hasActed = !added.includes('action')
   if (operation === 'action') return hasActed ? 'too late' : 'do'
   if (!hasActed) return operation === 'cancel' ? 'skip' : 'forgotten'

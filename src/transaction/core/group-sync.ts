@@ -16,10 +16,10 @@ export class GroupSync {
   /** Resolves when all that was written before, by anybody, is on disk. */
   sync(waiter: Waiter): void {
     this.#next.push(waiter)
-    this.#goOn()
+    this.#startNext()
   }
 
-  #goOn(): void {
+  #startNext(): void {
     if (this.#isRunning || this.#next.length === 0) return
     const group = this.#next
     this.#next = []
@@ -40,6 +40,6 @@ export class GroupSync {
       if (this.#failure) waiter.reject(this.#failure.error)
       else waiter.resolve()
     this.#isRunning = false
-    this.#goOn()
+    this.#startNext()
   }
 }

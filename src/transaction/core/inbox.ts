@@ -4,12 +4,12 @@ export type MessageVerdict = 'do' | 'skip' | 'reused'
 const HANDLED = 'handled'
 
 /** The marks that a message leaves under its id, in the transaction of its work; `digest` tells it from others. */
-export function marksOfMessage(digest: string): readonly string[] {
+export function messageOpsOf(digest: string): readonly string[] {
   return [HANDLED, digest]
 }
 
 /** What to do, by those of its marks that were not there before. */
-export function judgeMessage(added: readonly string[]): MessageVerdict {
+export function messageVerdict(added: readonly string[]): MessageVerdict {
   if (added.length === 0) return 'skip'
   return added.includes(HANDLED) ? 'do' : 'reused'
 }

@@ -1,14 +1,14 @@
-import { before, type Waiter } from './waiter.ts'
+import { andThen, type Waiter } from './waiter.ts'
 
 /** The outbox of one database, and the broker. */
 export interface RelayHost<Event> {
   /** How many are taken at a time. */
-  readonly takenMax: number
+  readonly batchSize: number
   /** Events that are due, of transactions that no crash takes back. Others leave them alone for a while. */
-  take(waiter: Waiter<readonly Event[]>): void
+  leaseDue(waiter: Waiter<readonly Event[]>): void
   /** Resolves when the broker answers for it. */
   publish(event: Event, waiter: Waiter): void
-  forget(events: readonly Event[], waiter: Waiter): void
+  remove(events: readonly Event[], waiter: Waiter): void
   /** Others go first, and these the next time that somebody looks. */
   postpone(events: readonly Event[], waiter: Waiter): void
 }
@@ -38,7 +38,7 @@ export class Relay<Event> {
     this.#isSending = true
     const ended = (problem: unknown): void => this.#ended(problem)
     const batch = { resolve: ended, reject: ended }
-    this.#host.take(before(batch, (events) => this.#publish(events, batch)))
+    this.#host.leaseDue(andThen(batch, (events) => this.#publish(events, batch)))
   }
 
   /** Resolves when all that it was woken for has been tried. */
@@ -59,30 +59,30 @@ export class Relay<Event> {
     const sent: Event[] = []
     const failed: Event[] = []
     let why: unknown
-    const postponed = before(batch, () => {
+    const postponed = andThen(batch, () => {
       // There may be more; what failed waits for the next time.
-      if (events.length === host.takenMax) this.#isDue = true
+      if (events.length === host.batchSize) this.#isDue = true
       batch.resolve(why)
     })
-    const forgotten = before(batch, () =>
+    const removed = andThen(batch, () =>
       failed.length > 0 ? host.postpone(failed, postponed) : postponed.resolve(),
     )
-    const goOn = (): void => {
+    const onPublished = (): void => {
       if (sent.length + failed.length < events.length) return
-      if (sent.length > 0) host.forget(sent, forgotten)
-      else forgotten.resolve()
+      if (sent.length > 0) host.remove(sent, removed)
+      else removed.resolve()
     }
-    goOn()
+    onPublished()
     for (const event of events)
       host.publish(event, {
         resolve() {
           sent.push(event)
-          goOn()
+          onPublished()
         },
         reject(error) {
           why ??= error
           failed.push(event)
-          goOn()
+          onPublished()
         },
       })
   }

@@ -2,7 +2,7 @@
 const DOUBLINGS_MAX = 6
 
 /** How long to wait after an attempt that failed, counted from 1: twice as long each time, and up to half of it less by chance. */
-export function retryDelayMs(attempt: number, firstMs: number, chance: number): number {
+export function retryDelayMs(attempt: number, firstMs: number, jitter: number): number {
   const longestMs = firstMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX)
-  return Math.ceil(longestMs * (1 - chance / 2))
+  return Math.ceil(longestMs * (1 - jitter / 2))
 }

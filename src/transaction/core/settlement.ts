@@ -20,32 +20,32 @@ const AGE_MS_MAX = 29 * 24 * 3_600_000
 export class Settlement {
   readonly #saga: Saga
   /** In the order of their numbers. */
-  #left: readonly SagaStep[]
+  #remaining: readonly SagaStep[]
   readonly #called = new Set<number>()
   #problem: string | undefined
 
   constructor(saga: Saga) {
     const { decision, steps } = saga
     this.#saga = saga
-    this.#left = steps.filter(({ hasConfirm }) => decision === 'cancel' || hasConfirm)
+    this.#remaining = steps.filter(({ hasConfirm }) => decision === 'cancel' || hasConfirm)
   }
 
   begin(out: SettlementOutput): void {
-    if (this.#left.length > 0 && this.#saga.ageMs > AGE_MS_MAX)
+    if (this.#remaining.length > 0 && this.#saga.ageMs > AGE_MS_MAX)
       this.#problem = 'it began so long ago that databases may have forgotten it: somebody has to look'
-    this.#goOn(out)
+    this.#advance(out)
   }
 
   done(number: number, out: SettlementOutput): void {
     this.#answered(number)
-    this.#left = this.#left.filter((step) => step.number !== number)
-    this.#goOn(out)
+    this.#remaining = this.#remaining.filter((step) => step.number !== number)
+    this.#advance(out)
   }
 
   failed(number: number, problem: string, out: SettlementOutput): void {
     this.#answered(number)
     this.#problem ??= problem
-    this.#goOn(out)
+    this.#advance(out)
   }
 
   #answered(number: number): void {
@@ -54,17 +54,17 @@ export class Settlement {
 
   /** Those that hold locks go first, and together: any other undoing may be waiting for them. */
   #nextToCancel(): readonly SagaStep[] {
-    const holding = this.#left.filter(({ holdsLocks }) => holdsLocks)
-    return holding.length > 0 ? holding : this.#left.slice(-1)
+    const holding = this.#remaining.filter(({ holdsLocks }) => holdsLocks)
+    return holding.length > 0 ? holding : this.#remaining.slice(-1)
   }
 
-  #goOn(out: SettlementOutput): void {
+  #advance(out: SettlementOutput): void {
     if (this.#called.size > 0) return
-    if (this.#problem !== undefined) out.postpone(this.#left, this.#problem)
-    else if (this.#left.length === 0) out.forget()
+    if (this.#problem !== undefined) out.postpone(this.#remaining, this.#problem)
+    else if (this.#remaining.length === 0) out.forget()
     else {
       const { decision } = this.#saga
-      const next = decision === 'confirm' ? this.#left : this.#nextToCancel()
+      const next = decision === 'confirm' ? this.#remaining : this.#nextToCancel()
       for (const { number } of next) this.#called.add(number)
       for (const step of next) out.call(step, decision)
     }

@@ -1,5 +1,5 @@
 /** Where a transaction stands among those of its office. */
-export interface Place {
+export interface Position {
   readonly epoch: number
   readonly number: number
 }
@@ -10,8 +10,8 @@ export interface Span {
   readonly high: string
 }
 
-export function spanOf(place: Place): Span {
-  const text = textOf(place)
+export function spanOf(position: Position): Span {
+  const text = textOf(position)
   return { low: text, high: text }
 }
 
@@ -20,19 +20,19 @@ export function spanOf(place: Place): Span {
  * before the first that is `open`, and leave out those that are `forgotten`, which may stay so for long.
  */
 export function settledSpans(
-  last: Place,
-  open: readonly Place[],
-  forgotten: readonly Place[],
+  last: Position,
+  open: readonly Position[],
+  heuristic: readonly Position[],
 ): readonly Span[] {
-  const end = [textOf(last), ...open.map((place) => textOf(place, -1))].sort()[0]!
-  const holes = forgotten.filter((place) => textOf(place) <= end)
-  const lows = [{ epoch: 0, number: 0 }, ...holes].map((place) => textOf(place, 1)).sort()
-  const highs = [...holes.map((place) => textOf(place, -1)), end].sort()
+  const end = [textOf(last), ...open.map((position) => textOf(position, -1))].sort()[0]!
+  const holes = heuristic.filter((position) => textOf(position) <= end)
+  const lows = [{ epoch: 0, number: 0 }, ...holes].map((position) => textOf(position, 1)).sort()
+  const highs = [...holes.map((position) => textOf(position, -1)), end].sort()
   return lows.map((low, at) => ({ low, high: highs[at]! })).filter(({ low, high }) => low <= high)
 }
 
 /** Each number after the count of its digits. Nothing but digits, about whose order collations agree. */
-function textOf({ epoch, number }: Place, offset = 0): string {
+function textOf({ epoch, number }: Position, offset = 0): string {
   return counted(String(epoch)) + counted(String(number + offset))
 }
 

@@ -5,6 +5,6 @@ export interface Waiter<Value = void> {
 }
 
 /** Goes on with `resolve`, and hands a failure on to `waiter`. */
-export function before<Value = void>(waiter: Waiter<never>, resolve: (value: Value) => void): Waiter<Value> {
+export function andThen<Value = void>(waiter: Waiter<never>, resolve: (value: Value) => void): Waiter<Value> {
   return { resolve, reject: (error) => waiter.reject(error) }
 }

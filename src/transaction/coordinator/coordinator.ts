@@ -1,0 +1,343 @@
+import {
+  type CommitWrite,
+  type Coordinator,
+  type CoordinatorOutput,
+  type CoordinatorRecord,
+  parseTransactionId,
+  RECOVERED,
+  renewed,
+  type TransactionEnd,
+  type TransactionId,
+  type TwoPhaseMessage,
+  twoPhaseCommit,
+  type Vote,
+} from '../../atomic-commit/index.ts'
+import { assert } from '../../base/index.ts'
+import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
+import type { Waiter } from '../core/index.ts'
+import { txError } from '../errors.ts'
+import type { CoordinatorLease } from '../log/decision-log.ts'
+import { Branch } from '../resource/branch.ts'
+import type { ResourceManager } from '../resource/resource-manager.ts'
+import { type TransactionWorld, within } from '../world.ts'
+import { DecisionWriter } from './decision-writer.ts'
+import { LastAgentWriter } from './last-agent-writer.ts'
+import { MarkerTracker } from './marker-tracker.ts'
+
+export interface CoordinatorOptions {
+  readonly timeoutMs: number
+  readonly commitTimeoutMs: number
+}
+
+/** A transaction that was begun here, until it has ended here. */
+export interface Begun {
+  readonly id: TransactionId
+  readonly ended: Promise<TransactionEnd>
+}
+
+interface Open {
+  /** By database. */
+  readonly branches: Map<string, Branch>
+  readonly end: (end: TransactionEnd) => void
+  hasEnded: boolean
+}
+
+const NO_WORK = new Uint8Array(0)
+/** How long a connection may take to be given back when the office is left, ms. */
+const RELEASE_MS = 2_000
+
+/**
+ * Drives the coordinator of two-phase commit over real databases. They are its participants: they keep their promises by
+ * themselves, and this speaks for them.
+ */
+export class TransactionCoordinator {
+  readonly name: string
+  /** By database. */
+  readonly markerTrackers: ReadonlyMap<string, MarkerTracker>
+  readonly #lease: CoordinatorLease
+  readonly #databases: ReadonlyMap<string, ResourceManager>
+  readonly #world: TransactionWorld
+  readonly #machine: Coordinator<TwoPhaseMessage>
+  readonly #writer: DecisionWriter
+  readonly #agentWriter: LastAgentWriter | undefined
+  #requests = new Map<RequestId, Waiter<Begun>>()
+  #lastRequest = 0
+  #lastBegun: TransactionId | undefined
+  #isFenced = false
+  #open = new Map<TransactionId, Open>()
+  /** What was left by an earlier holder of the office, or by a connection that was lost; by transaction and database. */
+  readonly #recovered = new Map<string, Branch>()
+  #renewal: Promise<void> | undefined
+  /** Why the office could not be kept the last time. */
+  #renewalError: unknown
+  readonly #out: CoordinatorOutput<TwoPhaseMessage>
+
+  /** `databases` are those in which it ends what it finds; the application has its own connections. */
+  constructor(
+    lease: CoordinatorLease,
+    databases: ReadonlyMap<string, ResourceManager>,
+    { timeoutMs, commitTimeoutMs }: CoordinatorOptions,
+    world: TransactionWorld,
+  ) {
+    this.name = lease.name
+    this.#lease = lease
+    this.#databases = databases
+    this.#world = world
+    const withMarkers = [...databases.values()].filter(({ markers }) => markers)
+    this.markerTrackers = new Map(withMarkers.map((each) => [each.name, new MarkerTracker(lease.name, each)]))
+    this.#machine = twoPhaseCommit.coordinator({
+      id: lease.name as NodeId,
+      records: lease.records,
+      options: { openTimeoutMs: timeoutMs, voteTimeoutMs: commitTimeoutMs },
+    })
+    this.#writer = new DecisionWriter(lease, world, (id, isAccepted) =>
+      isAccepted ? this.#machine.step({ type: 'written', id }, this.#out) : this.#refused(id),
+    )
+    this.#agentWriter = lease.lastAgent && new LastAgentWriter(lease.lastAgent, commitTimeoutMs, world)
+    this.#out = {
+      persist: (write) => this.#persist(write),
+      sendNow: (to, message) => void this.#send(to, message),
+      sendAfter: (write, to, message) => {
+        const send = (): void => void this.#send(to, message)
+        if (!this.#agentWriter?.after(message.transaction, send)) this.#writer.after(write, send)
+      },
+      begun: (request, id) => this.#takeRequest(request).resolve(this.#begun(id)),
+      rejected: (request, reason) =>
+        this.#takeRequest(request).reject(txError('TX_UNAVAILABLE', `no transaction was begun: ${reason}`)),
+      outcome: (id, end) => this.#ended(id, end),
+      dropped() {},
+      trace() {},
+    }
+    this.tick()
+  }
+
+  /** Another process holds this office now: nothing can be committed here any more. */
+  get isFenced(): boolean {
+    return this.#isFenced
+  }
+
+  /** Nothing is under way, and every database has heard of what it must commit. */
+  get isFinished(): boolean {
+    const { undecided, unacknowledged } = this.#machine.status()
+    return undecided.length + unacknowledged.length + this.#open.size === 0
+  }
+
+  /** Why decisions are not written, if they are not. */
+  get problem(): unknown {
+    return this.#writer.problem ?? this.#renewalError ?? this.#lease.loss
+  }
+
+  /** Parts that keep their rows locked because they could not be told how it ended. They are told again. */
+  get stuck(): readonly Branch[] {
+    return [...this.#branches(), ...this.#recovered.values()].filter(({ isStuck }) => isStuck)
+  }
+
+  /** Transactions of which it is not known whether the last agent has committed them, and why. It is asked again. */
+  get unanswered(): ReadonlyMap<TransactionId, unknown> {
+    return this.#agentWriter?.problems ?? new Map()
+  }
+
+  /** Fails with `TX_UNAVAILABLE`. */
+  begin(): Promise<Begun> {
+    const request = ++this.#lastRequest as RequestId
+    this.#requests = renewed(this.#requests, request)
+    this.#open = renewed(this.#open, request)
+    return new Promise((resolve, reject) => {
+      this.#requests.set(request, { resolve, reject })
+      this.#machine.step({ type: 'begin', request, nowMs: this.#nowMs }, this.#out)
+    })
+  }
+
+  /** A part of a transaction that was begun here and has not ended. */
+  enlist(id: TransactionId, database: string, branch: Branch): void {
+    const open = this.#open.get(id)
+    if (open?.hasEnded === false) open.branches.set(database, branch)
+    else void branch.detach()
+  }
+
+  /** Locks are not kept for a decision that cannot be written: then it gives up. */
+  commit(id: TransactionId): void {
+    const nodes = [...(this.#open.get(id)?.branches.keys() ?? [])]
+    const branches = nodes.map((node) => ({ node: node as NodeId, incarnation: 1, work: NO_WORK }))
+    if (nodes.length > 1 && this.problem !== undefined) this.abort(id)
+    else this.#machine.step({ type: 'commit', transaction: id, branches, nowMs: this.#nowMs }, this.#out)
+  }
+
+  abort(id: TransactionId): void {
+    this.#machine.step({ type: 'abort', transaction: id }, this.#out)
+  }
+
+  /** What a database has prepared in the name of this office: what is over is ended there, too. */
+  recover(database: string, prepared: readonly TransactionId[]): void {
+    const names = new Set(prepared.map((id) => branchKey(id, database)))
+    // Somebody else has ended the others.
+    for (const [name, branch] of this.#recovered)
+      if (branch.database === database && !names.has(name)) void branch.detach()
+    for (const transaction of prepared)
+      this.#receive(database, { type: 'inquire', transaction, incarnation: 1 })
+  }
+
+  tick(): void {
+    this.#machine.step({ type: 'tick', nowMs: this.#nowMs }, this.#out)
+  }
+
+  /** Keeps the office, and writes what nobody waits for. */
+  renew(): Promise<void> {
+    void this.#compactMarkers()
+    // The log may take longer to answer than until the next time.
+    this.#renewal ??= this.#renew().finally(() => {
+      this.#renewal = undefined
+    })
+    return this.#renewal
+  }
+
+  /** Whether the log says now that nobody else has taken the office, and so nobody has ended what was begun here. */
+  confirmLease(): Promise<boolean> {
+    return this.#lease.renew().catch(() => false)
+  }
+
+  /** Gives back the connections, and leaves what is not finished to others. */
+  async release(): Promise<void> {
+    const { isFinished, isFenced } = this
+    this.#agentWriter?.close()
+    const isWritten = await this.#writer.close()
+    const free = Promise.all(this.#branches().map((branch) => branch.detach())).then(() =>
+      this.#compactMarkers(),
+    )
+    await within(this.#world, RELEASE_MS, free, () => {})
+    if (!isFenced) await this.#lease.release(isFinished && isWritten)
+  }
+
+  #takeRequest(request: RequestId): Waiter<Begun> {
+    const waiter = this.#requests.get(request)!
+    this.#requests.delete(request)
+    return waiter
+  }
+
+  #begun(id: TransactionId): Begun {
+    this.#lastBegun = id
+    const ended = new Promise<TransactionEnd>((end) => {
+      this.#open.set(id, { branches: new Map(), end, hasEnded: false })
+    })
+    return { id, ended }
+  }
+
+  async #renew(): Promise<void> {
+    try {
+      const isHeld = await this.#lease.renew()
+      this.#renewalError = undefined
+      if (isHeld) void this.#writer.flush()
+      else this.#refused(RECOVERED)
+    } catch (error) {
+      this.#renewalError = error
+    }
+  }
+
+  async #compactMarkers(): Promise<void> {
+    const { epoch, undecided, isSuperseded } = this.#machine.status()
+    // It no longer knows what is owed. Until it has heard of that, what it knows stays true.
+    if (isSuperseded) return
+    const last = this.#lastBegun ? parseTransactionId(this.#lastBegun)! : { epoch, number: 0 }
+    const decided = this.#machine.records().filter((record) => record.type === 'commit')
+    const merged = [...this.markerTrackers].map(([name, tracker]) => {
+      const pending = decided.filter(({ participants }) => participants.includes(name as NodeId))
+      return tracker.compact(last, [...undecided, ...pending.map(({ transaction }) => transaction)])
+    })
+    await Promise.all(merged)
+  }
+
+  #persist(write: CommitWrite<CoordinatorRecord>): void {
+    const [id, record] = [write.id, write.records[0]!]
+    if (this.#agentWriter?.handles(record)) {
+      const branch = this.#branch(record.transaction, this.#agentWriter.agent.database as NodeId)
+      void this.#agentWriter.write(record, branch, (outcome) => {
+        if (outcome === 'superseded') this.#refused(id)
+        else this.#machine.step({ type: outcome === 'committed' ? 'written' : outcome, id }, this.#out)
+      })
+    } else this.#writer.write(write)
+  }
+
+  #refused(id: WriteId): void {
+    this.#machine.step({ type: 'refused', id }, this.#out)
+    this.#isFenced = this.#machine.status().isSuperseded
+  }
+
+  get #nowMs(): number {
+    return this.#world.clock.monotonicMs()
+  }
+
+  #receive(from: string, message: TwoPhaseMessage): void {
+    this.#machine.step({ type: 'message', from: from as NodeId, nowMs: this.#nowMs, message }, this.#out)
+  }
+
+  /** Does in a database what the coordinator says, and answers for it. */
+  #send(to: NodeId, message: TwoPhaseMessage): Promise<unknown> {
+    const { transaction } = message
+    const branch = this.#branch(transaction, to)
+    if (message.type === 'abort') return branch.abort()
+    if (message.type === 'commit')
+      return branch.commit().then((isCommitted) => this.#onCommitResult(branch, transaction, isCommitted))
+    assert(message.type === 'prepare', 'a database is told to prepare, to commit or to abort')
+    return message.participants.length > 1
+      ? this.#prepare(branch).then((vote) => this.#vote(to, transaction, vote))
+      : branch.commitOnePhase().then((isCommitted) => this.#acknowledge(to, transaction, isCommitted))
+  }
+
+  #prepare(branch: Branch): Promise<Vote | 'forgotten' | undefined> {
+    const { lastAgent } = this.#lease
+    return lastAgent?.database === branch.database ? branch.voteAsLastAgent(lastAgent) : branch.prepare()
+  }
+
+  #vote(from: NodeId, transaction: TransactionId, vote: Vote | 'forgotten' | undefined): void {
+    if (vote === 'yes') this.#receive(from, { type: vote, transaction, claim: 'durable' })
+    else if (vote !== undefined) this.#receive(from, { type: vote, transaction })
+  }
+
+  /** A forgotten part is not acknowledged: the decision stays in the log, and is told again until there is a receipt. */
+  #onCommitResult({ database, isHeuristic }: Branch, transaction: TransactionId, isCommitted: boolean): void {
+    const tracker = this.markerTrackers.get(database)
+    if (isCommitted) tracker?.committed(transaction)
+    else if (isHeuristic) tracker?.heuristic.add(transaction)
+    this.#acknowledge(database as NodeId, transaction, isCommitted || undefined)
+  }
+
+  /** Undefined if that is not known yet: then the coordinator says again what it has said. */
+  #acknowledge(from: NodeId, transaction: TransactionId, isCommitted: boolean | undefined): void {
+    if (isCommitted) this.#receive(from, { type: 'acknowledge', transaction, claim: 'durable' })
+    else if (isCommitted === false) this.#receive(from, { type: 'no', transaction })
+  }
+
+  #branches(): readonly Branch[] {
+    return [...this.#open.values()].flatMap(({ branches }) => [...branches.values()])
+  }
+
+  #branch(id: TransactionId, node: NodeId): Branch {
+    const known = this.#open.get(id)?.branches.get(node) ?? this.#recovered.get(branchKey(id, node))
+    if (known !== undefined) return known
+    const name = branchKey(id, node)
+    const database = this.#databases.get(node)
+    assert(database !== undefined, `${id} is in ${node}, which whoever took the office did not know`)
+    const found = Branch.recovered(database, id)
+    this.#recovered.set(name, found)
+    void found.ended.then(() => this.#recovered.delete(name))
+    return found
+  }
+
+  #ended(id: TransactionId, end: TransactionEnd): void {
+    const open = this.#open.get(id)
+    if (open === undefined) return
+    open.hasEnded = true
+    const branches = [...open.branches.values()]
+    if (end.type !== 'committed') for (const branch of branches) void branch.detach()
+    let left = branches.length
+    if (left === 0) this.#open.delete(id)
+    for (const { ended } of branches) void ended.then(() => --left === 0 && this.#open.delete(id))
+    const isUncertain =
+      end.type === 'aborted' && (this.#writer.isUncertain(id) || this.#agentWriter?.isUncertain(id))
+    open.end(isUncertain ? { type: 'unknown', reason: end.reason } : end)
+  }
+}
+
+function branchKey(transaction: TransactionId, database: string): string {
+  return `${transaction}:${database}`
+}

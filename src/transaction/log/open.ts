@@ -1,0 +1,74 @@
+import { normalizeUrl } from '../../base/index.ts'
+import { type CoordinationClient, openPostgres, type PostgresClient } from '../../engines/index.ts'
+import type { TransactionsOptions } from '../options.ts'
+import { IDENTITY } from '../resource/postgres/dialect.ts'
+import type { ResourceManager } from '../resource/resource-manager.ts'
+import { openSqlite, SqliteFile } from '../resource/sqlite/sqlite-file.ts'
+import type { DecisionLog, DecisionLogView } from './decision-log.ts'
+import { PostgresDecisionLog, PostgresLogView } from './postgres/decision-log.ts'
+import { noLastAgent } from './postgres/last-agent.ts'
+import { SqliteDecisionLog } from './sqlite/decision-log.ts'
+import { identityOfFile } from './sqlite/identity.ts'
+import { ZooKeeperDecisionLog } from './zookeeper/decision-log.ts'
+import { LogTree } from './zookeeper/log-tree.ts'
+
+type GivenLog = TransactionsOptions['log']
+type Log = Exclude<GivenLog, URL>
+
+/** The log that `connect` was told of, for a process that can reach the databases of these names. */
+export function openDecisionLog(
+  given: GivenLog,
+  databases: readonly string[],
+  leaseMs: number,
+  lastAgent?: ResourceManager,
+): Promise<DecisionLog & Pick<DecisionLogView, 'coordinators'>> {
+  const log = normalizeUrl<GivenLog>(given)
+  const [tree, file] = [treeOf(log), fileOf(log)]
+  if (lastAgent && (tree ?? file)) throw noLastAgent(lastAgent.name)
+  if (tree !== undefined) return ZooKeeperDecisionLog.open(tree, databases, leaseMs)
+  return file === undefined
+    ? PostgresDecisionLog.open(log as string | PostgresClient, databases, leaseMs, lastAgent)
+    : SqliteDecisionLog.open(file, databases, leaseMs)
+}
+
+/** The same, for those who only look. */
+export async function viewDecisionLog(given: GivenLog): Promise<DecisionLogView> {
+  const log = normalizeUrl<GivenLog>(given)
+  const tree = treeOf(log)
+  if (tree !== undefined) return ZooKeeperDecisionLog.view(tree)
+  const file = fileOf(log)
+  if (file !== undefined) return SqliteDecisionLog.open(file, [], 0)
+  return new PostgresLogView(await openPostgres(log as string | PostgresClient))
+}
+
+/** Tells a log from its copies; undefined where nothing does. */
+export async function identityOfLog(given: GivenLog): Promise<string | undefined> {
+  const log = normalizeUrl<GivenLog>(given)
+  const tree = treeOf(log)
+  if (tree !== undefined) {
+    const opened = await LogTree.open(tree)
+    await opened.close()
+    return opened.identity
+  }
+  const file = fileOf(log)
+  if (file instanceof SqliteFile) return identityOfFile(file)
+  if (file !== undefined) {
+    const opened = await openSqlite(file)
+    return identityOfFile(opened).finally(() => opened.close())
+  }
+  const engine = await openPostgres(log as string | PostgresClient)
+  const [row] = await engine.query<{ id: string }>(IDENTITY).finally(() => engine.close())
+  return row!.id
+}
+
+/** Undefined if it is a database. */
+function treeOf(log: Log): string | CoordinationClient | undefined {
+  if (typeof log === 'string') return /^(fenbu|zookeeper|embedded):/.test(log) ? log : undefined
+  return 'multi' in log ? log : undefined
+}
+
+/** Undefined if it is a PostgreSQL database. */
+function fileOf(log: Log): string | SqliteFile | undefined {
+  const isFile = typeof log === 'string' ? log.startsWith('sqlite:') : log instanceof SqliteFile
+  return isFile ? (log as string | SqliteFile) : undefined
+}

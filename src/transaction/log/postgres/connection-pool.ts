@@ -1,0 +1,39 @@
+import { openPostgres, type PostgresClient, type PostgresEngine } from '../../../engines/index.ts'
+
+const CONNECTIONS_MAX = 8
+
+/** Runs statements side by side, so that their commits share a sync. There are as many connections as were busy at once. */
+export class ConnectionPool {
+  readonly #engines: readonly PostgresEngine[]
+  /** The one that was busy last comes first. */
+  readonly #free: PostgresEngine[]
+  #next = 0
+
+  private constructor(engines: readonly PostgresEngine[]) {
+    this.#engines = engines
+    this.#free = [...engines]
+  }
+
+  /** A client that was handed in has one connection. */
+  static async open(to: string | PostgresClient): Promise<ConnectionPool> {
+    const count = typeof to === 'string' ? CONNECTIONS_MAX : 1
+    // Each connects when it is first asked.
+    return new ConnectionPool(await Promise.all(Array.from({ length: count }, () => openPostgres(to))))
+  }
+
+  async query<Row>(text: string, values: readonly unknown[]): Promise<readonly Row[]> {
+    const free = this.#free.pop()
+    // Then it waits for its turn there.
+    if (free === undefined)
+      return this.#engines[this.#next++ % this.#engines.length]!.query<Row>(text, values)
+    try {
+      return await free.query<Row>(text, values)
+    } finally {
+      this.#free.push(free)
+    }
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#engines.map((engine) => engine.close()))
+  }
+}

@@ -1,0 +1,251 @@
+import type { CoordinatorRecord, TransactionId } from '../../../atomic-commit/index.ts'
+import { isFenbuError } from '../../../base/index.ts'
+import type { NodeId } from '../../../consensus/index.ts'
+import { openPostgres, type PostgresClient, type PostgresEngine } from '../../../engines/index.ts'
+import { txError } from '../../errors.ts'
+import { selectJson } from '../../resource/postgres/queries.ts'
+import type { ResourceManager } from '../../resource/resource-manager.ts'
+import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
+import type { CommitRecord, LastAgent } from '../last-agent.ts'
+import type { SagaLog } from '../saga-log.ts'
+import { SqlSagaLog } from '../sql-saga-log.ts'
+import { ConnectionPool } from './connection-pool.ts'
+import { type AgentLocation, locateLastAgent, PostgresLastAgent } from './last-agent.ts'
+import * as statements from './statements.ts'
+
+/** So many transactions that have ended may stay in the table of decisions. */
+const ENDED_MAX = 200
+
+interface CoordinatorRow {
+  readonly name: string
+  readonly epoch: string
+}
+
+/** Decisions in two tables of a database, which its own locks and its own clock guard. */
+export class PostgresDecisionLog implements DecisionLog {
+  readonly sagas: SagaLog
+  readonly #engine: PostgresEngine
+  /** Steps do not keep decisions waiting. */
+  readonly #sagaPool: ConnectionPool
+  readonly #databases: readonly string[]
+  readonly #leaseMs: number
+  readonly #agent: AgentLocation | undefined
+
+  private constructor(
+    engine: PostgresEngine,
+    sagaPool: ConnectionPool,
+    databases: readonly string[],
+    leaseMs: number,
+    agent: AgentLocation | undefined,
+  ) {
+    this.#agent = agent
+    this.sagas = sagasOf(sagaPool, leaseMs)
+    this.#engine = engine
+    this.#sagaPool = sagaPool
+    this.#databases = databases
+    this.#leaseMs = leaseMs
+  }
+
+  /** For a process that can reach the databases of these names. Makes the tables when needed. */
+  static async open(
+    to: string | PostgresClient,
+    databases: readonly string[],
+    leaseMs: number,
+    lastAgent?: ResourceManager,
+  ): Promise<PostgresDecisionLog> {
+    const engine = await openPostgres(to)
+    try {
+      await createTables(engine)
+      const agent = lastAgent && (await locateLastAgent(engine, lastAgent))
+      return new PostgresDecisionLog(engine, await ConnectionPool.open(to), databases, leaseMs, agent)
+    } catch (error) {
+      await engine.close()
+      throw error
+    }
+  }
+
+  async acquire(): Promise<CoordinatorLease> {
+    const values = [this.#databases, this.#leaseMs]
+    const [left] = await this.#engine.query<CoordinatorRow>(statements.ACQUIRE_ANY, values)
+    const [row] = left
+      ? [left]
+      : await this.#engine.query<CoordinatorRow>(statements.CREATE_COORDINATOR, values)
+    return this.#leaseOf(row!)
+  }
+
+  async acquireExpired(
+    names: readonly string[],
+    own: readonly string[],
+  ): Promise<readonly CoordinatorLease[]> {
+    await this.#engine.query(statements.CAP_LEASES)
+    const values = [this.#databases, this.#leaseMs, names, own]
+    const rows = await this.#engine.query<CoordinatorRow>(statements.ACQUIRE_EXPIRED, values)
+    return Promise.all(rows.map((row) => this.#leaseOf(row)))
+  }
+
+  coordinators(databases: readonly string[]): Promise<readonly CoordinatorInfo[]> {
+    return new PostgresLogView(this.#engine).coordinators(databases)
+  }
+
+  async known(names: readonly string[]): Promise<readonly string[]> {
+    const rows = await this.#engine.query<{ name: string }>(statements.KNOWN, [names])
+    return rows.map(({ name }) => name)
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([this.#engine.close(), this.#sagaPool.close()])
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  /** Read after the office was taken: nothing is added by who held it before. */
+  async #leaseOf({ name, epoch }: CoordinatorRow): Promise<CoordinatorLease> {
+    const records = await new PostgresLogView(this.#engine).decided(name)
+    return new PostgresLease(this.#engine, name, Number(epoch), records, this.#leaseMs, this.#agent)
+  }
+}
+
+/** The same tables, for those who only look. */
+export class PostgresLogView implements DecisionLogView {
+  readonly sagas: SagaLog
+  readonly #engine: PostgresEngine
+
+  constructor(engine: PostgresEngine) {
+    this.sagas = sagasOf(engine, 0)
+    this.#engine = engine
+  }
+
+  coordinators(databases: readonly string[]): Promise<readonly CoordinatorInfo[]> {
+    return selectJson<CoordinatorInfo>(this.#engine, statements.COORDINATORS, [databases])
+  }
+
+  async forgetIdentity(database: string): Promise<void> {
+    await this.#engine.query(statements.FORGET_IDENTITY, [database])
+  }
+
+  async decided(coordinator: string): Promise<readonly CommitRecord[]> {
+    const rows = await selectJson<{ transaction: TransactionId; databases: NodeId[] }>(
+      this.#engine,
+      statements.DECIDED,
+      [coordinator],
+    )
+    return rows.map(({ transaction, databases }) => ({
+      type: 'commit',
+      transaction,
+      participants: databases,
+    }))
+  }
+
+  async committed(transactions: readonly string[]): Promise<readonly string[]> {
+    const rows = await this.#engine.query<{ transaction: string }>(statements.DECIDED_OF, [transactions])
+    return rows.map(({ transaction }) => transaction)
+  }
+
+  close(): Promise<void> {
+    return this.#engine.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+}
+
+async function createTables(engine: PostgresEngine): Promise<void> {
+  // An application that may not make tables finds them made.
+  const [found] = await selectJson<{ there: boolean }>(engine, statements.IS_THERE)
+  try {
+    if (!found!.there) await engine.query(statements.SCHEMA)
+  } catch (cause) {
+    if (!isFenbuError(cause, 'ENGINE_REFUSED')) throw cause
+    const text = `the tables of the log are missing or of an earlier version: connect once with a role that may create and alter them (${cause.message})`
+    throw txError('TX_UNAVAILABLE', text, { cause })
+  }
+}
+
+function sagasOf(connections: Pick<PostgresEngine, 'query'>, leaseMs: number): SagaLog {
+  return new SqlSagaLog((text, values) => connections.query(text, values), statements.SAGA_SQL, leaseMs)
+}
+
+class PostgresLease implements CoordinatorLease {
+  readonly name: string
+  readonly records: readonly CoordinatorRecord[]
+  readonly lastAgent: LastAgent | undefined
+  readonly #engine: PostgresEngine
+  readonly #leaseMs: number
+  readonly #epoch: number
+  /** What is not forgotten yet: that can wait, and is cheaper together. */
+  #ended: TransactionId[]
+  /** A write that has failed is made again before any other. */
+  #lastDecided: string | undefined
+
+  constructor(
+    engine: PostgresEngine,
+    name: string,
+    epoch: number,
+    decided: readonly CommitRecord[],
+    leaseMs: number,
+    agent: AgentLocation | undefined,
+  ) {
+    this.name = name
+    this.lastAgent = agent && new PostgresLastAgent(engine, agent, name, epoch)
+    // The coordinator takes the next epoch, which is this one: it was raised when the office was taken.
+    this.records = [
+      { type: 'office', epoch: epoch - 1 },
+      ...decided.filter(({ participants }) => participants.length > 0),
+    ]
+    // Only the last agent has changed something in these.
+    this.#ended = decided
+      .filter(({ participants }) => participants.length === 0)
+      .map(({ transaction }) => transaction)
+    this.#engine = engine
+    this.#epoch = epoch
+    this.#leaseMs = leaseMs
+  }
+
+  async write(records: readonly CoordinatorRecord[]): Promise<boolean> {
+    const commits = records.filter((record) => record.type === 'commit')
+    const ends = records.filter((record) => record.type === 'end')
+    // That the office is held was written when it was taken.
+    if (commits.length > 0 && (await this.#decide(commits)).length === 0) return false
+    this.#ended.push(...ends.map(({ transaction }) => transaction))
+    // If it fails, it is done when the office is kept.
+    if (this.#ended.length >= ENDED_MAX) void this.#forget().catch(() => {})
+    return true
+  }
+
+  #decide(commits: readonly CommitRecord[]): Promise<readonly unknown[]> {
+    const transactions = commits.map(({ transaction }) => transaction).join(' ')
+    const databases = commits.map(({ participants }) => participants.join()).join(' ')
+    const values = [this.name, this.#epoch, transactions, databases]
+    if (transactions === this.#lastDecided) return this.#engine.query(statements.DECIDE_AGAIN, values)
+    this.#lastDecided = transactions
+    return this.#engine.repeat('fenbu_decide', statements.DECIDE, values)
+  }
+
+  /** If somebody else holds the office, it is for him to do. */
+  async #forget(): Promise<void> {
+    const ended = this.#ended
+    if (ended.length === 0) return
+    this.#ended = []
+    try {
+      await this.#engine.query(statements.FORGET, [this.name, this.#epoch, ended])
+    } catch (error) {
+      this.#ended.push(...ended)
+      throw error
+    }
+  }
+
+  async renew(): Promise<boolean> {
+    const values = [this.name, this.#leaseMs, this.#epoch]
+    const rows = await this.#engine.query(statements.RENEW, values)
+    await this.#forget()
+    return rows.length > 0
+  }
+
+  async release(isFinished: boolean): Promise<void> {
+    await this.#forget()
+    await this.#engine.query(statements.RELEASE, [this.name, this.#epoch, isFinished])
+  }
+}

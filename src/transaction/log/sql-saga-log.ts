@@ -1,0 +1,138 @@
+import type { Decision, Saga, SagaStep } from '../core/index.ts'
+import type { SagaLog, WaitingSaga } from './saga-log.ts'
+import { dueSql, workLeaseMsOf } from './work-lease.ts'
+
+/** Runs one statement; parameters are `$1`, `$2` and so on. */
+export type Query = <Row>(text: string, values: readonly unknown[]) => Promise<readonly Row[]>
+
+/** What databases say differently. */
+export interface SagaSql {
+  /** The time, ms since 1970, as a whole number. */
+  readonly nowMs: string
+  /** Returned with each write: makes sure that it is on disk when it is said to be. */
+  readonly onDisk: string
+}
+
+/** A saga is open without `decision`; `steps` are JSON. `due_ms`: from when on somebody else may go on with it. */
+export const SAGA_COLUMNS = `gid text primary key, begun_ms bigint not null, steps text not null, decision text,
+  attempt bigint not null default 0, due_ms bigint, problem text`
+
+interface Row {
+  readonly gid: string
+  readonly steps: string
+  readonly decision: Decision | null
+  /** Numbers travel as text, which the application's type parsers leave alone. */
+  readonly attempt: string
+  readonly age_ms: string
+  readonly problem: string | null
+}
+
+/** Sagas that are looked at together. */
+const PAGE = 100
+
+/** One table beside the decisions, `fenbu_saga`; the same statements for every make of database. */
+export class SqlSagaLog implements SagaLog {
+  readonly #query: Query
+  readonly #sql: SagaSql
+  readonly #columns: string
+  readonly #workLeaseMs: number
+  /** Sagas at the beginning of the queue that only others can tell. */
+  #skipped = 0
+
+  constructor(query: Query, sql: SagaSql, leaseMs: number) {
+    this.#workLeaseMs = workLeaseMsOf(leaseMs)
+    this.#query = query
+    this.#sql = sql
+    this.#columns = `gid, steps, decision, cast(attempt as text) as attempt, cast(${sql.nowMs} - begun_ms as text) as age_ms, problem`
+  }
+
+  async add(gid: string, steps: readonly SagaStep[]): Promise<boolean> {
+    const { nowMs, onDisk } = this.#sql
+    const text =
+      steps.length === 1
+        ? `insert into fenbu_saga (gid, steps, begun_ms) values ($1, $2, ${nowMs}) on conflict do nothing`
+        : 'update fenbu_saga set steps = $2 where gid = $1 and decision is null'
+    const rows = await this.#query(`${text} returning gid, ${onDisk}`, [gid, JSON.stringify(steps)])
+    return rows.length > 0
+  }
+
+  async decide(gid: string, decision: Decision): Promise<Saga | undefined> {
+    const text = `update fenbu_saga set decision = $2, ${this.#leaseSql} where gid = $1 and decision is null`
+    const [row] = await this.#write(text, [gid, decision])
+    return row && sagaOf(row)
+  }
+
+  async decisionOf(gid: string): Promise<Decision | undefined> {
+    const text = 'select decision from fenbu_saga where gid = $1'
+    const [row] = await this.#query<Pick<Row, 'decision'>>(text, [gid])
+    return row?.decision ?? undefined
+  }
+
+  async leaseDue(names: readonly string[]): Promise<readonly Saga[]> {
+    const due = await this.#query<Row>(
+      `select ${this.#columns} from fenbu_saga where ${dueSql(this.#sql.nowMs)}
+      order by due_ms, gid limit ${PAGE} offset $1`,
+      [this.#skipped],
+    )
+    const known = due.map(sagaOf).filter(({ steps }) => steps.every(({ name }) => names.includes(name)))
+    this.#skipped = due.length < PAGE ? 0 : this.#skipped + due.length - known.length
+    const text = `update fenbu_saga set ${this.#leaseSql} where gid = $1 and attempt = $2`
+    const taken = await Promise.all(known.map(({ gid, attempt }) => this.#write(text, [gid, attempt])))
+    return taken.flat().map(sagaOf)
+  }
+
+  async postpone(
+    { gid, attempt }: Saga,
+    left: readonly SagaStep[],
+    delayMs: number,
+    problem: string,
+  ): Promise<void> {
+    const text = `update fenbu_saga set steps = $3, due_ms = ${this.#sql.nowMs} + $4, problem = $5
+      where gid = $1 and attempt = $2`
+    await this.#write(text, [gid, attempt, JSON.stringify(left), delayMs, problem])
+  }
+
+  async forget(gid: string): Promise<void> {
+    await this.#query('delete from fenbu_saga where gid = $1', [gid])
+  }
+
+  gids(): Promise<readonly string[]> {
+    return this.#gidsWhere('true')
+  }
+
+  undecided(): Promise<readonly string[]> {
+    return this.#gidsWhere('decision is null')
+  }
+
+  async waiting(): Promise<readonly WaitingSaga[]> {
+    const rows = await this.#query<Row>(`select ${this.#columns} from fenbu_saga order by begun_ms, gid`, [])
+    return rows.map((row) => ({
+      ...sagaOf(row),
+      decision: row.decision ?? undefined,
+      problem: row.problem ?? undefined,
+    }))
+  }
+
+  async #gidsWhere(condition: string): Promise<readonly string[]> {
+    const rows = await this.#query<Pick<Row, 'gid'>>(`select gid from fenbu_saga where ${condition}`, [])
+    return rows.map(({ gid }) => gid)
+  }
+
+  get #leaseSql(): string {
+    return `attempt = attempt + 1, due_ms = ${this.#sql.nowMs} + ${this.#workLeaseMs}`
+  }
+
+  #write(text: string, values: readonly unknown[]): Promise<readonly Row[]> {
+    return this.#query<Row>(`${text} returning ${this.#columns}, ${this.#sql.onDisk}`, values)
+  }
+}
+
+function sagaOf({ gid, steps, decision, attempt, age_ms: ageMs }: Row): Saga {
+  return {
+    gid,
+    decision: decision!,
+    steps: JSON.parse(steps) as SagaStep[],
+    attempt: Number(attempt),
+    ageMs: Number(ageMs),
+  }
+}

@@ -1,0 +1,259 @@
+import { randomUUID } from 'node:crypto'
+import type { CoordinatorRecord, TransactionId } from '../../../atomic-commit/index.ts'
+import type { NodeId } from '../../../consensus/index.ts'
+import type { SqliteConnection } from '../../../engines/index.ts'
+import { NOW_MS } from '../../resource/sqlite/schema.ts'
+import { openSqlite, type SqliteFile } from '../../resource/sqlite/sqlite-file.ts'
+import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
+import type { CommitRecord } from '../last-agent.ts'
+import type { SagaLog } from '../saga-log.ts'
+import { SAGA_COLUMNS, SqlSagaLog } from '../sql-saga-log.ts'
+
+/** A coordinator without `lease_ends_ms` was left in good order. Lists are JSON. */
+const SCHEMA = `create table if not exists fenbu_coordinator (
+  name text primary key, epoch integer not null, databases text not null, lease_ends_ms integer, lease_ms integer
+);
+create table if not exists fenbu_decision (
+  gid text primary key, coordinator text not null references fenbu_coordinator (name), databases text not null,
+  decided_ms integer not null default (${NOW_MS})
+);
+create index if not exists fenbu_decision_coordinator on fenbu_decision (coordinator);
+create table if not exists fenbu_saga (${SAGA_COLUMNS});
+create index if not exists fenbu_saga_due on fenbu_saga (due_ms)`
+
+const HAS_LEASE_MS = `select 1 from pragma_table_info('fenbu_coordinator') where name = 'lease_ms'`
+
+const LEASE_ENDS = `${NOW_MS} + $2`
+
+/**
+ * Raises the epoch of offices, and with it shuts out who held them. Databases, lease in ms; only who knows all databases of
+ * an office can finish its work.
+ */
+function acquireSql(which: string, limit = -1): string {
+  return `update fenbu_coordinator set epoch = epoch + 1, databases = $1, lease_ends_ms = ${LEASE_ENDS}, lease_ms = $2
+where name in (
+  select name from fenbu_coordinator as office where ${which} and not exists (
+    select 1 from json_each(office.databases) where value not in (select value from json_each($1))
+  ) limit ${limit}
+) returning name, epoch`
+}
+
+/** Databases, lease in ms. */
+const ACQUIRE_ANY = acquireSql(`(lease_ends_ms is null or lease_ends_ms < ${NOW_MS})`, 1)
+
+/** Databases, lease in ms, names of which there is something left, names that are not wanted. */
+const ACQUIRE_EXPIRED = acquireSql(`(lease_ends_ms < ${NOW_MS}
+  or (lease_ends_ms is null and name in (select value from json_each($3)))) and name not in (select value from json_each($4))`)
+
+/** A lease of which more is left than it is long was given before the clock was set back. */
+const CAP_LEASES = `update fenbu_coordinator set lease_ends_ms = ${NOW_MS} + lease_ms
+where lease_ends_ms > ${NOW_MS} + lease_ms`
+
+/** Databases, lease in ms, name. */
+const CREATE_COORDINATOR = `insert into fenbu_coordinator (name, epoch, databases, lease_ends_ms, lease_ms)
+values ($3, 1, $1, ${LEASE_ENDS}, $2) returning name, epoch`
+
+/** Databases: offices, and which others whoever takes one must know. */
+const COORDINATORS = `select name, epoch, coalesce(lease_ends_ms > ${NOW_MS}, 0) as lives,
+lease_ends_ms is null as finished, (
+  select json_group_array(value) from json_each(databases) where value not in (select value from json_each($1))
+) as missing from fenbu_coordinator`
+
+/** The name of a database. */
+const FORGET_IDENTITY = `update fenbu_coordinator
+set databases = (select json_group_array(value) from json_each(databases) where instr(value, $1 || '@') <> 1)
+where lease_ends_ms is null or lease_ends_ms <= ${NOW_MS}`
+
+/** Name. */
+const DECIDED = 'select gid, databases from fenbu_decision where coordinator = $1'
+
+interface DecisionRow {
+  readonly gid: TransactionId
+  readonly databases: string
+}
+
+interface CoordinatorRow {
+  readonly name: string
+  readonly epoch: number
+}
+
+/** Decisions in a file of their own: in one of the databases they would wait for those who write there. */
+export class SqliteDecisionLog implements DecisionLog, DecisionLogView {
+  readonly sagas: SagaLog
+  readonly #file: SqliteFile
+  readonly #isOwn: boolean
+  readonly #databases: string
+  readonly #leaseMs: number
+
+  private constructor(file: SqliteFile, isOwn: boolean, databases: readonly string[], leaseMs: number) {
+    this.sagas = new SqlSagaLog(
+      async <Row>(text: string, values: readonly unknown[]) => (await file.query<Row>(text, values)).rows,
+      { nowMs: NOW_MS, onDisk: 'null' },
+      leaseMs,
+    )
+    this.#file = file
+    this.#isOwn = isOwn
+    this.#databases = JSON.stringify(databases)
+    this.#leaseMs = leaseMs
+  }
+
+  /** For a process that can reach the databases of these names. */
+  static async open(
+    log: string | SqliteFile,
+    databases: readonly string[],
+    leaseMs: number,
+  ): Promise<SqliteDecisionLog> {
+    const file = typeof log === 'string' ? await openSqlite(log) : log
+    const decisionLog = new SqliteDecisionLog(file, typeof log === 'string', databases, leaseMs)
+    try {
+      await file.make(SCHEMA)
+      if ((await file.query(HAS_LEASE_MS)).rowCount === 0) await file.write(addLeaseMs)
+      return decisionLog
+    } catch (error) {
+      await decisionLog.close()
+      throw error
+    }
+  }
+
+  async acquire(): Promise<CoordinatorLease> {
+    const values = [this.#databases, this.#leaseMs]
+    const acquired = await this.#file.write((connection) => {
+      const [left] = connection.query<CoordinatorRow>(ACQUIRE_ANY, values).rows
+      const row =
+        left ??
+        connection.query<CoordinatorRow>(CREATE_COORDINATOR, [...values, randomUUID().replaceAll('-', '')])
+          .rows[0]!
+      return this.#leaseOf(row, connection)
+    })
+    await this.#file.sync()
+    return acquired
+  }
+
+  async acquireExpired(
+    names: readonly string[],
+    own: readonly string[],
+  ): Promise<readonly CoordinatorLease[]> {
+    const values = [this.#databases, this.#leaseMs, JSON.stringify(names), JSON.stringify(own)]
+    const acquired = await this.#file.write((connection) => {
+      connection.query(CAP_LEASES)
+      const { rows } = connection.query<CoordinatorRow>(ACQUIRE_EXPIRED, values)
+      return rows.map((row) => this.#leaseOf(row, connection))
+    })
+    await this.#file.sync()
+    return acquired
+  }
+
+  async coordinators(databases: readonly string[]): Promise<readonly CoordinatorInfo[]> {
+    const { rows } = await this.#file.query<
+      CoordinatorRow & { lives: number; finished: number; missing: string }
+    >(COORDINATORS, [JSON.stringify(databases)])
+    return rows.map(({ name, epoch, lives, finished, missing }) => {
+      return {
+        name,
+        epoch,
+        lives: lives === 1,
+        isFinished: finished === 1,
+        missing: JSON.parse(missing) as string[],
+      }
+    })
+  }
+
+  async forgetIdentity(database: string): Promise<void> {
+    await this.#file.query(FORGET_IDENTITY, [database])
+  }
+
+  async decided(coordinator: string): Promise<readonly CommitRecord[]> {
+    return (await this.#file.query<DecisionRow>(DECIDED, [coordinator])).rows.map(recordOf)
+  }
+
+  async committed(transactions: readonly string[]): Promise<readonly string[]> {
+    const text = 'select gid from fenbu_decision where gid in (select value from json_each($1))'
+    const { rows } = await this.#file.query<{ gid: string }>(text, [JSON.stringify(transactions)])
+    return rows.map(({ gid }) => gid)
+  }
+
+  async known(names: readonly string[]): Promise<readonly string[]> {
+    const text = 'select name from fenbu_coordinator where name in (select value from json_each($1))'
+    const { rows } = await this.#file.query<{ name: string }>(text, [JSON.stringify(names)])
+    return rows.map(({ name }) => name)
+  }
+
+  async close(): Promise<void> {
+    if (this.#isOwn) await this.#file.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  #leaseOf({ name, epoch }: CoordinatorRow, connection: SqliteConnection): CoordinatorLease {
+    const records = connection.query<DecisionRow>(DECIDED, [name]).rows.map(recordOf)
+    return new SqliteLease(this.#file, name, epoch, records, this.#leaseMs)
+  }
+}
+
+function recordOf({ gid, databases }: DecisionRow): CommitRecord {
+  return { type: 'commit', transaction: gid, participants: JSON.parse(databases) as NodeId[] }
+}
+
+/** To a log of an earlier version, unless another process was faster. */
+function addLeaseMs(connection: SqliteConnection): void {
+  if (connection.query(HAS_LEASE_MS).rowCount === 0)
+    connection.exec('alter table fenbu_coordinator add column lease_ms integer')
+}
+
+class SqliteLease implements CoordinatorLease {
+  readonly name: string
+  readonly records: readonly CoordinatorRecord[]
+  readonly #file: SqliteFile
+  readonly #epoch: number
+  readonly #leaseMs: number
+
+  constructor(
+    file: SqliteFile,
+    name: string,
+    epoch: number,
+    decided: readonly CoordinatorRecord[],
+    leaseMs: number,
+  ) {
+    this.name = name
+    // The coordinator takes the next epoch, which is this one: it was raised when the office was taken.
+    this.records = [{ type: 'office', epoch: epoch - 1 }, ...decided]
+    this.#file = file
+    this.#epoch = epoch
+    this.#leaseMs = leaseMs
+  }
+
+  get loss(): Error | undefined {
+    return this.#file.loss
+  }
+
+  async write(records: readonly CoordinatorRecord[]): Promise<boolean> {
+    const isHeld = await this.#file.write((connection) => {
+      const coordinator = 'select 1 from fenbu_coordinator where name = $1 and epoch = $2'
+      if (connection.query(coordinator, [this.name, this.#epoch]).rowCount === 0) return false
+      for (const record of records) {
+        if (record.type === 'commit') {
+          const text =
+            'insert into fenbu_decision (gid, coordinator, databases) values ($1, $2, $3) on conflict do nothing'
+          connection.query(text, [record.transaction, this.name, JSON.stringify(record.participants)])
+        } else if (record.type === 'end')
+          connection.query('delete from fenbu_decision where gid = $1', [record.transaction])
+      }
+      return true
+    })
+    await this.#file.sync()
+    return isHeld
+  }
+
+  async renew(): Promise<boolean> {
+    const text = `update fenbu_coordinator set lease_ends_ms = ${LEASE_ENDS} where name = $1 and epoch = $3`
+    return (await this.#file.query(text, [this.name, this.#leaseMs, this.#epoch])).rowCount > 0
+  }
+
+  async release(isFinished: boolean): Promise<void> {
+    const text = `update fenbu_coordinator set lease_ends_ms = case when $3 then null else ${NOW_MS} end
+where name = $1 and epoch = $2`
+    await this.#file.query(text, [this.name, this.#epoch, isFinished])
+  }
+}

@@ -1,0 +1,177 @@
+import { randomUUID } from 'node:crypto'
+import type { CoordinationClient } from '../../../engines/index.ts'
+import { txError } from '../../errors.ts'
+import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
+import type { CommitRecord } from '../last-agent.ts'
+import type { SagaLog } from '../saga-log.ts'
+import { decidedIn, decisionPath, type LeaseData, ZooKeeperLease } from './lease.ts'
+import {
+  CAS_FAILED,
+  DECISIONS,
+  encoded,
+  HOLDERS,
+  inBatches,
+  type JsonNode,
+  LogTree,
+  NO_DATA,
+  ROUNDS_MAX,
+  unless,
+} from './log-tree.ts'
+import { ZooKeeperSagaLog } from './saga-log.ts'
+
+interface LeaseNode extends JsonNode<LeaseData> {
+  readonly lives: boolean
+  /** Its lease begins in the future: the clock was set back. */
+  readonly isAhead: boolean
+}
+
+type Change = Parameters<CoordinationClient['multi']>[0][number]
+
+/** Decisions in the coordination tree, and so on a majority of the servers of fenbu or ZooKeeper (ADR 120). */
+export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
+  readonly sagas: SagaLog
+  readonly #tree: LogTree
+  readonly #databases: readonly string[]
+  readonly #leaseMs: number
+
+  private constructor(tree: LogTree, databases: readonly string[], leaseMs: number) {
+    this.sagas = new ZooKeeperSagaLog(tree, leaseMs)
+    this.#tree = tree
+    this.#databases = databases
+    this.#leaseMs = leaseMs
+  }
+
+  /** For a process that can reach the databases of these names. Makes the log when needed. */
+  static async open(
+    to: string | CoordinationClient,
+    databases: readonly string[],
+    leaseMs: number,
+  ): Promise<ZooKeeperDecisionLog> {
+    const tree = await LogTree.open(to)
+    try {
+      await tree.create()
+      return new ZooKeeperDecisionLog(tree, databases, leaseMs)
+    } catch (error) {
+      await tree.close()
+      throw error
+    }
+  }
+
+  /** Makes no log: a misspelled path must not look like one that knows of nothing. */
+  static async view(to: string | CoordinationClient): Promise<DecisionLogView> {
+    return new ZooKeeperDecisionLog(await LogTree.open(to), [], 0)
+  }
+
+  async acquire(): Promise<CoordinatorLease> {
+    for (const node of await this.#acquirable()) {
+      const lease = await this.#takeOver(node)
+      if (lease) return lease
+    }
+    const office = randomUUID().replaceAll('-', '')
+    return this.#createLease(office, 1, { type: 'create', path: `${DECISIONS}/${office}`, data: NO_DATA })
+  }
+
+  async acquireExpired(
+    names: readonly string[],
+    own: readonly string[],
+  ): Promise<readonly CoordinatorLease[]> {
+    const acquired: CoordinatorLease[] = []
+    for (const node of await this.#acquirable()) {
+      const { office, leaseMs } = node.value
+      const isWanted = !own.includes(office) && (leaseMs !== null || names.includes(office))
+      const lease = isWanted && (await this.#takeOver(node))
+      if (lease) acquired.push(lease)
+    }
+    return acquired
+  }
+
+  async known(names: readonly string[]): Promise<readonly string[]> {
+    const { children } = await this.#tree.upToDate(() => this.#tree.client.children(DECISIONS))
+    return names.filter((name) => children.includes(name))
+  }
+
+  async coordinators(databases: readonly string[]): Promise<readonly CoordinatorInfo[]> {
+    return (await this.#leases()).map(({ value, lives }) => ({
+      name: value.office,
+      epoch: value.epoch,
+      lives,
+      isFinished: value.leaseMs === null,
+      missing: value.databases.filter((each) => !databases.includes(each)),
+    }))
+  }
+
+  async forgetIdentity(database: string): Promise<void> {
+    for (const { name, value, version, lives } of await this.#leases()) {
+      if (lives) continue
+      const databases = value.databases.filter((each) => !each.startsWith(`${database}@`))
+      // The change would begin its lease anew.
+      const data = encoded({ ...value, databases, leaseMs: value.leaseMs === null ? null : 0 })
+      await unless(CAS_FAILED, this.#tree.client.set(`${HOLDERS}/${name}`, data, { version }))
+    }
+  }
+
+  decided(office: string): Promise<readonly CommitRecord[]> {
+    return decidedIn(this.#tree, office)
+  }
+
+  async committed(transactions: readonly string[]): Promise<readonly string[]> {
+    const found = await this.#tree.upToDate(() =>
+      inBatches(transactions, (each) => this.#tree.client.exists(decisionPath(each))),
+    )
+    return transactions.filter((_, at) => found[at] !== undefined)
+  }
+
+  close(): Promise<void> {
+    return this.#tree.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  /** One for each office. One that changes hands meanwhile must not be left out: it would seem to be of another log. */
+  #leases(): Promise<readonly LeaseNode[]> {
+    return this.#tree.upToDate(async (nowMs) => {
+      for (let round = 0; round < ROUNDS_MAX; round++) {
+        const nodes = await this.#tree.readAll<LeaseData>(HOLDERS)
+        if (nodes.includes(undefined)) continue
+        return nodes.filter((node) => node !== undefined).map((node) => withLiveness(node, nowMs))
+      }
+      throw txError(
+        'TX_UNAVAILABLE',
+        'the offices in the log of decisions change hands faster than they are read',
+      )
+    })
+  }
+
+  /** Only who knows all databases of an office can finish its work. */
+  async #acquirable(): Promise<readonly LeaseNode[]> {
+    const coordinators = await this.#leases()
+    // Such a lease is counted from now on.
+    for (const { name, value, version } of coordinators.filter(({ isAhead }) => isAhead))
+      await unless(CAS_FAILED, this.#tree.client.set(`${HOLDERS}/${name}`, encoded(value), { version }))
+    return coordinators.filter(
+      ({ value, lives }) => !lives && value.databases.every((each) => this.#databases.includes(each)),
+    )
+  }
+
+  /** Undefined if somebody else was faster, or the holder has been heard of again. */
+  #takeOver({ name, value, version }: LeaseNode): Promise<CoordinatorLease | undefined> {
+    const deletion = { type: 'delete', path: `${HOLDERS}/${name}`, version } as const
+    return unless(CAS_FAILED, this.#createLease(value.office, value.epoch + 1, deletion))
+  }
+
+  async #createLease(office: string, epoch: number, precondition: Change): Promise<CoordinatorLease> {
+    // Epochs and versions come a second time in a tree that was restored from a backup; this name does not.
+    const path = `${HOLDERS}/${randomUUID()}`
+    const data = { office, epoch, databases: this.#databases, leaseMs: this.#leaseMs }
+    await this.#tree.client.multi([precondition, { type: 'create', path, data: encoded(data) }])
+    return ZooKeeperLease.read(this.#tree, path, data)
+  }
+}
+
+function withLiveness(node: JsonNode<LeaseData>, nowMs: number): LeaseNode {
+  const leaseMs = node.value.leaseMs ?? 0
+  const lives = leaseMs > 0 && nowMs < node.changedMs + leaseMs
+  return { ...node, lives, isAhead: lives && nowMs < node.changedMs - leaseMs }
+}

@@ -1,0 +1,145 @@
+import { isFenbuError } from '../../../base/index.ts'
+import {
+  type CoordinationClient,
+  coordinationOperations,
+  openCoordinationEngine,
+  type ZooKeeperEngine,
+} from '../../../engines/index.ts'
+import { txError } from '../../errors.ts'
+
+/** The last part is the version of all that is below it; docs/internals/decision-log.md. */
+const ROOT = '/fenbu/transactions/1'
+export const HOLDERS: string = `${ROOT}/holders`
+export const DECISIONS: string = `${ROOT}/decisions`
+export const SAGAS: string = `${ROOT}/sagas`
+const CLOCK = `${ROOT}/clock`
+
+const NO_CALL = (): undefined => undefined
+export const NO_DATA: Uint8Array = new Uint8Array(0)
+/** Calls that are under way together; the client refuses more than a few thousand, and others share it. */
+const CALLS_MAX = 100
+/** So often something is read again that others have changed meanwhile. */
+export const ROUNDS_MAX = 10
+
+/** A node of JSON as it was read. Times are those of the servers. */
+export interface JsonNode<Value> {
+  readonly name: string
+  readonly value: Value
+  readonly version: number
+  readonly createdMs: number
+  readonly changedMs: number
+}
+
+/** The part of a coordination tree in which a log of decisions lies. */
+export class LogTree {
+  readonly client: CoordinationClient
+  /** Another one after a backup was restored; undefined where that does not show. */
+  readonly identity: string | undefined
+  /** Undefined if the client was handed in. */
+  readonly #engine: ZooKeeperEngine | undefined
+
+  private constructor(client: CoordinationClient, identity: string | undefined, engine?: ZooKeeperEngine) {
+    this.identity = identity
+    this.client = client
+    this.#engine = engine
+  }
+
+  static async open(to: string | CoordinationClient): Promise<LogTree> {
+    // `app.coordination` gives up with the call that is being handled; the log is written for all transactions.
+    if (typeof to !== 'string') return new LogTree(to.within(NO_CALL), await identityOf(to))
+    const engine = await openCoordinationEngine(to)
+    try {
+      await engine.ready()
+      return new LogTree(engine.client, await identityOf(engine.client), engine)
+    } catch (error) {
+      await engine.close()
+      throw error
+    }
+  }
+
+  /** The clock comes last: where it is, all is. */
+  async create(): Promise<void> {
+    for (const path of [HOLDERS, DECISIONS, SAGAS, CLOCK]) await this.client.ensure(path)
+  }
+
+  /**
+   * Reads that see all that was written before, by anybody. A server may lag, those of ZooKeeper also behind a `sync`; but
+   * never behind a write of the same session. That write tells the time, too.
+   */
+  async upToDate<Result>(read: (nowMs: number) => Promise<Result>): Promise<Result> {
+    await this.client.ready()
+    const session = this.client.session?.id
+    const clock = await unless(['COORDINATION_NO_NODE'], this.client.set(CLOCK, NO_DATA))
+    if (clock === undefined)
+      throw txError('TX_LOG_LOST', `there is no log of decisions in ${this.#engine?.url ?? 'this tree'}`)
+    const [result, identity] = await Promise.all([read(clock.mtimeMs), identityOf(this.client)])
+    if (identity !== this.identity)
+      throw txError(
+        'TX_LOG_COPIED',
+        'the log was restored from a backup while this process was connected, and may lack decisions',
+      )
+    if (this.client.session?.id === session) return result
+    throw txError('TX_UNAVAILABLE', 'the session was lost while the log of decisions was read')
+  }
+
+  async read<Value>(folder: string, name: string): Promise<JsonNode<Value> | undefined> {
+    const node = await unless(['COORDINATION_NO_NODE'], this.client.get(`${folder}/${name}`))
+    if (node === undefined) return undefined
+    const { version, ctimeMs: createdMs, mtimeMs: changedMs } = node.stat
+    const value = JSON.parse(new TextDecoder().decode(node.data)) as Value
+    return { name, value, version, createdMs, changedMs }
+  }
+
+  /** Undefined stands for one that was deleted while the others were read. */
+  async readAll<Value>(folder: string): Promise<readonly (JsonNode<Value> | undefined)[]> {
+    const { children } = await this.client.children(folder)
+    return inBatches(children, (name) => this.read<Value>(folder, name))
+  }
+
+  async remove(path: string): Promise<void> {
+    await unless(['COORDINATION_NO_NODE'], this.client.delete(path))
+  }
+
+  async close(): Promise<void> {
+    await this.#engine?.close()
+  }
+}
+
+/** A restore of fenbu changes this empty node (ADR 86). An ensemble of ZooKeeper lists its servers there, which may change. */
+async function identityOf(client: CoordinationClient): Promise<string | undefined> {
+  const { stat } = await client.call(coordinationOperations.exists, {
+    path: '/zookeeper/config',
+    watch: false,
+  })
+  return stat.dataLength === 0 ? `${stat.mzxid}` : undefined
+}
+
+/** How a conditional write is refused when somebody else was faster. */
+export const CAS_FAILED: readonly string[] = ['COORDINATION_BAD_VERSION', 'COORDINATION_NO_NODE']
+
+/** Undefined if the call is refused with one of these codes. */
+export async function unless<Result>(
+  codes: readonly string[],
+  call: Promise<Result>,
+): Promise<Result | undefined> {
+  try {
+    return await call
+  } catch (error) {
+    if (isFenbuError(error) && codes.includes(error.code)) return undefined
+    throw error
+  }
+}
+
+export async function inBatches<Item, Result>(
+  items: readonly Item[],
+  call: (item: Item) => Promise<Result>,
+): Promise<readonly Result[]> {
+  const results: Result[] = []
+  for (let at = 0; at < items.length; at += CALLS_MAX)
+    results.push(...(await Promise.all(items.slice(at, at + CALLS_MAX).map(call))))
+  return results
+}
+
+export function encoded(value: unknown): Uint8Array {
+  return new TextEncoder().encode(JSON.stringify(value))
+}

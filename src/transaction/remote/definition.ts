@@ -1,0 +1,21 @@
+import type { StandardSchema } from '../../base/index.ts'
+import type { BranchOutcome } from './protocol.ts'
+
+/** What a `participant` that is described by `defineService` has beside its own: `methods: { ...PARTICIPANT_METHODS, take }`. */
+export const PARTICIPANT_METHODS: {
+  readonly fenbuPart: {
+    readonly input: readonly [
+      StandardSchema<'prepared' | BranchOutcome>,
+      StandardSchema<string>,
+      StandardSchema<string>,
+    ]
+    readonly output: StandardSchema<'absent' | 'prepared' | BranchOutcome>
+  }
+} = { fenbuPart: { input: [text(), text(), text()], output: text() } }
+
+/** Which text it is, both sides check by themselves: they may have no definition. */
+function text<Text extends string>(): StandardSchema<Text> {
+  const validate = (value: unknown) =>
+    typeof value === 'string' ? { value: value as Text } : { issues: [{ message: 'expected a text' }] }
+  return { '~standard': { version: 1, vendor: 'fenbu', validate } }
+}

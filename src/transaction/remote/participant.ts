@@ -1,0 +1,71 @@
+import type { TransactionId } from '../../atomic-commit/index.ts'
+import { checkFunction, checkRecord, invalidOption } from '../../base/index.ts'
+import { runningCall } from '../../rpc/internal.ts'
+import { txError } from '../errors.ts'
+import type { Transaction } from '../run/open-transaction.ts'
+import { BRANCH_KEY, callerOf, type Participant, remoteBranchName } from './protocol.ts'
+import type { RemoteBranches } from './remote-branches.ts'
+
+/** Each gets the transaction of its caller, and then what it was called with. */
+export type ParticipantMethods = Readonly<
+  Record<string, (tx: Transaction, ...values: never[]) => Promise<unknown>>
+>
+
+/** The same as a service. */
+export type ParticipantOf<Methods> = Participant & {
+  readonly [Name in keyof Methods]: Methods[Name] extends (
+    tx: Transaction,
+    ...values: infer Values
+  ) => infer Result
+    ? (...values: Values) => Result
+    : never
+}
+
+/** Its caller ends a call at one participant: what a second one had prepared would be left for ever. */
+const branchesOfCalls = new WeakMap<object, RemoteBranches>()
+/** Whose parts a `fenbuPart` ends: a service has one, of however many participants it was put together. */
+const branchesEndedBy = new WeakMap<object, RemoteBranches>()
+
+/** The door of the called side: names from the wire go into statements, and are checked here. */
+export function participantOf<Methods extends ParticipantMethods>(
+  branches: RemoteBranches,
+  methods: Methods,
+): ParticipantOf<Methods> {
+  checkRecord('participant', 'methods', methods, 'an object of functions')
+  const offered = Object.entries(methods).map(([method, work]) => {
+    checkFunction('participant', method, work)
+    async function handler(this: Partial<Participant> | undefined, ...values: never[]): Promise<unknown> {
+      const call = runningCall()
+      const name = call?.metadata[BRANCH_KEY]
+      if (!call || !isBranchName(name))
+        throw txError(
+          'TX_NO_CALLER',
+          `${method} was called for no transaction: call it as service.in(tx).${method}()`,
+        )
+      if ((branchesOfCalls.get(call) ?? branches) !== branches) {
+        const text = `${method} is of a second participant in one call of ${callerOf(name)}: provide it as a service of its own, and let the caller call both`
+        throw txError('TX_NESTED', text)
+      }
+      if (this?.fenbuPart && (branchesEndedBy.get(this.fenbuPart) ?? branches) !== branches) {
+        const text = `${method} shares a service with another participant, which cannot end its part of ${callerOf(name)}: provide each as a service of its own`
+        throw txError('TX_NESTED', text)
+      }
+      branchesOfCalls.set(call, branches)
+      return branches.prepare(name, call.signal, (tx) => work.call(methods, tx, ...values))
+    }
+    return [method, handler]
+  })
+  const fenbuPart: Participant['fenbuPart'] = async (wanted, gid, secret) => {
+    const name = remoteBranchName(gid, secret)
+    if (!isBranchName(name)) throw invalidOption('fenbuPart', 'gid', gid, 'that of a transaction')
+    if (wanted === 'prepared') return (await branches.isPrepared(name)) ? wanted : 'absent'
+    if (wanted === 'committed' || wanted === 'rolled back') return branches.end(name, wanted)
+    throw invalidOption('fenbuPart', 'wanted', wanted, 'prepared, committed or rolled back')
+  }
+  branchesEndedBy.set(fenbuPart, branches)
+  return { ...Object.fromEntries(offered), fenbuPart }
+}
+
+function isBranchName(name: string | undefined): name is TransactionId {
+  return name !== undefined && callerOf(name) !== undefined
+}

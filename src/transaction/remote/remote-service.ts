@@ -1,0 +1,140 @@
+import { randomUUID } from 'node:crypto'
+import { checkFunction, invalidOption, isFenbuError, type Timer } from '../../base/index.ts'
+import type { Client } from '../../rpc/index.ts'
+import { heuristicRollback, txError } from '../errors.ts'
+import type { ResolvedTransactionsOptions } from '../options.ts'
+import { OpenTransaction, type Transaction } from '../run/open-transaction.ts'
+import type { Step } from '../saga/step.ts'
+import type { Steps } from '../saga/steps.ts'
+import type { TransactionWorld } from '../world.ts'
+import { BRANCH_KEY, type BranchOutcome, type Participant, remoteBranchName } from './protocol.ts'
+
+/** Another service whose database takes part in transactions of this one; made by `transactions.service`. */
+export interface ParticipatingService<Service> {
+  /** Its methods within the transaction, which cannot commit once one of them has failed. */
+  in(tx: Transaction): Omit<Client<Service>, 'with' | keyof Participant>
+}
+
+/** All that the log keeps of a call. */
+interface Ticket {
+  readonly gid: string
+  readonly secret: string
+}
+
+/** A call of this process whose part has not been told how it ended. */
+interface OpenCall {
+  readonly transaction: OpenTransaction
+  readonly method: string
+  readonly values: readonly unknown[]
+  /** Leads back to the instance that has the connection of the part. */
+  readonly client: Client<Participant>
+  /** Another process may end the transaction, and this one never hear of it. */
+  readonly expiry: Timer
+  /** Until the method is called, the service has nothing to roll back. */
+  isSent: boolean
+}
+
+/** The caller's side. Each call is a step: its action prepares a part, and the decision commits it or rolls it back. */
+export class RemoteService<Service> implements ParticipatingService<Service> {
+  readonly #client: Client<Participant>
+  readonly #step: Step<Ticket, unknown>
+  readonly #options: ResolvedTransactionsOptions
+  readonly #world: TransactionWorld
+  /** By secret. */
+  readonly #calls = new Map<string, OpenCall>()
+  #hasAnswered = false
+
+  constructor(
+    name: string,
+    client: Client<Participant>,
+    steps: Steps,
+    options: ResolvedTransactionsOptions,
+    world: TransactionWorld,
+  ) {
+    if (typeof name !== 'string' || name === '') throw invalidOption('service', 'name', name, 'a text')
+    checkFunction(`service ${name}`, 'client.with', client?.with)
+    this.#client = client
+    this.#options = options
+    this.#world = world
+    this.#step = steps.define<Ticket, unknown>(
+      `service ${name}`,
+      {
+        action: (ticket) => this.#prepare(ticket),
+        confirm: (ticket) => this.#end(ticket, 'committed'),
+        cancel: (ticket) => this.#end(ticket, 'rolled back'),
+      },
+      { holdsLocks: true },
+    )
+  }
+
+  in(tx: Transaction): ReturnType<ParticipatingService<Service>['in']> {
+    if (!(tx instanceof OpenTransaction))
+      throw invalidOption(this.#step.name, 'tx', tx, 'what run() has given to its function')
+    const get = (plain: object, name: string | symbol): unknown =>
+      // The client knows which names are no methods, such as `then`.
+      name in plain || Reflect.get(this.#client, name) === undefined
+        ? Reflect.get(plain, name)
+        : (...values: unknown[]) => this.#call(tx, String(name), values)
+    return new Proxy({}, { get }) as Client<Service>
+  }
+
+  #call(transaction: OpenTransaction, method: string, values: readonly unknown[]): Promise<unknown> {
+    const { timeoutMs, commitTimeoutMs } = this.#options
+    const secret = randomUUID()
+    const client = this.#client.with({ sticky: true })
+    const expiry = this.#world.timers.after(timeoutMs + 2 * commitTimeoutMs, () => this.#calls.delete(secret))
+    this.#calls.set(secret, { transaction, method, values, client, expiry, isSent: false })
+    return transaction.call(this.#step, { gid: transaction.gid, secret })
+  }
+
+  async #prepare({ gid, secret }: Ticket): Promise<unknown> {
+    const call = this.#calls.get(secret)
+    if (call === undefined) throw txError('TX_OVER', `${gid} ran out of time before ${this.#step.name}`)
+    const { client, method, values } = call
+    if (!this.#hasAnswered) await this.#checkThatItAnswers(client, { gid, secret })
+    // A call that has failed may have prepared all the same: its part would commit beside the result of a fallback.
+    const carrying = client.with({
+      metadata: { [BRANCH_KEY]: remoteBranchName(gid, secret) },
+      fallback: false,
+    })
+    call.isSent = true
+    const result: unknown = await Reflect.get(carrying, method)(...values)
+    // An answer is no vote: a mock may have given it, or a method that takes part in nothing.
+    if ((await client.fenbuPart('prepared', gid, secret)) === 'prepared') return result
+    const text = `${method} of ${this.#step.name} has prepared nothing for ${gid}: it is no method of participant(), or a mock has answered`
+    throw txError('TX_ABORTED', text)
+  }
+
+  /** A service that hides `fenbuPart`, by its definition or by `authorize`, would prepare what nobody can end. */
+  async #checkThatItAnswers(client: Client<Participant>, { gid, secret }: Ticket): Promise<void> {
+    const { name } = this.#step
+    const state = await client.fenbuPart('prepared', gid, secret).catch((cause) => {
+      if (!isFenbuError(cause, 'RPC_NO_SUCH_METHOD')) throw cause
+      const text = `${name} cannot take part in ${gid}: provide all that participant() returns, and give defineService() the PARTICIPANT_METHODS too`
+      throw txError('TX_ABORTED', text, { cause })
+    })
+    if (state !== 'absent') throw txError('TX_UNAVAILABLE', `a fallback has answered for ${name}`)
+    this.#hasAnswered = true
+  }
+
+  async #end({ gid, secret }: Ticket, wanted: BranchOutcome): Promise<void> {
+    const { name } = this.#step
+    const call = this.#calls.get(secret)
+    this.#calls.delete(secret)
+    call?.expiry.cancel()
+    if (call?.isSent === false) return
+    const client = (call?.client ?? this.#client).with({ timeoutMs: this.#options.commitTimeoutMs })
+    const state = await client.fenbuPart(wanted, gid, secret)
+    if (state === wanted) return
+    if (state === 'rolled back') {
+      call?.transaction.heuristicServices.push(name)
+      throw heuristicRollback(gid, [name], '--steps-done')
+    }
+    throw state === 'committed'
+      ? txError(
+          'TX_PART_FORGOTTEN',
+          `${gid} is rolled back, but ${name} has committed: undo its changes there by hand, then run fenbu tx resolve --steps-done ${gid}`,
+        )
+      : txError('TX_UNAVAILABLE', `a fallback has answered for ${name}`)
+  }
+}

@@ -1,0 +1,26 @@
+import type { TransactionId } from '../../atomic-commit/index.ts'
+import { txError } from '../errors.ts'
+import type { Branch } from '../resource/branch.ts'
+import type { ResourceManager } from '../resource/resource-manager.ts'
+import { OpenTransaction } from '../run/open-transaction.ts'
+import { callerOf } from './protocol.ts'
+
+/** The transaction of a caller, as the method of a participant sees it: one database, and no coordinator in this process. */
+export class SubordinateTransaction extends OpenTransaction {
+  override readonly gid: TransactionId
+  readonly #database: ResourceManager
+
+  constructor(database: ResourceManager, ...given: ConstructorParameters<typeof OpenTransaction>) {
+    super(...given)
+    this.gid = callerOf(given[0])!
+    this.#database = database
+  }
+
+  /** Nobody would tell anything else how it ended: the log of the caller knows only this part. */
+  override async branch(database: ResourceManager): Promise<Branch> {
+    if (database === this.#database) return super.branch(database)
+    const what = database.dialect.tables ? database.name : 'steps or further services'
+    const text = `the part of ${this.gid} in ${this.#database.name} cannot use ${what}: leave that to the caller, or publish an event`
+    throw txError('TX_NESTED', text)
+  }
+}

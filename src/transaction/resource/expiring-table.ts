@@ -1,0 +1,64 @@
+import type { Clock } from '../../base/index.ts'
+import { checkNotHeld } from '../run/propagation.ts'
+import type { ResourceManager } from './resource-manager.ts'
+import { withSession } from './session.ts'
+import { tableIn } from './table-names.ts'
+
+interface Definition {
+  readonly name: string
+  /** The columns of the primary key, and the others; all hold texts. */
+  readonly key: readonly string[]
+  readonly values: readonly string[]
+  readonly retentionMs: number
+}
+
+/** Often, so that there is little to delete each time: transactions wait for it. */
+const SWEEP_MS = 60_000
+
+/** A table of ours that is made when it is first needed, and whose rows are deleted when they are old. */
+export class ExpiringTable {
+  readonly #database: ResourceManager
+  readonly #definition: Definition
+  readonly #clock: Clock
+  #open: { readonly sinceMs: number; readonly done: Promise<void> } | undefined
+
+  constructor(database: ResourceManager, definition: Definition, clock: Clock) {
+    this.#database = database
+    this.#definition = definition
+    this.#clock = clock
+  }
+
+  /** Its qualified name, for statements. */
+  get name(): string {
+    return tableIn(this.#database, this.#definition.name)
+  }
+
+  /** Before a transaction uses the database: the table is there, and without what is too old to come again. */
+  async open(): Promise<void> {
+    checkNotHeld(this.#database)
+    const nowMs = this.#clock.monotonicMs()
+    if (this.#open === undefined || nowMs - this.#open.sinceMs > SWEEP_MS)
+      this.#open = { sinceMs: nowMs, done: this.#prepare() }
+    try {
+      await this.#open.done
+    } catch (error) {
+      this.#open = undefined
+      throw error
+    }
+  }
+
+  async #prepare(): Promise<void> {
+    const { name } = this
+    const { key, values, retentionMs } = this.#definition
+    const { nowMs, types, createTable, removeWhere } = this.#database.dialect.tables!
+    const columns = [
+      ...key.map((column) => `${column} ${types.key}`),
+      ...values.map((column) => `${column} ${types.text}`),
+      `made_ms bigint not null default (${nowMs})`,
+    ]
+    await withSession(this.#database, async (session) => {
+      await createTable(session, name, `${columns}, primary key (${key})`, '(made_ms)')
+      await removeWhere(session, name, key, `made_ms < ${nowMs} - ${retentionMs}`)
+    })
+  }
+}

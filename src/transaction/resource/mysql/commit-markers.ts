@@ -1,0 +1,29 @@
+import type { MarkerSql } from '../commit-markers.ts'
+import { inOwnTransaction, removeWhere } from './tables.ts'
+
+const FIND = `select database() as name from information_schema.tables
+where table_schema = database() and table_name = 'fenbu_receipt'`
+
+const CREATE = `create table if not exists fenbu_receipt (
+  owner varbinary(128), low varbinary(34), high varbinary(34), primary key (owner, low, high)
+) engine = InnoDB`
+
+export const mysqlMarkers: MarkerSql = {
+  async find(session) {
+    const schemas = await inOwnTransaction<{ name: string }>(session, FIND)
+    return schemas.map(({ name }) => `\`${name.replaceAll('`', '``')}\`.fenbu_receipt`)
+  },
+
+  async create(session) {
+    await session.query(CREATE)
+  },
+
+  has: async (session, table, condition) =>
+    (await inOwnTransaction(session, `select 1 from ${table} where ${condition} limit 1`)).length > 0,
+
+  async replace(session, table, row, condition) {
+    await inOwnTransaction(session, `insert ignore into ${table} values ${row}`)
+    // These rows never change.
+    await removeWhere(session, table, ['owner', 'low', 'high'], condition, 'true')
+  },
+}

@@ -1,0 +1,189 @@
+import { isFenbuError } from '../../../base/index.ts'
+import { mysqlErrnoOf, mysqlFindings, whyUnfit } from '../../../engines/index.ts'
+import { txError } from '../../errors.ts'
+import type { MarkerInsert } from '../commit-markers.ts'
+import type { BranchId, BranchLimits, Dialect, PreparedBranch, Session } from '../resource-manager.ts'
+import { acquireLockSql, isHandedOver, releaseLockSql } from './handover.ts'
+import { isPending, ownBranches } from './ownership.ts'
+import { COMMIT, mysqlTables } from './tables.ts'
+import { parseXid, type Recovered, xidOf } from './xid.ts'
+
+const NO_SUCH_TABLE = 1146
+const UNKNOWN_XID = 1397
+/** The server or the connection was ended: the statement may have been done before. */
+const BROKEN = [1053, 1317, 1927, 3169]
+
+/** A connection before the transaction, which gets it back like that. Times are in seconds. */
+interface Settings {
+  /** For a row. */
+  readonly lockWait: number
+  /** For a table whose definition somebody changes. */
+  readonly tableWait: number
+  readonly idle: number
+}
+
+const settingsOf = new WeakMap<Session, Settings>()
+
+/**
+ * MariaDB, by `xa`. What is prepared belongs to its connection until that ends, and nobody else can end it: that of
+ * a frozen process is ended by the server when it was idle for too long. `handover.ts` knows whether it has ended.
+ * MySQL is told the same: it can be set up to let go sooner, and nothing here relies on that.
+ */
+export const mysqlDialect: Dialect = {
+  tables: mysqlTables,
+  detachesPrepared: false,
+  queuesStatements: true,
+  rollbackSql: 'rollback and no chain no release',
+
+  isRefusal(error: unknown): boolean {
+    if (isFenbuError(error, 'TX_UNAVAILABLE')) return true
+    const { errno, sqlState } = (error ?? {}) as { readonly errno?: number; readonly sqlState?: string }
+    return sqlState !== undefined && errno !== undefined && !BROKEN.includes(errno)
+  },
+
+  whyCannotPrepare: async (session) => whyUnfit(await mysqlFindings((text) => session.query(text))),
+
+  identity: identityIn,
+
+  /** What MariaDB says of itself changes with the machine that it runs on. */
+  async createIdentity(session: Session): Promise<void> {
+    if ((await identityIn(session)) !== undefined) return
+    await session.query(
+      'create table if not exists fenbu_identity (slot int primary key, id char(36) not null)',
+    )
+    await session.query('insert ignore into fenbu_identity values (1, uuid())')
+    await session.query(COMMIT)
+  },
+
+  async begin(
+    session: Session,
+    branchId: BranchId,
+    { lockTimeoutMs, timeoutMs }: BranchLimits,
+  ): Promise<void> {
+    const [settings] = await session.query<Settings & { autocommit: number }>(
+      `select @@innodb_lock_wait_timeout as lockWait, @@lock_wait_timeout as tableWait, @@wait_timeout as idle,
+        @@autocommit + 0 as autocommit,
+        ${acquireLockSql(branchId)} as held`,
+    )
+    settingsOf.set(session, settings!)
+    // Without autocommit even a read leaves a transaction open, in which XA START fails.
+    if (settings!.autocommit === 0) await session.query(COMMIT)
+    // This process ends it in time; the server does, a while later, if the process is frozen.
+    const lockWait = Math.ceil(lockTimeoutMs / 1_000)
+    await session.query(set({ lockWait, tableWait: lockWait, idle: Math.ceil((2 * timeoutMs) / 1_000) }))
+    await session.query(`xa start ${xidOf(branchId)}`)
+  },
+
+  /** Only administrators hear from the server whether something was changed. */
+  async inspect(): Promise<{ readonly hasChanged: boolean }> {
+    return { hasChanged: true }
+  },
+
+  async prepare(session: Session, branchId: BranchId, marker?: MarkerInsert): Promise<void> {
+    if (marker) await session.query(marker.text, marker.values)
+    await session.query(`xa end ${xidOf(branchId)}`)
+    await session.query(`xa prepare ${xidOf(branchId)}`)
+  },
+
+  async complete(session: Session, branchId: BranchId, decision: 'commit' | 'rollback'): Promise<boolean> {
+    if (!settingsOf.has(session) && !(await takeOver(session, branchId))) return false
+    let wasThere = true
+    try {
+      await session.query(`xa ${decision} ${xidOf(branchId)}`)
+    } catch (error) {
+      // It is not known once it has ended, and as long as another connection has it.
+      if (mysqlErrnoOf(error) !== UNKNOWN_XID || (await isPrepared(session, branchId))) throw error
+      wasThere = false
+    }
+    await restore(session, branchId)
+    return wasThere
+  },
+
+  async commitOnePhase(session: Session, branchId: BranchId): Promise<void> {
+    await session.query(`xa end ${xidOf(branchId)}`)
+    await session.query(`xa commit ${xidOf(branchId)} one phase`)
+    await restore(session, branchId)
+  },
+
+  /** The server forgets what has ended. */
+  async hasCommitted(): Promise<undefined> {},
+
+  async rollBack(session: Session, branchId: BranchId): Promise<void> {
+    const xid = xidOf(branchId)
+    // It may have ended already, by a deadlock.
+    await session.query(`xa end ${xid}`).catch(() => {})
+    await session.query(`xa rollback ${xid}`)
+    await restore(session, branchId)
+  },
+
+  recover: preparedIn,
+
+  isOwn,
+
+  /** Only administrators hear that. */
+  async heldLocks(): Promise<undefined> {},
+}
+
+async function identityIn(session: Session): Promise<string | undefined> {
+  try {
+    const [row] = await session.query<{ id: string }>('select id from fenbu_identity')
+    // Without `autocommit` that has begun a transaction, in which no part could begin.
+    await session.query(COMMIT)
+    return row?.id
+  } catch (error) {
+    if (mysqlErrnoOf(error) !== NO_SUCH_TABLE) throw error
+    return undefined
+  }
+}
+
+/** The branches of all schemas on the server that have this database name in their XID. */
+async function listedOnServer(session: Session, database: string): Promise<readonly PreparedBranch[]> {
+  const rows = await session.query<Recovered>('xa recover')
+  return rows.flatMap((row) => {
+    const found = parseXid(row, database)
+    return found ? [{ ...found, sinceMs: undefined }] : []
+  })
+}
+
+async function preparedIn(
+  session: Session,
+  database: string,
+  named?: string,
+): Promise<readonly PreparedBranch[]> {
+  const listed = await listedOnServer(session, database)
+  const own = new Set(await ownBranches(session, listed))
+  const unproved = listed.filter((each) => !own.has(each) && each.transaction === named)
+  return [...own, ...unproved.map((each) => ({ ...each, isUnproved: true }))]
+}
+
+async function isOwn(session: Session, branchId: BranchId): Promise<boolean> {
+  return (await ownBranches(session, [branchId])).length > 0
+}
+
+async function isPrepared(session: Session, { transaction, database }: BranchId): Promise<boolean> {
+  return (await listedOnServer(session, database)).some((found) => found.transaction === transaction)
+}
+
+/**
+ * Checks that this connection may end a branch that another one began. False if this deployment has no such branch; fails
+ * with `TX_UNAVAILABLE` while the other connection may still have it.
+ */
+async function takeOver(session: Session, branchId: BranchId): Promise<boolean> {
+  if (await isHandedOver(session, branchId)) return branchId.isNamed || isOwn(session, branchId)
+  // An earlier listing is no evidence: under load, most listed branches have committed by now. The marker is checked first
+  // because `xa recover` is too slow to run for each of a thousand branches.
+  if (!(await isPending(session, branchId)) && !(await isPrepared(session, branchId))) return false
+  const text = `${branchId.database} has not taken ${branchId.transaction} over from its connection yet`
+  throw txError('TX_UNAVAILABLE', text)
+}
+
+function set({ lockWait, tableWait, idle }: Settings): string {
+  return `set session innodb_lock_wait_timeout = ${lockWait}, lock_wait_timeout = ${tableWait}, wait_timeout = ${idle}`
+}
+
+/** A connection that does not take it is gone. */
+async function restore(session: Session, branchId: BranchId): Promise<void> {
+  const settings = settingsOf.get(session)
+  if (settings)
+    await Promise.allSettled([session.query(set(settings)), session.query(releaseLockSql(branchId))])
+}

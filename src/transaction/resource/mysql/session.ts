@@ -1,0 +1,74 @@
+import { mysqlErrnoOf, mysqlRows, mysqlStatement } from '../../../engines/index.ts'
+import type { MysqlPool } from '../handle.ts'
+import { mysqlConnectionProxy, type Watch } from '../proxy/mysql-connection.ts'
+import { StatementGuard } from '../proxy/statement-guard.ts'
+import type { Session } from '../resource-manager.ts'
+
+interface PoolConnection {
+  query(statement: string | object, values: readonly []): Promise<readonly [result: unknown, fields: unknown]>
+  release(): void
+  destroy(): void
+}
+
+const HAS_NO_ROWS = /^(?:insert|update|delete|set|do|commit|rollback|create|start|xa(?! recover))\b/
+const NUMERIC = /^(?:TINY|SHORT|INT24|LONG|LONGLONG|FLOAT|DOUBLE|(?:NEW)?DECIMAL)$/
+/** Overrides every option of the pool that changes the shape of rows. Only a function overrides a `typeCast` function. */
+const PLAIN_ROWS = {
+  rowsAsArray: false,
+  nestTables: false,
+  typeCast(field: { readonly type: string }, next: () => unknown): unknown {
+    const value = next()
+    return value !== null && NUMERIC.test(field.type) ? Number(value) : value
+  },
+}
+
+const DEADLOCK = 1213
+/** A flag of `serverStatus`. */
+const IN_TRANSACTION = 1
+/** MariaDB runs only the first comment, MySQL only the second. */
+const ISOLATION = 'select /*M! @@tx_isolation */ /*!80000 @@transaction_isolation */ as value'
+
+export async function mysqlSession(pool: MysqlPool): Promise<Session> {
+  const connection = (await pool.getConnection()) as PoolConnection
+  // The driver may never answer what was asked of a connection that it has destroyed.
+  const unanswered = new Set<() => void>()
+  const watch: Watch = (answer) =>
+    new Promise((resolve, reject) => {
+      const refuse = (): void => reject(guard.revocation())
+      unanswered.add(refuse)
+      void answer.then(resolve, reject).then(() => unanswered.delete(refuse))
+    })
+  // A list of values turns `namedPlaceholders` off.
+  const send = async (sql: string): Promise<unknown> =>
+    (await watch(connection.query(HAS_NO_ROWS.test(sql) ? sql : { sql, ...PLAIN_ROWS }, [])))[0]
+  const setting = async (sql: string): Promise<string> =>
+    mysqlRows<{ value: string }>(await send(sql))[0]!.value
+  const guard: StatementGuard = new StatementGuard({
+    syntax: 'mysql',
+    isolation: async () => (await setting(ISOLATION)).toLowerCase().replace('-', ' '),
+    async backslashQuotes() {
+      const mode = await setting('select @@sql_mode as value')
+      if (mode.includes('NO_BACKSLASH_ESCAPES')) return ''
+      return mode.includes('ANSI_QUOTES') ? `'` : `'"`
+    },
+    // Which other errors roll back everything depends on the server's settings, such as innodb_rollback_on_timeout.
+    wasRolledBack: async (error) =>
+      mysqlErrnoOf(error) === DEADLOCK ||
+      (((await send('do 0')) as { readonly serverStatus: number }).serverStatus & IN_TRANSACTION) === 0,
+  })
+  return {
+    handle: connection,
+    guard,
+    lend(revocation) {
+      guard.revocation = revocation
+      return mysqlConnectionProxy(connection, guard, watch)
+    },
+    query: async <Row>(text: string, values: readonly unknown[] = []) =>
+      mysqlRows<Row>(await send(mysqlStatement(text, values))),
+    release(isLost) {
+      if (!isLost) return connection.release()
+      connection.destroy()
+      for (const refuse of unanswered) refuse()
+    },
+  }
+}

@@ -1,0 +1,161 @@
+import { randomUUID } from 'node:crypto'
+import { mysqlErrnoOf } from '../../../engines/index.ts'
+import { dueSql } from '../../log/work-lease.ts'
+import type { Session } from '../resource-manager.ts'
+import { type EventRow, type EventTable, KEY_BYTES_MAX, type TableSql } from '../tables.ts'
+
+const DUPLICATE_KEY = 1062
+const NO_SUCH_TABLE = 1146
+const IN_TRANSACTION = 1568
+/** Whatever `completion_type` is. */
+export const COMMIT = 'commit and no chain no release'
+const REPEATABLE_READ = 'set transaction isolation level repeatable read'
+/** Rows that one statement removes. */
+const REMOVED_MAX = 200
+
+/** Whatever the time zone of the connection is. */
+const NOW_MS = `(timestampdiff(microsecond, '1970-01-01', utc_timestamp(3)) div 1000)`
+/** No collation that both MariaDB and MySQL have tells `a` from `A` and from `a ` too. */
+const TYPES = { key: `varbinary(${KEY_BYTES_MAX})`, text: 'longblob' }
+/**
+ * InnoDB locks every row that a change passes, and the gaps between them; a small table it likes to read whole. So rows are
+ * found by a plain read, which locks nothing, and changed by their keys.
+ */
+const BY_KEY = 'force index (primary)'
+
+/** There is no `update … returning`: `taker` says whose update has got a row. */
+const events: EventTable = {
+  columns: `message_id ${TYPES.key} primary key, topic ${TYPES.text} not null, event ${TYPES.text} not null,
+  due_ms bigint not null default (${NOW_MS}), taker varbinary(36)`,
+
+  async leaseDue(session, table, topics, limit, workLeaseMs) {
+    const due = await inOwnTransaction<Pick<EventRow, 'message_id'>>(
+      session,
+      `select message_id from ${table} where ${dueSql(NOW_MS)} and topic in $1 order by due_ms limit ${limit}`,
+      [topics],
+    )
+    if (due.length === 0) return []
+    const values = [due.map((row) => row.message_id), randomUUID()]
+    const claim = `update ${table} ${BY_KEY} set due_ms = ${NOW_MS} + ${workLeaseMs}, taker = $2
+      where message_id in $1 and ${dueSql(NOW_MS)}`
+    await inOwnTransaction(session, claim, values)
+    const taken = `select message_id, topic, event from ${table} where message_id in $1 and taker = $2`
+    return inOwnTransaction(session, taken, values)
+  },
+
+  async postpone(session, table, messageIds, delayMs) {
+    const text = `update ${table} ${BY_KEY} set due_ms = ${NOW_MS} + ${delayMs} where message_id in $1`
+    await inOwnTransaction(session, text, [messageIds])
+  },
+
+  async remove(session, table, messageIds) {
+    await remove(
+      session,
+      table,
+      ['message_id'],
+      messageIds.map((id) => [id]),
+    )
+  },
+}
+
+/** Tables of ours in MariaDB and MySQL. */
+export const mysqlTables: TableSql = {
+  nowMs: NOW_MS,
+  types: TYPES,
+  events,
+
+  async schemaOf(session) {
+    const [{ name }] = (await session.query<{ name: string | null }>('select database() as name')) as [
+      { name: string | null },
+    ]
+    return name === null ? undefined : `\`${name.replaceAll('`', '``')}\``
+  },
+
+  async createTable(session, name, columns, index) {
+    if (await exists(session, name)) return
+    await session.query(
+      `create table if not exists ${name} (${columns}, index ${index}) engine = InnoDB row_format = dynamic`,
+    )
+  },
+
+  /** `insert ignore` hides other errors too, and what `on duplicate key` counts depends on a flag of the connection. */
+  async insertIfAbsent(session, table, rows) {
+    const added = []
+    for (const row of rows) {
+      try {
+        await session.query(`insert into ${table} (${Object.keys(row)}) values $1`, [Object.values(row)])
+        added.push(row)
+      } catch (error) {
+        if (mysqlErrnoOf(error) !== DUPLICATE_KEY) throw error
+      }
+    }
+    return added
+  },
+
+  removeWhere,
+}
+
+async function exists(session: Session, table: string): Promise<boolean> {
+  try {
+    await inOwnTransaction(session, `select 1 from ${table} limit 0`)
+    return true
+  } catch (error) {
+    if (mysqlErrnoOf(error) !== NO_SUCH_TABLE) throw error
+    await session.query(COMMIT)
+    return false
+  }
+}
+
+/** `still`: what must hold when a row that was found is removed. */
+export async function removeWhere(
+  session: Session,
+  table: string,
+  key: readonly string[],
+  condition: string,
+  still: string = condition,
+): Promise<void> {
+  for (;;) {
+    const rows = await inOwnTransaction<object>(
+      session,
+      `select ${key} from ${table} where ${condition} limit ${REMOVED_MAX}`,
+    )
+    if (rows.length === 0) return
+    await remove(session, table, key, rows.map(Object.values), still)
+  }
+}
+
+/** By a join: for `delete … where key in (…)` MariaDB reads the whole table in spite of the hint. */
+async function remove(
+  session: Session,
+  table: string,
+  key: readonly string[],
+  rows: readonly (readonly unknown[])[],
+  condition = 'true',
+): Promise<void> {
+  const wanted = rows.map(
+    (_, row) => `select ${key.map((name, at) => `$${row * key.length + at + 1} as wanted_${name}`)}`,
+  )
+  const text = `delete ${table} from (${wanted.join(' union all ')}) as wanted straight_join ${table} ${BY_KEY}
+    on ${key.map((name) => `${name} = wanted_${name}`).join(' and ')} where ${condition}`
+  await inOwnTransaction(session, text, rows.flat())
+}
+
+/**
+ * Runs a statement in a REPEATABLE READ transaction of its own. READ UNCOMMITTED would show the rows of prepared branches,
+ * and SERIALIZABLE would wait for them. Without `autocommit` the transaction would go back to the pool with the connection.
+ */
+export async function inOwnTransaction<Row>(
+  session: Session,
+  text: string,
+  values?: readonly unknown[],
+): Promise<readonly Row[]> {
+  await session.query(REPEATABLE_READ).catch(async (error) => {
+    if (mysqlErrnoOf(error) !== IN_TRANSACTION) throw error
+    // The last user of the connection has left one open; START TRANSACTION would commit it too.
+    await session.query(COMMIT)
+    await session.query(REPEATABLE_READ)
+  })
+  const rows = await session.query<Row>(text, values)
+  await session.query(COMMIT)
+  return rows
+}

@@ -1,0 +1,23 @@
+import { standardTables } from '../standard-tables.ts'
+import type { TableSql } from '../tables.ts'
+import { createOnce } from './create-once.ts'
+import { readCommitted } from './queries.ts'
+
+/** Table name. The schema in which the `search_path` finds the table, or else would create it. */
+const LOCATE = `select coalesce((select relnamespace::regnamespace::text from pg_class where oid = to_regclass($1)),
+  quote_ident(current_schema())) as schema`
+
+export const postgresTables: TableSql = standardTables({
+  nowMs: '(extract(epoch from now()) * 1000)::bigint',
+  free: 'for update skip locked',
+  texts: (parameter) => `(select jsonb_array_elements_text(${parameter}::jsonb))`,
+  alone: readCommitted,
+
+  schemaOf: async (session, name) =>
+    (await session.query<{ schema: string | null }>(LOCATE, [name]))[0]!.schema ?? undefined,
+
+  async createTable(session, name, columns, index) {
+    if ((await session.query('select where to_regclass($1) is not null', [name])).length > 0) return
+    await createOnce(session, name, `create table ${name} (${columns}); create index on ${name} ${index}`)
+  },
+})

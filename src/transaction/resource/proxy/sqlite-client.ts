@@ -1,0 +1,22 @@
+import type { Session } from '../resource-manager.ts'
+import type { SqliteClient } from '../sqlite/sqlite-file.ts'
+import { ignoreRelease } from './callbacks.ts'
+import { StatementGuard } from './statement-guard.ts'
+
+/** The members of a session that lend an SQLite file. One transaction writes at a time, so each is serializable. */
+export function sqliteProxy(client: SqliteClient): Pick<Session, 'guard' | 'lend'> {
+  const guard = new StatementGuard({
+    syntax: 'sqlite',
+    isolation: async () => 'serializable',
+    backslashQuotes: async () => '',
+  })
+  return {
+    guard,
+    lend(revocation) {
+      guard.revocation = revocation
+      const query = (text: string, values?: readonly unknown[]) =>
+        guard.send(text, (translated) => client.query(translated, values))
+      return { query, release: ignoreRelease }
+    },
+  }
+}

@@ -1,0 +1,40 @@
+import { shownError } from '../../base/index.ts'
+import { txError } from '../errors.ts'
+import type { PreparedBranch, ResourceManager, Session } from './resource-manager.ts'
+
+/** Does something on a connection of its own, which goes back to where it came from. */
+export async function withSession<Result>(
+  database: ResourceManager,
+  action: (session: Session) => Promise<Result>,
+): Promise<Result> {
+  const session = await opened(database)
+  try {
+    const result = await action(session)
+    session.release(false)
+    return result
+  } catch (error) {
+    const isLost = !database.dialect.isRefusal(error)
+    if (!isLost) await session.query(database.dialect.rollbackSql ?? 'rollback').catch(() => {})
+    session.release(isLost)
+    throw error
+  }
+}
+
+/** What a database has promised to end either way, and has not ended. */
+export function preparedIn(database: ResourceManager, named?: string): Promise<readonly PreparedBranch[]> {
+  return withSession(database, (session) => database.dialect.recover(session, database.name, named))
+}
+
+export async function checkCanPrepare(database: ResourceManager): Promise<void> {
+  const why = await withSession(database, (session) => database.dialect.whyCannotPrepare(session))
+  if (why === undefined) return
+  throw txError('TX_PREPARE_DISABLED', `${database.name} cannot take part with others: ${why}`)
+}
+
+async function opened(database: ResourceManager): Promise<Session> {
+  try {
+    return await database.open()
+  } catch (cause) {
+    throw txError('TX_UNAVAILABLE', `${database.name} cannot be reached: ${shownError(cause)}`, { cause })
+  }
+}

@@ -1,0 +1,24 @@
+import type { MarkerSql } from '../commit-markers.ts'
+
+const FIND = `select name from sqlite_schema where name = 'fenbu_receipt'`
+
+/** A promise remembers rows by their numbers, if they have any; one that is added meanwhile could get the same. */
+const CREATE = `create table if not exists fenbu_receipt (
+  owner text, low text, high text, primary key (owner, low, high)
+) without rowid`
+
+export const sqliteMarkers: MarkerSql = {
+  find: async (session) => (await session.query<{ name: string }>(FIND)).map(({ name }) => name),
+
+  async create(session) {
+    await session.query(CREATE)
+  },
+
+  has: async (session, table, condition) =>
+    (await session.query(`select 1 from ${table} where ${condition} limit 1`)).length > 0,
+
+  async replace(session, table, row, condition) {
+    await session.query(`insert into ${table} values ${row} on conflict do nothing`)
+    await session.query(`delete from ${table} where ${condition}`)
+  },
+}

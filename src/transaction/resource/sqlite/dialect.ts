@@ -1,0 +1,127 @@
+import { parseTransactionId, type TransactionId } from '../../../atomic-commit/index.ts'
+import { isFenbuError } from '../../../base/index.ts'
+import { isSqliteRefusal } from '../../../engines/index.ts'
+import { toPromise } from '../../waiters.ts'
+import type { MarkerInsert } from '../commit-markers.ts'
+import type {
+  BranchChanges,
+  BranchId,
+  BranchLimits,
+  Dialect,
+  HeldLocks,
+  PreparedBranch,
+  Session,
+} from '../resource-manager.ts'
+import { standardTables } from '../standard-tables.ts'
+import type { TableSql } from '../tables.ts'
+import { NOW_MS } from './schema.ts'
+import type { SqliteWork } from './session.ts'
+import type { SqliteFile } from './sqlite-file.ts'
+
+interface PreparedRow {
+  readonly gid: TransactionId
+  readonly since_ms: number
+}
+
+/**
+ * An SQLite file, which knows no promises by itself. What a transaction has changed is taken back, and kept as statements
+ * that do it again; until they are carried out or thrown away nobody else writes to the file.
+ */
+export class SqliteDialect implements Dialect {
+  readonly tables: TableSql = TABLES
+  readonly detachesPrepared = true
+  readonly queuesStatements = false
+  readonly #file: SqliteFile
+
+  constructor(file: SqliteFile) {
+    this.#file = file
+  }
+
+  isRefusal(error: unknown): boolean {
+    return isSqliteRefusal(error) || (isFenbuError(error) && error.code !== 'TX_FILE_FAILED')
+  }
+
+  async whyCannotPrepare(): Promise<string | undefined> {
+    const found = this.#file.obstacles
+    return found.length === 0 ? undefined : `it has ${found.join(', ')}, whose effects would come twice`
+  }
+
+  async identity(session: Session): Promise<string | undefined> {
+    const tables = await session.query(`select 1 from sqlite_schema where name = 'fenbu_identity'`)
+    if (tables.length === 0) return undefined
+    return (await session.query<{ id: string }>('select id from fenbu_identity'))[0]?.id
+  }
+
+  async createIdentity(): Promise<void> {
+    await this.#file.make('create table if not exists fenbu_identity as select hex(randomblob(16)) as id')
+    await this.#file.sync()
+  }
+
+  async begin(session: Session, _: BranchId, { lockTimeoutMs }: BranchLimits): Promise<void> {
+    await workOf(session).begin(lockTimeoutMs)
+  }
+
+  async inspect(session: Session): Promise<BranchChanges> {
+    return { hasChanged: workOf(session).hasChanged() }
+  }
+
+  async prepare(session: Session, { transaction, database }: BranchId, marker?: MarkerInsert): Promise<void> {
+    if (marker) await session.query(marker.text, marker.values)
+    await workOf(session).prepare(transaction, database)
+  }
+
+  complete(_: Session, { transaction }: BranchId, decision: 'commit' | 'rollback'): Promise<boolean> {
+    return toPromise((waiter) => this.#file.participant.complete(transaction, decision, waiter))
+  }
+
+  syncDecision(decision: 'commit' | 'rollback'): Promise<void> {
+    return toPromise((waiter) => this.#file.participant.syncDecision(decision, waiter))
+  }
+
+  async commitOnePhase(session: Session): Promise<void> {
+    await workOf(session).commit()
+  }
+
+  /** An answer is lost only with the disk. */
+  async hasCommitted(): Promise<undefined> {}
+
+  async rollBack(session: Session): Promise<void> {
+    workOf(session).rollBack()
+  }
+
+  async recover(session: Session, database: string): Promise<readonly PreparedBranch[]> {
+    const rows = await session.query<PreparedRow>(
+      'select gid, since_ms from fenbu_prepared where database = $1',
+      [database],
+    )
+    return rows.map(({ gid, since_ms: sinceMs }) => {
+      return { transaction: gid, coordinator: parseTransactionId(gid)!.coordinator, database, sinceMs }
+    })
+  }
+
+  async heldLocks(session: Session, { transaction }: BranchId): Promise<HeldLocks | undefined> {
+    const rows = await session.query<{ name: string }>(HELD, [transaction])
+    return rows.length === 0
+      ? undefined
+      : { owner: 'whoever may write the file', tables: rows.map(({ name }) => name) }
+  }
+}
+
+const TABLES = standardTables({
+  nowMs: NOW_MS,
+  // There is one who writes.
+  free: '',
+  texts: (parameter) => `(select value from json_each(${parameter}))`,
+  async createTable(session, name, columns, index) {
+    await session.query(`create table if not exists ${name} (${columns})`)
+    await session.query(`create index if not exists ${name}_index on ${name} ${index}`)
+  },
+})
+
+/** All of them: in a file there is one who writes. */
+const HELD = `select name from sqlite_schema
+where type = 'table' and name not like 'fenbu\\_%' escape '\\' and exists (select 1 from fenbu_prepared where gid = $1)`
+
+function workOf({ handle }: Session): SqliteWork {
+  return handle as SqliteWork
+}

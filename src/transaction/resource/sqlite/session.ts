@@ -1,0 +1,69 @@
+import type { SqliteResult } from '../../../engines/index.ts'
+import { FileBranch } from '../../core/index.ts'
+import { txError } from '../../errors.ts'
+import { toPromise } from '../../waiters.ts'
+import { sqliteProxy } from '../proxy/sqlite-client.ts'
+import type { Session } from '../resource-manager.ts'
+import type { SqliteClient, SqliteFile } from './sqlite-file.ts'
+
+/** Longer than any process lives, and what a timer takes. */
+const FOR_EVER_MS = 2 ** 31 - 1
+
+/** What a transaction does in a file. As long as nothing was begun, each statement is for itself. */
+export class SqliteWork implements SqliteClient {
+  readonly #file: SqliteFile
+  readonly #branch: FileBranch<string>
+
+  constructor(file: SqliteFile) {
+    this.#file = file
+    this.#branch = new FileBranch(file.participant)
+  }
+
+  async query<Row>(text: string, values?: readonly unknown[]): Promise<SqliteResult<Row>> {
+    const { state } = this.#branch
+    if (state === 'over') throw txError('TX_OVER', `the transaction in ${this.#file.path} has ended`)
+    return state === 'open' ? this.#file.writer.query(text, values) : this.#file.query(text, values)
+  }
+
+  /** Fails with `TX_CONFLICT` if others keep the file for longer. */
+  begin(timeoutMs: number): Promise<void> {
+    return toPromise((waiter) => this.#branch.begin(timeoutMs, waiter))
+  }
+
+  /** Whether something was changed. */
+  hasChanged(): boolean {
+    return this.#file.writer.hasChanged()
+  }
+
+  prepare(gid: string, database: string): Promise<void> {
+    return toPromise((waiter) => this.#branch.prepare(gid, database, waiter))
+  }
+
+  commit(): Promise<void> {
+    return toPromise((waiter) => this.#branch.commit(waiter))
+  }
+
+  rollBack(): void {
+    this.#branch.rollBack()
+  }
+
+  release(isLost: boolean): void {
+    this.#branch.release(isLost)
+  }
+}
+
+export function sqliteSession(file: SqliteFile): Session {
+  const work = new SqliteWork(file)
+  // A file keeps no process alive, as a connection to a server does: it would end while it waits.
+  const alive = file.world.timers.after(FOR_EVER_MS, () => {})
+  return {
+    handle: work,
+    ...sqliteProxy(work),
+    query: async <Row>(text: string, values?: readonly unknown[]) =>
+      (await work.query<Row>(text, values)).rows,
+    release(isLost) {
+      alive.cancel()
+      work.release(isLost)
+    },
+  }
+}

@@ -1,0 +1,28 @@
+import type { ResourceManager } from './resource-manager.ts'
+import { withSession } from './session.ts'
+
+const TABLES = ['fenbu_outbox', 'fenbu_key', 'fenbu_barrier', 'fenbu_part']
+
+const qualifiedNames = new WeakMap<ResourceManager, ReadonlyMap<string, string>>()
+
+/**
+ * Fixes the schema of fenbu's tables at the start. The application may later change the `search_path` or the current database
+ * of a connection, for one transaction or for good.
+ */
+export async function locateTables(database: ResourceManager): Promise<void> {
+  const schemaOf = database.dialect.tables?.schemaOf
+  if (schemaOf === undefined) return
+  const names = new Map<string, string>()
+  await withSession(database, async (session) => {
+    for (const name of TABLES) {
+      const schema = await schemaOf(session, name)
+      if (schema !== undefined) names.set(name, `${schema}.${name}`)
+    }
+  })
+  qualifiedNames.set(database, names)
+}
+
+/** The name by which statements refer to one of those tables. */
+export function tableIn(database: ResourceManager, name: string): string {
+  return qualifiedNames.get(database)?.get(name) ?? name
+}

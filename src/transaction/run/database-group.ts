@@ -1,0 +1,54 @@
+import { invalidOption } from '../../base/index.ts'
+import type { TransactionsOptions } from '../options.ts'
+import type { DatabaseHandle } from '../resource/handle.ts'
+import type { Transactions } from '../transactions.ts'
+import type { Transaction } from './open-transaction.ts'
+
+/** The key under which the `introspection` of a Kysely instance of `fenbu/dal` holds its `DatabaseGroup`. */
+export const DATABASE_GROUP: unique symbol = Symbol.for('fenbu.databaseGroup')
+
+/** One handle that stands for several databases, such as a sharded Kysely instance. Each member is a branch of its own. */
+export interface DatabaseGroup {
+  /** The members with their names. A group of one may use the empty name. */
+  members(): Promise<readonly (readonly [name: string, handle: DatabaseHandle])[]>
+  /** Called once `connect` has succeeded. */
+  attach(transactions: Transactions): void
+  /** Makes the result of `tx.use`. `onCommit` registers a listener that runs before `run` resolves. */
+  join(tx: Transaction, onCommit: (listener: () => void) => void): Promise<unknown>
+}
+
+const firstMembers = new WeakMap<object, DatabaseHandle>()
+
+export function groupOf(handle: unknown): DatabaseGroup | undefined {
+  return (handle as { introspection?: { [DATABASE_GROUP]?: DatabaseGroup } } | null)?.introspection?.[
+    DATABASE_GROUP
+  ]
+}
+
+/** The database that keeps the idempotency keys and barrier rows of a group; any other handle itself. */
+export function firstMemberOf(handle: DatabaseHandle): DatabaseHandle {
+  return firstMembers.get(handle) ?? handle
+}
+
+/** Replaces each group among the databases by its members, named `<group>-<member>`. */
+export async function withMembers(options: TransactionsOptions): Promise<TransactionsOptions> {
+  if (!Object.values(options?.databases ?? {}).some(groupOf)) return options
+  const databases = new Map<string, DatabaseHandle>()
+  for (const [name, handle] of Object.entries(options.databases)) {
+    const members = await groupOf(handle)?.members()
+    if (members) firstMembers.set(handle, members[0]![1])
+    for (const [suffix, member] of members ?? [['', handle] as const]) {
+      const full = suffix === '' ? name : `${name}-${suffix}`
+      if (databases.has(full))
+        throw invalidOption(
+          'transaction connect',
+          'the name of a database',
+          full,
+          'a name that no other one has',
+        )
+      databases.set(full, member)
+    }
+  }
+  const keys = options.keys && { keys: { ...options.keys, database: firstMemberOf(options.keys.database) } }
+  return { ...options, ...keys, databases: Object.fromEntries(databases) }
+}

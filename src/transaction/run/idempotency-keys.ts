@@ -1,0 +1,121 @@
+import { createHash } from 'node:crypto'
+import { type Clock, invalidOption, shownError } from '../../base/index.ts'
+import { ByteWriter } from '../../bytes/index.ts'
+import { codecNamed, UNTAGGED_MESSAGEPACK } from '../../rpc/internal.ts'
+import { isConflict, TxAborted, TxOutcomeUnknown, txError } from '../errors.ts'
+import type { Branch } from '../resource/branch.ts'
+import { ExpiringTable } from '../resource/expiring-table.ts'
+import type { ResourceManager } from '../resource/resource-manager.ts'
+import type { OpenTransaction } from './open-transaction.ts'
+
+const TABLE = { name: 'fenbu_key', key: ['name'], values: ['request', 'gid', 'result'] }
+
+const RESULT_BYTES_MAX = 1024 * 1024
+const CODEC = codecNamed('messagepack')
+
+interface Row {
+  readonly request: string
+  readonly gid: string
+  /** MessagePack in base64; null if the function has committed the row by itself. */
+  readonly result: string | null
+}
+
+type Work<Result> = (tx: OpenTransaction) => Promise<Result>
+
+/** Idempotency keys. Each is a row that its transaction writes before all else: it is there if and only if that has committed. */
+export class IdempotencyKeys {
+  readonly #database: ResourceManager
+  readonly #table: ExpiringTable
+  readonly #timeoutMs: number
+  readonly #clock: Clock
+
+  /** `timeoutMs`: how long a repetition waits for the transaction that has its key. */
+  constructor(database: ResourceManager, retentionMs: number, timeoutMs: number, clock: Clock) {
+    this.#database = database
+    this.#table = new ExpiringTable(database, { ...TABLE, retentionMs }, clock)
+    this.#timeoutMs = timeoutMs
+    this.#clock = clock
+  }
+
+  /** The result of the one transaction that commits under the key. `run` runs a transaction; `work` is called once at most. */
+  async once<Result>(
+    key: string,
+    request: unknown,
+    work: Work<Result>,
+    run: (work: Work<Result>) => Promise<Result>,
+  ): Promise<Result> {
+    const digest = createHash('sha256')
+      .update(encoded('request', request, UNTAGGED_MESSAGEPACK))
+      .digest('base64url')
+    const untilMs = this.#clock.monotonicMs() + this.#timeoutMs
+    let ownsKey = false
+    const attempt: Work<Result> = async (tx) => {
+      await this.#table.open()
+      const branch = await tx.branch(this.#database)
+      const first = await this.#insertKey(branch, key, digest, tx.gid)
+      if (first) return decoded(this.#resultOf(first, key))
+      ownsKey = true
+      const result = await tx.perform(async () => encodeResult(await work(tx)))
+      const isBegun = this.#database.dialect.isBegunSql ?? 'true'
+      await branch.query(`update ${this.#table.name} set result = $2 where name = $1 and ${isBegun}`, [
+        key,
+        result,
+      ])
+      return decoded(result)
+    }
+    for (;;) {
+      try {
+        return await run(attempt)
+      } catch (error) {
+        if (ownsKey || !(error instanceof TxAborted)) throw error
+        if (isConflict(error) && this.#clock.monotonicMs() < untilMs) continue
+        // This attempt has changed nothing, but the caller must not take the request for undone.
+        const text = `another transaction may have the key ${key} in ${this.#database.name}: run it again with the same key (${error.message})`
+        throw new TxOutcomeUnknown(error.gid, text, error)
+      }
+    }
+  }
+
+  #resultOf({ gid, result }: Row, key: string): string {
+    if (result !== null) return result
+    const text = `${gid} has the key ${key}, and was ended by a commit within it: look for its changes in ${this.#database.name}, then delete the key from ${TABLE.name}`
+    throw txError('TX_ENDED_WITHIN', text)
+  }
+
+  /** Undefined if the key is now that of this transaction; else what was committed under it. */
+  async #insertKey(branch: Branch, key: string, digest: string, gid: string): Promise<Row | undefined> {
+    const table = this.#table.name
+    const row = { name: key, request: digest, gid }
+    if ((await this.#database.dialect.tables!.insertIfAbsent(branch, table, [row])).length > 0)
+      return undefined
+    const [first] = await branch.query<Row>(`select request, gid, result from ${table} where name = $1`, [
+      key,
+    ])
+    if (first === undefined) throw txError('TX_CONFLICT', `the key ${key} has just expired`)
+    if (first.request === digest) return first
+    const text = `${first.gid} has committed another request under the key ${key} in ${this.#database.name}: give this one a key of its own`
+    throw txError('TX_KEY_REUSED', text)
+  }
+}
+
+function encodeResult(result: unknown): string {
+  const bytes = encoded('the result', result)
+  if (bytes.length > RESULT_BYTES_MAX)
+    throw invalidOption('run', 'the size of the result', bytes.length, `up to ${RESULT_BYTES_MAX} bytes`)
+  return Buffer.from(bytes).toString('base64')
+}
+
+function encoded(name: string, value: unknown, codec: typeof CODEC = CODEC): Uint8Array {
+  const writer = new ByteWriter()
+  try {
+    codec.encode(writer, value)
+  } catch (error) {
+    throw invalidOption('run', name, value, `plain data, since there is a key (${shownError(error)})`)
+  }
+  return writer.view()
+}
+
+function decoded<Result>(text: string): Result {
+  const bytes = Buffer.from(text, 'base64')
+  return CODEC.decode(bytes, 0, bytes.length) as Result
+}

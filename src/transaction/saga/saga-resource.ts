@@ -1,0 +1,94 @@
+import { parseTransactionId, type TransactionId } from '../../atomic-commit/index.ts'
+import { isFenbuError } from '../../base/index.ts'
+import type { Decision, Saga } from '../core/index.ts'
+import { txError } from '../errors.ts'
+import type { SagaLog } from '../log/saga-log.ts'
+import type { BranchChanges, Dialect, ResourceManager, Session } from '../resource/resource-manager.ts'
+import type { Actions } from './actions.ts'
+import { StepCalls } from './step-calls.ts'
+
+/** No database of an application has such a name. */
+const NAME = '(steps)'
+
+interface SagaChanges extends BranchChanges {
+  readonly gid: string
+}
+
+/**
+ * The steps of a transaction as one more participant. Each has committed by itself and can be undone, so it can always do
+ * as it is told; that it was begun is in the log before, and is its promise. Whoever decides has to `tell` the steps.
+ */
+export function sagaResource(log: SagaLog, actions: Actions, settle: (saga: Saga) => void): ResourceManager {
+  const decide = async (session: Session, gid: string, decision: Decision): Promise<boolean> => {
+    const saga = await log.decide(gid, decision)
+    if (saga) settle(saga)
+    else await callsOf(session).detectLoss(decision)
+    return saga !== undefined
+  }
+
+  const dialect: Dialect = {
+    tables: undefined,
+    detachesPrepared: true,
+    queuesStatements: false,
+    isRefusal: (error) => isFenbuError(error) && error.outcome === 'not-executed',
+    async whyCannotPrepare() {
+      return undefined
+    },
+    async identity() {
+      return NAME
+    },
+    async begin(session, { transaction }) {
+      callsOf(session).begin(transaction)
+    },
+    async inspect(session, { transaction }): Promise<SagaChanges> {
+      callsOf(session).check()
+      return { hasChanged: true, gid: transaction }
+    },
+    async prepare() {},
+    complete(session, { transaction }, decision) {
+      return decide(session, transaction, decision === 'commit' ? 'confirm' : 'cancel')
+    },
+    async commitOnePhase(session, { transaction }) {
+      if (!(await decide(session, transaction, 'confirm')))
+        throw txError('TX_ABORTED', 'another process has taken over, and cancels the steps')
+    },
+    async hasCommitted(session, look) {
+      const { gid } = look as SagaChanges
+      if (await decide(session, gid, 'confirm')) return true
+      const decision = await log.decisionOf(gid)
+      return decision && decision === 'confirm'
+    },
+    async rollBack(session, { transaction }) {
+      await callsOf(session).recorded
+      await decide(session, transaction, 'cancel')
+    },
+    async recover(_session, database) {
+      const open = await log.undecided()
+      return open.map((gid) => {
+        const transaction = gid as TransactionId
+        const { coordinator } = parseTransactionId(transaction)!
+        return { transaction, coordinator, database, sinceMs: undefined }
+      })
+    },
+    async heldLocks() {
+      return undefined
+    },
+  }
+
+  return {
+    name: NAME,
+    dialect,
+    async open() {
+      const calls = new StepCalls(log, actions)
+      return { handle: calls, lend: (revocation) => calls.lend(revocation), query: neverAsked, release() {} }
+    },
+  }
+}
+
+export function callsOf({ handle }: { readonly handle: unknown }): StepCalls {
+  return handle as StepCalls
+}
+
+async function neverAsked(text: string): Promise<never> {
+  throw new Error(`steps are no database, and know nothing of ${text}`)
+}

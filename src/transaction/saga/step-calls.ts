@@ -1,0 +1,100 @@
+import { shownError } from '../../base/index.ts'
+import type { Decision, SagaStep } from '../core/index.ts'
+import { txError } from '../errors.ts'
+import type { SagaLog } from '../log/saga-log.ts'
+import type { Revocation } from '../resource/resource-manager.ts'
+import { jsonOf } from '../run/json.ts'
+import type { Actions } from './actions.ts'
+import type { Step } from './step.ts'
+
+/** The steps of one transaction while its function runs. */
+export class StepCalls {
+  /** The log had no trace of steps that must hear the decision. They are lost, unless a successor has told them. */
+  loss: Error | undefined
+  readonly #log: SagaLog
+  readonly #steps: SagaStep[] = []
+  readonly #actions: Actions
+  #revocation: Revocation | undefined
+  #gid = ''
+  /** One after the other: the first one begins the saga. */
+  #added: Promise<unknown> = Promise.resolve()
+  #logged: readonly SagaStep[] = []
+  #inFlight = 0
+  /** Why the transaction cannot commit. */
+  #failure: string | undefined
+
+  constructor(log: SagaLog, actions: Actions) {
+    this.#log = log
+    this.#actions = actions
+  }
+
+  /** Resolves when no step is on its way into the log. */
+  get recorded(): Promise<unknown> {
+    return this.#added
+  }
+
+  lend(revocation: Revocation): this {
+    this.#revocation = revocation
+    return this
+  }
+
+  begin(gid: string): void {
+    this.#gid = gid
+  }
+
+  async call<Input, Result>(
+    { name, functions, ...traits }: Step<Input, Result>,
+    input: Input,
+  ): Promise<Result> {
+    this.#inFlight++
+    try {
+      const text = jsonOf('tx.call', 'input', input)
+      this.#checkNotRevoked()
+      const number = this.#steps.length + 1
+      this.#steps.push({ number, name, input: text, hasConfirm: functions.confirm !== undefined, ...traits })
+      await this.#add([...this.#steps])
+      this.#checkNotRevoked()
+      return await this.#actions.run(this.#gid, number, (call) =>
+        functions.action(JSON.parse(text) as Input, call),
+      )
+    } catch (error) {
+      this.#failure ??= `step ${name} failed: ${shownError(error)}`
+      throw error
+    } finally {
+      this.#inFlight--
+    }
+  }
+
+  /** Fails unless all of them are done. */
+  check(): void {
+    if (this.#failure !== undefined) throw txError('TX_ABORTED', this.#failure)
+    if (this.#inFlight > 0) throw txError('TX_ABORTED', 'the function ended before a step that it had called')
+  }
+
+  /** The log has not taken the decision. Only the first attempt knows the steps: a later one may find its own work done. */
+  async detectLoss(decision: Decision): Promise<void> {
+    const gid = this.#gid
+    const unsettled = this.#logged.filter(({ hasConfirm }) => hasConfirm || decision === 'cancel')
+    if (unsettled.length === 0 || (await this.#log.decisionOf(gid)) !== undefined) return
+    const end = decision === 'confirm' ? 'committed' : 'rolled back'
+    const names = unsettled.map(({ name }) => name).join(', ')
+    const flag = decision === 'confirm' ? '--commit-part' : '--roll-back-part'
+    const how = unsettled.some(({ holdsLocks }) => holdsLocks)
+      ? `, at a service with fenbu tx resolve ${flag}`
+      : ''
+    const text = `${gid} is ${end}, but the log has lost its steps (${names}): ${decision} them by hand${how}`
+    this.loss = txError('TX_PART_FORGOTTEN', text)
+  }
+
+  #checkNotRevoked(): void {
+    const error = this.#revocation?.()
+    if (error) throw error
+  }
+
+  async #add(steps: readonly SagaStep[]): Promise<void> {
+    const added = this.#added.then(() => this.#log.add(this.#gid, steps))
+    this.#added = added.catch(() => {})
+    if (!(await added)) throw txError('TX_OVER', `${this.#gid} was rolled back before this step began`)
+    this.#logged = steps
+  }
+}
