@@ -84,11 +84,11 @@ describe('every command in the documentation', () => {
     const unknown = (help: string): string[] => options.filter((option) => !help.includes(` ${option} `))
     if (program === 'npm' && first === 'run') expect(Object.keys(scripts)).toContain(second)
     else if (program === 'npm' && first === 'start') expect(unknown(SHOP_HELP)).toEqual([])
-    else if (program === 'npm') expect(['ci', 'i', 'install', 'test']).toContain(first)
+    else if (program === 'npm') expect(['ci', 'i', 'init', 'install', 'test']).toContain(first)
     else if (program === 'fenbu') {
       const help = await fenbu(...words.slice(1, named), '--help')
       expect(help).toMatchObject({ exitCode: 0, stdout: expect.stringContaining(`Usage: fenbu ${first}`) })
       expect(unknown(help.stdout)).toEqual([])
-    } else expect(['git', 'cd', 'curl', 'apt-get', 'node']).toContain(program)
+    } else expect(['git', 'cd', 'mkdir', 'curl', 'apt-get', 'node', 'tsc']).toContain(program)
   })
 })

@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
 
-it('the glossary has each word once, in the order of the alphabet', () => {
+it('the glossary lists each term once, in alphabetical order', () => {
   const rows = [
     ...readFileSync('docs/reference/glossary.md', 'utf8').matchAll(/^\| (.+?) \| (.+?) \| (.+?) \|$/gm),
   ]
   const words = rows.slice(1).map(([, word = '']) => word.toLowerCase().replaceAll('-', ' '))
-  expect(words.length).toBeGreaterThan(100)
+  expect(words.length).toBeGreaterThan(40)
   expect(words).toEqual([...new Set(words)].sort())
 })

@@ -23,9 +23,9 @@ function refusalOf(url: string, role: string): FenbuError | undefined {
 }
 
 describe('docs/reference/engines.md', () => {
-  const [[, ...roles] = [], ...rows] = table('Which URL')
+  const [[, ...roles] = [], ...rows] = table('Roles by URL')
 
-  it.each(roles)('says of every URL whether it serves as %s', (role) => {
+  it.each(roles)('states for every URL whether it supports the role %s', (role) => {
     const taken: string[] = []
     for (const [urls, ...cells] of rows)
       for (const url of urls!.split(', ')) {
@@ -37,16 +37,16 @@ describe('docs/reference/engines.md', () => {
     expect(taken.sort()).toEqual(offered.map((url) => `${url.split(':')[0]}:`).sort())
   })
 
-  it('says with what Redis refuses', async () => {
+  it('names the errors with which Redis refuses', async () => {
     const locks = connect({ redis: { ping: async () => 'PONG' } as unknown as RedisClient })
     onTestFinished(() => locks.close())
-    const said = (capability: string) => ({
+    const documented = (capability: string) => ({
       code: table('Locks')
         .find(([name]) => name!.startsWith(capability))!
         .at(-1),
     })
-    await expect(locks.workerNumber('a')).rejects.toMatchObject(said('workerNumber'))
-    await expect(locks.counter('a').add(1)).rejects.toMatchObject(said('counter'))
+    await expect(locks.workerNumber('a')).rejects.toMatchObject(documented('workerNumber'))
+    await expect(locks.counter('a').add(1)).rejects.toMatchObject(documented('counter'))
   })
 
   it('names only errors that exist', () => {
