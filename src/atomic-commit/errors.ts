@@ -2,7 +2,7 @@ import { type ErrorTable, errorFactory, type FenbuError } from '../base/index.ts
 
 export type CommitErrorCode = 'COMMIT_RECORD_UNKNOWN' | 'COMMIT_SNAPSHOT_INVALID'
 
-/** Errors of what a coordinator or a participant finds on disk. */
+/** Errors in the persisted state of a coordinator or participant. */
 export const COMMIT_ERRORS: ErrorTable<CommitErrorCode> = {
   COMMIT_RECORD_UNKNOWN: {
     outcome: 'not-executed',
@@ -11,7 +11,7 @@ export const COMMIT_ERRORS: ErrorTable<CommitErrorCode> = {
   },
   COMMIT_SNAPSHOT_INVALID: {
     outcome: 'not-executed',
-    meaning: 'A snapshot of the decisions that are remembered is not complete.',
+    meaning: 'A snapshot of the replicated decision log is incomplete.',
     remedy: 'Restore from another replica or an older snapshot.',
   },
 }

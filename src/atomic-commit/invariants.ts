@@ -5,22 +5,22 @@ import type { CoordinatorRecord, ParticipantRecord } from './records.ts'
 import { quorumOf } from './three-phase/termination.ts'
 import { parseTransactionId, type TransactionId } from './transaction-id.ts'
 
-/** What has happened to one transaction. The numbers are sets of participants, a bit for each. */
+/** The observed history of one transaction. Each number is a bit set of participants. */
 interface Facts {
   readonly enlisted: number
-  /** Their hosts were asked to vote, and took locks. */
+  /** Asked to vote, and so holding locks. */
   readonly asked: number
-  /** They changed nothing: no decision concerns them. */
+  /** Voted read-only. */
   readonly readOnly: number
-  /** Their yes is on disk. */
+  /** The prepared record is durable. */
   readonly prepared: number
   readonly precommitted: number
   readonly preaborted: number
-  /** Their commit is on disk. */
+  /** The commit record is durable. */
   readonly committed: number
-  /** They refused, or have undone what they did. */
+  /** Voted no, or rolled back. */
   readonly aborted: number
-  /** The coordinator's: on disk, or told to the application. */
+  /** The coordinator's decision, once it is durable or reported to the application. */
   readonly decision: Decision | undefined
 }
 
@@ -43,13 +43,13 @@ const NOTHING: Facts = {
 }
 
 /**
- * What must hold in every protocol of atomic commit, as seen from outside by whoever runs both sides: the simulator, the
- * explorer, tests. It shares nothing with what it checks.
+ * Checks the invariants of atomic commit by observing both roles from outside. The simulator, the explorer and tests
+ * use it.
  */
 export class CommitInvariants {
   readonly #violated: (invariant: string, detail: string) => void
   readonly #facts: Map<TransactionId, Facts>
-  /** The place of a participant is its bit. */
+  /** A participant's index is its bit. */
   readonly #participants: readonly NodeId[]
 
   constructor(
@@ -74,8 +74,8 @@ export class CommitInvariants {
   }
 
   /**
-   * Three-phase commit by quorum: some are bound to commit, some to abort, and neither can become a majority. Nobody
-   * can ever decide, which is not nice, but not wrong.
+   * Quorum-based 3PC: true if some participants are precommitted, some are preaborted, and neither side can reach a
+   * quorum. The transaction then blocks forever, which is safe.
    */
   isStuck(id: TransactionId): boolean {
     const { enlisted, precommitted, preaborted } = this.#of(id)
@@ -84,7 +84,7 @@ export class CommitInvariants {
     return isBound && countOf(enlisted & ~preaborted) < quorum && countOf(enlisted & ~precommitted) < quorum
   }
 
-  /** The application asks for the commit. */
+  /** Records the application's commit request. */
   enlisted(id: TransactionId, participants: readonly Enlisted[]): void {
     this.#note(
       id,
@@ -95,7 +95,7 @@ export class CommitInvariants {
 
   asked(node: NodeId, id: TransactionId): void {
     const { asked } = this.#of(id)
-    this.#check('T10 nobody is asked to vote twice', (asked & this.#bit(node)) === 0, id, node)
+    this.#check('T10 no participant is asked to vote twice', (asked & this.#bit(node)) === 0, id, node)
     this.#note(id, 'asked', asked | this.#bit(node))
   }
 
@@ -105,14 +105,14 @@ export class CommitInvariants {
     if (vote === 'no') this.#note(id, 'aborted', aborted | this.#bit(node))
   }
 
-  /** The record of a participant is on disk. */
+  /** Records that a participant's log record is durable. */
   prepared(node: NodeId, { type, transaction: id }: ParticipantRecord): void {
     if (type === 'ended') return
     this.#note(id, type, this.#of(id)[type] | this.#bit(node))
     if (type === 'committed') this.#checkCommit(id, node)
   }
 
-  /** The record of a coordinator is on disk. */
+  /** Records that a coordinator's log record is durable. */
   decided(node: NodeId, record: CoordinatorRecord): void {
     if (record.type === 'commit') {
       this.#note(record.transaction, 'decision', 'commit')
@@ -124,7 +124,7 @@ export class CommitInvariants {
     }
   }
 
-  /** The application is told. */
+  /** Records the outcome reported to the application. */
   ended(node: NodeId, id: TransactionId, { type }: TransactionEnd): void {
     const { decision, committed } = this.#of(id)
     if (type === 'committed') {
@@ -136,12 +136,17 @@ export class CommitInvariants {
     }
   }
 
-  /** A participant brings a decision into force; after a crash perhaps once more. */
+  /** Records that a participant applies a decision, which it may repeat after a crash. */
   applied(node: NodeId, id: TransactionId, decision: Decision): void {
     const { aborted, committed } = this.#of(id)
     if (decision === 'abort') this.#note(id, 'aborted', aborted | this.#bit(node))
     else
-      this.#check('T4 a decision is on disk before it counts', (committed & this.#bit(node)) !== 0, id, node)
+      this.#check(
+        'T4 a decision is durable before it is applied',
+        (committed & this.#bit(node)) !== 0,
+        id,
+        node,
+      )
     this.#checkAgreement(id, node)
   }
 
@@ -151,36 +156,28 @@ export class CommitInvariants {
     this.#check('T6 locks are held until the end', isOver, id, node)
   }
 
-  /** A message arrives: what it says is true. */
+  /** Checks a received message against the durable state. */
   heard(from: NodeId, to: NodeId, { type, transaction: id }: Heard): void {
     const { prepared, committed, aborted, decision } = this.#of(id)
     const isPrepared = (prepared & this.#bit(from)) !== 0
     const isOver = ((committed | aborted) & this.#bit(from)) !== 0
     const isInDoubt = (prepared & ~(committed | aborted) & this.#bit(to)) !== 0
-    if (type === 'yes') this.#check('T5 a yes is on disk before it is said', isPrepared, id, from)
-    if (type === 'no') this.#check('T3 nobody takes a yes back', !isPrepared || isOver, id, from)
+    if (type === 'yes') this.#check('T5 a yes vote is durable before it is sent', isPrepared, id, from)
+    if (type === 'no') this.#check('T3 a yes vote is never revoked', !isPrepared || isOver, id, from)
     if (type === 'acknowledge')
-      this.#check(
-        'T5 a commit is on disk before it is acknowledged',
-        (committed & this.#bit(from)) !== 0,
-        id,
-        from,
-      )
+      this.#check('T5 a commit is durable before its ACK', (committed & this.#bit(from)) !== 0, id, from)
     if (type === 'commit' && parseTransactionId(id)?.coordinator === from)
-      this.#check('T4 a decision is on disk before it is told', decision === 'commit', id, from)
+      this.#check('T4 a decision is durable before it is sent', decision === 'commit', id, from)
     if (type === 'abort' && isInDoubt)
-      this.#check('T8 who is in doubt is told the truth', decision !== 'commit', id, to)
+      this.#check('T8 an inquiry gets the true decision', decision !== 'commit', id, to)
   }
 
-  /**
-   * Three-phase commit, unless a quorum is enough: nobody commits before all who were there all the time know that all
-   * voted yes.
-   */
+  /** 3PC without quorums: no participant commits until all that never failed (`steady`) are precommitted. */
   checkPhases(steady: readonly NodeId[]): void {
     const there = steady.reduce((set, node) => set | this.#bit(node), 0)
     for (const [id, { enlisted, precommitted, committed }] of this.#facts) {
       const isBehind = committed !== 0 && (enlisted & there & ~(precommitted | committed)) !== 0
-      this.#check('T11 nobody is two phases ahead', !isBehind, id, steady[0]!)
+      this.#check('T11 no participant is two phases ahead', !isBehind, id, steady[0]!)
     }
   }
 
@@ -206,7 +203,7 @@ export class CommitInvariants {
     return this.#facts.get(id) ?? NOTHING
   }
 
-  /** In a copy, since clones share what was known before. */
+  /** Updates a copy, because clones share the earlier facts. */
   #note<Name extends keyof Facts>(id: TransactionId, name: Name, value: Facts[Name]): void {
     const { enlisted, asked, readOnly, prepared, precommitted, preaborted, committed, aborted, decision } =
       this.#of(id)

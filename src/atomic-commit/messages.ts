@@ -2,27 +2,29 @@ import type { Enlisted } from './atomic-commit.ts'
 import type { TransactionId } from './transaction-id.ts'
 
 /**
- * What all protocols here say to vote, and to tell how it ended. What has a `claim` must be on disk before it is said;
- * that a transaction was aborted follows from the lack of any record, and claims nothing.
+ * Messages common to 2PC and 3PC. One with a `claim` is sent only after its log record is durable. ABORT needs no
+ * record (presumed abort).
  */
 export type CommitMessage =
-  /** Coordinator to participant: can you commit? */
+  /** PREPARE: asks a participant for its vote. */
   | {
       readonly type: 'prepare'
       readonly transaction: TransactionId
-      /** All of them: who is in doubt later asks the others. One that is alone commits at once if it can. */
+      /**
+       * All participants, for cooperative termination. A sole participant commits at once if it can (one-phase commit).
+       */
       readonly participants: readonly Enlisted[]
-      /** Votes on the coordinator's transactions of lower numbers are no longer wanted. */
+      /** The coordinator no longer needs votes on transactions with lower numbers. */
       readonly openFrom: number
       readonly work: Uint8Array
     }
-  /** Its answers. After `yes` it is bound by the decision of others. */
+  /** The votes. After `yes` the participant is prepared and must wait for the decision. */
   | { readonly type: 'yes'; readonly transaction: TransactionId; readonly claim: 'durable' }
   | { readonly type: 'no'; readonly transaction: TransactionId }
   | { readonly type: 'read-only'; readonly transaction: TransactionId }
-  /** It started again since the work was done, and has no record that it voted yes. */
+  /** A negative vote: the participant restarted after doing the work and has no prepared record. */
   | { readonly type: 'forgotten'; readonly transaction: TransactionId }
   | { readonly type: 'commit'; readonly transaction: TransactionId; readonly claim: 'durable' }
   | { readonly type: 'abort'; readonly transaction: TransactionId }
-  /** Participant to coordinator: it is committed here, you need not remember it for me. */
+  /** ACK: the commit is durable on this participant, so the coordinator need not keep the decision for it. */
   | { readonly type: 'acknowledge'; readonly transaction: TransactionId; readonly claim: 'durable' }

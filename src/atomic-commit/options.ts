@@ -1,22 +1,31 @@
 import { checkKnownOptions, wholeNumberOption } from '../base/index.ts'
 
-/** All optional. */
+/** Timeouts and limits of a coordinator. */
 export interface CoordinatorOptions {
-  /** How long a transaction may take until its commit is asked for, ms. Default 60 000. Too large: one that was left behind holds its locks as long. */
+  /**
+   * Maximum time from begin to the commit request, in ms. Default 60,000. An abandoned transaction holds its locks for
+   * this long.
+   */
   readonly openTimeoutMs?: number
-  /** How long the participants may take to vote, ms. Default 5 000. Too small: transactions abort because somebody is busy. */
+  /** Time limit for the votes, in ms. Default 5,000. If it is too small, busy participants cause aborts. */
   readonly voteTimeoutMs?: number
-  /** How long it waits for an answer before it asks again, ms; each further time twice as long. Default 500. */
+  /** Delay before the first retransmission, in ms; it doubles each time. Default 500. */
   readonly repeatMs?: number
-  /** Transactions under way, committed ones that somebody has not acknowledged among them. Default 10 000; more are rejected. */
+  /**
+   * Maximum transactions in progress, including committed ones that lack an ACK. Default 10,000; further ones are
+   * rejected.
+   */
   readonly transactionsMax?: number
 }
 
-/** All optional. */
+/** Timeouts and limits of a participant. */
 export interface ParticipantOptions {
-  /** How long one who voted yes waits for the decision before it asks around, ms; each further time twice as long. Default 2 000. */
+  /**
+   * Time that a prepared participant waits for the decision before it inquires, in ms; it doubles each time. Default
+   * 2,000.
+   */
   readonly doubtMs?: number
-  /** Transactions under way. Default 10 000; it votes no to more. */
+  /** Maximum transactions in progress. Default 10,000; the participant votes no on further ones. */
   readonly transactionsMax?: number
 }
 
@@ -40,7 +49,7 @@ export function resolveParticipantOptions(options: ParticipantOptions = {}): Req
   return resolve('participant', options, PARTICIPANT_DEFAULTS)
 }
 
-/** They are all whole numbers from 1. */
+/** Every option is a positive integer. */
 function resolve<Options extends Record<keyof Options, number>>(
   where: string,
   options: Partial<Options>,

@@ -5,9 +5,9 @@ import { commitError } from './errors.ts'
 import type { CoordinatorRecord, ParticipantRecord } from './records.ts'
 import type { TransactionId } from './transaction-id.ts'
 
-// What is written at a time is one unit: the version of the format (1 byte), then its records to the end. Each starts
-// with its code (1 byte); its fields follow in the order of the table. Text and bytes have their length before them, a
-// list the number of its items, as LEB128; counters have 8 bytes, big-endian.
+// Encoding of log records. Each write is one unit: the format version (1 byte), then its records. A record is its code
+// (1 byte) followed by its fields in table order. Strings, bytes and lists have a LEB128 length prefix; counters are 8
+// bytes, big-endian.
 
 const VERSION = 1
 
@@ -18,7 +18,7 @@ interface Field<Value> {
 
 type Fields<Shape> = { readonly [Name in Exclude<keyof Shape, 'type'>]: Field<Shape[Name]> }
 
-/** By type of record: its code and its fields. A code is never used again for something else. */
+/** Code and fields of each record type. Codes are never reused. */
 type Table<Any extends { readonly type: string }> = {
   readonly [Type in Any['type']]: {
     readonly code: number
@@ -28,7 +28,7 @@ type Table<Any extends { readonly type: string }> = {
 
 export interface RecordCodec<Any> {
   encode(records: readonly Any[]): Uint8Array
-  /** Throws `BYTES_…` for what no version ever wrote. */
+  /** Throws a `BYTES_…` error on malformed input. */
   decode(unit: Uint8Array): readonly Any[]
 }
 
@@ -47,7 +47,7 @@ const bytes: Field<Uint8Array> = {
   read: (reader) => reader.bytes(reader.varint()).slice(),
 }
 
-/** Names: only what was branded is written, and nothing else is read. */
+/** A branded string. Only branded values are written, so the cast on reading is safe. */
 function text<Name extends string>(): Field<Name> {
   return {
     write: (writer, value) => bytes.write(writer, encoder.encode(value)),
@@ -63,7 +63,7 @@ function list<Item>(item: Field<Item>): Field<readonly Item[]> {
     },
     read(reader) {
       const items: Item[] = []
-      // A length that lies runs into the end of the bytes, since each item has some.
+      // A wrong length fails at the end of the input, since every item takes at least one byte.
       for (let left = reader.varint(); left > 0; left--) items.push(item.read(reader))
       return items
     },
@@ -114,12 +114,16 @@ function codecOf<Any extends { readonly type: string }>(table: Table<Any>): Reco
       const reader = new ByteReader(unit)
       const version = reader.uint8()
       if (version !== VERSION)
-        throw commitError('COMMIT_RECORD_UNKNOWN', `a unit of records has version ${version}`)
+        throw commitError(
+          'COMMIT_RECORD_UNKNOWN',
+          `a transaction log record has the unknown version ${version}`,
+        )
       const records: Any[] = []
       while (reader.remaining > 0) {
         const code = reader.uint8()
         const type = types.get(code)
-        if (type === undefined) throw commitError('COMMIT_RECORD_UNKNOWN', `a record has the code ${code}`)
+        if (type === undefined)
+          throw commitError('COMMIT_RECORD_UNKNOWN', `a transaction log record has the unknown code ${code}`)
         const fields = fieldsOf(type).map(([name, field]) => [name, field.read(reader)])
         records.push({ type, ...Object.fromEntries(fields) } as Any)
       }

@@ -2,24 +2,24 @@ import type { NodeId } from '../consensus/index.ts'
 import type { Enlisted } from './atomic-commit.ts'
 import type { TransactionId } from './transaction-id.ts'
 
-/** What a coordinator must remember. That nothing is said of a transaction means that it was aborted. */
+/** The coordinator's log records. A transaction without a record is presumed aborted. */
 export type CoordinatorRecord =
-  /** A coordinator begins; those of lower epochs are out of office. */
+  /** A coordinator has started with this epoch, which fences all lower ones. */
   | { readonly type: 'office'; readonly epoch: number }
-  /** Three-phase commit: they all voted yes, and may be told so. */
+  /** 3PC: all participants voted yes, and PRECOMMIT may be sent. */
   | {
       readonly type: 'precommit'
       readonly transaction: TransactionId
       readonly participants: readonly NodeId[]
     }
-  /** These participants must hear of it. */
+  /** The commit decision, with the participants that must receive it. */
   | { readonly type: 'commit'; readonly transaction: TransactionId; readonly participants: readonly NodeId[] }
-  /** All of them have. */
+  /** All participants have acknowledged the decision. */
   | { readonly type: 'end'; readonly transaction: TransactionId }
 
-/** What a participant must remember. */
+/** A participant's log records. */
 export type ParticipantRecord =
-  /** It voted yes, and can do both. */
+  /** The participant voted yes, and can both commit and abort. */
   | {
       readonly type: 'prepared'
       readonly transaction: TransactionId
@@ -27,11 +27,11 @@ export type ParticipantRecord =
       readonly undo: Uint8Array
       readonly redo: Uint8Array
     }
-  /** Three-phase commit: what it answers for from now on, whoever asks. */
+  /** 3PC: the state that the participant reports from now on. */
   | { readonly type: 'precommitted'; readonly transaction: TransactionId }
   | { readonly type: 'preaborted'; readonly transaction: TransactionId }
   | { readonly type: 'committed'; readonly transaction: TransactionId }
-  /** Written only by who decided that itself. */
+  /** Written only by a participant that decided the abort itself. */
   | { readonly type: 'aborted'; readonly transaction: TransactionId }
-  /** The decision is in force: nothing is left to do. */
+  /** The decision has been applied. */
   | { readonly type: 'ended'; readonly transaction: TransactionId }

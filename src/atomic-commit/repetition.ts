@@ -1,14 +1,14 @@
-/** When something is to be said again, because nobody answered. */
+/** The schedule for resending an unanswered message. */
 export interface Repetition {
   readonly atMs: number
-  /** The time from the last to this one. */
+  /** The current backoff, in ms. */
   readonly afterMs: number
 }
 
-/** Somebody who comes back after a long time is found again within this, ms. */
+/** Maximum backoff, in ms. It bounds the time to reach a node that returns after a long outage. */
 const REPEAT_MS_MAX = 30_000
 
-/** Due as soon as the time is known. */
+/** A retry that is due at the next tick. */
 export function repeatAtOnce(afterMs: number): Repetition {
   return { atMs: Number.NEGATIVE_INFINITY, afterMs }
 }
@@ -17,12 +17,12 @@ export function repeatFrom(nowMs: number, afterMs: number): Repetition {
   return { atMs: nowMs + afterMs, afterMs }
 }
 
-/** How far off something is, for fingerprints: what is overdue is all alike. */
+/** Time until `atMs`, for fingerprints; 0 for everything overdue. */
 export function msUntil(atMs: number, nowMs: number): number {
   return Math.max(0, atMs - nowMs)
 }
 
-/** Twice as long as the last time. */
+/** The next retry, with twice the backoff. */
 export function repeatAgain(nowMs: number, { afterMs }: Repetition): Repetition {
   return repeatFrom(nowMs, Math.min(2 * afterMs, Math.max(afterMs, REPEAT_MS_MAX)))
 }

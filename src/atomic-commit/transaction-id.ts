@@ -2,14 +2,14 @@ import type { Brand } from '../base/index.ts'
 import type { NodeId } from '../consensus/index.ts'
 
 /**
- * Names a transaction for ever: `coordinator/epoch/number`. Whoever finds one, if only in a database's list of prepared
- * transactions, knows from it whom to ask.
+ * A globally unique transaction id: `coordinator/epoch/number`. The id alone, for example in a database's list of
+ * prepared transactions, identifies the coordinator to ask.
  */
 export type TransactionId = Brand<string, 'TransactionId'>
 
 export interface TransactionName {
   readonly coordinator: NodeId
-  /** The start of the coordinator that began it. */
+  /** Epoch of the coordinator that began the transaction. */
   readonly epoch: number
   /** Counted from 1 in each epoch. */
   readonly number: number
@@ -19,7 +19,7 @@ export function transactionId({ coordinator, epoch, number }: TransactionName): 
   return `${coordinator}/${epoch}/${number}` as TransactionId
 }
 
-/** Undefined if it is not the name of a transaction: it may come from a peer. */
+/** Returns undefined for a malformed id, which a peer may send. */
 export function parseTransactionId(id: TransactionId): TransactionName | undefined {
   const [, coordinator, epoch, number] = /^(.+)\/([1-9]\d{0,14})\/([1-9]\d{0,14})$/s.exec(id) ?? []
   if (coordinator === undefined) return undefined

@@ -5,14 +5,14 @@ export type ConsensusErrorCode = 'CONSENSUS_MESSAGE_INVALID' | 'CONSENSUS_STATE_
 export const CONSENSUS_ERRORS: ErrorTable<ConsensusErrorCode> = {
   CONSENSUS_MESSAGE_INVALID: {
     outcome: 'not-executed',
-    meaning: 'A peer sent bytes that are no message of this protocol, or one whose fields cannot be true.',
-    remedy: 'The peer is broken, hostile, or of another version; it was not listened to.',
+    meaning: 'A peer sent bytes that are not a consensus message, or a message with impossible field values.',
+    remedy: 'The message was dropped. Check that the peer is a fenbu server of a compatible version.',
   },
   CONSENSUS_STATE_UNREADABLE: {
     outcome: 'not-executed',
-    meaning: 'A node cannot read the term and vote that it kept on disk.',
+    meaning: 'A node cannot read its persisted Raft state (current term and vote).',
     remedy:
-      'Start the version that wrote them. If it cannot read them either, remove the node and add it anew.',
+      'Start the version that wrote the state. If that fails too, remove the node from the cluster and add it again.',
   },
 }
 

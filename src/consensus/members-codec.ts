@@ -2,14 +2,16 @@ import { ByteReader, ByteWriter } from '../bytes/index.ts'
 import type { Member, Members } from './members.ts'
 import type { NodeId } from './replicated-log.ts'
 
-// Members as bytes, in entries, hard states and messages:
+// Encoding of a membership configuration, used in entries, the hard state and messages:
 //
-//   u8 voters, u8 outgoing, u8 learners, then that many members:
-//   u8 length, id in UTF-8, u8 length, address in UTF-8
+// ```
+// u8 voters, u8 outgoing, u8 learners, then that many members:
+// u8 length, id in UTF-8, u8 length, address in UTF-8
+// ```
 
-/** In each of the three lists. */
+/** Maximum length of each of the three lists. */
 export const MEMBERS_MAX = 64
-/** UTF-8 bytes of an id and of an address. */
+/** Maximum length of an id and of an address, in UTF-8 bytes. */
 export const MEMBER_TEXT_BYTES_MAX = 255
 
 export function encodeMembers(members: Members): Uint8Array {

@@ -1,16 +1,15 @@
 import type { NodeId } from './replicated-log.ts'
 
-/** One process that takes part in a group. */
+/** One node of a consensus group. */
 export interface Member {
   readonly id: NodeId
-  /** Where the others reach it. The log carries it; only the host reads it. */
+  /** Network address of the node. It is replicated in the log, but only the host interprets it. */
   readonly address: string
 }
 
 /**
- * Who takes part in a group. While `outgoing` is not empty, a change is under way, and a decision needs a majority of
- * `voters` and one of `outgoing` (the joint configuration of Raft thesis §4.3). `learners` get everything and count for
- * nothing.
+ * A membership configuration. A non-empty `outgoing` means joint consensus (Raft thesis §4.3): a decision needs a
+ * majority of `voters` and a majority of `outgoing`. `learners` receive all entries but do not vote.
  */
 export interface Members {
   readonly voters: readonly Member[]

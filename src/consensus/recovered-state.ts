@@ -1,8 +1,8 @@
 import type { Entry } from './replicated-log.ts'
 
-/** What a replicated log finds on disk when it starts. */
+/** The durable state that a replicated log starts from. */
 export interface RecoveredState {
-  /** The state it last persisted; undefined on the first start. */
+  /** The last persisted hard state; undefined on the first start. */
   readonly hardState: Uint8Array | undefined
   /** The entry that the snapshot ends with: entries after it are delivered again. 0 without a snapshot. */
   readonly snapshotIndex: number
@@ -13,13 +13,13 @@ export interface RecoveredState {
   /** That entry; undefined if there is none. */
   readonly lastEntry: Entry | undefined
   /**
-   * Of the entries after the snapshot, in order, each with which an epoch begins and each that changes the members: what
-   * a log of several nodes must know of every entry without reading them all again. Empty where one node is enough.
+   * The entries after the snapshot that start an epoch or change the members, in order. They spare a consensus protocol
+   * from reading the whole log at startup. Empty for a single-node log.
    */
   readonly landmarks: readonly Entry[]
 }
 
-/** What a node finds that starts for the first time. */
+/** The state of a node's first start. */
 export const NOTHING_RECOVERED: RecoveredState = {
   hardState: undefined,
   snapshotIndex: 0,

@@ -4,19 +4,19 @@ import type { Member, Members } from './members.ts'
 /** Position of an entry, counted from 1 without gaps. */
 export type LogIndex = Brand<number, 'LogIndex'>
 /**
- * Reign of the leader that first proposed a value. It belongs to the value: a later leader that re-proposes the
- * value leaves it unchanged. Never a ballot.
+ * The leadership period in which a value was first proposed: the entry's term in Raft. A later leader that re-proposes
+ * the value keeps its epoch, so it is not a Paxos ballot.
  */
 export type Epoch = Brand<number, 'Epoch'>
 export type NodeId = Brand<string, 'NodeId'>
-/** Names one proposal or read of this node; the driver counts them up and never reuses one. */
+/** Identifies a proposal or read of this node. The host increments it and never reuses one. */
 export type RequestId = Brand<number, 'RequestId'>
-/** Names one `persist`; counted up by the log. */
+/** Identifies a `persist` call. The log increments it. */
 export type WriteId = Brand<number, 'WriteId'>
 
 /**
- * `data` is for the state machine. The others are the protocol's own, and no machine sees them: `members` holds the
- * encoded members from there on, `empty` nothing (a new leader's first entry, a filled hole).
+ * Only `data` entries reach the state machine. `members` holds an encoded configuration. `empty` is a no-op: a new
+ * leader's first entry, or a filled gap.
  */
 export type EntryType = 'data' | 'members' | 'empty'
 
@@ -27,7 +27,10 @@ export interface Entry {
   readonly epoch: Epoch
   /** The leader's wall clock when it was proposed, for display only: it may jump. */
   readonly wallMs: number
-  /** Replicated time: the last replicated `leaseMs` plus the leader's monotonic time in office. Never goes back. */
+  /**
+   * Replicated time: the last replicated `leaseMs` plus the monotonic time since the leader was elected. It never
+   * decreases.
+   */
   readonly leaseMs: number
   readonly data: Uint8Array
 }
@@ -38,20 +41,20 @@ export interface Instant {
   readonly wallMs: number
 }
 
-/** What a log wants on disk as one unit: all of it survives a crash, or none. */
+/** An atomic write to the log's storage. */
 export interface LogWrite {
   readonly id: WriteId
   /** Term and vote (ballot, epoch) in the protocol's own encoding: one atomic record. */
   readonly hardState?: Uint8Array
-  /** Entries above this index are withdrawn before `entries` are appended. */
+  /** Entries above this index are truncated before `entries` are appended. */
   readonly truncateAfter?: LogIndex
   readonly entries: readonly Entry[]
 }
 
-/** A protocol's own messages. One that claims durability says so, and `sendNow` does not accept it. */
+/** A protocol message. `sendNow` does not accept one that acknowledges durable state. */
 export interface Message {
   readonly type: string
-  /** `durable`: a vote granted, an append acknowledged, a promise, an acceptance. */
+  /** `durable` marks an acknowledgement of durable state: a vote, an AppendEntries ack, a Promise or an Accepted. */
   readonly claim?: 'durable'
 }
 
@@ -62,7 +65,7 @@ export interface SnapshotPosition {
   readonly leaseMs: number
 }
 
-/** How a proposal or a read of this node ended; the same three words as every error's `outcome`. */
+/** Outcome of a proposal. The three cases correspond to the `outcome` of errors. */
 export type ProposalEnd =
   | { readonly type: 'committed'; readonly index: LogIndex }
   | { readonly type: 'rejected'; readonly reason: string }
@@ -75,7 +78,7 @@ export type LogInput<M extends Message> =
   | { readonly type: 'written'; readonly id: WriteId }
   | { readonly type: 'message'; readonly from: NodeId; readonly now: Instant; readonly message: M }
   | { readonly type: 'entries-read'; readonly entries: readonly Entry[] }
-  /** Ends as a proposal does, once the new members alone are in force. Refused while another change is under way. */
+  /** Completes like a proposal, once the new configuration is committed. Rejected during another membership change. */
   | {
       readonly type: 'change-members'
       readonly id: RequestId
@@ -83,11 +86,11 @@ export type LogInput<M extends Message> =
       readonly voters: readonly Member[]
       readonly learners: readonly Member[]
     }
-  /** This node, if it leads, hands its office to a voter. */
+  /** Transfers leadership to a voter, if this node is the leader. */
   | { readonly type: 'transfer'; readonly to: NodeId; readonly now: Instant }
-  /** The connection to a peer is lost: what was sent last may not have come. */
+  /** The connection to a peer broke; recent messages may be lost. */
   | { readonly type: 'unreachable'; readonly peer: NodeId }
-  /** A snapshot and the offer that came with it are here as a whole, aside: `installSnapshot` says whether to use it. */
+  /** A complete snapshot has been received and staged. The log calls `installSnapshot` if it wants to use it. */
   | {
       readonly type: 'snapshot-arrived'
       readonly from: NodeId
@@ -95,56 +98,55 @@ export type LogInput<M extends Message> =
       readonly offer: M
       readonly snapshot: SnapshotPosition
     }
-  /** The snapshot is durable and in force, and the log before it is gone. */
+  /** The snapshot is durable and installed, and the previous log is discarded. */
   | { readonly type: 'snapshot-installed'; readonly snapshot: SnapshotPosition }
-  /** What `sendSnapshot` began has ended, well or not. */
+  /** A transfer started by `sendSnapshot` has succeeded or failed. */
   | { readonly type: 'snapshot-sent'; readonly to: NodeId }
-  /** Entries up to this one are in a snapshot, and no longer in the log. */
+  /** Entries up to this index have been compacted. */
   | { readonly type: 'entries-freed'; readonly upTo: LogIndex }
 
 /**
- * Where a log's step puts what it wants done. A server writes it to sockets and disks, the simulator to virtual
- * ones, a golden test prints it. Calls are made in the order in which they must take effect.
+ * The effects of a step. A server applies them to sockets and disks, the simulator to virtual ones, and a golden test
+ * prints them. They must take effect in call order.
  */
 export interface LogOutput<M extends Message> {
-  /** Make it durable, then answer with `written`. Writes complete in the order of their ids. */
+  /** Makes the write durable, then reports `written`. Writes complete in id order. */
   persist(write: LogWrite): void
-  /** Sends at once: nothing in the message depends on a write under way. */
+  /** Sends a message that does not depend on a write in flight. */
   sendNow(to: NodeId, message: M & { readonly claim?: never }): void
   /**
-   * Sends once the write is durable, which it may be by now. What is claimed stays true whatever the log does next: a
-   * protocol whose claims could be overtaken asks when the write has completed, and not at all if they were.
+   * Sends a message once the write is durable, or at once if it already is. The message must stay true whatever the log
+   * does next; a protocol that cannot ensure this calls only after the write has completed.
    */
   sendAfter(write: WriteId, to: NodeId, claim: M): void
-  /** These entries are decided; each is delivered once, in order, without gaps. */
+  /** Delivers committed entries: each once, in order, without gaps. */
   committed(entries: readonly Entry[]): void
-  /** A proposal of this node ended. `committed` of its entry is called first. */
+  /** Reports the outcome of a local proposal, after `committed` has delivered its entry. */
   proposalEnded(id: RequestId, end: ProposalEnd): void
   /** A linearizable read of this node may be served once everything up to `index` is applied. */
   answerRead(id: RequestId, index: LogIndex): void
-  /** A read that cannot be answered; it had no effect and may be tried elsewhere. */
+  /** Rejects a read. It may be retried on another node. */
   readRejected(id: RequestId, reason: string): void
   /**
-   * Load entries `[from, to]` that are no longer in memory and answer with `entries-read`: those from `from` on, at
-   * least one and as many as is convenient. Several reads may be under way; their first index tells them apart. No
-   * answer is needed if the entries were freed or withdrawn before they could be read.
+   * Loads entries `[from, to]` from disk and reports `entries-read` with a non-empty prefix of them. Concurrent reads
+   * are distinguished by their first index. No report is needed if the entries were compacted or truncated first.
    */
   readLog(from: LogIndex, to: LogIndex): void
-  /** The peer needs state older than the log: send it the newest snapshot with this offer; ends with `snapshot-sent`. */
+  /** Sends the newest snapshot with this message to a peer that is behind the log, then reports `snapshot-sent`. */
   sendSnapshot(to: NodeId, offer: M): void
   /**
-   * Put the snapshot that arrived in force, in place of everything in the log, after all that was persisted before; ends
-   * with `snapshot-installed`. Called in the step in which it arrives, or never.
+   * Replaces the whole log with the staged snapshot, after all earlier writes, then reports `snapshot-installed`.
+   * Called only in the step in which the snapshot arrives.
    */
   installSnapshot(snapshot: SnapshotPosition): void
   /**
-   * These are the members from now on, as far as this node knows: whom to connect to. Newcomers are announced as soon as
-   * they are in the log, because they must be reached; who leaves, once that is committed. Also told in the first step.
+   * Reports the members to connect to: in the first step, when a new member's entry is appended, and when a removal is
+   * committed.
    */
   membersChanged(members: Members): void
-  /** An input was ignored; `reason` is a stable word for counters. */
+  /** Reports an ignored input. `reason` is a fixed string, suitable as a counter name. */
   dropped(reason: string): void
-  /** A line for people and for golden tests. */
+  /** Reports an event for logs and golden tests. */
   trace(event: string): void
 }
 
@@ -158,13 +160,12 @@ export interface LogStatus {
 }
 
 /**
- * An agreed sequence of entries: what Raft, Multi-Paxos, ZAB and the log of a single node have in common.
- * A pure state machine: everything it knows comes in through `step`, everything it wants goes out through `out`,
- * which is not kept between steps.
+ * An agreed sequence of entries: the common interface of Raft, Multi-Paxos, ZAB and the single-node log. It is a pure
+ * state machine: inputs arrive through `step`, and effects leave through `out`, which is not kept between steps.
  *
- * Primary order (O1): if a leader proposed a before b and b is delivered, a was delivered before it; and no entry
- * of a lower epoch follows one of a higher. After a restart it is made anew from what was persisted, and delivers
- * from the entry after the last snapshot again.
+ * Primary order (O1): if a leader proposed a before b and b is delivered, a was delivered before it; and no entry of a
+ * lower epoch follows one of a higher. After a restart, the log is rebuilt from its persisted state and redelivers the
+ * entries after the last snapshot.
  */
 export interface ReplicatedLog<M extends Message = Message> {
   step(input: LogInput<M>, out: LogOutput<M>): void

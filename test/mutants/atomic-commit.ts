@@ -58,7 +58,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
   {
     id: '2pc: answer before the decision',
     file: `${COORDINATOR}/duties.ts`,
-    find: "if (this.undecided.has(id)) out.dropped('asked before the decision')\n    else if",
+    find: "if (this.undecided.has(id)) out.dropped('inquiry before the decision')\n    else if",
     replace: 'if',
     why: 'Who asks early would abort, and the others commit.',
     ...CRASHES,

@@ -19,7 +19,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     id: 'Raft: votes for candidates that lack entries',
     file: `${FOLDER}/election.ts`,
-    find: "else if (!this.#isUpToDate(request)) out.dropped('candidate lacks entries')\n    else {",
+    find: "else if (!this.#isUpToDate(request)) out.dropped('candidate log is behind')\n    else {",
     replace: 'else {',
     why: 'A new leader would not have what was committed, and cut it off everywhere.',
     tests: SIMULATION,
@@ -216,7 +216,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     id: 'Raft: members changed by a leader that is new',
     file: `${FOLDER}/leader.ts`,
-    find: "if (!this.#isEstablished) rejectProposal(id, 'the leader is new', out)\n    else if",
+    find: "if (!this.#isEstablished) rejectProposal(id, 'the leader has not committed an entry in its term yet', out)\n    else if",
     replace: 'if',
     why: 'Two changes could go by whose majorities do not meet.',
     tests: SCENARIOS,
@@ -307,7 +307,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     id: 'Raft: newcomers get a vote unseen after a transfer failed',
     file: `${FOLDER}/leader.ts`,
-    find: 'else if (this.#transfer) rejectProposal',
+    find: 'else if (this.#transfer)\n      rejectProposal',
     replace: 'else if (id < 0) rejectProposal',
     why: 'A server that does not answer would count for majorities.',
     tests: SCENARIOS,
@@ -370,7 +370,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     id: 'Raft: leader in office whom nobody answers',
     file: `${FOLDER}/leader.ts`,
-    find: "      this.#end = 'no majority answers'\n",
+    find: "      this.#end = 'lost quorum'\n",
     replace: "      out.trace('no majority answers')\n",
     why: 'A group would be without a working leader as long as the old one is heard.',
     tests: SCENARIOS,
@@ -379,7 +379,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     id: 'Raft: removed leader stays in office',
     file: `${FOLDER}/leader.ts`,
-    find: "    this.#end = 'it was removed'\n",
+    find: "    this.#end = 'removed from the configuration'\n",
     replace: '',
     why: 'A node that is no member any more would lead for ever.',
     tests: SCENARIOS,
@@ -451,7 +451,7 @@ export const RAFT_MUTANTS: readonly Mutant[] = [
   {
     id: 'Raft: cut-off node deposes the leader',
     file: `${FOLDER}/raft.ts`,
-    find: "else if (isDisturbance(message) && this.#isLoyal) out.dropped('loyal to the leader')\n    else if",
+    find: "else if (isDisturbance(message) && this.#isLoyal) out.dropped('leader is alive')\n    else if",
     replace: 'else if',
     why: 'Whoever comes back after a partition would cost the group its leader.',
     tests: SCENARIOS,

@@ -11,19 +11,19 @@ import type { Office } from './office.ts'
 
 type Output = CoordinatorOutput<CommitMessage>
 
-/** Committed, as soon as `write` is durable. */
+/** A transaction that is committed once `write` is durable. */
 interface Committed {
   readonly write: WriteId
   readonly unacknowledged: readonly NodeId[]
   readonly repetition: Repetition
 }
 
-/** What was committed is remembered, and told again, until every participant has it on disk. */
+/** Phase two on the coordinator: keeps each commit decision and resends COMMIT until every participant has sent ACK. */
 export class CommittedTransactions {
   readonly #office: Office
   readonly #repeatMs: number
   #transactions = new Map<TransactionId, Committed>()
-  /** Those whose record is on its way to the disk. */
+  /** Transactions whose commit record is being written. */
   #recording = new Map<WriteId, TransactionId>()
 
   constructor(office: Office, repeatMs: number) {
@@ -45,7 +45,7 @@ export class CommittedTransactions {
     return [...this.#transactions.keys()].filter((id) => !recording.has(id))
   }
 
-  /** Found on disk at the start. */
+  /** Restores a commit decision from the log. */
   recover(id: TransactionId, unacknowledged: readonly NodeId[]): void {
     const repetition = repeatAtOnce(this.#repeatMs)
     this.#transactions.set(id, { write: RECOVERED, unacknowledged, repetition })
@@ -55,7 +55,7 @@ export class CommittedTransactions {
     this.#transactions.delete(id)
   }
 
-  /** The decision, told as soon as its record is durable. */
+  /** Logs the commit decision, and sends COMMIT once it is durable. */
   add(id: TransactionId, participants: readonly NodeId[], nowMs: number, out: Output): void {
     const write = this.#office.persist(recordOf(id, participants), true, out)
     this.#transactions = renewed(this.#transactions, write)
@@ -73,10 +73,13 @@ export class CommittedTransactions {
     out.outcome(id, { type: 'committed' })
   }
 
-  /** Nobody has heard of a decision that was never durable, so it can be taken back. */
+  /**
+   * Aborts a transaction whose last agent rolled back. This is safe because the decision was never durable, and so
+   * never sent.
+   */
   rolledBack(write: WriteId, out: Output): void {
     const transaction = this.#recording.get(write)
-    assert(transaction !== undefined, 'only a decision that is not durable is taken back')
+    assert(transaction !== undefined, 'only a decision that is not durable is rolled back')
     const { unacknowledged } = this.#transactions.get(transaction)!
     this.#recording.delete(write)
     this.forget(transaction)
@@ -87,7 +90,7 @@ export class CommittedTransactions {
   acknowledged(from: NodeId, id: TransactionId, out: Output): void {
     const committed = this.#transactions.get(id)
     const unacknowledged = committed?.unacknowledged.filter((node) => node !== from) ?? []
-    if (committed === undefined) out.dropped('acknowledged already')
+    if (committed === undefined) out.dropped('duplicate ACK')
     else if (unacknowledged.length > 0)
       this.#transactions.set(id, { write: committed.write, unacknowledged, repetition: committed.repetition })
     else {
@@ -96,13 +99,13 @@ export class CommittedTransactions {
     }
   }
 
-  /** Nobody waits for this participant any more. */
+  /** Stops waiting for this participant's acknowledgements. */
   forgetParticipant(node: NodeId, out: Output): void {
     for (const [id, { unacknowledged }] of this.#transactions)
       if (unacknowledged.includes(node)) this.acknowledged(node, id, out)
   }
 
-  /** Tells somebody in doubt; false if it is not here. */
+  /** Answers an inquiry with COMMIT. Returns false if the transaction is not known as committed. */
   answer(to: NodeId, id: TransactionId, out: Output): boolean {
     const committed = this.#transactions.get(id)
     if (committed) tell([to], id, committed.write, out)
@@ -118,7 +121,9 @@ export class CommittedTransactions {
     }
   }
 
-  /** The office is lost, and what is not recorded by now never will be: the next coordinator has presumed its abort. */
+  /**
+   * Aborts the decisions that are not durable yet: the coordinator was fenced, and its successor presumes them aborted.
+   */
   leave(reason: string, out: Output): void {
     for (const id of this.#recording.values()) out.outcome(id, { type: 'aborted', reason })
     this.#recording.clear()

@@ -4,73 +4,70 @@ import type { CoordinatorOptions } from '../options.ts'
 import type { CoordinatorRecord } from '../records.ts'
 import type { TransactionId } from '../transaction-id.ts'
 
-/** Asks the participants of a transaction whether they can commit, decides, and sees to it that all of them hear of it. */
+/** The coordinator: sends PREPARE, collects the votes, decides, and delivers the decision to every participant. */
 export interface Coordinator<M extends Message>
   extends CommitMachine<CoordinatorInput<M>, CoordinatorOutput<M>, CoordinatorStatus, CoordinatorRecord> {
   clone(): Coordinator<M>
 }
 
 export interface CoordinatorStart {
-  /** Stays the same when the coordinator starts again, also on another machine with the records of the first. */
+  /** The coordinator id. It stays the same across restarts, and when another machine takes over the log. */
   readonly id: NodeId
-  /** Everything that coordinators of this id have persisted, in order; empty on the first start. */
+  /** All records persisted under this id, in order; empty on the first start. */
   readonly records: readonly CoordinatorRecord[]
   readonly options?: CoordinatorOptions
 }
 
-/** A participant as the application names it when it asks for the commit. */
+/** A participant and its work, as listed in a commit request. */
 export interface Branch extends Enlisted {
-  /** For the participant's host, which votes on it; empty if the host knows what it did for the transaction. */
+  /** Passed to the participant's host in PREPARE; empty if the host already has the work. */
   readonly work: Uint8Array
 }
 
 /** Times are those of a monotonic clock, in milliseconds. */
 export type CoordinatorInput<M extends Message> =
   | { readonly type: 'tick'; readonly nowMs: number }
-  /** A new transaction, to do work in; answered by `begun`, once the office is on disk, or by `rejected`. */
+  /** Begins a transaction. Answered by `begun` once the epoch is durable, or by `rejected`. */
   | { readonly type: 'begin'; readonly request: RequestId; readonly nowMs: number }
-  /** The work is done: commit it, if everybody can. */
+  /** Starts the commit protocol. */
   | {
       readonly type: 'commit'
       readonly transaction: TransactionId
       readonly branches: readonly Branch[]
       readonly nowMs: number
     }
-  /** The application gives up. Ignored once the decision is made. */
+  /** Aborts at the application's request. Ignored after the decision. */
   | { readonly type: 'abort'; readonly transaction: TransactionId }
-  /** An operator knows that it will never come back: what it has not acknowledged need not be remembered for it. */
+  /** An operator declares a participant permanently gone, so its acknowledgements are no longer awaited. */
   | { readonly type: 'forget-participant'; readonly node: NodeId }
   | { readonly type: 'written'; readonly id: WriteId }
-  /**
-   * Only in two-phase commit: a decision was to be written with the commit of a participant, the last agent, and that has
-   * surely rolled back.
-   */
+  /** 2PC only: the decision was to be written in the last agent's transaction, which has definitely rolled back. */
   | { readonly type: 'rolled-back'; readonly id: WriteId }
-  /** A shared store did not take the write, because another coordinator of this id is in office. */
+  /** A shared log rejected the write, because a coordinator with a higher epoch has taken over this id. */
   | { readonly type: 'refused'; readonly id: WriteId }
   | { readonly type: 'message'; readonly from: NodeId; readonly nowMs: number; readonly message: M }
 
 export interface CoordinatorOutput<M extends Message> extends CommitOutput<M, CoordinatorRecord> {
   begun(request: RequestId, transaction: TransactionId): void
-  /** Nothing was begun; it may be tried again later. */
+  /** No transaction was begun; the request may be retried. */
   rejected(request: RequestId, reason: string): void
-  /** Called once for each transaction that was begun, and after a start for those that it finds committed. */
+  /** Called once for each transaction begun, and after a restart for each one recovered as committed. */
   outcome(transaction: TransactionId, end: TransactionEnd): void
 }
 
-/** How a transaction ended; the same three words as every error's `outcome`. */
+/** Outcome of a transaction. The three cases correspond to the `outcome` of errors. */
 export type TransactionEnd =
   | { readonly type: 'committed' }
   | { readonly type: 'aborted'; readonly reason: string }
   | { readonly type: 'unknown'; readonly reason: string }
 
 export interface CoordinatorStatus {
-  /** Counts the starts of coordinators of this id. */
+  /** Incremented at each start of a coordinator with this id. */
   readonly epoch: number
-  /** Another coordinator of this id is in office: this one does nothing any more. */
+  /** True once a coordinator with a higher epoch has fenced this one, which then ignores all inputs. */
   readonly isSuperseded: boolean
   /** Begun and not decided. */
   readonly undecided: readonly TransactionId[]
-  /** Committed, and not acknowledged by everybody. */
+  /** Committed, but not acknowledged by every participant. */
   readonly unacknowledged: readonly TransactionId[]
 }

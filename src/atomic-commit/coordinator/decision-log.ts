@@ -13,17 +13,17 @@ import { coordinatorRecords } from '../record-codec.ts'
 import type { CoordinatorRecord } from '../records.ts'
 import type { TransactionId } from '../transaction-id.ts'
 
-/** What one coordinator writes at a time, as an entry of a replicated log. */
+/** One write of a coordinator, as an entry of a replicated log. */
 export interface DecisionEntry {
   readonly coordinator: NodeId
-  /** That of the coordinator that writes. */
+  /** Epoch of the writing coordinator. */
   readonly epoch: number
-  /** None in the entry that vacates the office. */
+  /** Empty in a fencing entry. */
   readonly records: readonly CoordinatorRecord[]
 }
 
 export interface DecisionOutput {
-  /** `written` or `refused` for the coordinator that proposed the entry. */
+  /** Reports whether the entry was accepted; the host passes `written` or `refused` to its coordinator. */
   recorded(index: LogIndex, isAccepted: boolean): void
 }
 
@@ -44,24 +44,24 @@ function decodeDecisionEntry(data: Uint8Array): DecisionEntry {
   return { coordinator, epoch, records: coordinatorRecords.decode(reader.bytes(reader.remaining)) }
 }
 
-/** The office of one coordinator, as the log has it. */
+/** The replicated state of one coordinator id. */
 interface Office {
   readonly epoch: number
-  /** Nobody decides anything until somebody takes it, who then knows all that was decided. */
+  /** True between a fencing entry and the successor's epoch record. No decision is accepted meanwhile. */
   readonly isVacant: boolean
-  /** What a new coordinator must know, by transaction. */
+  /** The records that a successor must recover, by transaction. */
   readonly decisions: Map<TransactionId, CoordinatorRecord>
 }
 
 const NEVER_TAKEN = { epoch: 0, isVacant: true }
 
 /**
- * The decisions of any number of coordinators in a replicated log. So a coordinator that is gone can be replaced on any
- * machine: its participants do not block for longer than that takes.
+ * A replicated state machine that holds the decision logs of many coordinators. A failed coordinator can be replaced on
+ * any machine, so its participants block only until then.
  *
- * First the office is vacated (`vacancyOf`); as soon as that entry is applied the next coordinator starts with
- * `recordsOf`. Whoever was only slow can commit nothing any more, and nothing that it has committed is missing: what the
- * new one does not find, and so takes for aborted, will never be committed.
+ * The successor first proposes a fencing entry (`fenceEntry`), and starts from `recordsOf` once that is applied. A
+ * predecessor that was only slow can then commit nothing more, and all its commits are in those records. Presumed abort
+ * therefore stays correct.
  */
 export class DecisionLog implements ReplicatedStateMachine<DecisionOutput> {
   readonly level = 1
@@ -71,13 +71,13 @@ export class DecisionLog implements ReplicatedStateMachine<DecisionOutput> {
     out.recorded(entry.index, this.#take(entry.data))
   }
 
-  /** The entry to propose before a coordinator of that name starts; refused if another was quicker. */
+  /** The entry to propose before starting a coordinator with this id. It is refused if another successor came first. */
   vacancyOf(coordinator: NodeId): Uint8Array {
     const { epoch } = this.#offices.get(coordinator) ?? NEVER_TAKEN
     return encodeDecisionEntry({ coordinator, epoch: epoch + 1, records: [] })
   }
 
-  /** For the start of the next coordinator of that name, once the office is vacant. */
+  /** The records from which the successor starts, after its fencing entry is applied. */
   recordsOf(coordinator: NodeId): readonly CoordinatorRecord[] {
     const office = this.#offices.get(coordinator)
     return office ? [{ type: 'office', epoch: office.epoch }, ...office.decisions.values()] : []
@@ -90,7 +90,7 @@ export class DecisionLog implements ReplicatedStateMachine<DecisionOutput> {
       next: (chunkBytes) => {
         if (next > units.length) return undefined
         const writer = new ByteWriter()
-        // The number of units comes last: without it the snapshot is not complete.
+        // The unit count comes last and marks the snapshot as complete.
         do {
           const unit = units[next++]
           writer.varint(unit ? unit.length : 0)
@@ -126,12 +126,12 @@ export class DecisionLog implements ReplicatedStateMachine<DecisionOutput> {
     }
   }
 
-  /** The order in which coordinators came does not count. */
+  /** Independent of the order in which coordinators were added. */
   digest(): number {
     return this.#units().reduce((digest, unit) => (digest ^ crc32(unit)) >>> 0, 0)
   }
 
-  /** False for what is not of the present office. */
+  /** Applies an entry. Returns false if it is malformed or does not belong to the current epoch. */
   #take(data: Uint8Array): boolean {
     const entry = decoded(data)
     if (entry === undefined) return false
@@ -139,7 +139,7 @@ export class DecisionLog implements ReplicatedStateMachine<DecisionOutput> {
     const office = this.#offices.get(coordinator) ?? { ...NEVER_TAKEN, decisions: new Map() }
     const isVacant = records.length === 0
     const takesOffice = records.some(({ type }) => type === 'office')
-    // Vacating raises the epoch too: who takes a higher one has read the records since.
+    // Fencing raises the epoch too, so a coordinator with a higher epoch must have read the records afterwards.
     if (isVacant || takesOffice ? epoch <= office.epoch : epoch !== office.epoch) return false
     if (!isVacant && takesOffice !== office.isVacant) return false
     for (const record of records) {
@@ -150,7 +150,7 @@ export class DecisionLog implements ReplicatedStateMachine<DecisionOutput> {
     return true
   }
 
-  /** The state as the entries that lead to it. */
+  /** The state, encoded as the entries that rebuild it. */
   #units(): readonly Uint8Array[] {
     return [...this.#offices].flatMap(([coordinator, { epoch, isVacant, decisions }]) => {
       const taken = { type: 'office', epoch: isVacant ? epoch - 1 : epoch } as const
@@ -162,7 +162,7 @@ export class DecisionLog implements ReplicatedStateMachine<DecisionOutput> {
   }
 }
 
-/** Undefined for what is no entry: whatever was proposed must not stop the others. */
+/** Undefined for malformed data, which must not stop the state machine. */
 function decoded(data: Uint8Array): DecisionEntry | undefined {
   try {
     return decodeDecisionEntry(data)

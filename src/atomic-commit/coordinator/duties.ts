@@ -17,7 +17,7 @@ import { UndecidedTransactions } from './undecided-transactions.ts'
 type Output = CoordinatorOutput<CommitMessage>
 type Input = CoordinatorInput<Message>
 
-const OUT_OF_OFFICE = 'another coordinator is in office'
+const OUT_OF_OFFICE = 'another coordinator has taken over'
 
 export function startCoordinator({ id, records, options }: CoordinatorStart): CoordinatorDuties {
   const resolved = resolveCoordinatorOptions(options)
@@ -30,7 +30,9 @@ export function startCoordinator({ id, records, options }: CoordinatorStart): Co
   return new CoordinatorDuties(resolved, office, new UndecidedTransactions(office, resolved), committed)
 }
 
-/** What a coordinator does in every protocol: take office, ask for votes, and tell of a commit until everybody knows. */
+/**
+ * Coordinator logic shared by 2PC and 3PC: logs the epoch, collects votes, and resends COMMIT until it is acknowledged.
+ */
 export class CoordinatorDuties {
   readonly options: Required<CoordinatorOptions>
   readonly office: Office
@@ -49,7 +51,7 @@ export class CoordinatorDuties {
     this.committed = committed
   }
 
-  /** Asked before each input is taken: the first one begins the office, and nothing is taken after its end. */
+  /** Runs before every input. The first call logs the epoch. Returns false once the coordinator is fenced. */
   isInOffice(input: Input, out: Output): boolean {
     if (!this.office.isTaken) {
       this.office.take(out)
@@ -57,11 +59,11 @@ export class CoordinatorDuties {
     }
     if (!this.office.isSuperseded) return true
     if (input.type === 'begin') out.rejected(input.request, OUT_OF_OFFICE)
-    else out.dropped('out of office')
+    else out.dropped('coordinator is fenced')
     return false
   }
 
-  /** Everything but messages. */
+  /** Handles every input except messages. */
   step(input: Exclude<Input, { type: 'message' }>, out: Output): void {
     switch (input.type) {
       case 'tick':
@@ -71,7 +73,7 @@ export class CoordinatorDuties {
       case 'begin':
         if (this.undecided.size + this.committed.size < this.options.transactionsMax)
           this.undecided.begin(input.request, input.nowMs, out)
-        else out.rejected(input.request, 'too many transactions are under way')
+        else out.rejected(input.request, 'too many transactions are in progress')
         break
       case 'commit':
         this.undecided.askForVotes(input.transaction, input.branches, input.nowMs, out)
@@ -105,13 +107,13 @@ export class CoordinatorDuties {
   }
 
   /**
-   * Somebody is in doubt. What is neither undecided nor remembered was aborted. That is true once the office is on record:
-   * until then another coordinator may be in it, and commit.
+   * Answers a participant that is in doubt. An unknown transaction is presumed aborted, but only once this epoch is
+   * durable: until then a predecessor may still commit it.
    */
   answer(from: NodeId, id: TransactionId, out: Output): void {
     if (this.committed.answer(from, id, out)) return
-    if (this.undecided.has(id)) out.dropped('asked before the decision')
-    else if (!this.office.hasBegun(id)) out.dropped('a transaction of another office')
+    if (this.undecided.has(id)) out.dropped('inquiry before the decision')
+    else if (!this.office.hasBegun(id)) out.dropped('a transaction of another coordinator')
     else out.sendAfter(TAKING_OFFICE, from, { type: 'abort', transaction: id })
   }
 

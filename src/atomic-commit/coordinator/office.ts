@@ -3,17 +3,18 @@ import type { CoordinatorRecord } from '../records.ts'
 import { parseTransactionId, type TransactionId, transactionId } from '../transaction-id.ts'
 import type { CoordinatorOutput } from './coordinator.ts'
 
-/** The first write of every coordinator. */
+/** Id of a coordinator's first write, its epoch record. */
 export const TAKING_OFFICE: WriteId = 1 as WriteId
 
 /**
- * The office of a coordinator: its epoch, its records, the names that it gives. The epoch is raised at each start, and
- * durable before a transaction is begun in it. What was begun in earlier epochs and has no commit on record never will.
+ * One epoch of a coordinator, which issues its transaction ids and write ids. The epoch is incremented at each start
+ * and is durable before any transaction begins. A transaction of an earlier epoch without a commit record can never
+ * commit.
  */
 export class Office {
   readonly epoch: number
   readonly #id: NodeId
-  /** Of the transaction begun last. */
+  /** Number of the last transaction begun. */
   #lastNumber = 0
   #lastWrite = 0
   #isOurs = false
@@ -24,7 +25,7 @@ export class Office {
     this.epoch = epoch
   }
 
-  /** That of a coordinator which finds these records. */
+  /** The epoch that follows the highest one in these records. */
   static after(id: NodeId, records: readonly CoordinatorRecord[]): Office {
     const epochs = records.map((record) => (record.type === 'office' ? record.epoch : 0))
     return new Office(id, 1 + epochs.reduce((highest, epoch) => Math.max(highest, epoch), 0))
@@ -38,7 +39,7 @@ export class Office {
     return this.#lastWrite > 0
   }
 
-  /** Its epoch is on disk: no later coordinator will give the same names. */
+  /** True once the epoch is durable, so that no later coordinator can issue the same ids. */
   get isOurs(): boolean {
     return this.#isOurs
   }
@@ -60,7 +61,7 @@ export class Office {
     return { id: transactionId({ coordinator: this.#id, epoch: this.epoch, number }), number }
   }
 
-  /** Whether it was begun in this office, now or earlier. */
+  /** True if this coordinator id has issued the transaction id, in this or an earlier epoch. */
   hasBegun(id: TransactionId): boolean {
     const name = parseTransactionId(id)
     if (name?.coordinator !== this.#id) return false

@@ -10,14 +10,14 @@ import type { Office } from './office.ts'
 
 type Output = CoordinatorOutput<CommitMessage>
 
-/** Begun, and no decision yet. Copied field by field: a spread takes Node 20 several times as long. */
+/** A transaction without a decision. Copied field by field, because a spread is several times slower on Node 20. */
 interface Undecided {
   readonly id: TransactionId
   readonly number: number
-  /** Empty until the commit is asked for. */
+  /** Empty until the commit is requested. */
   readonly branches: readonly Branch[]
   readonly votes: ReadonlyMap<NodeId, Vote>
-  /** Aborted then: it was left behind, or somebody did not vote. */
+  /** The transaction aborts at this time if it was abandoned or a vote is missing. */
   readonly deadlineMs: number
   readonly repetition: Repetition
 }
@@ -25,15 +25,17 @@ interface Undecided {
 const NO_VOTES: Undecided['votes'] = new Map()
 
 /**
- * Phase one as the coordinator sees it: transactions that applications still work on, and those that are voted on.
- * Aborts happen here; when everybody can commit, the protocol goes on from there.
+ * Phase one on the coordinator: active transactions and those collecting votes. Aborts are decided here; after a
+ * unanimous yes, 2PC or 3PC takes over.
  */
 export class UndecidedTransactions {
   readonly #office: Office
   readonly #options: Required<CoordinatorOptions>
   /** In the order of their numbers. */
   #transactions = new Map<TransactionId, Undecided>()
-  /** Asked for before the office was on disk. After a crash the next coordinator would give their names again. */
+  /**
+   * Begin requests that wait for the epoch to be durable. Otherwise a successor could reuse their ids after a crash.
+   */
   #early: readonly (readonly [request: RequestId, nowMs: number])[] = []
 
   constructor(office: Office, options: Required<CoordinatorOptions>) {
@@ -66,7 +68,7 @@ export class UndecidedTransactions {
     out.begun(request, id)
   }
 
-  /** The office may be on disk by now. */
+  /** Begins the waiting transactions if the epoch is durable now. */
   written(out: Output): void {
     if (!this.#office.isOurs) return
     const early = this.#early
@@ -77,7 +79,8 @@ export class UndecidedTransactions {
   askForVotes(id: TransactionId, branches: readonly Branch[], nowMs: number, out: Output): void {
     const open = this.#transactions.get(id)
     const nodes = new Set(branches.map(({ node }) => node))
-    if (open === undefined || open.branches.length > 0) out.dropped('commit of what is not open')
+    if (open === undefined || open.branches.length > 0)
+      out.dropped('commit of a transaction that is not active')
     else if (branches.length === 0) this.#end(id, { type: 'committed' }, out)
     else if (nodes.size < branches.length) this.#abort(open, 'a participant is named twice', out)
     else {
@@ -89,7 +92,10 @@ export class UndecidedTransactions {
     }
   }
 
-  /** Returns whom the commit concerns, once everybody can: who changed nothing need not hear of it. */
+  /**
+   * Counts a vote. After the last positive one, returns the participants that need the decision: all but the read-only
+   * ones.
+   */
   count(
     from: NodeId,
     id: TransactionId,
@@ -98,20 +104,20 @@ export class UndecidedTransactions {
   ): readonly NodeId[] | undefined {
     const voting = this.#transactions.get(id)
     if (!voting?.branches.some(({ node }) => node === from) || voting.votes.has(from)) {
-      out.dropped('a vote that is not wanted')
+      out.dropped('unexpected vote')
       return undefined
     }
     const votes = answer === 'forgotten' ? voting.votes : new Map(voting.votes).set(from, answer)
     const { number, branches, deadlineMs, repetition } = voting
     const counted = { id, number, branches, votes, deadlineMs, repetition }
     this.#transactions.set(id, counted)
-    if (answer === 'forgotten') this.#abort(counted, `${from} started again`, out)
+    if (answer === 'forgotten') this.#abort(counted, `${from} restarted`, out)
     else if (answer === 'no') this.#abort(counted, `${from} voted no`, out)
     else if (votes.size === voting.branches.length) return this.#close(counted, out)
     return undefined
   }
 
-  /** True if it was the only participant, which says that it has committed. */
+  /** One-phase commit: ends the transaction and returns true if the ACK comes from its only participant. */
   isCommittedBy(from: NodeId, id: TransactionId, out: Output): boolean {
     const voting = this.#transactions.get(id)
     if (voting === undefined || !isAlone(voting) || voting.branches[0]!.node !== from) return false
@@ -119,7 +125,7 @@ export class UndecidedTransactions {
     return true
   }
 
-  giveUp(id: TransactionId, out: Output, reason = 'given up'): void {
+  giveUp(id: TransactionId, out: Output, reason = 'aborted by the application'): void {
     const undecided = this.#transactions.get(id)
     if (undecided === undefined || isAlone(undecided)) out.dropped('abort after the decision')
     else this.#abort(undecided, reason, out)
@@ -137,7 +143,7 @@ export class UndecidedTransactions {
     }
   }
 
-  /** The office is lost. The next coordinator has presumed that they were aborted. */
+  /** Ends all transactions after the coordinator was fenced. Its successor presumes them aborted. */
   leave(reason: string, out: Output): void {
     for (const [request] of this.#early) out.rejected(request, reason)
     this.#early = []
@@ -164,7 +170,7 @@ export class UndecidedTransactions {
     return [...shown, ...early].join(' ')
   }
 
-  /** Asks everybody whose vote is not here yet. */
+  /** Sends PREPARE to the participants that have not voted. */
   #prepare({ id, branches, votes }: Undecided, out: Output): void {
     const participants = branches.map(({ node, incarnation }) => ({ node, incarnation }))
     const [oldest] = this.#transactions.values()
@@ -189,10 +195,10 @@ export class UndecidedTransactions {
     return undefined
   }
 
-  /** No record: that there is none says it all. Who voted yes and does not hear of it will ask. */
+  /** Aborts without a log record (presumed abort). A prepared participant that misses the ABORT will inquire. */
   #abort(undecided: Undecided, reason: string, out: Output): void {
     const { id, branches, votes } = undecided
-    // One that is alone and has not answered may have committed, or do so when it hears of it.
+    // In a one-phase commit without an answer, the participant may have committed or may still do so.
     const type = isAlone(undecided) && votes.size === 0 ? 'unknown' : 'aborted'
     const others = branches.filter(({ node }) => votes.get(node) !== 'no' && votes.get(node) !== 'read-only')
     if (type === 'aborted')
@@ -211,6 +217,6 @@ function isAlone({ branches }: Undecided): boolean {
 }
 
 function missing({ branches, votes }: Undecided): string {
-  if (branches.length === 0) return 'its commit was not asked for in time'
+  if (branches.length === 0) return 'the commit was not requested in time'
   return `no answer from ${branches.map(({ node }) => node).filter((node) => !votes.has(node))}`
 }

@@ -11,15 +11,15 @@ import type { ParticipantInput, ParticipantOutput } from './participant.ts'
 type Output = ParticipantOutput<CommitMessage>
 type Answer = Extract<ParticipantInput<CommitMessage>, { type: 'vote' }>
 
-/** The part of a transaction that is done at one participant, from its yes to its end. */
+/** A transaction's branch on one participant, from its yes vote to its end. */
 export interface Branch {
-  /** `committed` and `aborted` are being brought into force; it is in doubt in the others. */
+  /** In `committed` and `aborted` the decision is being applied. In the other phases the branch is in doubt. */
   readonly phase: Exclude<ParticipantRecord['type'], 'ended'>
   readonly coordinator: NodeId
   readonly prepared: Extract<ParticipantRecord, { type: 'prepared' }>
-  /** Holds its newest record. */
+  /** The write that contains its newest record. */
   readonly write: WriteId
-  /** When it does something about its doubt. */
+  /** Time of the next inquiry while it is in doubt. */
   readonly repetition: Repetition
 }
 
@@ -27,20 +27,20 @@ export function isInDoubt({ phase }: Branch): boolean {
   return phase !== 'committed' && phase !== 'aborted'
 }
 
-/** Whether a node takes part in the decision, and may tell of it. */
+/** True if the node is the branch's coordinator or one of its participants, and so may report the decision. */
 export function concerns(node: NodeId, { coordinator, prepared }: Branch): boolean {
   return node === coordinator || prepared.participants.some((participant) => participant.node === node)
 }
 
 /**
- * The branches of a participant, and what it must do for them whatever the protocol: have the yes on disk before it is
- * said, the commit before it is acknowledged, the end before others touch what was locked.
+ * A participant's branches and their logging rules, shared by 2PC and 3PC: the prepared record precedes the yes vote,
+ * the commit record precedes the ACK, and the end record precedes the release of the locks.
  */
 export class Branches {
   readonly #finished: FinishedTransactions
   readonly #doubtMs: number
   readonly #branches = new Map<TransactionId, Branch>()
-  /** Decided, with the record on its way to the disk. */
+  /** Branches whose decision record is being written. */
   readonly #recording = new Map<WriteId, TransactionId>()
   #lastWrite = 0
   #hasRedone = false
@@ -66,7 +66,7 @@ export class Branches {
     this.#branches.set(prepared.transaction, { phase, coordinator, prepared, write, repetition })
   }
 
-  /** The host can commit: now the branch is in doubt. Only one that is alone need not wait for a decision. */
+  /** Prepares a branch after the host voted yes. A sole participant commits at once. */
   open(question: Question, { undo, redo, nowMs }: Answer, out: Output): void {
     const { transaction, coordinator, participants, isWithdrawn } = question
     const prepared = { type: 'prepared', transaction, participants, undo, redo } as const
@@ -77,22 +77,22 @@ export class Branches {
     else this.decide(branch, 'committed', out, [prepared])
   }
 
-  /** What the coordinator waits for: the vote, or that the commit is here to stay. */
+  /** Sends the coordinator the yes vote or the ACK, once its record is durable. */
   tellCoordinator({ phase, coordinator, prepared, write }: Branch, out: Output): void {
     const type = phase === 'committed' ? 'acknowledge' : 'yes'
-    if (phase === 'aborted') out.dropped('asked after the decision')
+    if (phase === 'aborted') out.dropped('PREPARE after the decision')
     else out.sendAfter(write, coordinator, { type, transaction: prepared.transaction, claim: 'durable' })
   }
 
-  /** For another participant that is in doubt. */
+  /** Sends the decision to another participant that is in doubt. */
   tellParticipant(to: NodeId, { phase, prepared, write }: Branch, out: Output): void {
     const { transaction } = prepared
     if (phase === 'committed') out.sendAfter(write, to, { type: 'commit', transaction, claim: 'durable' })
     else if (phase === 'aborted') out.sendAfter(write, to, { type: 'abort', transaction })
-    else out.dropped('in doubt as well')
+    else out.dropped('also in doubt')
   }
 
-  /** In doubt still, but on record with what it answers for. */
+  /** 3PC: logs the move to precommitted or preaborted. The branch stays in doubt. */
   move(branch: Branch, phase: 'precommitted' | 'preaborted', out: Output): Branch {
     return this.#record(
       inPhase(branch, phase),
@@ -101,7 +101,7 @@ export class Branches {
     )
   }
 
-  /** As soon as this is on disk it comes into force, and if it is a commit the coordinator may forget it. */
+  /** Logs the decision. Once the record is durable, the decision is applied and a commit is acknowledged. */
   decide(
     branch: Branch,
     phase: 'committed' | 'aborted',
@@ -115,7 +115,10 @@ export class Branches {
     return decided
   }
 
-  /** What others decided needs no record: without one it is in doubt after a crash, asks, and is told the same again. */
+  /**
+   * Aborts on another node's decision. This needs no record: after a crash the branch inquires and gets the same
+   * answer.
+   */
   abort(branch: Branch, out: Output): void {
     this.#enforce(inPhase(branch, 'aborted'), out)
   }
@@ -128,8 +131,8 @@ export class Branches {
   }
 
   /**
-   * The decision is in force. The record precedes everything that others will do to what was locked: no crash redoes or
-   * undoes it over theirs.
+   * Ends a branch whose decision is applied. The end record precedes all later writes to the locked data, so recovery
+   * never redoes or undoes over them.
    */
   end(id: TransactionId, out: Output): void {
     const branch = this.#branches.get(id)
@@ -160,7 +163,10 @@ export class Branches {
     else if (branch) this.#branches.set(transaction, inPhase(branch, type))
   }
 
-  /** To be called first: a crash may have come between the record of a decision and its effect. */
+  /**
+   * Reapplies the recovered decisions, since a crash may have come between a record and its effect. Call it before
+   * every input.
+   */
   redo(out: Output): void {
     if (this.#hasRedone) return
     this.#hasRedone = true
@@ -210,7 +216,7 @@ export class Branches {
   }
 }
 
-/** Field by field: a spread takes Node 20 several times as long. */
+/** Copies field by field, because a spread is several times slower on Node 20. */
 function inPhase(branch: Branch, phase: Branch['phase'], write: WriteId = branch.write): Branch {
   const { coordinator, prepared, repetition } = branch
   return { phase, coordinator, prepared, write, repetition }

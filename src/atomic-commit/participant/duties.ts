@@ -24,7 +24,7 @@ export function startParticipant({ id, incarnation, records, options }: Particip
   return new ParticipantDuties(id, resolved, finished, new OpenQuestions(id, incarnation, finished), branches)
 }
 
-/** What a participant does in every protocol: vote, be bound by its yes, and bring into force what was decided. */
+/** Participant logic shared by 2PC and 3PC: votes, stays prepared, and applies the decision. */
 export class ParticipantDuties {
   readonly id: NodeId
   readonly options: Required<ParticipantOptions>
@@ -46,7 +46,7 @@ export class ParticipantDuties {
     this.branches = branches
   }
 
-  /** The answers of host and disk. */
+  /** Handles inputs from the host and the disk. */
   step(input: Exclude<Input, { type: 'message' | 'tick' }>, out: Output): void {
     switch (input.type) {
       case 'vote': {
@@ -80,19 +80,19 @@ export class ParticipantDuties {
         if (branch === undefined) this.questions.acknowledgeAgain(transaction, out)
         else if (isConcerned) this.branches.decide(branch, 'committed', out)
         else if (branch.phase === 'committed') this.branches.tellCoordinator(branch, out)
-        else out.dropped('a commit that cannot be')
+        else out.dropped('unexpected COMMIT')
         break
       case 'abort':
         if (branch === undefined) this.questions.refuse(from, transaction, out)
         else if (isConcerned) this.branches.abort(branch, out)
-        else out.dropped('an abort that changes nothing')
+        else out.dropped('redundant ABORT')
         break
       default:
-        out.dropped(`a participant takes no ${type}`)
+        out.dropped(`unexpected ${type} at a participant`)
     }
   }
 
-  /** Somebody in doubt asks; `incarnation` is the one that took part here. */
+  /** Answers an inquiry. `incarnation` is the one of this participant that was enlisted. */
   answer(from: NodeId, transaction: TransactionId, incarnation: number, out: Output): void {
     const branch = this.branches.get(transaction)
     if (branch) this.branches.tellParticipant(from, branch, out)

@@ -2,34 +2,38 @@ import type { NodeId } from '../../consensus/index.ts'
 import type { TransactionName } from '../transaction-id.ts'
 
 /**
- * What became of a transaction at this participant. `called-off`: an abort is all that was heard of it since the start. That
- * may have been presumed of a commit that was over everywhere, by a coordinator which then loses the record of that end.
+ * Outcome of a transaction on this participant. `abort-only`: an ABORT is the only message received for it since the
+ * start. That ABORT may be a presumed abort of a transaction that had committed everywhere, from a coordinator that
+ * later loses its end record.
  */
 export type Fate = 'committed' | 'aborted' | 'called-off' | 'read-only'
 
-/** What is known of the transactions of one coordinator. */
+/** The tombstones for one coordinator. */
 interface Office {
   readonly epoch: number
-  /** Votes on those below are no longer wanted. */
+  /** Votes on lower transaction numbers are no longer needed. */
   openFrom: number
-  /** The others that are over here, by their number. */
+  /** Outcomes of the finished transactions from `openFrom` on, by number. */
   readonly fates: Map<number, Fate>
 }
 
-/** Coordinators that are remembered; the one longest unheard of is forgotten first. */
+/** Maximum number of coordinators tracked; the least recently seen is evicted. */
 const COORDINATORS_MAX = 10_000
-/** Tombstones for one of them; with more, the older half counts as late. Only a transaction open for ages notices. */
+/**
+ * Maximum tombstones per coordinator. Beyond it the older half counts as late, which affects only very old open
+ * transactions.
+ */
 const FATES_MAX = 100_000
 
 /**
- * The tombstones of a participant: a request to vote that comes late must not do the work once more. A coordinator says
- * with each request which of its transactions may still be voted on, and the others need no tombstone. Nothing of this
- * need survive a crash: what was enlisted before it is refused anyway.
+ * Tombstones that keep a late PREPARE from running the work again. Each PREPARE carries the coordinator's oldest open
+ * transaction, and older ones need no tombstone. They are not persisted: after a crash, work of an earlier incarnation
+ * is refused anyway.
  */
 export class FinishedTransactions {
   readonly #offices = new Map<NodeId, Office>()
 
-  /** `late`: the vote is no longer wanted, whatever became of it. Undefined: it was never over here. */
+  /** Returns `late` if the vote is no longer needed, and undefined if the transaction has not finished here. */
   fateOf({ coordinator, epoch, number }: TransactionName): Fate | 'late' | undefined {
     const office = this.#offices.get(coordinator)
     if (office === undefined || epoch > office.epoch) return undefined
@@ -37,7 +41,7 @@ export class FinishedTransactions {
     return office.fates.get(number)
   }
 
-  /** The coordinator wants votes on its transactions from `openFrom` on, and on none of earlier epochs. */
+  /** Drops the tombstones below `openFrom` and those of earlier epochs. */
   hear(name: TransactionName, openFrom: number): void {
     const office = this.#officeOf(name)
     if (office === undefined || openFrom <= office.openFrom) return
@@ -68,7 +72,7 @@ export class FinishedTransactions {
     return shown.sort().join(' ')
   }
 
-  /** That of the epoch, made if it is new; undefined if a later one is known. */
+  /** The tombstones of this epoch, created on first use; undefined if a later epoch is known. */
   #officeOf({ coordinator, epoch }: TransactionName): Office | undefined {
     const known = this.#offices.get(coordinator)
     if (known && known.epoch > epoch) return undefined

@@ -8,19 +8,19 @@ import type { ParticipantOutput } from './participant.ts'
 type Output = ParticipantOutput<CommitMessage>
 type Prepare = Extract<CommitMessage, { type: 'prepare' }>
 
-/** The host was asked to vote, and has not answered. */
+/** A PREPARE on which the host has not voted yet. */
 export interface Question {
   readonly transaction: TransactionId
   readonly coordinator: NodeId
-  /** Others and itself. */
+  /** All participants, including this one. */
   readonly participants: readonly Enlisted[]
   /** The transaction was aborted meanwhile. */
   readonly isWithdrawn: boolean
 }
 
 /**
- * Phase one as a participant sees it, and all it can say of transactions that it has no branch of: not voted on yet,
- * ended, or never heard of.
+ * Phase one on a participant. It also answers for transactions without a branch: those not voted on yet, finished or
+ * unknown.
  */
 export class OpenQuestions {
   readonly #id: NodeId
@@ -42,11 +42,11 @@ export class OpenQuestions {
     const { transaction, participants, openFrom } = message
     const name = parseTransactionId(transaction)
     const self = participants.find(({ node }) => node === this.#id)
-    if (name?.coordinator !== from || self === undefined) out.dropped('not asked by its coordinator')
+    if (name?.coordinator !== from || self === undefined) out.dropped('PREPARE from the wrong coordinator')
     else {
       this.#finished.hear(name, openFrom)
       const fate = this.#finished.fateOf(name)
-      if (fate === 'late' || this.#questions.has(transaction)) out.dropped('asked again')
+      if (fate === 'late' || this.#questions.has(transaction)) out.dropped('duplicate PREPARE')
       else if (fate) answerAgain(from, transaction, fate, out)
       else if (self.incarnation !== this.#incarnation) out.sendNow(from, { type: 'forgotten', transaction })
       else if (hasRoom) this.#pose(from, message, out)
@@ -57,42 +57,42 @@ export class OpenQuestions {
     }
   }
 
-  /** Returns the question if the host can commit: it then holds locks, and something to undo. */
+  /** Takes the host's vote. Returns the request on a yes, in which case the host holds locks and undo data. */
   answer(transaction: TransactionId, vote: Vote, out: Output): Question | undefined {
     const question = this.#questions.get(transaction)
     this.#questions.delete(transaction)
-    if (question === undefined) out.dropped('a vote that nobody asked for')
+    if (question === undefined) out.dropped('unrequested vote')
     else if (vote !== 'yes') {
       const { coordinator, isWithdrawn } = question
       if (!isWithdrawn) out.sendNow(coordinator, { type: vote, transaction })
-      // Others have aborted because this one promised never to say yes, and that is what it answers from now on.
+      // Other participants have aborted because this one ruled out a yes vote, so it must keep answering abort.
       this.#finished.add(parseTransactionId(transaction)!, isWithdrawn || vote === 'no' ? 'aborted' : vote)
       out.releaseLocks(transaction)
     }
     return vote === 'yes' ? question : undefined
   }
 
-  /** An abort may overtake the answer of the host, and even the request to vote. */
+  /** Handles an ABORT without a branch. It may overtake the host's vote, or even the PREPARE. */
   refuse(from: NodeId, transaction: TransactionId, out: Output): void {
     const name = parseTransactionId(transaction)
-    if (name?.coordinator !== from) out.dropped('an abort that changes nothing')
+    if (name?.coordinator !== from) out.dropped('redundant ABORT')
     else if (!this.#withdraw(transaction) && this.#finished.fateOf(name) === undefined)
       this.#finished.add(name, 'called-off')
   }
 
-  /** A commit was told again: it ended here, perhaps long ago, and the coordinator has not heard of it. */
+  /** Acknowledges a repeated COMMIT of a finished transaction, whose first ACK was lost. */
   acknowledgeAgain(transaction: TransactionId, out: Output): void {
     const name = parseTransactionId(transaction)
     const fate = name && this.#finished.fateOf(name)
     const isOpen = this.#questions.has(transaction)
     if (name === undefined || isOpen || fate === 'aborted' || fate === 'read-only')
-      out.dropped('a commit that cannot be')
+      out.dropped('unexpected COMMIT')
     else out.sendAfter(RECOVERED, name.coordinator, { type: 'acknowledge', transaction, claim: 'durable' })
   }
 
   /**
-   * Tells another participant, who is in doubt, how it ended. Without a yes from here it was not committed, and now it
-   * will never be: a later request to vote is refused. `incarnation` is the one that takes part.
+   * Answers another participant's inquiry. If this participant has not voted yes, it aborts unilaterally and refuses a
+   * later PREPARE. `incarnation` is the one that was enlisted.
    */
   tellParticipant(to: NodeId, transaction: TransactionId, incarnation: number, out: Output): void {
     const name = parseTransactionId(transaction)
@@ -105,7 +105,7 @@ export class OpenQuestions {
     if (isNew || fate === 'aborted' || fate === 'called-off') out.sendNow(to, { type: 'abort', transaction })
     else if (fate === 'committed')
       out.sendAfter(RECOVERED, to, { type: 'commit', transaction, claim: 'durable' })
-    else out.dropped('asked about what is not known')
+    else out.dropped('inquiry about an unknown transaction')
   }
 
   fingerprint(): string {
@@ -119,7 +119,7 @@ export class OpenQuestions {
     return copy
   }
 
-  /** Whatever the host answers, it is to be undone. False if it was not asked. */
+  /** Marks a pending vote as aborted, whatever the host answers. Returns false if none is pending. */
   #withdraw(transaction: TransactionId): boolean {
     const question = this.#questions.get(transaction)
     if (question) this.#questions.set(transaction, { ...question, isWithdrawn: true })
@@ -132,7 +132,7 @@ export class OpenQuestions {
   }
 }
 
-/** The coordinator has not heard the first answer. */
+/** Repeats an answer that the coordinator did not receive. */
 function answerAgain(to: NodeId, transaction: TransactionId, fate: Fate, out: Output): void {
   if (fate === 'committed')
     out.sendAfter(RECOVERED, to, { type: 'acknowledge', transaction, claim: 'durable' })

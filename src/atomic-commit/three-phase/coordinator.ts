@@ -15,27 +15,30 @@ import { quorumOf, type Termination } from './termination.ts'
 
 type Output = CoordinatorOutput<ThreePhaseMessage>
 
-/** Everybody voted yes, and is being told so. */
+/** A transaction in the PRECOMMIT phase. */
 interface Precommitted {
   readonly participants: readonly NodeId[]
   readonly write: WriteId
-  /** They know it, and will say so whoever asks them. */
+  /** Participants that are durably precommitted. */
   readonly ready: ReadonlySet<NodeId>
-  /** Who has not answered by then is taken for dead. */
+  /** Participants that have not answered by this time are presumed dead. */
   readonly deadlineMs: number
   readonly repetition: Repetition
 }
 
 /**
- * The coordinator of three-phase commit (Skeen 1981): before it commits, everybody who is there knows that all voted yes.
- * So the participants can end the transaction without it.
+ * The coordinator of three-phase commit (Skeen 1981). It commits only after every live participant knows that all voted
+ * yes, so the participants can terminate the transaction without it.
  */
 export class ThreePhaseCoordinator implements Coordinator<ThreePhaseMessage> {
   readonly #duties: CoordinatorDuties
   readonly #termination: Termination
   #precommitted = new Map<TransactionId, Precommitted>()
 
-  /** `recovered`: whom it had begun to tell before a crash. They may have decided since, so it asks them. */
+  /**
+   * `recovered`: transactions that were precommitted before a crash. Their participants may have decided since, so it
+   * asks them.
+   */
   constructor(
     duties: CoordinatorDuties,
     termination: Termination,
@@ -106,30 +109,33 @@ export class ThreePhaseCoordinator implements Coordinator<ThreePhaseMessage> {
         break
       case 'commit':
       case 'abort':
-        // The participants did not wait.
+        // The participants terminated the transaction themselves.
         if (precommitted) this.#end(transaction, precommitted, type, `${from} aborted it`, nowMs, out)
         else if (type === 'abort') this.#duties.undecided.giveUp(transaction, out, `${from} aborted it`)
         break
       case 'report':
         if (this.#isInCharge(transaction, precommitted)) out.sendNow(from, { type: 'in-charge', transaction })
-        else if (precommitted) out.dropped('in doubt as well')
+        else if (precommitted) out.dropped('also in doubt')
         else this.#duties.answer(from, transaction, out)
         break
       case 'acknowledge':
         this.#duties.acknowledged(from, transaction, out)
         break
       default:
-        out.dropped(`a coordinator takes no ${type}`)
+        out.dropped(`unexpected ${type} at a coordinator`)
     }
   }
 
-  /** With quorums the participants may go on without it, since they cannot contradict it. */
+  /**
+   * True if the participants should wait for this coordinator. With quorums they need not, since they cannot contradict
+   * it.
+   */
   #isInCharge(id: TransactionId, precommitted: Precommitted | undefined): boolean {
     if (precommitted) return precommitted.write !== RECOVERED && this.#termination !== 'quorum'
     return this.#duties.undecided.has(id)
   }
 
-  /** The third phase, between the others. */
+  /** Starts the PRECOMMIT phase. */
   #precommit(id: TransactionId, participants: readonly NodeId[], nowMs: number, out: Output): void {
     const { office, options } = this.#duties
     const write = office.persist({ type: 'precommit', transaction: id, participants }, true, out)
@@ -147,7 +153,7 @@ export class ThreePhaseCoordinator implements Coordinator<ThreePhaseMessage> {
     if (ready.size >= needed) this.#end(id, precommitted, 'commit', '', nowMs, out)
   }
 
-  /** What to do about those who do not answer depends on what the participants do without a coordinator. */
+  /** Handles missing answers in the way that matches the participants' termination protocol. */
   #tick(nowMs: number, out: Output): void {
     for (const [id, precommitted] of this.#precommitted) {
       const { participants, write, ready, deadlineMs, repetition } = precommitted
@@ -172,9 +178,9 @@ export class ThreePhaseCoordinator implements Coordinator<ThreePhaseMessage> {
     }
   }
 
-  /** The participants may have ended them in either way. */
+  /** Reports precommitted transactions as unknown: the participants may have committed or aborted them. */
   #leaveOffice(out: Output): void {
-    const reason = 'another coordinator is in office'
+    const reason = 'another coordinator has taken over'
     for (const id of this.#precommitted.keys()) out.outcome(id, { type: 'unknown', reason })
     this.#precommitted.clear()
   }

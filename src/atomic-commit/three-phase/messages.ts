@@ -4,19 +4,22 @@ import type { Doubt } from './termination.ts'
 
 export type ThreePhaseMessage =
   | CommitMessage
-  /** From the coordinator, or from the participant in its place: all voted yes. Answered by `state`. */
+  /** PRECOMMIT, from the coordinator or a backup coordinator: all voted yes. Answered by `state`. */
   | { readonly type: 'precommit'; readonly transaction: TransactionId }
-  /** Only with quorums: enough of us can still abort. Answered by `state`. */
+  /** PREABORT, only with quorums: an abort quorum is still possible. Answered by `state`. */
   | { readonly type: 'preabort'; readonly transaction: TransactionId }
-  /** What do you know? Answered by `commit`, `abort`, `state` or `in-charge`. `incarnation` is that of who is asked. */
+  /**
+   * STATE-REQ of the termination protocol. Answered by `commit`, `abort`, `state` or `in-charge`. `incarnation` is the
+   * receiver's.
+   */
   | { readonly type: 'report'; readonly transaction: TransactionId; readonly incarnation: number }
   | {
       readonly type: 'state'
       readonly transaction: TransactionId
       readonly state: Doubt
-      /** It was down meanwhile, and may have missed a decision. */
+      /** True if the participant has restarted since its vote, and may have missed a decision. */
       readonly isRecovered: boolean
       readonly claim: 'durable'
     }
-  /** From the coordinator: it is there, and will decide. */
+  /** From the coordinator: it is alive and will decide. */
   | { readonly type: 'in-charge'; readonly transaction: TransactionId }

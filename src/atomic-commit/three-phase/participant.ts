@@ -16,17 +16,17 @@ import type { Takeovers } from './takeovers.ts'
 type Output = ParticipantOutput<ThreePhaseMessage>
 type End = 'committed' | 'aborted'
 
-/** Transactions whose end is remembered for those who come back late. */
+/** Number of outcomes kept for participants that return late. */
 const ENDS_MAX = 10_000
 
 /**
- * A participant of three-phase commit (Skeen 1981). It need not wait for a coordinator that is gone: the first who has
- * waited long enough takes its place, asks the others what they know, and decides.
+ * A participant of three-phase commit (Skeen 1981). If the coordinator fails, the first participant to time out becomes
+ * the backup coordinator, collects the others' states and decides.
  */
 export class ThreePhaseParticipant implements Participant<ThreePhaseMessage> {
   readonly #duties: ParticipantDuties
   readonly #takeovers: Takeovers
-  /** Nobody else may know: there need not have been a coordinator. */
+  /** Recent outcomes. They may be known nowhere else, since the coordinator may not have taken part in the decision. */
   readonly #ends: Map<TransactionId, End>
 
   constructor(duties: ParticipantDuties, takeovers: Takeovers, ends: ReadonlyMap<TransactionId, End>) {
@@ -45,7 +45,7 @@ export class ThreePhaseParticipant implements Participant<ThreePhaseMessage> {
         this.#hear(input.from, input.message, input.nowMs, out)
         break
       case 'vote':
-        // Who changed nothing stays as well: without it the others could be too few to decide.
+        // A read-only participant stays in the protocol: without it the others might lack a quorum.
         this.#duties.step(input.vote === 'read-only' ? { ...input, vote: 'yes' } : input, out)
         this.#takeovers.wait(input.transaction, input.nowMs)
         break
@@ -107,7 +107,7 @@ export class ThreePhaseParticipant implements Participant<ThreePhaseMessage> {
     }
   }
 
-  /** The decision if it is known, and else what it answers for. */
+  /** Answers with the decision if it is known, otherwise with the branch's state. */
   #report(to: NodeId, transaction: TransactionId, incarnation: number, out: Output): void {
     const branch = this.#duties.branches.get(transaction)
     const end = this.#ends.get(transaction)

@@ -9,18 +9,18 @@ import { type Doubt, nextStep, type Report, type Termination } from './terminati
 
 type Output = ParticipantOutput<ThreePhaseMessage>
 
-/** What the others have reported so far. */
+/** One round of the termination protocol, with the states received so far. */
 interface Round {
   readonly reports: ReadonlyMap<NodeId, Report>
-  /** Who has not answered by then is taken for dead. */
+  /** Participants that have not answered by this time are presumed dead. */
   readonly deadlineMs: number
 }
 
-/** How a participant takes the coordinator's place in transactions that it is in doubt about. */
+/** The 3PC termination protocol: a participant acts as backup coordinator for its in-doubt transactions. */
 export class Takeovers {
   readonly #duties: ParticipantDuties
   readonly #termination: Termination
-  /** In doubt since before the last crash: others may have decided while this one was down. */
+  /** Transactions in doubt since before the last crash. Others may have decided them in the meantime. */
   readonly #recovered: ReadonlySet<TransactionId>
   readonly #rounds: Map<TransactionId, Round>
 
@@ -36,12 +36,15 @@ export class Takeovers {
     this.#rounds = new Map(rounds)
   }
 
-  /** What this participant says of itself. */
+  /** This participant's own state. */
   reportOf({ phase, prepared }: Branch): Report {
     return { state: phase as Doubt, isRecovered: this.#recovered.has(prepared.transaction) }
   }
 
-  /** Somebody else sees to it. The participants take their turns in the order in which the coordinator named them. */
+  /**
+   * Restarts the timeout, because another node is coordinating. Timeouts are staggered by position in the participant
+   * list.
+   */
   wait(transaction: TransactionId, nowMs: number): void {
     const { id, options, branches } = this.#duties
     const branch = branches.get(transaction)
@@ -51,7 +54,7 @@ export class Takeovers {
     branches.postpone(branch, repeatFrom(nowMs, turn * options.doubtMs))
   }
 
-  /** The coordinator is there after all, or the transaction is over. */
+  /** Cancels the round, because the coordinator is alive or the transaction has finished. */
   giveUp(transaction: TransactionId): void {
     this.#rounds.delete(transaction)
   }
@@ -69,7 +72,7 @@ export class Takeovers {
     const { transaction, participants } = branch.prepared
     const round = this.#rounds.get(transaction)
     if (round === undefined || !isInDoubt(branch) || !concerns(from, branch)) {
-      out.dropped('a report that is not wanted')
+      out.dropped('unexpected state report')
       return
     }
     const gathered = { ...round, reports: new Map(round.reports).set(from, { state, isRecovered }) }
@@ -97,13 +100,13 @@ export class Takeovers {
       this.#duties.branches.decide(branch, branch.phase === 'prepared' ? 'aborted' : 'committed', out)
       return
     }
-    out.trace(`takes the coordinator's place in ${transaction}`)
+    out.trace(`becomes backup coordinator of ${transaction}`)
     this.#rounds.set(transaction, { reports: new Map(), deadlineMs: nowMs + this.#roundMs })
     for (const { node, incarnation } of [{ node: branch.coordinator, incarnation: 0 }, ...participants])
       if (node !== this.#duties.id) out.sendNow(node, { type: 'report', transaction, incarnation })
   }
 
-  /** All who are there have answered. */
+  /** Applies the termination rule once all live participants have answered. */
   #conclude(branch: Branch, { reports }: Round, nowMs: number, out: Output): void {
     const { transaction, participants } = branch.prepared
     const others = [...reports.values()]
@@ -115,7 +118,7 @@ export class Takeovers {
     else this.#bring(branch, step, reports, nowMs, out)
   }
 
-  /** First those who are only prepared must answer for the same as the others. */
+  /** Moves the participants that are only prepared to precommitted or preaborted, before deciding. */
   #bring(
     branch: Branch,
     step: 'precommit' | 'preabort',
@@ -140,7 +143,7 @@ export class Takeovers {
       if (node !== this.#duties.id) this.#duties.branches.tellParticipant(node, decided, out)
   }
 
-  /** Others must not take their turn meanwhile. */
+  /** Duration of a round; short enough that the next participant does not time out meanwhile. */
   get #roundMs(): number {
     return this.#duties.options.doubtMs / 4
   }

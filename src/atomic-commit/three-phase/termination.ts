@@ -1,27 +1,28 @@
-/** What one can be in without knowing the decision. `preaborted` occurs only with quorums. */
+/** States of an in-doubt participant. `preaborted` occurs only with quorums. */
 export type Doubt = 'prepared' | 'precommitted' | 'preaborted'
 
-/** What a participant says of itself when somebody ends the transaction in the coordinator's place. */
+/** A participant's answer to STATE-REQ. */
 export interface Report {
   readonly state: Doubt
   readonly isRecovered: boolean
 }
 
-/** `precommit` and `preabort`: first bring those who are only prepared so far. `wait`: ask again later. */
+/** `precommit` and `preabort`: first move the prepared participants to that state. `wait`: ask again later. */
 export type Step = 'commit' | 'abort' | 'precommit' | 'preabort' | 'wait'
 
 /**
- * What participants do who have waited in vain.
+ * The termination protocol that participants run when the coordinator times out.
  *
- * - `time-out`: each decides by itself: who was told that all voted yes commits, who was not aborts. What most
- *   introductions describe. The participants disagree as soon as the coordinator fails between two messages.
- * - `survivors`: those who answer decide together (Skeen 1981). Right as long as whoever does not answer is down. If
- *   the network parts, each side takes the other for dead, and they disagree.
- * - `quorum`: only a majority decides (Skeen 1982). Never wrong; a minority waits, and sometimes everybody.
+ * - `time-out`: each decides alone, committing if precommitted and aborting otherwise, as most introductions describe.
+ *   Participants disagree if the coordinator fails between two messages.
+ * - `survivors`: the participants that answer decide together (Skeen 1981). Correct only if unresponsive nodes are
+ *   really down; the sides of a network partition can disagree.
+ * - `quorum`: only a majority decides (Skeen 1982). Always safe, but a minority blocks, and sometimes all participants
+ *   do.
  */
 export type Termination = 'time-out' | 'survivors' | 'quorum'
 
-/** The next step of the participant that leads the termination, given its own report and those that came. */
+/** The backup coordinator's next step, given its own state and the states received. */
 export function nextStep(
   termination: Termination,
   own: Report,
@@ -35,8 +36,8 @@ export function nextStep(
 }
 
 /**
- * If somebody precommitted, the coordinator may have committed; if nobody did, it cannot have. Those who were down do not
- * count, unless everybody is back: what they know may be older than a decision.
+ * If any participant is precommitted, the coordinator may have committed; otherwise it cannot have. Restarted
+ * participants count only once all are back, because their state may predate a decision.
  */
 function bySurvivors(reports: readonly Report[], participants: number): Step {
   const judges = reports.length === participants ? reports : reports.filter(({ isRecovered }) => !isRecovered)
@@ -57,7 +58,7 @@ function byQuorum(reports: readonly Report[], participants: number): Step {
   return count('preaborted') + count('prepared') >= quorum ? 'preabort' : 'wait'
 }
 
-/** Any two of them have somebody in common. */
+/** Size of a majority. */
 export function quorumOf(participants: number): number {
   return Math.floor(participants / 2) + 1
 }

@@ -10,12 +10,14 @@ import { ThreePhaseParticipant } from './participant.ts'
 import { Takeovers } from './takeovers.ts'
 import type { Termination } from './termination.ts'
 
-/** Longer than a coordinator with its default options can be silent: who takes a living one's place may contradict it. */
+/**
+ * Exceeds the longest pause of a live coordinator with default options, which a backup coordinator could contradict.
+ */
 const DOUBT_MS = 15_000
 
 /**
- * Three-phase commit: participants go on without a coordinator that is gone. For learning and for comparison; what goes
- * wrong depends on `termination`. Where it must not block, use two-phase commit with its decisions in a replicated log.
+ * Three-phase commit, for teaching and comparison: participants can finish without the coordinator, with failure modes
+ * that depend on `termination`. To avoid blocking in production, use 2PC with a replicated decision log.
  */
 export function threePhaseCommit(termination: Termination): AtomicCommit<ThreePhaseMessage> {
   return {
@@ -30,7 +32,7 @@ export function threePhaseCommit(termination: Termination): AtomicCommit<ThreePh
   }
 }
 
-/** By transaction whom a coordinator had begun to tell that all voted yes. */
+/** The recovered transactions in the PRECOMMIT phase, with their participants. */
 function precommitted(records: readonly CoordinatorRecord[]): Map<TransactionId, readonly NodeId[]> {
   const found = new Map<TransactionId, readonly NodeId[]>()
   for (const record of records) {
@@ -40,7 +42,7 @@ function precommitted(records: readonly CoordinatorRecord[]): Map<TransactionId,
   return found
 }
 
-/** How transactions ended that a participant has nothing left to do for. */
+/** The outcomes of the finished transactions in a participant's log. */
 function ends(records: readonly ParticipantRecord[]): Map<TransactionId, 'committed' | 'aborted'> {
   const committed = new Set<TransactionId>()
   const found = new Map<TransactionId, 'committed' | 'aborted'>()

@@ -14,8 +14,8 @@ import type { TwoPhaseMessage } from './messages.ts'
 type Output = CoordinatorOutput<TwoPhaseMessage>
 
 /**
- * The coordinator of two-phase commit with presumed abort (Mohan, Lindsay and Obermarck 1986): it remembers only what
- * was committed, until every participant has acknowledged it. Who asks about anything else is told that it was aborted.
+ * The coordinator of two-phase commit with presumed abort (Mohan, Lindsay and Obermarck 1986). It logs only commits,
+ * and keeps each until every participant has acknowledged it. An inquiry about any other transaction gets ABORT.
  */
 export class TwoPhaseCoordinator implements Coordinator<TwoPhaseMessage> {
   readonly #duties: CoordinatorDuties
@@ -49,7 +49,7 @@ export class TwoPhaseCoordinator implements Coordinator<TwoPhaseMessage> {
   #hear(from: NodeId, { type, transaction }: TwoPhaseMessage, nowMs: number, out: Output): void {
     switch (type) {
       case 'yes':
-        // Who votes yes after the decision is in doubt: it would ask before long.
+        // A yes vote after the decision comes from an in-doubt participant, so treat it as an inquiry.
         if (this.#duties.undecided.has(transaction)) this.#count(from, transaction, type, nowMs, out)
         else this.#duties.answer(from, transaction, out)
         break
@@ -65,11 +65,11 @@ export class TwoPhaseCoordinator implements Coordinator<TwoPhaseMessage> {
         this.#duties.acknowledged(from, transaction, out)
         break
       default:
-        out.dropped(`a coordinator takes no ${type}`)
+        out.dropped(`unexpected ${type} at a coordinator`)
     }
   }
 
-  /** The decision is made with the last vote; phase two follows as soon as it is on disk. */
+  /** The last vote decides the transaction. Phase two starts once the decision is durable. */
   #count(from: NodeId, id: TransactionId, vote: Vote | 'forgotten', nowMs: number, out: Output): void {
     const participants = this.#duties.undecided.count(from, id, vote, out)
     if (participants) this.#duties.committed.add(id, participants, nowMs, out)

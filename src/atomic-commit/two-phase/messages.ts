@@ -4,7 +4,7 @@ import type { TransactionId } from '../transaction-id.ts'
 export type TwoPhaseMessage =
   | CommitMessage
   /**
-   * From somebody in doubt to the coordinator and the other participants: how did it end? Answered by `commit` or
-   * `abort`, and by nothing if who is asked does not know either. `incarnation` is that of who is asked.
+   * An in-doubt participant asks the coordinator and the other participants for the decision. Answered by `commit` or
+   * `abort`, or not at all if the receiver does not know. `incarnation` is the receiver's.
    */
   | { readonly type: 'inquire'; readonly transaction: TransactionId; readonly incarnation: number }

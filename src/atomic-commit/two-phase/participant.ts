@@ -14,8 +14,8 @@ import type { TwoPhaseMessage } from './messages.ts'
 type Output = ParticipantOutput<TwoPhaseMessage>
 
 /**
- * A participant of two-phase commit. Once it voted yes it is bound: it cannot leave by itself, however long it waits, but
- * asks the coordinator and the other participants (cooperative termination, Bernstein, Hadzilacos and Goodman 1987 §7.4).
+ * A participant of two-phase commit. After voting yes it cannot decide alone, however long it waits. It asks the
+ * coordinator and the other participants (cooperative termination; Bernstein, Hadzilacos and Goodman 1987, §7.4).
  */
 export class TwoPhaseParticipant implements Participant<TwoPhaseMessage> {
   readonly #duties: ParticipantDuties

@@ -5,7 +5,10 @@ import { TwoPhaseCoordinator } from './coordinator.ts'
 import type { TwoPhaseMessage } from './messages.ts'
 import { TwoPhaseParticipant } from './participant.ts'
 
-/** Two-phase commit with presumed abort: the one for production. It blocks while the coordinator's records are out of reach. */
+/**
+ * Two-phase commit with presumed abort, the protocol used in production. It blocks while the coordinator's log is
+ * unavailable.
+ */
 export const twoPhaseCommit: AtomicCommit<TwoPhaseMessage> = {
   name: '2pc',
   coordinator: (start) => new TwoPhaseCoordinator(startCoordinator(start)),

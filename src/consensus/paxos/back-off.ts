@@ -1,9 +1,9 @@
-/** Doubled so often at most. */
+/** Maximum number of times that the backoff doubles. */
 const DOUBLINGS_MAX = 6
 
 /**
- * How long a proposer waits who was refused so often, up to `longestMs` at first. Drawn from the seed and the
- * round, so that two proposers who met seldom meet again, and the same state goes on in the same way.
+ * Backoff of a proposer after `failures` rejections: random, up to `longestMs` doubled for each rejection. The jitter
+ * is a hash of the seed and the round, so dueling proposers drift apart while the core stays deterministic.
  */
 export function backOffMs(seed: number, round: number, failures: number, longestMs: number): number {
   let hash = Math.imul(seed ^ Math.imul(round, 0x9e3779b1), 0x85ebca6b)

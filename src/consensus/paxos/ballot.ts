@@ -1,18 +1,18 @@
 import type { NodeId } from '../replicated-log.ts'
 
 /**
- * Orders the attempts of all proposers. No two have the same: nodes differ, and a node derives the next round from what
- * its acceptor has promised, which survives a crash.
+ * A proposal number. Ballots are unique: they include the node id, and a node derives its next round from its
+ * acceptor's promise, which survives a crash.
  */
 export interface Ballot {
   readonly round: number
   readonly node: NodeId
 }
 
-/** Below every other. */
+/** Lower than every real ballot. */
 export const NO_BALLOT: Ballot = { round: 0, node: '' as NodeId }
 
-/** Negative if `a` comes before `b`, 0 for the same one. */
+/** Negative if `a` is lower than `b`, 0 if they are equal. */
 export function compareBallots(a: Ballot, b: Ballot): number {
   if (a.round !== b.round) return a.round - b.round
   if (a.node === b.node) return 0

@@ -3,15 +3,15 @@ import type { AcceptorState } from './acceptor.ts'
 import { type Ballot, compareBallots, NO_BALLOT } from './ballot.ts'
 import { isMajority } from './proposer.ts'
 
-/** What happened in one ballot. */
+/** The value and the acceptances of one ballot. */
 interface Vote {
   readonly ballot: Ballot
   readonly value: string
-  /** Who has accepted it, on disk. */
+  /** Acceptors that have durably accepted the value. */
   readonly nodes: ReadonlySet<NodeId>
 }
 
-/** What must hold among the nodes of one decision, as seen from outside. It shares nothing with what it checks. */
+/** Checks the safety invariants of Paxos from outside the nodes, by observing their writes and messages. */
 export class PaxosInvariants {
   readonly #nodes: readonly NodeId[]
   readonly #violated: (invariant: string, detail: string) => void
@@ -43,7 +43,7 @@ export class PaxosInvariants {
     return `${votes.sort()} ${promised.sort()} ${this.#chosen}`
   }
 
-  /** It is on disk, whatever happens from now on. */
+  /** Records that an acceptor's state is durable. */
   wrote(node: NodeId, { promised, accepted }: AcceptorState): void {
     const before = this.#promised.get(node) ?? NO_BALLOT
     this.#check('P1 promises only grow', compareBallots(before, promised) <= 0, promised, node)
@@ -51,25 +51,20 @@ export class PaxosInvariants {
     if (accepted === undefined) return
     const { ballot, value } = accepted
     this.#check(
-      'P2 nobody accepts what he has promised not to',
+      'P2 no acceptor accepts below its promise',
       compareBallots(ballot, promised) <= 0,
       ballot,
       node,
     )
     const vote = this.#voteIn(ballot, String(value), node)
     if (vote.nodes.has(node)) return
-    this.#check(
-      'P2 nobody accepts what he has promised not to',
-      compareBallots(before, ballot) <= 0,
-      ballot,
-      node,
-    )
+    this.#check('P2 no acceptor accepts below its promise', compareBallots(before, ballot) <= 0, ballot, node)
     const nodes = new Set(vote.nodes).add(node)
     this.#votes.set(keyOf(ballot), { ...vote, nodes })
     if (isMajority(nodes.size, this.#nodes.length)) this.#choose(vote.value, ballot, node)
   }
 
-  /** Phase 2 begins with this value. */
+  /** Records that a proposer starts phase 2 with this value. */
   proposed(node: NodeId, ballot: Ballot, value: Uint8Array): void {
     this.#voteIn(ballot, String(value), node)
   }
@@ -96,7 +91,7 @@ export class PaxosInvariants {
     return vote
   }
 
-  /** Whether enough nodes have accepted a lower ballot, or still may. */
+  /** True if a ballot lower than `below` has been accepted by a majority, or still can be. */
   #canWin({ ballot, nodes }: Vote, below: Ballot): boolean {
     if (compareBallots(ballot, below) >= 0) return false
     const open = this.#nodes.filter(

@@ -6,22 +6,24 @@ export interface Accepted {
   readonly value: Uint8Array
 }
 
-/** What proposers and acceptors say. A claim must be on disk before it is said. */
+/**
+ * Messages between proposers and acceptors. One with a `claim` is sent only after the state that it reports is durable.
+ */
 export type PaxosMessage =
-  /** Phase 1a. Take no part in lower ballots any more; what have you accepted in them? */
+  /** Prepare (phase 1a): asks the acceptor to reject lower ballots and to report its last accepted proposal. */
   | { readonly type: 'prepare'; readonly ballot: Ballot }
-  /** Phase 1b. */
+  /** Promise (phase 1b). */
   | {
       readonly type: 'promise'
       readonly ballot: Ballot
       readonly accepted: Accepted | undefined
       readonly claim: 'durable'
     }
-  /** Phase 2a. */
+  /** Accept (phase 2a). */
   | { readonly type: 'accept'; readonly ballot: Ballot; readonly value: Uint8Array }
-  /** Phase 2b. */
+  /** Accepted (phase 2b). */
   | { readonly type: 'accepted'; readonly ballot: Ballot; readonly claim: 'durable' }
-  /** The ballot is too low: the acceptor has promised a higher one. */
+  /** Negative answer to Prepare or Accept: the acceptor has promised a higher ballot. */
   | { readonly type: 'refuse'; readonly ballot: Ballot; readonly promised: Ballot }
-  /** A majority has accepted it: it will never be another. */
+  /** Notifies learners that a majority has accepted the value. */
   | { readonly type: 'chosen'; readonly value: Uint8Array }

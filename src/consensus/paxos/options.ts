@@ -1,12 +1,15 @@
 import { checkKnownOptions, wholeNumberOption } from '../../base/index.ts'
 
-/** All optional. */
+/** Timeouts of a proposer. */
 export interface PaxosOptions {
-  /** How long a proposer waits for a majority before it tries again, ms. Default 200. Too small: it disturbs itself. */
+  /**
+   * Time that a proposer waits for a majority before it retries, in ms. Default 200. If it is too small, a proposer
+   * preempts its own ballots.
+   */
   readonly attemptMs?: number
   /**
-   * A proposer that was refused waits up to so long, ms; each further time up to twice as long. Default 100. With 0 two
-   * proposers can refuse each other for ever.
+   * Maximum backoff after the first rejection, in ms; it doubles with each further one. Default 100. With 0, two
+   * dueling proposers can livelock.
    */
   readonly backOffMs?: number
 }

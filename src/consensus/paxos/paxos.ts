@@ -9,14 +9,14 @@ import { type Attempt, beginAttempt, boundValue, isMajority } from './proposer.t
 
 export interface PaxosSetup {
   readonly id: NodeId
-  /** All who accept, this node among them: with 2f + 1 of them f may be gone. The same on each. */
+  /** All acceptors, including this node; 2f + 1 of them tolerate f failures. The same list on every node. */
   readonly nodes: readonly NodeId[]
-  /** Spreads what is drawn: different on each node. */
+  /** Seed of the backoff jitter. It must differ between nodes. */
   readonly seed: number
   readonly options?: PaxosOptions
 }
 
-/** All of it survives a crash, or none. */
+/** An atomic write of the acceptor's state. */
 export interface PaxosWrite {
   readonly id: WriteId
   readonly state: AcceptorState
@@ -24,26 +24,26 @@ export interface PaxosWrite {
 
 export type PaxosInput =
   | { readonly type: 'tick'; readonly now: Instant }
-  /** Get this value chosen, unless another one is. How many clients may wait for that is up to the host. */
+  /** Proposes a value. The host limits the number of pending proposals. */
   | { readonly type: 'propose'; readonly id: RequestId; readonly now: Instant; readonly value: Uint8Array }
   | { readonly type: 'written'; readonly id: WriteId }
   | { readonly type: 'message'; readonly from: NodeId; readonly now: Instant; readonly message: PaxosMessage }
 
-/** Named as in `LogOutput`, and with the same meaning: one decision is the smallest log. */
+/** Effects of a step. The methods have the same meaning as in `LogOutput`. */
 export interface PaxosOutput {
   persist(write: PaxosWrite): void
   sendNow(to: NodeId, message: PaxosMessage & { readonly claim?: never }): void
   sendAfter(write: WriteId, to: NodeId, message: PaxosMessage): void
-  /** A proposal of this node is over. `value` is what was chosen, its own or another. */
+  /** Completes a proposal of this node. `value` is the chosen value, which may be another proposer's. */
   proposalEnded(id: RequestId, value: Uint8Array): void
   dropped(reason: string): void
   trace(event: string): void
 }
 
 /**
- * One decision by Paxos (Lamport, "Paxos made simple", 2001 §2). Each node is all three: a proposer when a client asks, an
- * acceptor, and a learner. Whoever has accepted a value and hears no more of it proposes it himself, so that a decision
- * which was begun is finished without its proposer.
+ * Single-decree Paxos (Lamport, "Paxos made simple", 2001, §2). Each node is proposer, acceptor and learner. A node
+ * that has accepted a value and does not learn the outcome proposes that value itself, so a decision completes even if
+ * its proposer fails.
  */
 export class Paxos {
   readonly #setup: PaxosSetup
@@ -52,14 +52,14 @@ export class Paxos {
   #attempt: Attempt | undefined
   #chosen: Uint8Array | undefined
   #proposals: readonly { readonly id: RequestId; readonly value: Uint8Array }[] = []
-  /** The highest that others have promised, as far as this node was told. */
+  /** Highest ballot seen from other nodes. */
   #highest: Ballot = NO_BALLOT
-  /** How often this node was refused. */
+  /** Number of rejected attempts. */
   #failures = 0
-  /** It begins no attempt sooner, ms of the monotonic clock. */
+  /** Earliest start of the next attempt, in monotonic ms. */
   #nextMs = Number.NEGATIVE_INFINITY
   #lastWrite = 0 as WriteId
-  /** What this node's acceptor says to its proposer, once the write is durable. */
+  /** Replies of the local acceptor to the local proposer, each delivered when its write is durable. */
   #own = new Map<WriteId, Claim>()
 
   constructor(setup: PaxosSetup, recovered: AcceptorState = NOTHING_PROMISED) {
@@ -68,12 +68,12 @@ export class Paxos {
     this.#acceptor = recovered
   }
 
-  /** Undefined as long as this node does not know it. */
+  /** The chosen value; undefined until this node learns it. */
   get chosen(): Uint8Array | undefined {
     return this.#chosen
   }
 
-  /** It has something left to do: a client waits, or a value was accepted here and nothing more was heard of it. */
+  /** True if no value is learned yet, although a client is waiting or this node has accepted one. */
   get isOpen(): boolean {
     return this.#chosen === undefined && (this.#proposals.length > 0 || this.#acceptor.accepted !== undefined)
   }
@@ -110,7 +110,7 @@ export class Paxos {
     return copy
   }
 
-  /** Equal for states that behave alike from `nowMs` on. `nameOf` renames nodes, for symmetry. */
+  /** Equal for states that behave alike from `nowMs` on. `nameOf` renames nodes, for symmetry reduction. */
   fingerprint(nowMs: number, nameOf: (id: NodeId) => string = String): string {
     const shownBallot = ({ round, node }: Ballot): string => `${round}${nameOf(node)}`
     const shown = (accepted: Accepted | undefined): string =>
@@ -142,8 +142,8 @@ export class Paxos {
   }
 
   /**
-   * Phase 1. Its own promise is on disk before anybody hears of the ballot: after a crash the next one is higher, and
-   * none is ever used for two values.
+   * Starts phase 1. The node's own promise is durable before it sends Prepare, so it uses a higher ballot after a crash
+   * and never proposes two values in one ballot.
    */
   #begin(nowMs: number, out: PaxosOutput): void {
     const round = Math.max(this.#acceptor.promised.round, this.#highest.round) + 1
@@ -181,7 +181,10 @@ export class Paxos {
     }
   }
 
-  /** The acceptor's part. Who wants nothing himself leaves the other some time before he looks after the decision. */
+  /**
+   * Handles Prepare and Accept as an acceptor. A node without its own proposal gives the proposer `attemptMs` to
+   * finish.
+   */
   #join(from: NodeId, message: Joinable, nowMs: number, out: PaxosOutput): void {
     const { type, ballot } = message
     const { accepted } = this.#acceptor
@@ -195,7 +198,7 @@ export class Paxos {
     }
   }
 
-  /** The proposer's part. */
+  /** Counts a Promise or Accepted as a proposer. */
   #count(from: NodeId, message: PaxosMessage, out: PaxosOutput): void {
     const attempt = this.#attempt
     if (
@@ -203,7 +206,7 @@ export class Paxos {
       !('ballot' in message) ||
       compareBallots(attempt.ballot, message.ballot) !== 0
     )
-      out.dropped(this.#chosen ? 'decided already' : 'an answer to another ballot')
+      out.dropped(this.#chosen ? 'already decided' : 'stale ballot')
     else if (message.type === 'promise' && attempt.value === undefined) {
       const promises = new Map(attempt.promises).set(from, message.accepted)
       this.#attempt = { ...attempt, promises }
@@ -217,7 +220,7 @@ export class Paxos {
     }
   }
 
-  /** Phase 2, with the value that the promises leave. */
+  /** Starts phase 2 with the highest accepted value among the promises, or else with the client's value. */
   #choose(attempt: Attempt, out: PaxosOutput): void {
     const { ballot, promises } = attempt
     const value = boundValue(promises.values()) ?? this.#proposals[0]?.value
@@ -236,10 +239,10 @@ export class Paxos {
       this.#attempt = undefined
       this.#failures++
       this.#stepBack(promised, nowMs)
-    } else out.dropped('an answer to another ballot')
+    } else out.dropped('stale ballot')
   }
 
-  /** Somebody else is at it: this node tries no sooner than `atMs`, and then with a higher ballot. */
+  /** Yields to a competing proposer: the next attempt starts after `atMs` plus a backoff, with a higher ballot. */
   #stepBack(ballot: Ballot, atMs: number): void {
     if (compareBallots(ballot, this.#highest) > 0) this.#highest = ballot
     this.#nextMs = atMs + backOffMs(this.#setup.seed, ballot.round, this.#failures, this.#options.backOffMs)

@@ -2,13 +2,13 @@ import type { NodeId } from '../replicated-log.ts'
 import { type Ballot, compareBallots } from './ballot.ts'
 import type { Accepted } from './messages.ts'
 
-/** An attempt to get a value chosen. */
+/** A proposer's state for one ballot. */
 export interface Attempt {
   readonly ballot: Ballot
   /** Undefined in phase 1: it depends on the promises. */
   readonly value: Uint8Array | undefined
   readonly promises: ReadonlyMap<NodeId, Accepted | undefined>
-  /** Who has accepted the value in this very ballot; those of others count for nothing. */
+  /** Acceptors that have accepted the value in this ballot. Acceptances of other ballots do not count. */
   readonly acceptances: ReadonlySet<NodeId>
 }
 
@@ -22,8 +22,8 @@ export function isMajority(count: number, acceptors: number): boolean {
 }
 
 /**
- * The value that a proposer has to take: the one accepted in the highest ballot of all that were reported. It may have
- * been chosen; of those in lower ballots this one's proposer knew already that they were not. Undefined: it is free.
+ * The value that the proposer must use: the accepted value with the highest ballot among the promises, since it may
+ * have been chosen. Undefined if no acceptor reported one; any value may then be proposed.
  */
 export function boundValue(promises: Iterable<Accepted | undefined>): Uint8Array | undefined {
   let highest: Accepted | undefined

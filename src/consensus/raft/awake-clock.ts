@@ -1,9 +1,9 @@
 import type { Instant } from '../replicated-log.ts'
 
 /**
- * The time of the inputs, read twice. `monotonicMs` is the clock itself. `awakeMs` is the time by which this node judges
- * the silence of others: who was stopped or busy for long has not listened, so a gap between two inputs counts for at
- * most `gapMsMax`. Not for nothing: on a machine where everything is always late, somebody must still be elected.
+ * A node's view of time. `monotonicMs` is the clock itself; `awakeMs` drives timeouts. A paused or overloaded process
+ * could not receive messages, so a gap between two inputs adds at most `gapMsMax` to `awakeMs`. It does add that much,
+ * so that elections still happen on a machine that is always late.
  */
 export class AwakeClock {
   readonly #gapMsMax: number

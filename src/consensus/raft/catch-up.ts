@@ -1,10 +1,10 @@
-/** Rounds after which a newcomer is too slow to be worth waiting for. */
+/** Number of rounds after which a new member counts as too slow. */
 const ROUNDS_MAX = 10
 
 /**
- * Whether newcomers have come close enough to get a vote (Raft thesis §4.2.1). They take over the log in rounds, each up to
- * where the log ended when it began. Once a round is shorter than an election time-out, what is left cannot hold the
- * group up for longer than that.
+ * Decides when new members have caught up enough to become voters (Raft thesis §4.2.1). Each round replicates the log
+ * up to where it ended when the round began. Once a round takes less than an election timeout, the remainder cannot
+ * stall the group for longer than that.
  */
 export class CatchUp {
   readonly #roundMsMax: number
@@ -27,7 +27,7 @@ export class CatchUp {
     return !this.#isDone && this.#rounds >= ROUNDS_MAX
   }
 
-  /** `matchIndex` is that of the slowest. */
+  /** `matchIndex` is that of the slowest new member. */
   advance(matchIndex: number, lastIndex: number, nowMs: number): void {
     if (this.#isDone || matchIndex < this.#goalIndex) return
     this.#isDone = nowMs - this.#sinceMs < this.#roundMsMax

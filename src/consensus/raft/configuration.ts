@@ -2,18 +2,18 @@ import type { Member, Members } from '../members.ts'
 import type { NodeId } from '../replicated-log.ts'
 
 export interface MembersAt {
-  /** The entry that brought them; 0 for those of the first start. */
+  /** Index of the configuration entry; 0 for the bootstrap configuration. */
   readonly index: number
   readonly members: Members
 }
 
 /**
- * Who takes part, as this node's log says: a change is in force as soon as its entry is in the log, committed or not
- * (Raft thesis §4.1), and out of force if the entry is withdrawn.
+ * The membership configuration according to this node's log. A change takes effect when its entry is appended,
+ * committed or not (Raft thesis §4.1), and is undone if the entry is truncated.
  */
 export class Configuration {
   #committed: MembersAt
-  /** In the log and not known to be committed, oldest first. A leader allows itself one. */
+  /** Configurations in the log that are not known to be committed, oldest first. A leader appends one at a time. */
   #pending: readonly MembersAt[] = []
 
   constructor(committed: MembersAt) {
@@ -24,7 +24,7 @@ export class Configuration {
     return this.#pending.at(-1) ?? this.#committed
   }
 
-  /** What the hard state holds: after a restart, entries up to here may be gone into a snapshot. */
+  /** The last committed configuration. It is kept in the hard state, because its entry may be compacted. */
   get committed(): MembersAt {
     return this.#committed
   }
@@ -33,7 +33,7 @@ export class Configuration {
     return this.#pending.length === 0
   }
 
-  /** Whether it takes part, or does so until its removal is committed. */
+  /** True for a member, including one whose removal is not committed yet. */
   knows(id: NodeId): boolean {
     return isOneOf(this.latest.members, id) || isOneOf(this.#committed.members, id)
   }
@@ -43,15 +43,15 @@ export class Configuration {
   }
 
   /**
-   * Whether this node stands for election. One that is removed does until that is committed: it may be the only one
-   * that has the entry, and then nobody else can win (Raft thesis §4.2.2).
+   * True if the node may become a candidate. A removed voter may until its removal is committed: it can be the only
+   * node with that entry, in which case no other node can win (Raft thesis §4.2.2).
    */
   mayLead(id: NodeId): boolean {
     return this.isVoter(id) || isVoterOf(this.#committed.members, id)
   }
 
   append(index: number, members: Members): void {
-    // After a peer's snapshot the committed members may be newer than the log, which then catches up with them.
+    // After InstallSnapshot, the committed configuration may be newer than the log.
     if (index > this.#committed.index) this.#pending = [...this.#pending, { index, members }]
   }
 
@@ -59,12 +59,12 @@ export class Configuration {
     if (this.#pending.length > 0) this.#pending = this.#pending.filter((each) => each.index <= index)
   }
 
-  /** The log is gone, and a snapshot has taken its place. What was not known to be committed never was. */
+  /** Drops the uncommitted configurations when a snapshot replaces the log. */
   forgetPending(): void {
     this.#pending = []
   }
 
-  /** True if the committed members are others now: they belong into the hard state before they are delivered. */
+  /** Returns true if the committed configuration changed; it must be persisted before its entry is delivered. */
   commitTo(index: number): boolean {
     const committed = this.#pending.filter((each) => each.index <= index).at(-1)
     if (!committed) return false
@@ -73,7 +73,7 @@ export class Configuration {
     return true
   }
 
-  /** Takes over what a snapshot's sender knows to be committed. True if that was news. */
+  /** Adopts the committed configuration that came with a snapshot. Returns true if it is newer. */
   adopt(offered: MembersAt): boolean {
     if (offered.index <= this.#committed.index) return false
     this.#committed = offered
@@ -81,7 +81,7 @@ export class Configuration {
     return true
   }
 
-  /** The members themselves are in the entries of these indices. */
+  /** Indices suffice: the entries determine the members. */
   fingerprint(): string {
     return `${this.#committed.index}/${this.#pending.map(({ index }) => index)}`
   }
@@ -93,12 +93,12 @@ export class Configuration {
   }
 }
 
-/** Those whose majorities decide: two groups while a change is under way. */
+/** The voter sets that each need a majority: two during joint consensus, otherwise one. */
 export function votingGroups({ voters, outgoing }: Members): readonly (readonly Member[])[] {
   return outgoing.length > 0 ? [voters, outgoing] : [voters]
 }
 
-/** Everybody who gets entries, each once. */
+/** All voters and learners, without duplicates. */
 export function everyone({ voters, outgoing, learners }: Members): readonly Member[] {
   const all = [...voters, ...outgoing, ...learners]
   return all.filter(({ id }, place) => all.findIndex((other) => other.id === id) === place)

@@ -1,8 +1,8 @@
 import type { NodeId } from '../replicated-log.ts'
 
 /**
- * From `electionTimeoutMs` to twice that, so that not all stand for election at once (Raft thesis §3.4). A function of its
- * arguments: the same node waits differently in each term and attempt, and a run can be repeated from its seed.
+ * A randomized election timeout between `electionTimeoutMs` and twice that, to avoid split votes (Raft thesis §3.4). It
+ * is a hash of the arguments: different for each term and attempt, and reproducible from the seed.
  */
 export function drawnTimeoutMs(
   electionTimeoutMs: number,

@@ -6,31 +6,31 @@ import type { About, NodeState, RaftOutput } from './node-state.ts'
 import { reachedByQuorum } from './quorum.ts'
 
 /**
- * `waiting` for a leader to speak; `asking` who would vote for this node (Raft thesis §9.6); `standing` for election in a
- * term of its own (§3.4).
+ * A `pre-candidate` collects PreVotes without raising its term (Raft thesis §9.6); a `candidate` has started a term
+ * (§3.4).
  */
 export type ElectionPhase = 'waiting' | 'asking' | 'standing'
 
-/** What a node that does not lead does to get a leader: patience, votes given, votes won. */
+/** Leader election on a node that is not the leader: the election timer, granting votes and collecting them. */
 export class Election {
   readonly #state: NodeState
   readonly #seed: number
   #phase: ElectionPhase = 'waiting'
-  /** Of the present phase. */
+  /** Nodes that granted their vote or PreVote in the current phase. */
   #granted: readonly NodeId[] = []
-  /** Whether the present candidacy is on disk and the others know of it. */
+  /** True once the candidacy is durable and RequestVote has been sent. */
   #isAnnounced = false
   #isAppointed = false
-  /** A vote that is given, and not said until it is on disk. */
+  /** True if a vote was granted and the reply is waiting for the write. */
   #owesVote = false
   #attempt = 0
-  /** All in awake time. Since when nothing has happened that speaks against an election. */
+  /** Last reset of the election timer. This and the following times are in `awakeMs`. */
   #quietSinceMs = 0
   #patienceMs: number
   #askedMs = 0
   #leaderHeardMs: number
 
-  /** `isFirstStart`: nobody can have a leader yet whom it would be wrong to disturb, so the first wait is short. */
+  /** On the first start (`isFirstStart`) there is no leader to disrupt, so the first timeout is short. */
   constructor(state: NodeState, seed: number, isFirstStart: boolean) {
     this.#state = state
     this.#seed = seed
@@ -39,7 +39,7 @@ export class Election {
     this.#granted = [state.id]
     if (this.#hasMajority()) this.#patienceMs = 0
     this.#granted = []
-    // Before a restart it may have promised to vote for nobody else for a while.
+    // Before a restart, the node may have granted a lease to a leader.
     this.#leaderHeardMs = isFirstStart ? Number.NEGATIVE_INFINITY : 0
   }
 
@@ -52,8 +52,8 @@ export class Election {
   }
 
   /**
-   * A new term, or a leader where there was none. The wait goes on from where it was: otherwise a candidate that
-   * cannot win, and tries again and again, would keep those waiting that could.
+   * Becomes a follower, on a new term or a new leader. The election timer is not reset: otherwise a candidate that
+   * cannot win would keep delaying the nodes that can.
    */
   follow(): void {
     this.#phase = 'waiting'
@@ -63,12 +63,12 @@ export class Election {
     this.#owesVote = false
   }
 
-  /** At the next tick. */
+  /** Makes the election timer expire at the next tick. */
   retry(): void {
     this.#patienceMs = 0
   }
 
-  /** This node was the leader itself. */
+  /** Becomes a follower after having been the leader. */
   stepDown(): void {
     this.follow()
     this.#quietSinceMs = this.#state.clock.awakeMs
@@ -81,12 +81,12 @@ export class Election {
   }
 
   /**
-   * The connection to the leader broke, which a crash does at once. No need to wait for silence then: just long enough
-   * for a leader that lives to come back. Unless it was promised the whole time-out, for its reads.
+   * Shortens the election timeout when the connection to the leader breaks, as it does at once on a crash. The
+   * remaining time lets a live leader reconnect. With lease reads, the full timeout applies.
    */
   lostLeader(): void {
     const { electionTimeoutMs, heartbeatMs, leaseClockDriftPercent } = this.#state.options
-    // A connection that cannot be made again is told as often as that is tried.
+    // Every failed reconnect is reported again; only the first report counts.
     const isKnown = this.#leaderHeardMs === Number.NEGATIVE_INFINITY
     if (this.#phase !== 'waiting' || isKnown || leaseClockDriftPercent > 0) return
     this.#leaderHeardMs = Number.NEGATIVE_INFINITY
@@ -94,7 +94,7 @@ export class Election {
     this.#patienceMs = heartbeatMs + (this.#drawnMs() - electionTimeoutMs) / 4
   }
 
-  /** True if it is time to stand for election. */
+  /** Returns true if the node should become a candidate. */
   tick(out: RaftOutput): boolean {
     const { clock, options } = this.#state
     if (clock.awakeMs - this.#quietSinceMs >= this.#patienceMs) return this.#losePatience(out)
@@ -106,38 +106,42 @@ export class Election {
     return this.#state.configuration.mayLead(this.#state.id)
   }
 
-  /** In the present term, which is new. `isAppointed`: the leader asked for it, so that nobody is disturbed. */
+  /**
+   * Becomes a candidate in the term just entered. `isTransfer`: the leader sent TimeoutNow, so voters ignore its lease.
+   */
   stand(isAppointed: boolean): void {
     this.#begin('standing')
     this.#isAppointed = isAppointed
     this.#isAnnounced = false
-    // No leader is at risk any more, so a split vote is cleared up sooner than a silence is believed.
+    // There is no leader left to disrupt, so a split vote is retried after half the timeout.
     this.#patienceMs = this.#drawnMs() / 2
   }
 
-  /** Its log is about to be replaced. */
+  /** Abandons the campaign because a snapshot is about to replace the log. */
   withdraw(): void {
     if (this.#phase !== 'waiting') this.follow()
   }
 
-  /** Nothing is promised by this: it only keeps those from standing who cannot win (§9.6). */
+  /**
+   * Handles PreVote (§9.6). Granting one changes no state; it only keeps nodes that cannot win from raising the term.
+   */
   preVoteRequested(from: NodeId, request: RaftMessageOf<'pre-vote-request'>, out: RaftOutput): void {
     if (this.#isUpToDate(request)) out.sendNow(from, { type: 'pre-vote-granted', term: request.term })
-    else out.dropped('candidate lacks entries')
+    else out.dropped('candidate log is behind')
   }
 
-  /** True if that makes a majority. */
+  /** Counts a PreVote. Returns true on a majority. */
   preVoteGranted(from: NodeId, out: RaftOutput): boolean {
     if (this.#phase === 'asking') this.#count(from)
     else out.dropped('late pre-vote')
     return this.#phase === 'asking' && this.#hasMajority()
   }
 
-  /** The request is of the present term. */
+  /** Handles a RequestVote of the current term. */
   voteRequested(from: NodeId, request: RaftMessageOf<'vote-request'>, out: RaftOutput): void {
     const { votedFor } = this.#state
-    if (votedFor !== undefined && votedFor !== from) out.dropped('voted for another')
-    else if (!this.#isUpToDate(request)) out.dropped('candidate lacks entries')
+    if (votedFor !== undefined && votedFor !== from) out.dropped('already voted')
+    else if (!this.#isUpToDate(request)) out.dropped('candidate log is behind')
     else {
       this.#state.voteFor(from)
       this.#owesVote = true
@@ -150,13 +154,16 @@ export class Election {
     else out.dropped('late vote')
   }
 
-  /** Whether this node has a leader that is well, and helps nobody to depose it (Raft thesis §4.2.3). */
+  /**
+   * Leader stickiness (Raft thesis §4.2.3): true within an election timeout of the last contact with the leader. The
+   * node then grants no votes.
+   */
   get isLoyal(): boolean {
     const { clock, options } = this.#state
     return options.preVote && clock.awakeMs - this.#leaderHeardMs < options.electionTimeoutMs
   }
 
-  /** Says what is on disk by now. */
+  /** Sends the messages that were waiting for the hard state to be durable. */
   settle(out: RaftOutput): void {
     const state = this.#state
     if (!state.isHardStateDurable) return
@@ -208,7 +215,7 @@ export class Election {
     this.#patienceMs = this.#drawnMs()
     this.#count(state.id)
     if (this.#hasMajority()) return true
-    out.trace(`asks who would vote for it after term ${state.term}`)
+    out.trace(`starts PreVote in term ${state.term}`)
     this.#ask(out)
     return false
   }
@@ -219,7 +226,10 @@ export class Election {
     this.#quietSinceMs = this.#state.clock.awakeMs
   }
 
-  /** Asks those that have not said yes, again after every `heartbeatMs`: a request may be lost, or come too early. */
+  /**
+   * Sends PreVote or RequestVote to the voters that have not granted it. Repeated every `heartbeatMs`, since a request
+   * may be lost or arrive during a lease.
+   */
   #ask(out: RaftOutput): void {
     const { id, term, log, written } = this.#state
     const position = { lastIndex: log.lastIndex, lastEpoch: log.lastEpoch }
@@ -240,7 +250,7 @@ export class Election {
     }
   }
 
-  /** Raft thesis §3.6.1: whoever lacks an entry that may be committed must not lead. */
+  /** Election restriction (Raft thesis §3.6.1): the candidate's log must be at least as up to date as the voter's. */
   #isUpToDate({ lastIndex, lastEpoch }: { readonly lastIndex: number; readonly lastEpoch: number }): boolean {
     return this.#state.log.isCoveredBy(lastIndex, lastEpoch)
   }

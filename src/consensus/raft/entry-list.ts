@@ -2,12 +2,14 @@ import { type ByteReader, type ByteWriter, bytesError } from '../../bytes/index.
 import { decodeMembers } from '../members-codec.ts'
 import type { Entry, EntryType, Epoch, LogIndex } from '../replicated-log.ts'
 
-// Entries in a message, to its end; integers are LEB128. Nothing if there are none, otherwise the index of the first,
-// then for each:
+// Encoding of the entries at the end of AppendEntries; integers are LEB128. Empty if there are none, otherwise the
+// index of the first entry, then for each:
 //
-//   u8 type, by its place in TYPES
-//   epoch, wallMs, leaseMs
-//   length of the data, data
+// ```
+// u8 type, as its index in TYPES
+// epoch, wallMs, leaseMs
+// length of the data, data
+// ```
 
 const TYPES: readonly EntryType[] = ['data', 'members', 'empty']
 
@@ -31,13 +33,13 @@ export function readEntries(reader: ByteReader): readonly Entry[] {
   const entries: Entry[] = []
   while (reader.remaining > 0) {
     const type = TYPES[reader.uint8()]
-    if (!type) throw bytesError('BYTES_INVALID', 'an entry of a type that there is not')
+    if (!type) throw bytesError('BYTES_INVALID', 'unknown entry type')
     const index = (first + entries.length) as LogIndex
     const epoch = reader.varint() as Epoch
     const wallMs = reader.varint()
     const leaseMs = reader.varint()
     const data = reader.bytes(reader.varint())
-    // They are in force as soon as they are in the log: too late to find out that they cannot be read.
+    // A configuration takes effect when it is appended, so it must be validated before that.
     if (type === 'members') decodeMembers(data)
     entries.push({ type, index, epoch, wallMs, leaseMs, data })
   }

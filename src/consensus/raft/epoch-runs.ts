@@ -1,12 +1,11 @@
 import { assert } from '../../base/index.ts'
 
 /**
- * The epoch of every entry, without the entries: they come in runs, one for each leader that proposed anything. So the
- * log can be compared with a peer's however little of it is in memory. The base is the last entry that is gone into a
- * snapshot; what is before it is committed and forgotten.
+ * The term (`epoch`) of every entry, run-length encoded with one run per leader. Logs can thus be compared without
+ * having their entries in memory. The base is the last compacted entry; earlier ones are committed and discarded.
  */
 export class EpochRuns {
-  /** The first index of each run; the first of all is the base. */
+  /** First index of each run; `#starts[0]` is the base. */
   #starts: number[]
   #epochs: number[]
 
@@ -23,7 +22,7 @@ export class EpochRuns {
     return this.#epochs.at(-1)!
   }
 
-  /** Undefined before the base. The caller knows where the log ends. */
+  /** Undefined before the base. The caller checks the end of the log. */
   epochAt(index: number): number | undefined {
     for (let run = this.#starts.length - 1; run >= 0; run--)
       if (this.#starts[run]! <= index) return this.#epochs[run]
@@ -45,7 +44,7 @@ export class EpochRuns {
     }
   }
 
-  /** Moves the base on to an entry of the log. */
+  /** Advances the base after compaction. */
   free(upTo: number): void {
     while (this.#starts.length > 1 && this.#starts[1]! <= upTo) {
       this.#starts.shift()
@@ -55,8 +54,8 @@ export class EpochRuns {
   }
 
   /**
-   * The last entry up to `index` whose epoch is at most `epoch`: where a log that has `epoch` at `index` may agree with
-   * this one (Raft thesis §3.5, the fast way back). One before the base if that is not known any more.
+   * The last entry up to `index` whose term is at most `epoch`: the highest possible match with a log that has `epoch`
+   * at `index` (fast log backtracking, Raft thesis §3.5). Returns the index before the base if that entry is compacted.
    */
   lastAtMost(index: number, epoch: number): number {
     let at = index

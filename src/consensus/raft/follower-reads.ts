@@ -3,10 +3,10 @@ import type { RaftMessageOf } from './messages.ts'
 import type { NodeState, RaftOutput } from './node-state.ts'
 import { ReadBatches } from './read-batches.ts'
 
-/** Reads at a node that does not lead: it asks the leader how far it must have applied (Raft thesis §6.4). */
+/** Linearizable reads on a follower, which asks the leader for the read index (Raft thesis §6.4). */
 export class FollowerReads {
   readonly #state: NodeState
-  /** Of this start of the node: a late answer to an earlier life must not pass for one to this. */
+  /** Keeps a late response to a request from before a restart from matching a current request. */
   readonly #life: number
   #batches = new ReadBatches<RequestId>()
   #batch = 0
@@ -20,7 +20,7 @@ export class FollowerReads {
   add(id: RequestId, out: RaftOutput): void {
     if (this.#state.leader === undefined) out.readRejected(id, 'no leader')
     else if (this.#batches.size >= this.#state.options.maxWaitingReads)
-      out.readRejected(id, 'too many reads wait')
+      out.readRejected(id, 'too many pending reads')
     else {
       this.#batches.add(id)
       this.#ask(out)
@@ -28,14 +28,14 @@ export class FollowerReads {
   }
 
   answered({ life, batch, readIndex }: RaftMessageOf<'read-answer'>, out: RaftOutput): void {
-    if (life !== this.#life || batch !== this.#batches.question) out.dropped('late read answer')
+    if (life !== this.#life || batch !== this.#batches.question) out.dropped('stale ReadIndex response')
     else {
       for (const id of this.#batches.takeAsked()) out.answerRead(id, readIndex as LogIndex)
       this.#ask(out)
     }
   }
 
-  /** Question or answer may be lost; whoever reads may try again. */
+  /** Rejects reads whose request or response may be lost; the caller may retry them. */
   tick(out: RaftOutput): void {
     const { clock, options, leader } = this.#state
     if (leader === undefined) this.reject(out)
@@ -45,7 +45,7 @@ export class FollowerReads {
     this.#ask(out)
   }
 
-  /** The leader that was asked is none any more, or nobody hears of it. */
+  /** Rejects all pending reads, because the leader changed or is unreachable. */
   reject(out: RaftOutput): void {
     if (this.#batches.size > 0)
       for (const id of this.#batches.takeAll()) out.readRejected(id, 'the leader is gone')

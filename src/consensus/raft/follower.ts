@@ -3,16 +3,16 @@ import type { NodeId, SnapshotPosition } from '../replicated-log.ts'
 import type { RaftMessageOf } from './messages.ts'
 import type { NodeState, RaftOutput } from './node-state.ts'
 
-/** What a node does with what the leader of its term sends: entries (Raft thesis §3.5) and snapshots (§5). */
+/** The follower's side of AppendEntries (Raft thesis §3.5) and InstallSnapshot (§5). */
 export class Follower {
   readonly #state: NodeState
-  /** Up to here the log is the leader's, on disk or not. */
+  /** The log matches the leader's up to this index, durable or not. */
   #matchIndex = 0
-  /** A part of what matches is answered for only if it reaches further than this. */
+  /** Progress is acknowledged early only beyond this index. */
   #storedIndex = 0
   #isAnswerDue = false
   #round = 0
-  /** A peer's snapshot that is taking the place of the log; nothing else changes the log meanwhile. */
+  /** The snapshot being installed. Nothing else changes the log meanwhile. */
   #snapshot: SnapshotPosition | undefined
 
   constructor(state: NodeState) {
@@ -23,7 +23,7 @@ export class Follower {
     return this.#snapshot !== undefined
   }
 
-  /** A new term: what was found to match, and not yet said, was another leader's. */
+  /** Resets for a new term: unacknowledged matches refer to the previous leader's log. */
   follow(): void {
     this.#matchIndex = 0
     this.#storedIndex = 0
@@ -40,7 +40,7 @@ export class Follower {
       this.#answerHeard(from, isNewRound, out)
       return
     }
-    // Below the commit index all logs are the same, and the epochs of the oldest entries may be forgotten.
+    // Consistency check. Up to the commit index all logs match, and the terms of old entries may be compacted.
     if (prevIndex > this.#state.commitIndex && log.epochAt(prevIndex) !== prevEpoch) {
       const hintIndex = Math.max(log.lastAtMost(prevIndex, prevEpoch), this.#state.commitIndex)
       const hintEpoch = log.epochAt(hintIndex)!
@@ -49,22 +49,22 @@ export class Follower {
     }
     const next = entries[this.#state.commitIndex - prevIndex]
     if (next && next.epoch < log.epochAt(this.#state.commitIndex)!) {
-      out.dropped('entries that contradict what is committed')
+      out.dropped('entries conflict with committed ones')
       return
     }
     this.#take(message)
     const matchIndex = prevIndex + entries.length
     this.#matchIndex = Math.max(this.#matchIndex, matchIndex)
-    // Not up to the end of this log: what follows the new entries may be an old leader's.
+    // Commit only up to the last new entry: later entries may come from an earlier leader.
     this.#state.commitTo(Math.min(message.commitIndex, matchIndex))
     this.#isAnswerDue ||= isNewRound || entries.length > 0
     if (this.#isStored()) return
     this.#answerHeard(from, isNewRound, out)
-    // The next answer is for what the disk does from now on.
+    // The next acknowledgement covers only what becomes durable from now on.
     this.#storedIndex = Math.max(this.#storedIndex, log.durableIndex)
   }
 
-  /** Answers for what is on disk by now, as far as it is still the log of the present leader. */
+  /** Acknowledges the durable entries that match the current leader's log. */
   settle(out: RaftOutput): void {
     const { leader, log, term, written, isHardStateDurable } = this.#state
     if (!this.#isAnswerDue || !isHardStateDurable || leader === undefined) return
@@ -84,19 +84,19 @@ export class Follower {
     })
   }
 
-  /** The offer's term does not matter: what is in a snapshot is decided, whoever sent it. */
+  /** Handles InstallSnapshot. The sender's term does not matter: a snapshot contains only committed entries. */
   snapshotArrived(offer: RaftMessageOf<'snapshot-offer'>, snapshot: SnapshotPosition, out: RaftOutput): void {
     const state = this.#state
     if (this.isReplacingLog) out.dropped('another snapshot is being installed')
     else if (snapshot.index <= state.commitIndex) out.dropped('old snapshot')
     else {
       state.adoptMembers(offer.membersIndex, offer.members)
-      // A log that has all that is in it may have more, which others count on.
+      // A log that contains the snapshot's last entry is kept: its later entries may count towards a majority.
       if (state.log.epochAt(snapshot.index) === snapshot.epoch) state.commitTo(snapshot.index)
       else {
         this.#snapshot = snapshot
         state.endDelivery()
-        // The members that came with it are on disk first: the entry that brought them is gone with the log.
+        // Persist the snapshot's configuration first: its entry is discarded with the log.
         state.save(out)
         out.installSnapshot(snapshot)
       }
@@ -104,13 +104,16 @@ export class Follower {
   }
 
   snapshotInstalled(snapshot: SnapshotPosition, out: RaftOutput): void {
-    assert(this.#snapshot?.index === snapshot.index, `the snapshot that was asked for, not ${snapshot.index}`)
+    assert(
+      this.#snapshot?.index === snapshot.index,
+      `the installed snapshot is the requested one, not ${snapshot.index}`,
+    )
     this.#snapshot = undefined
     this.#state.startBehind(snapshot)
-    this.#state.proposals.abandon(snapshot.index, 'a snapshot took the place of the log', out)
+    this.#state.proposals.abandon(snapshot.index, 'a snapshot replaced the log', out)
     this.#matchIndex = snapshot.index
     this.#isAnswerDue = true
-    out.trace(`starts behind the snapshot of entry ${snapshot.index}`)
+    out.trace(`installed the snapshot at index ${snapshot.index}`)
   }
 
   fingerprint(): string {
@@ -128,7 +131,7 @@ export class Follower {
     return copy
   }
 
-  /** Only a real difference withdraws anything: an old message must not cut off newer entries. */
+  /** Appends the new entries. Truncates only on a conflict, so that a delayed message cannot remove newer entries. */
   #take({ entries }: RaftMessageOf<'append'>): void {
     const { log, commitIndex } = this.#state
     for (const entry of entries) {
@@ -142,7 +145,10 @@ export class Follower {
     return this.#state.isHardStateDurable && this.#matchIndex <= this.#state.log.durableIndex
   }
 
-  /** So that the leader is not deposed, and answers reads, while this node's disk is slow. */
+  /**
+   * Acknowledges a heartbeat without waiting for the disk, so that a slow disk does not cost the leader its quorum or
+   * delay reads.
+   */
   #answerHeard(from: NodeId, isNewRound: boolean, out: RaftOutput): void {
     const { term, loyaltyMs } = this.#state
     if (isNewRound) out.sendNow(from, { type: 'append-heard', term, round: this.#round, loyaltyMs })

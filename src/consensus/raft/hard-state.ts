@@ -5,8 +5,8 @@ import type { NodeId } from '../replicated-log.ts'
 import type { MembersAt } from './configuration.ts'
 
 /**
- * What must survive a crash beside the log (Raft thesis §3.8), as one record: term and vote are never seen apart. The
- * members are the newest that are known to be committed, because their entry may be gone into a snapshot.
+ * Raft's persistent state besides the log (Raft thesis §3.8), written as one atomic record. It includes the last
+ * committed configuration, whose entry may be compacted.
  */
 export interface HardState {
   readonly term: number
@@ -42,7 +42,7 @@ export function decodeHardState(bytes: Uint8Array): HardState {
   if (version !== VERSION)
     throw consensusError(
       'CONSENSUS_STATE_UNREADABLE',
-      `the hard state has version ${version}; this program reads ${VERSION}`,
+      `the Raft hard state has version ${version}, but this build reads version ${VERSION}`,
     )
   try {
     const reader = new ByteReader(bytes, 1)
@@ -52,6 +52,6 @@ export function decodeHardState(bytes: Uint8Array): HardState {
     reader.finish()
     return { term, votedFor: vote === '' ? undefined : vote, committed }
   } catch (cause) {
-    throw consensusError('CONSENSUS_STATE_UNREADABLE', 'the hard state is damaged', { cause })
+    throw consensusError('CONSENSUS_STATE_UNREADABLE', 'the Raft hard state is corrupt', { cause })
   }
 }

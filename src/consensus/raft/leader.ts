@@ -10,7 +10,7 @@ import { entryBytes } from './raft-log.ts'
 import { ReadBatches } from './read-batches.ts'
 import { type AppendAnswer, Replication } from './replication.ts'
 
-/** A batch of reads at another node. */
+/** A batch of reads on a follower. */
 interface RemoteReads {
   readonly from: NodeId
   readonly life: number
@@ -22,14 +22,17 @@ interface Transfer {
   readonly sinceMs: number
 }
 
-/** One reign. It ends with the term, or when `end` says why. */
+/** The leader's state for one term. The node steps down on a higher term, or when `stepDownReason` is set. */
 export class Leader {
   readonly #state: NodeState
   readonly replication: Replication
   #members: MembersChanger
   #lease: Lease
   #reads: ReadBatches<RequestId | RemoteReads>
-  /** The first entry of the reign. Until it is committed, nobody can tell what else is (Raft thesis §3.6.2, §6.4). */
+  /**
+   * Index of the term's no-op entry. The leader knows the commit index only once this entry is committed (Raft thesis
+   * §3.6.2, §6.4).
+   */
   #firstIndex: number
   #leaseMsBefore: number
   #sinceMs: number
@@ -47,12 +50,12 @@ export class Leader {
     this.#sinceMs = state.clock.monotonicMs
   }
 
-  /** Why the reign is over, if it is. */
+  /** The reason why the leader must step down, if any. */
   get end(): string | undefined {
     return this.#end
   }
 
-  /** It gave up its lease for a successor who did not come. That is for good: only another term brings another lease. */
+  /** True if the leader gave up its lease for a transfer that failed. Only a new term can bring a new lease. */
   get isInNeedOfTerm(): boolean {
     return this.#lease.isGivenUp && this.#transfer === undefined
   }
@@ -67,11 +70,11 @@ export class Leader {
     const { clock, options } = this.#state
     if (clock.monotonicMs - this.replication.spokenMs >= options.heartbeatMs) this.#speak(out)
     this.replication.self.heardMs = clock.awakeMs
-    // Others may have elected a new leader that this one cannot hear of (§6.2).
+    // Check quorum (§6.2): the majority may have elected another leader that this node cannot reach.
     if (clock.awakeMs - this.replication.reached(heardMs) >= options.electionTimeoutMs)
-      this.#end = 'no majority answers'
+      this.#end = 'lost quorum'
     if (this.#transfer && clock.awakeMs - this.#transfer.sinceMs >= options.electionTimeoutMs) {
-      out.trace(`${this.#transfer.to} did not take over`)
+      out.trace(`leadership transfer to ${this.#transfer.to} timed out`)
       this.#transfer = undefined
     }
     this.#members.watch(out)
@@ -80,16 +83,16 @@ export class Leader {
 
   propose(id: RequestId, data: Uint8Array, out: RaftOutput): void {
     const { proposals, options } = this.#state
-    if (this.#transfer) rejectProposal(id, `${this.#transfer.to} is taking over`, out)
+    if (this.#transfer) rejectProposal(id, `leadership is being transferred to ${this.#transfer.to}`, out)
     else if (!proposals.isEmpty && proposals.bytes + entryBytes({ data }) > options.maxUncommittedBytes)
-      rejectProposal(id, `${proposals.bytes} bytes wait to be committed`, out)
+      rejectProposal(id, `${proposals.bytes} bytes are still uncommitted (maxUncommittedBytes)`, out)
     else {
       proposals.add(id, this.#append('data', data))
       this.replication.replicate(out)
     }
   }
 
-  /** The leader writes while the others do, and counts itself when it is done (§10.2.1). */
+  /** The leader writes in parallel with its followers, and counts itself once its write is durable (§10.2.1). */
   written(out: RaftOutput): void {
     const { self } = this.replication
     const { durableIndex } = this.#state.log
@@ -109,11 +112,14 @@ export class Leader {
     this.#confirm(out)
   }
 
-  /** Answered at once while a majority is bound to this leader, otherwise once it has answered a heartbeat (§6.4). */
+  /**
+   * Serves a read at once under a valid lease, otherwise after a majority has acknowledged a heartbeat (ReadIndex,
+   * §6.4).
+   */
   read(read: RequestId | RemoteReads, out: RaftOutput): void {
     if (this.#reads.size >= this.#state.options.maxWaitingReads) {
-      if (typeof read === 'number') out.readRejected(read, 'too many reads wait')
-      else out.dropped('too many reads wait')
+      if (typeof read === 'number') out.readRejected(read, 'too many pending reads')
+      else out.dropped('too many pending reads')
     } else if (this.#isEstablished && this.#lease.isHeld(this.#state.clock.monotonicMs))
       this.#answer(read, this.#state.commitIndex, out)
     else {
@@ -123,27 +129,29 @@ export class Leader {
   }
 
   changeMembers(id: RequestId, target: MembersTarget, out: RaftOutput): void {
-    // Without an entry of its own committed, two changes could go by with majorities that do not meet (Ongaro 2015).
-    if (!this.#isEstablished) rejectProposal(id, 'the leader is new', out)
-    else if (this.#transfer) rejectProposal(id, `${this.#transfer.to} is taking over`, out)
+    // Until the leader has committed an entry of its term, two changes could commit with disjoint majorities (Ongaro
+    // 2015).
+    if (!this.#isEstablished) rejectProposal(id, 'the leader has not committed an entry in its term yet', out)
+    else if (this.#transfer)
+      rejectProposal(id, `leadership is being transferred to ${this.#transfer.to}`, out)
     else {
       this.#members.begin(id, target, out)
       this.#changeMembers(out)
     }
   }
 
-  /** Takes nothing new until `to` has everything; then it stands for election without waiting (§3.10). */
+  /** Leadership transfer (§3.10): rejects proposals until `to` has caught up, then sends it TimeoutNow. */
   transfer(to: NodeId, out: RaftOutput): void {
     const peer = this.replication.peer(to)
-    if (!peer || !this.#state.configuration.isVoter(to)) out.dropped('no voter to hand over to')
-    else if (this.#transfer) out.dropped('handing over already')
+    if (!peer || !this.#state.configuration.isVoter(to)) out.dropped('transfer target is not a voter')
+    else if (this.#transfer) out.dropped('transfer already in progress')
     else {
       this.#transfer = { to, sinceMs: this.#state.clock.awakeMs }
       this.#handOver(peer, out)
     }
   }
 
-  /** Reads that were not answered had no effect. Proposals stay: the next leader decides about them. */
+  /** Rejects pending reads. Proposals stay pending: the next leader commits or overwrites them. */
   stepDown(out: RaftOutput): void {
     for (const read of this.#reads.takeAll())
       if (typeof read === 'number') out.readRejected(read, 'the leader changed')
@@ -197,7 +205,9 @@ export class Leader {
     this.#lease.ask(this.replication.round, clock.monotonicMs, options.electionTimeoutMs)
   }
 
-  /** Entries of earlier terms are committed only by one of this term that follows them (§3.6.2). */
+  /**
+   * Advances the commit index. Entries of earlier terms commit only through a later entry of the current term (§3.6.2).
+   */
   #commit(out: RaftOutput): void {
     const { configuration, log, term, commitIndex } = this.#state
     const index = this.replication.reached(matchIndex)
@@ -224,11 +234,14 @@ export class Leader {
     } else if (configuration.isCommitted && !configuration.isVoter(id)) this.#leave(out)
   }
 
-  /** §4.2.2: a leader that removed itself is no longer needed. It names a successor, so that nobody waits for one. */
+  /**
+   * Steps down after the leader's own removal is committed (§4.2.2). TimeoutNow to the most up-to-date voter saves an
+   * election timeout.
+   */
   #leave(out: RaftOutput): void {
     const [successor] = this.replication.voters().sort((one, other) => other.matchIndex - one.matchIndex)
     if (successor) out.sendNow(successor.id, { type: 'timeout-now', term: this.#state.term })
-    this.#end = 'it was removed'
+    this.#end = 'removed from the configuration'
   }
 
   #handOver(peer: Progress, out: RaftOutput): void {
@@ -244,7 +257,10 @@ export class Leader {
     this.#confirm(out)
   }
 
-  /** A majority still followed when the last heartbeats were sent: nobody else had been elected. */
+  /**
+   * Renews the lease and serves reads once a majority has acknowledged a heartbeat round: no other leader existed when
+   * it was sent.
+   */
   #confirm(out: RaftOutput): void {
     const { round: leaseRound } = this.#lease
     if (leaseRound !== undefined) {

@@ -1,10 +1,10 @@
 /**
- * How long a leader may answer reads without asking (Raft thesis §6.4.1): a majority promised to vote for nobody else
- * for a while, counted from before it was asked. Its clock may be slower than theirs by the declared drift.
+ * The leader lease for local reads (Raft thesis §6.4.1). A majority has agreed not to vote for another node for a
+ * period. The leader counts it from before its heartbeat was sent, and shortens it by the configured clock drift.
  */
 export class Lease {
   readonly #driftPercent: number
-  /** The round whose answers renew it; undefined if the last one has. */
+  /** The heartbeat round whose acknowledgements will renew the lease; undefined if none is pending. */
   #round: number | undefined
   #askedMs = 0
   #endMs = Number.NEGATIVE_INFINITY
@@ -15,7 +15,7 @@ export class Lease {
     this.#isOver = driftPercent === 0
   }
 
-  /** A round that was not answered for `patienceMs` is not waited for any more. */
+  /** Starts a renewal, unless one has been pending for less than `timeoutMs`. */
   ask(round: number, nowMs: number, patienceMs: number): void {
     if (this.#isOver || (this.#round !== undefined && nowMs - this.#askedMs < patienceMs)) return
     this.#round = round
@@ -39,7 +39,7 @@ export class Lease {
     return this.#isOver && this.#driftPercent > 0
   }
 
-  /** For good: once somebody was asked to take over, that message may take effect at any time. */
+  /** Ends the lease for the rest of the term: a TimeoutNow that was sent may take effect at any time. */
   giveUp(): void {
     this.#isOver = true
     this.#round = undefined

@@ -2,13 +2,13 @@ import type { Member, Members } from '../members.ts'
 import { MEMBER_TEXT_BYTES_MAX, MEMBERS_MAX } from '../members-codec.ts'
 import type { NodeId } from '../replicated-log.ts'
 
-/** The members that are asked for. */
+/** The requested configuration. */
 export type MembersTarget = Pick<Members, 'voters' | 'learners'>
 
 /**
- * The next members on the way from `current` to `target`, each step an entry that is committed before the next one:
- * newcomers first learn (Raft thesis §4.2.1), then old and new voters decide together, then the new ones alone (§4.3).
- * `arrived` once there is nothing left to do, `wait` while a newcomer is not caught up.
+ * The next configuration between `current` and `target`; each is committed before the next is appended. New voters join
+ * as learners (Raft thesis §4.2.1), then come joint consensus and the new configuration (§4.3). Returns `arrived` if
+ * nothing is left to do, and `wait` while a new member is catching up.
  */
 export function nextMembers(
   current: Members,
@@ -16,7 +16,7 @@ export function nextMembers(
   isCaughtUp: (id: NodeId) => boolean,
 ): Members | 'wait' | 'arrived' {
   const { voters, outgoing, learners } = current
-  // Whoever leads next must be able to finish, and knows no target: all of it is in the joint members.
+  // The joint configuration contains the whole target, so any later leader can finish the change.
   if (outgoing.length > 0) return { voters, outgoing: [], learners }
   if (hasSameIds(voters, target.voters))
     return isSame(voters, target.voters) && isSame(learners, target.learners)
@@ -29,15 +29,15 @@ export function nextMembers(
   return { voters: target.voters, outgoing: voters, learners: target.learners }
 }
 
-/** The rule that these members break, as the end of "a group has …"; undefined if they are fine. */
+/** The rule that the configuration violates, worded to follow "a group needs"; undefined if it is valid. */
 export function brokenRule({ voters, learners }: MembersTarget): string | undefined {
   const all = [...voters, ...learners]
   if (voters.length === 0) return 'at least one voter'
   if (voters.length > MEMBERS_MAX || learners.length > MEMBERS_MAX)
     return `at most ${MEMBERS_MAX} voters and ${MEMBERS_MAX} learners`
-  if (new Set(all.map(({ id }) => id)).size < all.length) return 'every member once'
+  if (new Set(all.map(({ id }) => id)).size < all.length) return 'unique member ids'
   if (all.some(({ id, address }) => id === '' || isLong(id) || isLong(address)))
-    return `members with ids of 1 to ${MEMBER_TEXT_BYTES_MAX} bytes, and addresses of at most as many`
+    return `member ids of 1 to ${MEMBER_TEXT_BYTES_MAX} bytes and addresses of at most ${MEMBER_TEXT_BYTES_MAX} bytes`
   return undefined
 }
 

@@ -6,7 +6,7 @@ import type { NodeState, RaftOutput } from './node-state.ts'
 import { rejectProposal } from './proposals.ts'
 import type { Replication } from './replication.ts'
 
-/** A newcomer that says nothing for this many election time-outs is not waited for. */
+/** Number of election timeouts after which the leader stops waiting for an unresponsive new member. */
 const SILENCE_MAX = 10
 
 interface Change {
@@ -15,7 +15,7 @@ interface Change {
   readonly catchUp: CatchUp
 }
 
-/** Leads a group from the members that it has to those that were asked for, one committed entry after the other. */
+/** Drives a membership change on the leader, one committed configuration entry at a time. */
 export class MembersChanger {
   readonly #state: NodeState
   readonly #replication: Replication
@@ -30,8 +30,8 @@ export class MembersChanger {
     const { clock, configuration, log, members, options } = this.#state
     const isBusy = this.#change !== undefined || !configuration.isCommitted || members.outgoing.length > 0
     const rule = brokenRule(target)
-    if (isBusy) rejectProposal(id, 'the members are being changed', out)
-    else if (rule) rejectProposal(id, `a group has ${rule}`, out)
+    if (isBusy) rejectProposal(id, 'another membership change is in progress', out)
+    else if (rule) rejectProposal(id, `a group needs ${rule}`, out)
     else if (nextMembers(members, target, () => true) === 'arrived')
       out.proposalEnded(id, { type: 'committed', index: configuration.committed.index as LogIndex })
     else {
@@ -40,7 +40,7 @@ export class MembersChanger {
     }
   }
 
-  /** The members to append next, if it is time. Also ends what an earlier leader began. */
+  /** The configuration to append now, if any. Also completes a joint consensus that an earlier leader began. */
   next(): Members | undefined {
     const { configuration, members } = this.#state
     if (!configuration.isCommitted) return undefined
@@ -48,14 +48,17 @@ export class MembersChanger {
     return typeof next === 'string' ? undefined : next
   }
 
-  /** The change ends with the last of its entries, as any proposal does. */
+  /** Registers the change's last entry as a proposal, so that the request completes when that entry commits. */
   appended(members: Members, entry: Entry): void {
     if (!this.#change || nextMembers(members, this.#change.target, () => true) !== 'arrived') return
     this.#state.proposals.add(this.#change.id, entry)
     this.#change = undefined
   }
 
-  /** Looks after newcomers: thesis §4.2.1 has the story of those who elected drowned sailors. */
+  /**
+   * Monitors the catch-up of new members, and aborts the change if they are unresponsive or too slow (Raft thesis
+   * §4.2.1).
+   */
   watch(out: RaftOutput): void {
     if (!this.#change) return
     const { clock, log, members, options } = this.#state
@@ -70,11 +73,12 @@ export class MembersChanger {
     const matchIndex = Math.min(log.lastIndex, ...newcomers.map((peer) => peer.matchIndex))
     catchUp.advance(matchIndex, log.lastIndex, clock.awakeMs)
     if (silent) this.#giveUp(id, `${silent.id} does not answer, and stays a learner`, out)
-    else if (catchUp.isTooSlow) this.#giveUp(id, 'the newcomers are too slow, and stay learners', out)
+    else if (catchUp.isTooSlow)
+      this.#giveUp(id, 'the new members catch up too slowly, and stay learners', out)
   }
 
   stepDown(out: RaftOutput): void {
-    if (this.#change) this.#giveUp(this.#change.id, 'the leader changed while the members did', out)
+    if (this.#change) this.#giveUp(this.#change.id, 'the leader changed during the membership change', out)
   }
 
   fingerprint(): string {

@@ -8,7 +8,7 @@ import { readEntries, writeEntries } from './entry-list.ts'
 import { objectionTo } from './message-rules.ts'
 import { type FieldType, type MessageSpec, RAFT_MESSAGES, type RaftMessage } from './messages.ts'
 
-// A message: u8 version, u8 code, then its fields as the table of messages says.
+// Wire format of a Raft message: u8 version, u8 code, then the fields listed in `RAFT_MESSAGES`.
 
 const VERSION = 1
 
@@ -29,7 +29,7 @@ const BY_TYPE = new Map<string, CompiledMessage>(
 )
 const BY_CODE = new Map([...BY_TYPE.values()].map((message) => [message.code, message]))
 
-/** The bytes are those of `writer`, in place of what it had. */
+/** Resets `writer` and returns a view of its buffer. */
 export function encodeRaftMessage(message: RaftMessage, writer: ByteWriter = new ByteWriter()): Uint8Array {
   const { code, fields } = BY_TYPE.get(message.type)!
   const values = message as unknown as Readonly<Record<string, FieldValue>>
@@ -41,8 +41,8 @@ export function encodeRaftMessage(message: RaftMessage, writer: ByteWriter = new
 }
 
 /**
- * Throws `CONSENSUS_MESSAGE_INVALID` for bytes that are no message and for fields that cannot be true. The data of entries
- * shares memory with `bytes`, and is kept: hand over bytes that nobody writes to any more.
+ * Throws `CONSENSUS_MESSAGE_INVALID` for malformed bytes and impossible field values. Entries keep a view of `bytes`,
+ * so the caller must not modify them afterwards.
  */
 export function decodeRaftMessage(bytes: Uint8Array): RaftMessage {
   const message = readRaftMessage(bytes)
@@ -55,10 +55,11 @@ function readRaftMessage(bytes: Uint8Array): RaftMessage {
   const reader = new ByteReader(bytes)
   try {
     const version = reader.uint8()
-    if (version !== VERSION) throw invalid(`a message of version ${version}; this program reads ${VERSION}`)
+    if (version !== VERSION)
+      throw invalid(`a Raft message has version ${version}, but this build reads version ${VERSION}`)
     const code = reader.uint8()
     const spec = BY_CODE.get(code)
-    if (!spec) throw invalid(`a message with code ${code}`)
+    if (!spec) throw invalid(`a Raft message has the unknown code ${code}`)
     const message: Record<string, FieldValue | string> = { type: spec.type }
     if (spec.claim) message['claim'] = spec.claim
     for (const [name, type] of spec.fields) message[name] = readField(reader, type)

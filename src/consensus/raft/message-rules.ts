@@ -1,20 +1,17 @@
 import type { RaftMessage, RaftMessageOf } from './messages.ts'
 
-/**
- * Nobody gets here by holding elections or by staying in office. A message that claims more would bring its readers to
- * the end of what they can count.
- */
+/** Limits that no real cluster reaches. Larger values would bring the receiver's counters close to overflow. */
 const TERM_MAX = 2 ** 47
 const LEASE_MS_MAX = 2 ** 47
 
 /**
- * Why a message cannot be true, whatever the state of its reader; undefined if it can. No peer, broken or hostile, may
- * get further than this with what would trip an assertion.
+ * Stateless validation: the reason why a message is impossible, or undefined if it is valid. It must catch everything
+ * from a faulty or hostile peer that would otherwise fail an assertion.
  */
 export function objectionTo(message: RaftMessage): string | undefined {
   const isBeforeFirstTerm = message.type === 'pre-vote-request' || message.type === 'pre-vote-granted'
   if (message.term === 0 && !isBeforeFirstTerm) return 'term 0 has no leader and no votes'
-  if (message.term > TERM_MAX) return 'a term beyond all elections'
+  if (message.term > TERM_MAX) return 'a term above the limit'
   switch (message.type) {
     case 'append':
       return objectionToAppend(message)
@@ -22,7 +19,7 @@ export function objectionTo(message: RaftMessage): string | undefined {
     case 'pre-vote-request':
       return objectionToPosition(message.lastIndex, message.lastEpoch, message.term)
     case 'append-refused':
-      return message.hintIndex > message.prevIndex ? 'a hint beyond what was refused' : undefined
+      return message.hintIndex > message.prevIndex ? 'a hint beyond the rejected index' : undefined
     case 'snapshot-offer':
       return message.members.voters.length === 0 ? 'a snapshot of a group without voters' : undefined
     default:
@@ -40,8 +37,8 @@ function objectionToAppend({
   for (let i = 0; i < entries.length; i++) {
     const entry = entries[i]!
     if (entry.index !== prevIndex + 1 + i) return 'entries with a gap'
-    if (entry.epoch < epoch) return 'entries whose epochs go back'
-    if (entry.leaseMs > LEASE_MS_MAX) return 'entries from the end of time'
+    if (entry.epoch < epoch) return 'entries whose terms decrease'
+    if (entry.leaseMs > LEASE_MS_MAX) return 'a leaseMs above the limit'
     epoch = entry.epoch
   }
   return epoch > term
@@ -50,6 +47,6 @@ function objectionToAppend({
 }
 
 function objectionToPosition(index: number, epoch: number, term: number): string | undefined {
-  if ((index === 0) !== (epoch === 0)) return 'an entry without an epoch'
+  if ((index === 0) !== (epoch === 0)) return 'an entry without a term'
   return epoch > term ? 'an entry of a later term than its sender' : undefined
 }

@@ -1,7 +1,7 @@
 import type { Members } from '../members.ts'
 import type { Entry } from '../replicated-log.ts'
 
-/** How a field lies on the wire. */
+/** Wire encoding of a field. */
 export type FieldType =
   /** LEB128, below 2^53. */
   | 'counter'
@@ -14,24 +14,24 @@ export type FieldType =
 
 export interface MessageSpec {
   readonly code: number
-  /** It says that something is on disk, and leaves only when it is. */
+  /** Set if the message reports durable state. It is sent only after the write has completed. */
   readonly claim?: 'durable'
-  /** In the order of the wire. */
+  /** In wire order. */
   readonly fields: Readonly<Record<string, FieldType>>
 }
 
 /**
- * Every message of the protocol. Types, codec, fuzzer and `docs/internals/raft.md` read this table.
- * `term` is always the sender's.
+ * All Raft messages. The types, the codec, the fuzzer and the check of `docs/internals/raft.md` derive from this table.
+ * `term` is the sender's current term.
  */
 export const RAFT_MESSAGES = {
-  /** Would you vote for me in the next term, if I stood for election? (Raft thesis §9.6) */
+  /** Asks whether the receiver would vote for the sender in the next term (Raft thesis §9.6). */
   'pre-vote-request': { code: 1, fields: { term: 'counter', lastIndex: 'counter', lastEpoch: 'counter' } },
-  /** I would. `term` is the asker's. */
+  /** Positive response to PreVote. `term` is that of the request. */
   'pre-vote-granted': { code: 2, fields: { term: 'counter' } },
   /**
-   * Vote for me (§3.4). Durable, because a node that forgot that it stood in this term, and the end of its log with
-   * it, could be elected by the late answers. `isAppointed`: the leader itself asked for this election.
+   * Requests a vote (§3.4). The candidacy must be durable: a node that lost it in a crash, together with the end of its
+   * log, could be elected by late votes. `isTransfer`: the election follows a TimeoutNow.
    */
   'vote-request': {
     code: 3,
@@ -39,9 +39,9 @@ export const RAFT_MESSAGES = {
     fields: { term: 'counter', lastIndex: 'counter', lastEpoch: 'counter', isAppointed: 'flag' },
   },
   'vote-granted': { code: 4, claim: 'durable', fields: { term: 'counter' } },
-  /** Your term is over; this is the one that I know of. */
+  /** Response to a request of an earlier term; carries the current one. */
   outdated: { code: 5, fields: { term: 'counter' } },
-  /** Entries after an entry that both should have (§3.5); without any it is a heartbeat. */
+  /** Replicates entries (§3.5). Without entries it is a heartbeat. */
   append: {
     code: 6,
     fields: {
@@ -49,20 +49,23 @@ export const RAFT_MESSAGES = {
       prevIndex: 'counter',
       prevEpoch: 'counter',
       commitIndex: 'counter',
-      /** Counts up when the leader wants to know who still follows; answers repeat the newest that came. */
+      /** Heartbeat round. Responses echo the highest round received, which confirms leadership for reads. */
       round: 'counter',
       entries: 'entries',
     },
   },
-  /** I follow you; what you sent is not on my disk yet. `loyaltyMs`: for how long I vote for nobody else. */
+  /**
+   * Response to AppendEntries while the entries are not durable yet. `leaseGrantMs`: the time for which the follower
+   * votes for no other node.
+   */
   'append-heard': { code: 7, fields: { term: 'counter', round: 'counter', loyaltyMs: 'counter' } },
-  /** My log is yours up to `matchIndex`, and on disk. */
+  /** Successful response to AppendEntries: the log matches the leader's up to `matchIndex`, durably. */
   'append-stored': {
     code: 8,
     claim: 'durable',
     fields: { term: 'counter', round: 'counter', loyaltyMs: 'counter', matchIndex: 'counter' },
   },
-  /** I do not have the entry `prevIndex` as you have it; we may agree up to `hintIndex`. */
+  /** The consistency check failed at `prevLogIndex`. The logs may match up to `hintIndex`. */
   'append-refused': {
     code: 9,
     fields: {
@@ -73,11 +76,11 @@ export const RAFT_MESSAGES = {
       hintEpoch: 'counter',
     },
   },
-  /** Travels with a snapshot: the newest committed members, whose entry may be in it. */
+  /** Accompanies a snapshot (§5) with the last committed configuration, whose entry may be compacted. */
   'snapshot-offer': { code: 10, fields: { term: 'counter', membersIndex: 'counter', members: 'members' } },
-  /** Stand for election now: I hand over to you (§3.10). */
+  /** Leadership transfer: makes the receiver start an election at once (§3.10). */
   'timeout-now': { code: 11, fields: { term: 'counter' } },
-  /** Up to where must I have applied to serve my reads? (§6.4) `life` and `batch` name the question for ever. */
+  /** Asks the leader for a read index (§6.4). `incarnation` and `batch` identify the request uniquely. */
   'read-request': { code: 12, fields: { term: 'counter', life: 'counter', batch: 'counter' } },
   'read-answer': {
     code: 13,

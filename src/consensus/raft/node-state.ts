@@ -13,15 +13,15 @@ import { RaftLog } from './raft-log.ts'
 
 export type RaftOutput = LogOutput<RaftMessage>
 
-/** Takes what a node knows of another one, apart from the rest of its fingerprint. */
+/** Collects the parts of a fingerprint that refer to another node, for symmetry reduction. */
 export type About = (id: NodeId, what: string) => void
 
-/** Whoever was late by more than this part of an election time-out does not count all of it as silence of others. */
+/** A gap between two inputs counts for at most the election timeout divided by this. */
 const LATE_SHARE = 4
 
 /**
- * What every node keeps, whatever its role (Raft thesis, figure 3.1), and its dealings with its disk and its state
- * machine. Nothing here decides anything.
+ * The state that every node keeps in any role (Raft thesis, figure 3.1), with its persistence and its delivery to the
+ * state machine. It contains no protocol decisions.
  */
 export class NodeState {
   readonly id: NodeId
@@ -30,14 +30,14 @@ export class NodeState {
   readonly log: RaftLog
   readonly configuration: Configuration
   readonly proposals: Proposals
-  /** Whom this node takes for the leader of its term. */
+  /** The leader of the current term, if known. */
   leader: NodeId | undefined
   #term = 0
   #votedFor: NodeId | undefined
   #commitIndex = 0
   #deliveredIndex = 0
   #isHardStateSaved = true
-  /** The newest write that has the hard state in it. */
+  /** Id of the last write that included the hard state. */
   #hardStateWrite = 0
   #lastWrite = 0
   #written = 0
@@ -61,7 +61,7 @@ export class NodeState {
     this.clock = clock
   }
 
-  /** As the disk has it; `firstMembers` count where it has nothing. */
+  /** Restores the state from disk. `firstMembers` applies only if there is no hard state. */
   static recover(
     id: NodeId,
     options: ResolvedRaftOptions,
@@ -102,19 +102,21 @@ export class NodeState {
     return this.configuration.latest.members
   }
 
-  /** Whether term, vote and committed members are on disk as they are here: nothing may be claimed before. */
+  /**
+   * True if the current term, vote and committed configuration are durable, as every durable acknowledgement requires.
+   */
   get isHardStateDurable(): boolean {
     return this.#isHardStateSaved && this.#written >= this.#hardStateWrite
   }
 
-  /** For how long this node promises a leader to vote for nobody else, so that it can answer reads alone (§6.4.1). */
+  /** Lease that this node grants the leader: the time for which it votes for no other node (§6.4.1). */
   get loyaltyMs(): number {
     const { leaseClockDriftPercent, electionTimeoutMs } = this.options
-    // Without a hard state on disk a restart would look like a first start, and the promise would be forgotten.
+    // Without a durable hard state, a restart would look like a first start and ignore the lease.
     return leaseClockDriftPercent > 0 && this.isHardStateDurable ? electionTimeoutMs : 0
   }
 
-  /** The newest write that completed: what durable claims rest on. */
+  /** Id of the last completed write. */
   get written(): WriteId {
     return this.#written as WriteId
   }
@@ -140,7 +142,7 @@ export class NodeState {
   }
 
   truncateAfter(index: number): void {
-    assert(index >= this.#commitIndex, `entry ${index + 1} is committed and stays`)
+    assert(index >= this.#commitIndex, `entry ${index + 1} is committed and cannot be truncated`)
     this.log.truncateAfter(index)
     this.configuration.truncateAfter(index)
     this.#reading = []
@@ -153,12 +155,15 @@ export class NodeState {
     if (this.configuration.commitTo(index)) this.#isHardStateSaved = false
   }
 
-  /** Members that a peer knows to be committed; the snapshot with their entry is not here yet. */
+  /** Adopts the committed configuration of a snapshot that is not installed yet. */
   adoptMembers(index: number, members: Members): void {
     if (this.configuration.adopt({ index, members })) this.#isHardStateSaved = false
   }
 
-  /** The state machine is about to be replaced: nothing may reach it that still comes back from the disk. */
+  /**
+   * Stops the delivery of entries that are still being read from disk, because a snapshot will replace the state
+   * machine.
+   */
   endDelivery(): void {
     this.#deliveredIndex = this.#commitIndex
   }
@@ -171,7 +176,7 @@ export class NodeState {
     this.#reading = []
   }
 
-  /** One write for everything that is new since the last. */
+  /** Persists all changes since the last call in one write. */
   save(out: RaftOutput): void {
     if (this.#isHardStateSaved && this.log.isSaved) return
     const id = ++this.#lastWrite as WriteId
@@ -196,7 +201,7 @@ export class NodeState {
     this.log.written(id)
   }
 
-  /** Hands out what is committed, in order; what is not in memory is read back first, a part at a time. */
+  /** Delivers committed entries in order. Entries that are not in memory are read from disk first, in batches. */
   deliver(out: RaftOutput): void {
     if (this.#deliveredIndex === this.#commitIndex) return
     const next = this.#deliveredIndex + 1
@@ -211,7 +216,7 @@ export class NodeState {
     out.readLog(from as LogIndex, to as LogIndex)
   }
 
-  /** Whether these entries are still those of the log: they may have been withdrawn while they were read. */
+  /** Takes entries read from disk. Returns false if they were truncated in the meantime. */
   entriesRead(entries: readonly Entry[], out: RaftOutput): boolean {
     const first = entries[0]
     if (!first || entries.some(({ index, epoch }) => this.log.epochAt(index) !== epoch)) return false
@@ -230,8 +235,8 @@ export class NodeState {
   }
 
   /**
-   * Says whom to connect to. Newcomers at once, because they must be reached for the change to be committed. Who leaves
-   * stays connected until then: it may be needed, and is told that it left.
+   * Reports the members to the host. New members are reported at once, since committing the change may need them.
+   * Removed ones stay until the change is committed: they may be needed too, and must learn of their removal.
    */
   reportMembers(out: RaftOutput): void {
     const { members } = this.configuration.latest

@@ -1,37 +1,40 @@
 import { booleanOption, checkKnownOptions, invalidOption, wholeNumberOption } from '../../base/index.ts'
 
-/** All optional, and the same on every member of a group; sizes in bytes, times in milliseconds. */
+/** Raft settings, which must be the same on every member. Sizes are in bytes, times in ms. */
 export interface RaftOptions {
   /**
-   * How long a leader may be silent before others stand for election: between once and twice this long, drawn anew each
-   * time. Default 500. Smaller: a busy machine loses its office. Larger: the group is longer without a leader after a
-   * crash that closed no connection. At least four times `heartbeatMs`.
+   * Time without contact from the leader before a follower starts an election, randomized between once and twice this
+   * value. Default 500; at least four times `heartbeatMs`. If it is too small, a busy leader is deposed. If it is too
+   * large, failover is slow after a crash that closes no connection.
    */
   readonly electionTimeoutMs?: number
-  /** How often a leader that has nothing to say speaks. Default 50. Drivers tick at least twice as often. */
+  /** Heartbeat interval. Default 50. The host must tick at least twice as often. */
   readonly heartbeatMs?: number
   /**
-   * Whether a node asks if it could win before it stands for election, and whether nobody helps to depose a leader that
-   * is well. Default true. Without it a node that was cut off deposes the leader when it comes back: for comparison only.
+   * Enables PreVote and leader stickiness. Default true. Without them, a node that rejoins after a partition deposes
+   * the leader; disable them only for comparison.
    */
   readonly preVote?: boolean
   /**
-   * By how many percent the clocks of two members may differ in speed at most. With such a bound a leader answers reads
-   * without asking the others while they are bound to it; if it is wrong, reads may be stale. Monotonic clocks stand
-   * still while a virtual machine is suspended: never declare a bound where that happens. Default 0: no such reads.
+   * Maximum clock drift between members, in percent. A value above 0 enables lease reads, which the leader serves
+   * without a heartbeat round. If the bound is wrong, reads may be stale: never set it where virtual machines are
+   * suspended, which stops monotonic clocks. Default 0.
    */
   readonly leaseClockDriftPercent?: number
-  /** Bytes of entries in one message; a larger entry travels alone. Default 64 KiB: who catches up applies them in one go. */
+  /**
+   * Maximum bytes of entries per AppendEntries; a larger entry is sent alone. Default 64 KiB, since a lagging follower
+   * applies them in one step.
+   */
   readonly maxMessageBytes?: number
-  /** Messages with entries on their way to one member. Default 64. Further entries then wait and travel together. */
+  /** Maximum AppendEntries in flight per follower. Default 64. Further entries wait and are batched. */
   readonly maxInflightMessages?: number
-  /** Bytes of entries on their way to one member, and so about what it must keep for its disk. Default 4 MiB. */
+  /** Maximum bytes of entries in flight per follower, which bounds its write buffer. Default 4 MiB. */
   readonly maxInflightBytes?: number
-  /** Bytes of proposals that wait to be committed before more are refused. Default 32 MiB. */
+  /** Maximum bytes of uncommitted proposals; further ones are rejected. Default 32 MiB. */
   readonly maxUncommittedBytes?: number
-  /** Bytes of entries kept in memory for slower members; older ones are read back from disk. Default 16 MiB. */
+  /** Bytes of entries kept in memory for slow followers; older ones are read from disk. Default 16 MiB. */
   readonly maxMemoryBytes?: number
-  /** Reads that wait for the leader's confirmation before more are refused. Default 100,000. */
+  /** Maximum reads waiting for a read index; further ones are rejected. Default 100,000. */
   readonly maxWaitingReads?: number
 }
 
@@ -51,7 +54,7 @@ const RAFT_DEFAULTS: ResolvedRaftOptions = {
 }
 
 const WHERE = 'Raft'
-/** One heartbeat may be lost, and the next one late, before anybody is worried. */
+/** Tolerates one lost heartbeat followed by a late one. */
 const HEARTBEATS_MIN = 4
 
 export function resolveRaftOptions(options: RaftOptions = {}): ResolvedRaftOptions {
@@ -70,7 +73,7 @@ export function resolveRaftOptions(options: RaftOptions = {}): ResolvedRaftOptio
     maxMemoryBytes: whole('maxMemoryBytes', 1),
     maxWaitingReads: whole('maxWaitingReads', 1),
   }
-  // A promise to elect nobody else is kept by the same loyalty.
+  // Leases rely on leader stickiness, which `preVote` enables.
   if (resolved.leaseClockDriftPercent > 0 && !resolved.preVote)
     throw invalidOption(WHERE, 'preVote', false, 'true where leaseClockDriftPercent is not 0')
   if (resolved.electionTimeoutMs < HEARTBEATS_MIN * resolved.heartbeatMs)

@@ -3,31 +3,31 @@ import type { ResolvedRaftOptions } from './options.ts'
 import { entryBytes } from './raft-log.ts'
 
 /**
- * `probe`: it is not known where the logs agree; one message at a time. `replicate`: it is; messages follow each other
- * without waiting (Raft thesis §10.2.2). `snapshot`: the peer needs what is no longer in the log.
+ * `probe`: the match index is unknown, so one message is sent at a time. `replicate`: messages are pipelined (Raft
+ * thesis §10.2.2). `snapshot`: the follower needs compacted entries.
  */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot'
 
-/** What a leader knows of one member, and what it may send it. Indices are those of the thesis (figure 3.1). */
+/** The leader's replication state and flow control for one member (Raft thesis, figure 3.1). */
 export class Progress {
   readonly id: NodeId
   #state: ProgressState = 'probe'
-  /** Up to here its log is known to be the leader's, on disk. */
+  /** Highest index known to be durably replicated on the member. */
   matchIndex = 0
   /** The next entry to send. */
   nextIndex: number
-  /** The newest round that it answered. */
+  /** Highest heartbeat round that the member has acknowledged. */
   round = 0
-  /** When it last answered, in awake time. */
+  /** Time of its last response, in `awakeMs`. */
   heardMs: number
   loyaltyMs = 0
-  /** The highest commit index that it was told. */
+  /** Highest commit index sent to it. */
   toldCommitIndex = 0
-  /** Entries from here on are being read from disk to be sent; 0 if none are. */
+  /** First index of the entries being read from disk for it; 0 if there are none. */
   readingFrom = 0
-  /** In `probe`: a message is out, and nothing came back. */
+  /** In `probe`: true while a message is unanswered. */
   #isProbing = false
-  /** Messages with entries that are out: the last index and the bytes of each, oldest first. */
+  /** Last index and size of each AppendEntries in flight, oldest first. */
   #inflightEnds: number[] = []
   #inflightBytes: number[] = []
   #bytesInFlight = 0
@@ -42,7 +42,7 @@ export class Progress {
     return this.#state
   }
 
-  /** Up to here its log is the leader's once everything that was sent has arrived. */
+  /** The match index that the member reaches once all messages in flight have arrived. */
   get lastIndex(): number {
     return this.#state === 'replicate' ? this.nextIndex - 1 : this.matchIndex
   }
@@ -61,7 +61,7 @@ export class Progress {
   }
 
   sent(entries: readonly Entry[]): void {
-    // While entries are read from disk a heartbeat is no probe: they must go out when they come.
+    // A heartbeat during a disk read does not count as the probe: the entries must be sent when they arrive.
     if (this.#state === 'probe') this.#isProbing = this.readingFrom === 0
     else if (entries.length > 0) {
       let bytes = 0
@@ -73,14 +73,14 @@ export class Progress {
     }
   }
 
-  /** A snapshot is over once its receiver has come back to the log that there is. */
+  /** Handles an acknowledgement. The `snapshot` state ends once the member has reached the leader's log base. */
   stored(matchIndex: number, baseIndex: number): void {
     while (this.#inflightEnds.length > 0 && this.#inflightEnds[0]! <= matchIndex) {
       this.#inflightEnds.shift()
       this.#bytesInFlight -= this.#inflightBytes.shift()!
     }
     this.matchIndex = Math.max(this.matchIndex, matchIndex)
-    // Late answers to earlier questions say nothing of the place that is being asked for.
+    // A late response to an earlier probe says nothing about the index being probed now.
     const agreedFrom = this.#state === 'probe' ? this.nextIndex - 1 : baseIndex
     if (this.#state !== 'replicate' && matchIndex >= agreedFrom) this.#enter('replicate', this.matchIndex + 1)
     else if (this.nextIndex <= this.matchIndex) {
@@ -89,12 +89,12 @@ export class Progress {
     }
   }
 
-  /** Sends again from here, one message at a time: the last ones were refused, or may be lost. */
+  /** Restarts probing at `nextIndex`, after messages were rejected or may have been lost. */
   probe(nextIndex: number): void {
     this.#enter('probe', Math.max(nextIndex, this.matchIndex + 1))
   }
 
-  /** A probe may be lost as well. */
+  /** Allows another probe, since the last one may have been lost. */
   probeAgain(): void {
     this.#isProbing = false
   }

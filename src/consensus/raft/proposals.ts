@@ -3,15 +3,15 @@ import type { RaftMessage } from './messages.ts'
 import { entryBytes, type RaftLog } from './raft-log.ts'
 
 /**
- * The proposals of this node that are in its log and whose end it has not told, in the order of their entries. They stay
- * when it loses its office: the next leader commits the entry or puts another in its place, and then the end is known.
+ * This node's appended proposals whose outcome is not reported yet, in index order. They outlive its leadership: the
+ * next leader commits or overwrites each entry, which settles the outcome.
  */
 export class Proposals {
   #ids: RequestId[] = []
   #entries: Entry[] = []
   #bytes = 0
 
-  /** What these entries take. */
+  /** Total size of the pending entries. */
   get bytes(): number {
     return this.#bytes
   }
@@ -26,28 +26,28 @@ export class Proposals {
     this.#bytes += entryBytes(entry)
   }
 
-  /** Everything up to `deliveredIndex` is decided and was handed out. */
+  /** Reports the outcome of the proposals up to `deliveredIndex`. */
   settle(deliveredIndex: number, log: RaftLog, out: LogOutput<RaftMessage>): void {
     while (this.#entries.length > 0 && this.#entries[0]!.index <= deliveredIndex) {
       const { index, epoch } = this.#entries[0]!
       const decided = log.epochAt(index)
       const id = this.#shift()
       if (decided === epoch) out.proposalEnded(id, { type: 'committed', index })
-      else out.proposalEnded(id, { type: 'rejected', reason: 'a new leader did not have it' })
+      else out.proposalEnded(id, { type: 'rejected', reason: 'a new leader overwrote the entry' })
     }
   }
 
-  /** Gives up on those that are not in the log any more: some later leader may have them, and may yet commit them. */
+  /** Reports truncated proposals as unknown: another node may still hold and commit them. */
   abandonWithdrawn(log: RaftLog, out: LogOutput<RaftMessage>): void {
-    // Those that stand are the older ones: a log is withdrawn from its end.
+    // Truncation removes a suffix, so the remaining proposals are the oldest.
     const standing = this.#entries.findIndex(({ index, epoch }) => log.epochAt(index) !== epoch)
     if (standing === -1) return
     for (const entry of this.#entries.splice(standing)) this.#bytes -= entryBytes(entry)
     for (const id of this.#ids.splice(standing))
-      out.proposalEnded(id, { type: 'unknown', reason: 'a leader between did not have it' })
+      out.proposalEnded(id, { type: 'unknown', reason: 'another leader truncated the entry' })
   }
 
-  /** Gives up on those up to `index`. */
+  /** Reports the proposals up to `index` as unknown. */
   abandon(index: number, reason: string, out: LogOutput<RaftMessage>): void {
     while (this.#entries.length > 0 && this.#entries[0]!.index <= index)
       out.proposalEnded(this.#shift(), { type: 'unknown', reason })
@@ -71,7 +71,7 @@ export class Proposals {
   }
 }
 
-/** Refused before it was appended: it may be proposed again, here or elsewhere. */
+/** Rejects a proposal that was not appended. It is safe to retry on any node. */
 export function rejectProposal(id: RequestId, reason: string, out: LogOutput<RaftMessage>): void {
   out.proposalEnded(id, { type: 'rejected', reason })
 }

@@ -1,7 +1,7 @@
 /**
- * The largest value that a majority of every group has reached. One rule answers all questions that take a quorum: what
- * is committed, who is elected, which reads are confirmed, whether the leader is still heard. Two groups are a joint
- * configuration, in which both majorities must agree (Raft thesis §4.3). `-Infinity` where nobody decides.
+ * The largest value that a majority of every group has reached. All quorum decisions use it: commits, elections, read
+ * confirmation and check quorum. Two groups are a joint configuration (Raft thesis §4.3). Returns `-Infinity` if there
+ * are no voters.
  */
 export function reachedByQuorum<Item>(
   groups: readonly (readonly Item[])[],

@@ -3,14 +3,14 @@ import { NOTHING_RECOVERED, type RecoveredState } from '../recovered-state.ts'
 import type { Entry, LogIndex, LogWrite, SnapshotPosition } from '../replicated-log.ts'
 import { EpochRuns } from './epoch-runs.ts'
 
-/** What an entry takes in memory beside its data, roughly. */
+/** Approximate memory overhead of an entry. */
 const ENTRY_BYTES = 100
 
 export function entryBytes({ data }: Pick<Entry, 'data'>): number {
   return ENTRY_BYTES + data.length
 }
 
-/** Of these entries from `start` to before `end` as many as fit into `bytesMax`, at least one. */
+/** The longest run of `entries[start..end)` that fits into `bytesMax`, but at least one entry. */
 export function fitting(
   entries: readonly Entry[],
   start: number,
@@ -28,8 +28,8 @@ export function fitting(
 }
 
 /**
- * One node's log: the epochs of all entries, the newest entries themselves, and how far the disk has come. Entries go
- * to the disk in the order in which they are added; until they are durable they stay in memory.
+ * A node's log: the terms of all entries, the newest entries in memory, and the durable index. Entries are written in
+ * order and stay in memory at least until they are durable.
  */
 export class RaftLog {
   readonly #memoryBytesMax: number
@@ -42,9 +42,9 @@ export class RaftLog {
   /** Last entry that was handed to `persist`. */
   #savedIndex: number
   #durableIndex: number
-  /** Entries after this one are to be withdrawn from the disk. */
+  /** Pending truncation: entries after this index must be removed from disk. */
   #truncateAfter: number | undefined
-  /** Writes under way and the last entry of each that still stands, oldest first. */
+  /** Writes in flight, and the last untruncated index of each, oldest first. */
   #writes: number[] = []
   #writeEnds: number[] = []
 
@@ -85,27 +85,27 @@ export class RaftLog {
     return this.#durableIndex
   }
 
-  /** The last entry that is in a snapshot and no longer here; its epoch is still known. */
+  /** Index of the last compacted entry, whose term is still known. */
   get baseIndex(): number {
     return this.#epochs.baseIndex
   }
 
-  /** Entries from here on are in memory; the ones before are asked for with `readLog`. */
+  /** First index in memory. Earlier entries are loaded with `readLog`. */
   get memoryIndex(): number {
     return this.#lastIndex - this.#entries.length + 1
   }
 
-  /** Undefined for what is not in the log, or not any more. */
+  /** Term of the entry at `index`; undefined outside the log. */
   epochAt(index: number): number | undefined {
     return index > this.#lastIndex ? undefined : this.#epochs.epochAt(index)
   }
 
-  /** Whether a log that ends with this entry has at least what this one has (Raft thesis §3.6.1). */
+  /** True if a log that ends with this entry is at least as up to date as this one (Raft thesis §3.6.1). */
   isCoveredBy(index: number, epoch: number): boolean {
     return epoch === this.lastEpoch ? index >= this.#lastIndex : epoch > this.lastEpoch
   }
 
-  /** Where a peer's log that has `epoch` at `index` may still agree with this one. */
+  /** Highest index at which this log may match a peer's log that has `epoch` at `index`. */
   lastAtMost(index: number, epoch: number): number {
     return this.#epochs.lastAtMost(Math.min(index, this.#lastIndex), epoch)
   }
@@ -126,7 +126,7 @@ export class RaftLog {
     this.#lastLeaseMs = entry.leaseMs
   }
 
-  /** Withdraws what a new leader does not have; the caller appends what it has instead. */
+  /** Removes entries that conflict with the leader's log. */
   truncateAfter(index: number): void {
     const removed = this.#entries.splice(Math.max(0, index - this.memoryIndex + 1))
     for (const entry of removed) this.#memoryBytes -= entryBytes(entry)
@@ -136,7 +136,7 @@ export class RaftLog {
     this.#truncateAfter = Math.min(index, this.#truncateAfter ?? index)
     this.#savedIndex = index
     this.#durableIndex = Math.min(this.#durableIndex, index)
-    // A write that completes later must not vouch for entries that have taken the place of its own.
+    // A write in flight must not mark as durable the entries that replace its own.
     this.#writeEnds = this.#writeEnds.map((end) => Math.min(end, index))
   }
 
@@ -144,7 +144,7 @@ export class RaftLog {
     return this.#savedIndex === this.#lastIndex && this.#truncateAfter === undefined
   }
 
-  /** What the disk does not have yet, to be persisted under this id. */
+  /** Takes the changes that are not persisted yet, for the write with this id. */
   unsaved(id: number): Pick<LogWrite, 'truncateAfter' | 'entries'> {
     const entries = this.#entries.slice(this.#savedIndex + 1 - this.memoryIndex)
     const truncateAfter = this.#truncateAfter
@@ -163,19 +163,16 @@ export class RaftLog {
     if (this.#memoryBytes > this.#memoryBytesMax) this.#evict()
   }
 
-  /** Entries up to this one are in a snapshot. */
+  /** Compacts the log up to this index, which a snapshot covers. */
   free(upTo: number): void {
     if (upTo <= this.baseIndex) return
     assert(upTo <= this.#lastIndex, `entry ${upTo} was in the log`)
     this.#epochs.free(upTo)
   }
 
-  /** Starts over behind a snapshot that came from a peer. */
+  /** Replaces the log with an installed snapshot. */
   reset({ index, epoch, leaseMs }: SnapshotPosition): void {
-    assert(
-      this.isSaved && this.#writes.length === 0,
-      'nothing is written while a snapshot takes the place of the log',
-    )
+    assert(this.isSaved && this.#writes.length === 0, 'no write is pending while a snapshot replaces the log')
     this.#epochs = new EpochRuns(index, epoch)
     this.#entries = []
     this.#memoryBytes = 0
@@ -200,13 +197,13 @@ export class RaftLog {
     return copy
   }
 
-  /** Entries are named by their epochs; what is in them is on the disk or on its way there. */
+  /** Index and term identify an entry, so the data is left out. */
   fingerprint(): string {
     const disk = [this.#savedIndex, this.#durableIndex, this.#truncateAfter ?? '', this.#writeEnds]
     return `${this.#epochs.fingerprint()}/${this.memoryIndex}/${this.#lastIndex}/${disk}`
   }
 
-  /** Down to three quarters, so that it is not done for every entry. Only what can be read back may go. */
+  /** Evicts durable entries down to three quarters of the limit, so that eviction does not run for every entry. */
   #evict(): void {
     const goal = this.#memoryBytesMax * 0.75
     const durable = this.#durableIndex - this.memoryIndex + 1
@@ -218,9 +215,9 @@ export class RaftLog {
 }
 
 /**
- * A crash while a peer's snapshot took the place of the log may leave entries behind it that do not belong to it. Those of
- * an epoch before the snapshot's show that. Those of a later one are of a leader that lacked what is in the snapshot, and
- * so was replaced before that was committed: they win no election, and the next leader withdraws them.
+ * Detects entries left by a crash during InstallSnapshot: their term is lower than the snapshot's. Leftovers with a
+ * higher term are harmless. Their leader lacked the snapshot's entries and was replaced before those were committed, so
+ * they win no election and the next leader truncates them.
  */
 function isLeftover({ landmarks, snapshotEpoch }: RecoveredState): boolean {
   return landmarks.some(({ epoch }) => epoch < snapshotEpoch)

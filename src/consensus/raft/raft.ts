@@ -44,31 +44,31 @@ import { objectionToSender } from './sender-rules.ts'
 export interface RaftSetup {
   readonly id: NodeId
   /**
-   * A whole number below 2^53 that this node never starts with twice, drawn at random: it spreads elections, and tells
-   * answers to this life of the node from those to earlier ones.
+   * A random integer below 2^53, different at every start. It seeds the election timeouts, and distinguishes responses
+   * to this process from those to an earlier one.
    */
   readonly life: number
   /**
-   * The members of a new group, the same for each of them; read at the first start only. A node that joins a group
-   * that is there has none, and is told.
+   * The bootstrap configuration, identical on all initial members and read only at the first start. Omit it on a node
+   * that joins an existing group.
    */
   readonly firstMembers?: Members
   readonly options?: RaftOptions
 }
 
-/** Names of nodes stand apart, so that groups can be recognised in which nodes have changed places. */
+/** A state fingerprint with the node ids kept separate, for symmetry reduction. */
 export interface RaftFingerprint {
   readonly text: string
-  /** What the node knows of each, in no order that matters. */
+  /** The node's state about each other node, in any order. */
   readonly about: readonly (readonly [id: NodeId, what: string])[]
 }
 
-/** A deposed leader learns the end of its proposals from the next one; after this many election time-outs it gives up. */
+/** Election timeouts for which a deposed leader waits to learn the outcome of its proposals. */
 const PROPOSAL_PATIENCE = 8
 
 /**
- * One node of a group that agrees on a log by Raft (Ongaro, Consensus: Bridging Theory and Practice, 2014). This class
- * sorts inputs by role and term; what a role does is in `Election`, `Follower` and `Leader`.
+ * One Raft node (Ongaro, Consensus: Bridging Theory and Practice, 2014). This class dispatches inputs by role and term
+ * to `Election`, `Follower` and `Leader`. The term of a log entry is called its `epoch`, as in `ReplicatedLog`.
  */
 export class Raft implements ReplicatedLog<RaftMessage> {
   readonly #state: NodeState
@@ -76,10 +76,10 @@ export class Raft implements ReplicatedLog<RaftMessage> {
   readonly #follower: Follower
   readonly #reads: FollowerReads
   #leader: Leader | undefined
-  /** When this node lost its office, in awake time. */
+  /** Time at which this node last stepped down, in `awakeMs`. */
   #deposedMs = 0
 
-  /** Throws `OPTION_INVALID`, or `CONSENSUS_STATE_UNREADABLE` if the hard state is. */
+  /** Throws `OPTION_INVALID`, or `CONSENSUS_STATE_UNREADABLE` if the hard state is corrupt. */
   constructor(setup: RaftSetup, recovered: RecoveredState)
   /** @internal A copy of a node. */
   constructor(original: Raft)
@@ -127,7 +127,7 @@ export class Raft implements ReplicatedLog<RaftMessage> {
         this.#receive(input.from, input.message, out)
         break
       case 'entries-read':
-        if (!state.entriesRead(input.entries, out)) out.dropped('entries that were withdrawn')
+        if (!state.entriesRead(input.entries, out)) out.dropped('entries were truncated')
         else this.#leader?.replication.entriesRead(input.entries, out)
         break
       case 'change-members':
@@ -178,17 +178,17 @@ export class Raft implements ReplicatedLog<RaftMessage> {
     }
   }
 
-  /** For those who check it: nobody else needs to look inside. */
+  /** Internal state, for invariant checks only. */
   get view(): RaftView {
     return this.#state
   }
 
-  /** The same node a second time, for those who want to see what else could have happened. */
+  /** An independent copy, for the explorer. */
   clone(): Raft {
     return new Raft(this)
   }
 
-  /** All that decides what this node does next, but for how long it has waited: equal fingerprints, equal nodes. */
+  /** All state that determines the node's behavior, except elapsed time. */
   fingerprint(): RaftFingerprint {
     const about: [NodeId, string][] = []
     const note: About = (id, what) => void about.push([id, what])
@@ -202,7 +202,10 @@ export class Raft implements ReplicatedLog<RaftMessage> {
     return { text, about }
   }
 
-  /** After every input: says what has become durable, hands over an office, writes what is new, delivers. */
+  /**
+   * Runs after every input: sends durable acknowledgements, changes the role, persists changes and delivers committed
+   * entries.
+   */
   #settle(out: RaftOutput): void {
     if (this.#leader) {
       if (this.#leader.end !== undefined) this.#stepDown(this.#leader.end, out)
@@ -228,8 +231,8 @@ export class Raft implements ReplicatedLog<RaftMessage> {
       !proposals.isEmpty &&
       clock.awakeMs - this.#deposedMs >= PROPOSAL_PATIENCE * options.electionTimeoutMs
     )
-      proposals.abandon(Number.POSITIVE_INFINITY, 'no leader since has told its end', out)
-    // A log that is about to be replaced is nothing to lead with.
+      proposals.abandon(Number.POSITIVE_INFINITY, 'no later leader reported the outcome', out)
+    // A node does not campaign while a snapshot is replacing its log.
     if (!this.#follower.isReplacingLog && this.#election.tick(out)) this.#stand(false, out)
   }
 
@@ -237,7 +240,7 @@ export class Raft implements ReplicatedLog<RaftMessage> {
     const objection = this.#objectionTo(from, message)
     if (objection) out.dropped(objection)
     else if (message.term < this.#state.term) this.#answerOutdated(from, message, out)
-    else if (isDisturbance(message) && this.#isLoyal) out.dropped('loyal to the leader')
+    else if (isDisturbance(message) && this.#isLoyal) out.dropped('leader is alive')
     else if (message.type === 'pre-vote-request') this.#election.preVoteRequested(from, message, out)
     else if (message.type === 'outdated') this.#learnTerm(message.term, out)
     else {
@@ -250,7 +253,7 @@ export class Raft implements ReplicatedLog<RaftMessage> {
     return objectionTo(message) ?? objectionToSender(from, message, this.#state, this.#isLoyal)
   }
 
-  /** A candidate does not wait again: it could not win because it was behind. */
+  /** Adopts a higher term. A candidate retries at once, since only its stale term kept it from winning. */
   #learnTerm(term: number, out: RaftOutput): void {
     if (term === this.#state.term) return
     const isCandidate = this.#election.phase !== 'waiting'
@@ -258,12 +261,12 @@ export class Raft implements ReplicatedLog<RaftMessage> {
     if (isCandidate) this.#election.retry()
   }
 
-  /** Whether there is a leader that is well: nobody is helped to depose it (§4.2.3, §9.6). */
+  /** True while this node leads or has a live leader, in which case it grants no votes (§4.2.3, §9.6). */
   get #isLoyal(): boolean {
     return this.#leader ? this.#state.options.preVote : this.#election.isLoyal
   }
 
-  /** A message of the present term. */
+  /** Handles a message of the current term. */
   #receivePresent(
     from: NodeId,
     message: Exclude<RaftMessage, { type: 'pre-vote-request' | 'outdated' }>,
@@ -295,7 +298,7 @@ export class Raft implements ReplicatedLog<RaftMessage> {
       case 'timeout-now':
         if (from === this.#state.leader && !this.#follower.isReplacingLog && this.#election.mayStand)
           this.#stand(true, out)
-        else out.dropped('no call to lead')
+        else out.dropped('unexpected TimeoutNow')
         return
       case 'read-request':
         if (this.#leader) this.#leader.read({ from, life: message.life, batch: message.batch }, out)
@@ -305,23 +308,23 @@ export class Raft implements ReplicatedLog<RaftMessage> {
         this.#reads.answered(message, out)
         return
       case 'snapshot-offer':
-        out.dropped('an offer without a snapshot')
+        out.dropped('InstallSnapshot without a snapshot')
         return
       default:
         unreachable(message)
     }
   }
 
-  /** A leader or candidate of an earlier term must hear that it is one; other late messages say nothing any more. */
+  /** Sends the current term to a stale leader or candidate, and drops other messages of earlier terms. */
   #answerOutdated(from: NodeId, { type }: RaftMessage, out: RaftOutput): void {
     if (type === 'append' || type === 'vote-request' || type === 'pre-vote-request')
       out.sendNow(from, { type: 'outdated', term: this.#state.term })
-    else out.dropped('an earlier term')
+    else out.dropped('stale term')
   }
 
   #snapshotArrived(from: NodeId, offer: RaftMessage, snapshot: SnapshotPosition, out: RaftOutput): void {
     const objection = this.#objectionTo(from, offer)
-    if (offer.type !== 'snapshot-offer') out.dropped('a snapshot without an offer')
+    if (offer.type !== 'snapshot-offer') out.dropped('a snapshot without InstallSnapshot')
     else if (objection) out.dropped(objection)
     else if (snapshot.epoch > offer.term) out.dropped('a snapshot of a later term than its sender')
     else if (this.#leader && offer.term <= this.#state.term) out.dropped('a leader needs no snapshot')
@@ -342,11 +345,11 @@ export class Raft implements ReplicatedLog<RaftMessage> {
   #stand(isAppointed: boolean, out: RaftOutput): void {
     this.#enterTerm(this.#state.term + 1, this.#state.id, out)
     this.#election.stand(isAppointed)
-    out.trace(`stands for election in term ${this.#state.term}`)
+    out.trace(`becomes candidate in term ${this.#state.term}`)
   }
 
   #lead(out: RaftOutput): void {
-    out.trace(`leads in term ${this.#state.term}`)
+    out.trace(`becomes leader in term ${this.#state.term}`)
     this.#election.follow()
     this.#state.leader = this.#state.id
     this.#leader = new Leader(this.#state)
@@ -376,7 +379,7 @@ export class Raft implements ReplicatedLog<RaftMessage> {
   }
 }
 
-/** Votes that the leader did not ask for itself. */
+/** True for vote requests that are not part of a leadership transfer. */
 function isDisturbance(message: RaftMessage): boolean {
   return message.type === 'pre-vote-request' || (message.type === 'vote-request' && !message.isAppointed)
 }

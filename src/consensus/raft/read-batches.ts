@@ -1,6 +1,6 @@
 /**
- * Reads that wait for one confirmation together (Raft thesis §6.4). A read that comes while a question is out waits for
- * the next: the present one may have been asked before something was acknowledged that the read must see.
+ * Batches reads so that they share one ReadIndex request (Raft thesis §6.4). A read that arrives during a request waits
+ * for the next one, because the pending request may predate a write that the read must see.
  */
 export class ReadBatches<Read> {
   #waiting: Read[] = []
@@ -12,17 +12,17 @@ export class ReadBatches<Read> {
     return this.#waiting.length + this.#asked.length
   }
 
-  /** Names the question that is out, never the same twice; undefined if there is none. */
+  /** Unique id of the pending request; undefined if there is none. */
   get question(): number | undefined {
     return this.#asked.length > 0 ? this.#question : undefined
   }
 
-  /** How far whoever asked had committed by then. */
+  /** The commit index when the request was made. */
   get readIndex(): number {
     return this.#readIndex
   }
 
-  /** Whether reads wait and the next question can be asked. */
+  /** True if reads are waiting and no request is pending. */
   get isDue(): boolean {
     return this.#waiting.length > 0 && this.#asked.length === 0
   }
@@ -38,7 +38,7 @@ export class ReadBatches<Read> {
     this.#waiting = []
   }
 
-  /** The reads of the question that is out, which is answered. */
+  /** Removes and returns the reads of the pending request. */
   takeAsked(): readonly Read[] {
     const asked = this.#asked
     this.#asked = []

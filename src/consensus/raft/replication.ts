@@ -11,10 +11,13 @@ export type AppendAnswer = Extract<
   { readonly type: 'append-heard' | 'append-stored' | 'append-refused' }
 >
 
-/** Brings the leader's log to everybody else, and counts how far a majority has come (Raft thesis §3.5, §10.2). */
+/**
+ * The leader's side of AppendEntries: replicates the log and tracks what a majority has reached (Raft thesis §3.5,
+ * §10.2).
+ */
 export class Replication {
   readonly #state: NodeState
-  /** This node among the others, where majorities are counted. It counts itself only for what is on its disk. */
+  /** The leader's own progress, for counting majorities. Only its durable entries count. */
   readonly self: Progress
   #peers: readonly Progress[] = []
   #groups: readonly (readonly Progress[])[] = []
@@ -28,18 +31,18 @@ export class Replication {
   ) {
     this.#state = state
     this.self = self
-    // While it leads, it votes for nobody else.
+    // A leader votes for no other node.
     this.self.loyaltyMs = state.options.electionTimeoutMs
     this.#peers = peers
     this.countMembers(state.log.lastIndex + 1)
   }
 
-  /** The newest heartbeat, which all answers after it repeat. */
+  /** The current heartbeat round, which responses echo. */
   get round(): number {
     return this.#round
   }
 
-  /** When that was, by the monotonic clock. */
+  /** Time of the last heartbeat, in monotonic ms. */
   get spokenMs(): number {
     return this.#spokenMs
   }
@@ -48,7 +51,7 @@ export class Replication {
     return this.#peers.find((peer) => peer.id === id)
   }
 
-  /** The others that have a vote in the present members. */
+  /** The other voters of the current configuration. */
   voters(): Progress[] {
     return [...new Set(this.#groups.flat())].filter((member) => member !== this.self)
   }
@@ -59,8 +62,8 @@ export class Replication {
   }
 
   /**
-   * Members came or went. Those that leave get entries until it is committed that they do. What newcomers have is asked
-   * with the entry `nextIndex`.
+   * Updates the peers after a configuration change. Removed members get entries until their removal is committed. New
+   * members are probed at `nextIndex`.
    */
   countMembers(nextIndex: number): void {
     const { id: self, clock } = this.#state
@@ -72,18 +75,20 @@ export class Replication {
     )
   }
 
-  /** The last that those hear who are no members any more: that this is decided. They will not stand for election. */
+  /** Sends removed members the commit index of their removal, so that they do not start elections. */
   dismiss(out: RaftOutput): void {
     const ids = this.#everyone()
     for (const peer of this.#peers) if (!ids.includes(peer.id)) this.#send(peer, [], out)
   }
 
-  /** Sends what each may take; who has everything hears what is committed since, unless more is about to be. */
+  /** Sends each peer the entries that its flow control allows, or else the new commit index. */
   replicate(out: RaftOutput): void {
     for (const peer of this.#peers) this.serve(peer, out)
   }
 
-  /** A heartbeat: everybody is spoken to, and whoever answers still followed when this was called. */
+  /**
+   * Starts a heartbeat round. A response to it proves that the peer still followed this leader when the round began.
+   */
   speak(out: RaftOutput): void {
     this.#round++
     this.#spokenMs = this.#state.clock.monotonicMs
@@ -94,7 +99,7 @@ export class Replication {
     }
   }
 
-  /** True if anything was sent. */
+  /** Sends a peer its pending entries or commit index. Returns true if anything was sent. */
   serve(peer: Progress, out: RaftOutput): boolean {
     const { log, options, commitIndex } = this.#state
     let hasSent = false
@@ -112,22 +117,22 @@ export class Replication {
       hasSent = true
     }
     if (hasSent || peer.toldCommitIndex >= Math.min(commitIndex, peer.lastIndex)) return hasSent
-    // Clients of that node wait for the news, not for its disk; but where one entry follows the other, the next brings it.
+    // The follower's clients are waiting for the commit index. Under load, the next AppendEntries carries it anyway.
     if (peer.hasInflight && (peer.state !== 'replicate' || log.lastIndex > commitIndex)) return false
     this.#send(peer, [], out)
     return true
   }
 
-  /** The peer, if it can be believed. */
+  /** Handles a response to AppendEntries. Returns the peer, or undefined if the response is invalid. */
   answered(from: NodeId, answer: AppendAnswer, out: RaftOutput): Progress | undefined {
     const { clock, log } = this.#state
     const peer = this.peer(from)
-    if (!peer) out.dropped('answer of a stranger')
+    if (!peer) out.dropped('response from a non-member')
     else if (
       answer.round > this.#round ||
       (answer.type === 'append-stored' && answer.matchIndex > log.lastIndex)
     )
-      out.dropped('answer to what was not sent')
+      out.dropped('response to an unsent request')
     else {
       peer.heardMs = clock.awakeMs
       peer.round = Math.max(peer.round, answer.round)
@@ -139,7 +144,7 @@ export class Replication {
     return undefined
   }
 
-  /** Entries for slow members, back from the disk. */
+  /** Sends entries that were read from disk for slow followers. */
   entriesRead(entries: readonly Entry[], out: RaftOutput): void {
     const { options } = this.#state
     for (const peer of this.#peers) {
@@ -154,7 +159,7 @@ export class Replication {
     }
   }
 
-  /** What a slow member was about to get may be in a snapshot now. */
+  /** Restarts peers whose pending entries have just been compacted. */
   entriesFreed(upTo: number, out: RaftOutput): void {
     for (const peer of this.#peers) {
       if (peer.readingFrom === 0 || peer.readingFrom > upTo) continue
@@ -163,7 +168,10 @@ export class Replication {
     }
   }
 
-  /** Well or not: the answer to the next entry tells. Whoever is still installing it only says that it hears. */
+  /**
+   * Resumes probing after a snapshot transfer; the response shows whether it succeeded. A follower that is still
+   * installing sends only HeartbeatAck.
+   */
   snapshotSent(to: NodeId, out: RaftOutput): void {
     const peer = this.peer(to)
     if (peer?.state !== 'snapshot') return
@@ -200,14 +208,14 @@ export class Replication {
   #refused(peer: Progress, answer: RaftMessageOf<'append-refused'>, out: RaftOutput): void {
     const { prevIndex, hintIndex, hintEpoch } = answer
     const isLate = peer.state === 'probe' ? prevIndex !== peer.nextIndex - 1 : peer.state === 'snapshot'
-    if (isLate || prevIndex <= peer.matchIndex) out.dropped('late refusal')
-    // Whatever the hint is worth, each refusal leads at least one entry back.
+    if (isLate || prevIndex <= peer.matchIndex) out.dropped('stale rejection')
+    // Every rejection moves back at least one entry, whatever the hint says.
     else peer.probe(Math.min(prevIndex, this.#state.log.lastAtMost(hintIndex, hintEpoch) + 1))
   }
 
   #send(peer: Progress, entries: readonly Entry[], out: RaftOutput): void {
     const { term, commitIndex, log } = this.#state
-    // Whoever is behind the log refuses its base, and so tells that it needs a snapshot.
+    // A follower that is behind the log base rejects this message, which shows that it needs a snapshot.
     const prevIndex = entries.length > 0 ? entries[0]!.index - 1 : Math.max(peer.nextIndex - 1, log.baseIndex)
     const prevEpoch = log.epochAt(prevIndex)!
     peer.toldCommitIndex = Math.min(commitIndex, prevIndex + entries.length)
