@@ -1,7 +1,7 @@
 // `npm run explore -- --help`: visits every state that a protocol's cores can reach within bounds.
 import { parseArgs } from 'node:util'
 import { MODELS } from '../dist/models/index.js'
-import { ClusterSystem, describeWay, Explorer } from '../dist/sim/index.js'
+import { ClusterSystem, describePath, Explorer } from '../dist/sim/index.js'
 
 const STATES_AT_ONCE = 100
 const PROGRESS_EVERY_MS = 5_000
@@ -15,7 +15,7 @@ ${EXPLORED.map(({ name, about }) => `                     ${name}: ${about}`).jo
 ${EXPLORED.map(({ name, exploration }) => `                     ${name}: ${listed(exploration.bounds)}`).join('\n')}
   --depth N        how many things may happen on one way (no bound)
   --states N       stop soon after so many states (no bound)
-  --find WORDS     tell a shortest way to what the model saw, such as "${EXPLORED[0].exploration.sights[0]}"
+  --find WORDS     tell a shortest way to what the model saw, such as "${EXPLORED[0].exploration.goals[0]}"
   --json           only the last line, as JSON
 
 Ends with 1 if something was violated, or if everything was visited and something that must be seen was not.`
@@ -40,14 +40,14 @@ function explore() {
   const bounds = boundsFrom(values.bounds, model.exploration.bounds)
   const depthMax = wholeNumber('depth', values.depth)
   const statesMax = wholeNumber('states', values.states)
-  const { sights } = model.exploration
-  if (values.find !== undefined && !sights.includes(values.find))
-    return refuse(`--find is "${values.find}"; ${model.name} sees: ${sights.join(', ')}`)
+  const { goals } = model.exploration
+  if (values.find !== undefined && !goals.includes(values.find))
+    return refuse(`--find is "${values.find}"; ${model.name} sees: ${goals.join(', ')}`)
 
   const startedMs = performance.now()
   const system = new ClusterSystem(model, bounds)
   const explorer = new Explorer(system, depthMax)
-  const isWanted = () => explorer.states < statesMax && explorer.wayTo(values.find) === undefined
+  const isWanted = () => explorer.states < statesMax && explorer.pathTo(values.find) === undefined
   for (let toldMs = startedMs; explorer.advance(STATES_AT_ONCE) && isWanted(); ) {
     if (performance.now() - toldMs < PROGRESS_EVERY_MS) continue
     toldMs = performance.now()
@@ -64,9 +64,10 @@ function report(model, bounds, system, explorer, seconds) {
       `${model.name} with ${listed(bounds)}: ${states} states${isComplete ? ', all there are' : ''}`,
     )
     if (unseen.length > 0) console.log(`not seen: ${unseen.join(', ')}`)
-    const found = explorer.wayTo(values.find)
-    if (found) console.log(`"${values.find}" is seen after:\n${describeWay(system, found)}`)
-    if (violation) console.log(`VIOLATED "${violation.reason}" after:\n${describeWay(system, violation.way)}`)
+    const found = explorer.pathTo(values.find)
+    if (found) console.log(`"${values.find}" is seen after:\n${describePath(system, found)}`)
+    if (violation)
+      console.log(`VIOLATED "${violation.reason}" after:\n${describePath(system, violation.path)}`)
   }
   const violations = violation ? [violation.reason] : []
   console.log(

@@ -5,9 +5,9 @@ import { parseArgs } from 'node:util'
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
 import { MODELS } from '../dist/models/index.js'
 import {
-  describeMoment,
-  drawPlan,
+  describeEvent,
   PROFILES,
+  randomPlan,
   Simulation,
   shortfallsOf,
   shrink,
@@ -107,7 +107,7 @@ async function simulate(model, options) {
   const { violations } = summary
   if (!json) tell(model, options, summary)
   const [first] = violations
-  if (options.shrink && first) reduce(model, drawPlan(model, profile, first.seed, settings), json)
+  if (options.shrink && first) reduce(model, randomPlan(model, profile, first.seed, settings), json)
   const shortfalls = covered ? shortfallsOf(model, summary) : []
   for (const shortfall of shortfalls) console.error(`${model.name}: ${shortfall}`)
   console.log(JSON.stringify({ protocol: model.name, ...speeds, ...summary }))
@@ -167,7 +167,7 @@ function work() {
     const [from, to] = range
     const tally = new Tally(model)
     for (let seed = from; seed < to; seed++)
-      tally.add(seed, new Simulation(model, drawPlan(model, profile, seed, settings)).run())
+      tally.add(seed, new Simulation(model, randomPlan(model, profile, seed, settings)).run())
     parentPort.postMessage(tally.summary())
   })
 }
@@ -202,7 +202,7 @@ function reduce(model, failing, isQuiet) {
 }
 
 function replay(model, file) {
-  const watch = (atMicros, moment) => console.log(describeMoment(atMicros, moment))
+  const watch = (atMicros, moment) => console.log(describeEvent(atMicros, moment))
   const { violation } = new Simulation(model, JSON.parse(readFileSync(file, 'utf8')), { watch }).run()
   console.log(violation ? `VIOLATED "${violation.invariant}" (${violation.detail})` : 'nothing was violated')
   process.exitCode = violation ? 1 : 0

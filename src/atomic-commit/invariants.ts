@@ -25,7 +25,7 @@ interface Facts {
 }
 
 /** A message of any of the protocols. */
-interface Heard {
+interface ReceivedMessage {
   readonly type: string
   readonly transaction: TransactionId
 }
@@ -152,18 +152,18 @@ export class CommitInvariants {
 
   released(node: NodeId, id: TransactionId): void {
     const { readOnly, committed, aborted } = this.#of(id)
-    const isOver = ((readOnly | committed | aborted) & this.#bit(node)) !== 0
-    this.#check('T6 locks are held until the end', isOver, id, node)
+    const isFinished = ((readOnly | committed | aborted) & this.#bit(node)) !== 0
+    this.#check('T6 locks are held until the end', isFinished, id, node)
   }
 
   /** Checks a received message against the durable state. */
-  heard(from: NodeId, to: NodeId, { type, transaction: id }: Heard): void {
+  received(from: NodeId, to: NodeId, { type, transaction: id }: ReceivedMessage): void {
     const { prepared, committed, aborted, decision } = this.#of(id)
     const isPrepared = (prepared & this.#bit(from)) !== 0
-    const isOver = ((committed | aborted) & this.#bit(from)) !== 0
+    const isFinished = ((committed | aborted) & this.#bit(from)) !== 0
     const isInDoubt = (prepared & ~(committed | aborted) & this.#bit(to)) !== 0
     if (type === 'yes') this.#check('T5 a yes vote is durable before it is sent', isPrepared, id, from)
-    if (type === 'no') this.#check('T3 a yes vote is never revoked', !isPrepared || isOver, id, from)
+    if (type === 'no') this.#check('T3 a yes vote is never revoked', !isPrepared || isFinished, id, from)
     if (type === 'acknowledge')
       this.#check('T5 a commit is durable before its ACK', (committed & this.#bit(from)) !== 0, id, from)
     if (type === 'commit' && parseTransactionId(id)?.coordinator === from)
@@ -223,8 +223,8 @@ export class CommitInvariants {
   }
 
   #bit(node: NodeId): number {
-    const place = this.#participants.indexOf(node)
-    return place < 0 ? 0 : 1 << place
+    const index = this.#participants.indexOf(node)
+    return index < 0 ? 0 : 1 << index
   }
 }
 

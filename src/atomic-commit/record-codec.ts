@@ -81,7 +81,7 @@ const enlisted: Field<Enlisted> = {
 }
 
 export const coordinatorRecords: RecordCodec<CoordinatorRecord> = codecOf<CoordinatorRecord>({
-  office: { code: 1, fields: { epoch: counter } },
+  epoch: { code: 1, fields: { epoch: counter } },
   precommit: { code: 2, fields: { transaction, participants: list(node) } },
   commit: { code: 3, fields: { transaction, participants: list(node) } },
   end: { code: 4, fields: { transaction } },

@@ -5,7 +5,7 @@ import type { TransactionId } from './transaction-id.ts'
 /** The coordinator's log records. A transaction without a record is presumed aborted. */
 export type CoordinatorRecord =
   /** A coordinator has started with this epoch, which fences all lower ones. */
-  | { readonly type: 'office'; readonly epoch: number }
+  | { readonly type: 'epoch'; readonly epoch: number }
   /** 3PC: all participants voted yes, and PRECOMMIT may be sent. */
   | {
       readonly type: 'precommit'

@@ -65,7 +65,7 @@ export class ClusterServer extends BaseServer {
     const agreement = {
       peers: networkPeers(node.peers, { encode: encodeRaftMessage, decode: decodeRaftMessage }),
       createLog: (recovered: RecoveredState) =>
-        new Raft({ id, life: newLife(), ...(firstMembers && { firstMembers }) }, recovered),
+        new Raft({ id, incarnation: newLife(), ...(firstMembers && { firstMembers }) }, recovered),
     }
     const common = { world, wal: log, onFailure }
     this.#coordination = await CoordinationServer.open({

@@ -1,10 +1,10 @@
-/** What happens at a moment; of those at the same moment the lower number comes first. */
+/** An event in the queue. Events with the same time are ordered by number. */
 export interface Queued {
   readonly at: number
   readonly number: number
 }
 
-/** What is to happen, the next event first: a binary heap. */
+/** A priority queue of events, earliest first: a binary heap. */
 export class EventQueue<Event extends Queued> {
   readonly #heap: Event[] = []
 

@@ -1,57 +1,62 @@
 import type { Outcome } from '../base/index.ts'
-import type { Draws } from './random.ts'
+import type { RandomSource } from './random.ts'
 import type { Profile } from './run/profile.ts'
 
 /**
- * A protocol as the simulator sees it. The simulator knows nodes, messages, disks and clients; what they mean is the
- * model's business. Everything that a run needs is in here, so a new protocol is one object in `src/models`.
+ * Adapts a protocol to the simulator. The simulator provides nodes, messages, disks and clients; the model gives them
+ * meaning and checks invariants. A new protocol is one such object in `src/models`.
  */
 export interface Model<T extends ModelTypes = ModelTypes> {
-  /** What `npm run sim -- --protocol` takes. */
+  /** The name for `npm run sim -- --protocol`. */
   readonly name: string
   readonly about: string
-  /** Cluster sizes, one of which is drawn for each run. */
+  /** Cluster sizes; each run picks one at random. */
   readonly nodes: readonly number[]
   readonly tickMs: number
-  /** How long nodes wait before they act on silence: faults last a fraction or a few times of it. */
-  readonly patienceMs: number
-  /** Faults and operations come for so long; then everything is healed. */
+  /** The protocol's typical timeout. Fault durations are fractions or multiples of it. */
+  readonly timeoutMs: number
+  /** Duration of the phase with faults and operations, after which all faults are healed. */
   readonly chaosMs: number
-  /** So long after healing something must have been achieved. */
+  /** Time after healing within which the protocol must make progress. */
   readonly recoveryMs: number
-  /** `connections`: in order, and lost only with everything behind it. `datagrams`: each message for itself. */
+  /**
+   * `connections` deliver in order and lose messages only by breaking. `datagrams` are lost, duplicated and reordered
+   * independently.
+   */
   readonly transport?: 'datagrams' | 'connections'
-  /** Types of messages that may be lost while all others arrive. */
+  /** Message types that the `lost-type` fault may drop. */
   readonly messageTypes?: readonly T['message']['type'][]
-  /** How many nodes may stay away for good while the others go on; 0 unless it is given. */
+  /** Number of permanent node failures that the protocol tolerates. Default 0. */
   spare?(nodes: number, settings: T['settings']): number
-  /** Besides those of the simulator, or in place of one of the same name. */
+  /** Additional fault profiles; they override the simulator's by name. */
   readonly profiles?: Readonly<Record<string, Profile>>
-  /** What must happen in some runs, so that the others mean something. */
+  /** Coverage counters: situations that some runs must reach. */
   readonly counters: readonly string[]
-  /** The least that many runs must show: inputs on average, and by counter the share of the runs that have seen it. */
+  /**
+   * Minimum coverage of a batch of runs: average inputs per run, and for each counter the share of runs that reach it.
+   */
   readonly quota?: { readonly eventsPerRun: number; readonly shares: Readonly<Record<string, number>> }
-  /** Draws what differs from run to run; plain JSON. */
-  settings(random: Draws, nodes: number): T['settings']
-  /** Draws what a client asks for; plain JSON. `number` counts the operations of a run: unique values are made of it. */
-  operation(random: Draws, number: number, settings: T['settings']): T['operation']
-  /** Asked of each node in turn once everything is healed, until it is executed. */
+  /** Generates the random settings of a run, as plain JSON. */
+  settings(random: RandomSource, nodes: number): T['settings']
+  /** Generates a random client operation, as plain JSON. `number` is unique within the run. */
+  operation(random: RandomSource, number: number, settings: T['settings']): T['operation']
+  /** The operation sent to each node in turn after healing, until one executes it. */
   readonly probe: T['operation']
-  begin(run: Run<T>): Trial<T>
+  begin(run: Run<T>): Cluster<T>
 }
 
 /** The types of one model in one place: `interface Register extends ModelTypes { message: Copy | Copied; … }`. */
 export interface ModelTypes {
-  /** Handed over as it is, not copied: nobody changes a message once it was sent. */
+  /** Messages are passed by reference, so they must not be modified after sending. */
   message: { readonly type: string }
-  /** What is written at a time: all of it survives a crash, or none. */
+  /** One atomic write. */
   unit: unknown
   disk: ModelDisk
   operation: unknown
   settings: unknown
 }
 
-/** What is durable of one node. */
+/** The durable state of one node. */
 export interface ModelDisk<Unit = unknown> {
   /** Units come in the order in which they were persisted. */
   write(unit: Unit): void
@@ -59,83 +64,86 @@ export interface ModelDisk<Unit = unknown> {
   copy(): ModelDisk<Unit>
 }
 
-/** One run as the model sees it: what it drew, and where it tells what it noticed. */
+/** The simulator's interface for a model: the run's settings, and callbacks for violations and coverage. */
 export interface Run<T extends ModelTypes = ModelTypes> {
   readonly nodes: number
   readonly settings: T['settings']
-  /** True time, which no node knows. */
+  /** Simulated real time, which nodes cannot read. */
   readonly nowMs: number
-  /** An invariant does not hold; the run ends here. `detail` may hold numbers, `invariant` stays the same. */
+  /** Reports a violation and ends the run. `invariant` must be a fixed string; variable data goes into `detail`. */
   violated(invariant: string, detail?: string): void
-  /** Something happened that `counters` lists. */
+  /** Increments a coverage counter. */
   saw(counter: string): void
 }
 
-/** The nodes of one run, with whatever the model keeps to check them against each other. */
-export interface Trial<T extends ModelTypes = ModelTypes> {
+/** The nodes of one run, with the model's state for checking invariants across them. */
+export interface Cluster<T extends ModelTypes = ModelTypes> {
   emptyDisk(): T['disk']
-  /** Makes a node from what is durable: first, and after each crash. */
+  /** Starts a node from its durable state, initially and after each crash. */
   start(host: Host<T>, disk: T['disk']): ModelNode<T>
-  /** The node died; what its core holds in memory is gone. */
+  /** Called when a node has crashed and lost its memory. */
   stopped?(node: number): void
-  /** Called after every input of a node that it has survived: what is cheap to check. */
+  /** Runs the cheap checks, after every input that the node survives. */
   checkNode(node: number): void
-  /** Called now and then and at the end: everything, of all nodes. */
+  /** Runs all checks on all nodes, periodically and at the end. */
   checkAll(): void
-  /** After healing, besides an executed probe: nothing is left undecided among those that do not stay away. */
+  /** True if nothing is left undecided among the nodes that came back after healing. */
   isSettled(staysAway: (node: number) => boolean): boolean
-  /** The protocol is known to end in a draw now and then, and has: no probe will be executed any more. */
+  /** True if the protocol has blocked in a way that it is known to allow, so that no probe can succeed. */
   isStuck?(): boolean
-  /** At the end: what clients saw, in the order in which they asked. */
+  /** Checks the clients' calls, in request order, at the end of the run. */
   checkCalls(calls: readonly Call<T>[]): void
 }
 
-/** One node: a core, and what its host would do around it. Each method is one input. */
+/** One node: a protocol core with the glue that its host would provide. Each method is one input. */
 export interface ModelNode<T extends ModelTypes = ModelTypes> {
   tick(): void
   receive(from: number, message: T['message']): void
   /** This write and those before it are durable. */
   written(write: number): void
-  /** A client asks; the answer is `host.answer(request, …)`, or none. */
+  /** Handles a client request. The node responds with `host.answer(request, …)`, or not at all. */
   request(request: number, operation: T['operation']): void
-  /** The connection to a peer broke: what was sent last may not have come. */
+  /** The connection to a peer broke; recent messages may be lost. */
   unreachable?(peer: number): void
 }
 
 /**
- * What a node can do. It may die between any two of these calls, also within one step: from then on nothing that it
- * asks for happens.
+ * A node's interface to its environment. The node may crash between any two calls, even within a step; later calls then
+ * have no effect.
  */
 export interface Host<T extends ModelTypes = ModelTypes> {
   /** Nodes are counted from 0. */
   readonly node: number
-  /** For what the node draws itself; another one after each start. */
+  /** Seed for the node's own randomness; different after each restart. */
   readonly seed: number
-  /** This node's clocks: the first may drift and stand still, but never goes back; the second also jumps. */
+  /** The node's clocks. The monotonic one may drift or stop but never goes back; the wall clock also jumps. */
   readonly monotonicMs: number
   readonly wallMs: number
   send(to: number, message: T['message']): void
   /** Sends once that write is durable. */
   sendAfter(write: number, to: number, message: T['message']): void
-  /** Writes a unit behind all earlier ones; `written(write)` follows. The node chooses the number. */
+  /** Writes a unit after all earlier ones, then calls `written(write)`. The node chooses the number. */
   persist(write: number, unit: T['unit']): void
-  /** One more input for this node, after a while of true time. */
+  /** Sets a timer, in simulated real time. */
   after(delayMs: number, action: () => void): void
   answer(request: number, outcome: Outcome, value?: unknown): void
-  /** Asked before the model notes something that the node did (an entry applied, a vote cast): false if it died first. */
+  /**
+   * A crash point. Call it before recording an effect of the node, such as an applied entry; it returns false if the
+   * node has crashed.
+   */
   reaches(): boolean
-  /** The node found that it must not go on, and stays away for the rest of the run. */
+  /** Stops the node for the rest of the run, because it has detected that it cannot continue safely. */
   halt(reason: string): void
 }
 
-/** What one client asked for, and what it knows of it. */
+/** One client request and its outcome. */
 export interface Call<T extends ModelTypes = ModelTypes> {
   readonly client: number
   readonly node: number
   readonly operation: T['operation']
-  /** Places in one order of all questions and answers of the run. */
+  /** Position in the common order of all requests and responses of the run. */
   readonly askedAt: number
-  /** Infinity as long as nothing was heard. */
+  /** Infinity until a response arrives. */
   readonly answeredAt: number
   readonly outcome: Outcome
   readonly value: unknown

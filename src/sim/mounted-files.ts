@@ -27,10 +27,10 @@ export type DiskOperation =
   | 'freeBytes'
   | 'lock'
 
-/** What an operation meets: nothing unusual, an error of the device, or a full disk. */
+/** The fault injected into an operation: none, an I/O error or a full disk. */
 export type DiskFault = 'none' | 'error' | 'full'
 
-/** The disk as one process's files see it. */
+/** The part of `VirtualDisk` that a mount uses. */
 export interface DiskAccess {
   readonly random: Random
   readonly freeBytes: number
@@ -40,13 +40,13 @@ export interface DiskAccess {
   folder(path: string): VirtualFolder | undefined
   makeFolder(path: string): void
   isLocked(folder: string): boolean
-  /** Ends an operation after a while, unless its process is gone by then. */
+  /** Completes an operation after a random latency, unless its process has died by then. */
   complete<Result>(mounted: MountedFiles, finish: () => Result): Promise<Result>
 }
 
 /**
- * One process's view of a virtual disk. An operation takes effect in the page cache when it is asked for, and is
- * answered later; a sync takes effect on the disk when it is answered, so a crash before that finds anything.
+ * One process's view of a virtual disk. An operation changes the page cache at once and completes later. A sync reaches
+ * the disk only on completion, so a crash before that may keep any part of the data.
  */
 export class MountedFiles implements Files {
   readonly #disk: DiskAccess
@@ -114,7 +114,7 @@ export class MountedFiles implements Files {
     })
   }
 
-  /** `begin` takes effect at once and says how the operation ends; what it throws is how it ends. */
+  /** `begin` runs at once and returns the completion function. If it throws, the operation fails with that error. */
   #run<Result>(operation: DiskOperation, path: string, begin: () => () => Result): Promise<Result> {
     return runOn(this, this.#disk, operation, path, begin)
   }
@@ -225,12 +225,12 @@ class MountedFile implements OpenFile {
   }
 }
 
-/** A write that fails stops between two sectors. */
+/** A failed write stops at a sector boundary. */
 function wholeSectors(offset: number, length: number): number {
   return Math.max(0, Math.floor((offset + length) / SECTOR_BYTES) * SECTOR_BYTES - offset)
 }
 
-/** Writes and syncs look for faults by themselves, since part of them happens all the same. */
+/** Writes and syncs inject their own faults, since they can take partial effect. */
 function runOn<Result>(
   mounted: MountedFiles,
   disk: DiskAccess,
@@ -238,12 +238,12 @@ function runOn<Result>(
   path: string,
   begin: () => () => Result,
 ): Promise<Result> {
-  const looksItself = operation === 'write' || operation === 'datasync'
-  const fault = looksItself || !mounted.isAlive ? 'none' : disk.fault(operation, path)
+  const injectsItself = operation === 'write' || operation === 'datasync'
+  const fault = injectsItself || !mounted.isAlive ? 'none' : disk.fault(operation, path)
   return disk.complete(mounted, mounted.isAlive ? endOf(fault, operation, path, begin) : () => neverHappens())
 }
 
-/** What a begun operation will do when it is answered. */
+/** Starts an operation and returns its completion function. */
 function endOf<Result>(
   fault: DiskFault,
   operation: DiskOperation,
@@ -263,10 +263,10 @@ function raise(error: unknown): never {
 }
 
 function neverHappens(): never {
-  throw new AssertionError('a dead process is not answered')
+  throw new AssertionError('operations of a dead process never complete')
 }
 
 function failed(fault: DiskFault, operation: DiskOperation, path: string): FenbuError<FileErrorCode> {
   const code = fault === 'full' ? 'FILE_DISK_FULL' : 'FILE_FAILED'
-  return fileError(code, `${operation} ${path}: the virtual disk was told to fail (${fault})`)
+  return fileError(code, `${operation} ${path}: injected disk fault (${fault})`)
 }

@@ -1,4 +1,4 @@
-/** Paths use `/`; `.` and empty parts mean nothing. The root is the empty path. */
+/** Normalizes a `/`-separated path by dropping `.` and empty segments. The root is the empty path. */
 export function cleanPath(path: string): string {
   return path
     .split('/')

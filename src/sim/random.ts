@@ -1,11 +1,11 @@
 import type { Random } from '../base/index.ts'
 
-/** The part of `Random` that draws. */
-export type Draws = Pick<Random, 'uint32'>
+/** The part of `Random` that generates numbers. */
+export type RandomSource = Pick<Random, 'uint32'>
 
 /**
- * A stream of pseudo-random numbers that a seed determines (sfc32: 128 bits of state, passes PractRand). A split
- * depends on the seed and the name alone, so one more draw by the network changes nothing for the disk.
+ * A seeded pseudo-random stream (sfc32: 128 bits of state, passes PractRand). A split depends only on the seed and the
+ * name, so an extra sample for the network does not affect the disk.
  */
 export function seededRandom(seed: number | string): Random {
   const name = String(seed)
@@ -14,20 +14,20 @@ export function seededRandom(seed: number | string): Random {
 }
 
 /** A uniform integer in [0, limit). */
-export function below(random: Draws, limit: number): number {
+export function below(random: RandomSource, limit: number): number {
   return Math.floor((random.uint32() / 2 ** 32) * limit)
 }
 
-export function chance(random: Draws, probability: number): boolean {
+export function chance(random: RandomSource, probability: number): boolean {
   return random.uint32() / 2 ** 32 < probability
 }
 
-export function pick<Item>(random: Draws, items: readonly Item[]): Item {
+export function pick<Item>(random: RandomSource, items: readonly Item[]): Item {
   return items[below(random, items.length)]!
 }
 
 /** A real number in [min, max). */
-export function between(random: Draws, min: number, max: number): number {
+export function between(random: RandomSource, min: number, max: number): number {
   return min + (random.uint32() / 2 ** 32) * (max - min)
 }
 

@@ -21,7 +21,7 @@ export interface DiskCounts extends LossCounts, NameCounts {
   unreadableSectors: number
 }
 
-/** One process's hold on a disk. Once released, nothing it asked for is ever answered. */
+/** One process's access to a disk. After `release`, its pending operations never complete. */
 export interface Mount {
   readonly files: Files
   release(): void
@@ -31,9 +31,9 @@ const CAPACITY_BYTES = 2 ** 40
 const LATENCY_MS = [0.05, 2] as const
 
 /**
- * A disk behind a page cache. What was not synced is lost, kept, torn or reordered when the power is cut; names that
- * were not synced stand or fall one by one; a process that merely dies leaves the cache as it is. The same seed gives
- * the same losses.
+ * A simulated disk with a page cache. On a power cut, unsynced data is lost, kept, torn or reordered, and each unsynced
+ * directory change is kept or lost independently. A process crash leaves the cache intact. The same seed gives the same
+ * losses.
  */
 export class VirtualDisk implements DiskAccess {
   readonly #time: VirtualTime
@@ -56,7 +56,7 @@ export class VirtualDisk implements DiskAccess {
     misdirectedWrites: 0,
     unreadableSectors: 0,
   }
-  /** Asked before every operation; a test sets it to inject faults. */
+  /** Called before every operation; tests set it to inject faults. */
   fault: (operation: DiskOperation, path: string) => DiskFault = () => 'none'
 
   constructor(time: VirtualTime, random: Random, options: VirtualDiskOptions = {}) {
@@ -72,7 +72,7 @@ export class VirtualDisk implements DiskAccess {
     return { files: mounted, release: () => this.#release(mounted) }
   }
 
-  /** All processes die, and of what was not synced any part may be gone. */
+  /** Kills all processes and loses a random part of the unsynced data. */
   powerCut(): void {
     for (const mounted of [...this.#mounts]) this.#release(mounted)
     const files = new Set<VirtualFile>()
@@ -84,7 +84,7 @@ export class VirtualDisk implements DiskAccess {
     for (const file of files) file.powerCut(this.#random, this.counts)
   }
 
-  /** A bit of the medium changes by itself, also in what was synced. */
+  /** Flips a bit on the medium, even in synced data. */
   flipBit(path: string, offset: number, bit: number = below(this.#random, 8)): void {
     const file = this.find(path)
     assert(file && offset < file.size, `${path} has a byte ${offset}`)
@@ -92,7 +92,7 @@ export class VirtualDisk implements DiskAccess {
     this.counts.flippedBits++
   }
 
-  /** The next write to the file lands so many bytes beside its place on the disk, and reports success. */
+  /** Misdirects the file's next write by `byBytes`; the write still reports success. */
   misdirectNext(path: string, byBytes: number): void {
     const file = this.find(path)
     assert(file, `there is a file ${path}`)
@@ -100,7 +100,7 @@ export class VirtualDisk implements DiskAccess {
     this.counts.misdirectedWrites++
   }
 
-  /** The sector that holds this byte cannot be read any more, until it is written as a whole. */
+  /** Makes the sector that holds this byte unreadable until it is completely rewritten. */
   spoil(path: string, offset: number): void {
     const file = this.find(path)
     assert(file && offset < file.size, `${path} has a byte ${offset}`)
@@ -108,7 +108,7 @@ export class VirtualDisk implements DiskAccess {
     this.counts.unreadableSectors++
   }
 
-  /** Puts a file in place from outside, durably: what other programs do with the disk. */
+  /** Creates a durable file directly, as another program would. */
   place(path: string, bytes: Uint8Array): void {
     const { folder, name } = splitPath(path)
     this.makeFolder(folder)
@@ -120,7 +120,7 @@ export class VirtualDisk implements DiskAccess {
     names.synced(names.position)
   }
 
-  /** The bytes of a file as a process would read them now; for looking in from outside. */
+  /** The file's current contents including unsynced data, for inspection by tests. */
   contents(path: string): Uint8Array | undefined {
     const file = this.find(path)
     return file?.read(0, file.size)
@@ -162,7 +162,7 @@ export class VirtualDisk implements DiskAccess {
     return this.#mounts.some((mounted) => mounted.locks.has(cleanPath(folder)))
   }
 
-  /** Ends an operation after a while, unless its process is gone by then. */
+  /** Completes an operation after a random latency, unless its process has died by then. */
   complete<Result>(mounted: MountedFiles, finish: () => Result): Promise<Result> {
     const [min, max] = this.#latencyMs
     return new Promise((resolve, reject) => {

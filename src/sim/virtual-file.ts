@@ -1,12 +1,12 @@
 import type { Random } from '../base/index.ts'
 import { below, chance, pick } from './random.ts'
 
-/** What a disk writes whole or not at all. */
+/** The unit that a disk writes atomically. */
 export const SECTOR_BYTES = 512
-/** What a kernel writes back at a time, in any order. */
+/** The unit that the kernel writes back, in any order. */
 export const PAGE_BYTES = 4096
 
-/** How a crash or a failed sync treated what was not synced. */
+/** Counts the effects of crashes and failed syncs on unsynced data. */
 export interface LossCounts {
   /** Pages of which nothing reached the disk. */
   lostPages: number
@@ -20,7 +20,7 @@ export interface LossCounts {
 
 interface DirtyWrite {
   readonly number: number
-  /** Where it will land on the disk. */
+  /** Target offset on the disk. */
   readonly offset: number
   readonly bytes: Uint8Array
 }
@@ -29,13 +29,13 @@ interface DirtyWrite {
 export class VirtualFile {
   #onDisk = new Uint8Array(0)
   #cached = new Uint8Array(0)
-  /** Where the arrays above, which grow by doubling, end. */
+  /** Used lengths of the arrays above, which grow by doubling. */
   #diskSize = 0
   #size = 0
   #dirty: DirtyWrite[] = []
   #truncated = false
   #nextNumber = 0
-  /** Bytes by which the next write misses its place on the disk. */
+  /** Offset error of the next write, in bytes. */
   #missBy = 0
   /** Sectors that the disk cannot read any more. */
   readonly #unreadable = new Set<number>()
@@ -70,7 +70,7 @@ export class VirtualFile {
       bytes: bytes.slice(),
     })
     this.#missBy = 0
-    // A disk puts a new sector in the place of one that it could not read.
+    // Rewriting a whole bad sector remaps it.
     const end = Math.floor((offset + bytes.length) / SECTOR_BYTES)
     for (let sector = Math.ceil(offset / SECTOR_BYTES); sector < end; sector++)
       this.#unreadable.delete(sector)
@@ -91,7 +91,7 @@ export class VirtualFile {
     this.#dirty = this.#dirty.filter((write) => write.number >= position)
   }
 
-  /** A sync failed: some pages were written, none is dirty any more, and reads still show them all. */
+  /** Models a failed sync: some pages were written, all are marked clean, and reads still return the cached data. */
   syncFailed(position: number, random: Random, counts: LossCounts): void {
     this.#writeBack(
       this.#dirty.filter((write) => write.number < position),
@@ -101,7 +101,7 @@ export class VirtualFile {
     this.#dirty = this.#dirty.filter((write) => write.number >= position)
   }
 
-  /** The power is gone: of what was dirty any part may be on the disk, and only the disk is left. */
+  /** Models a power cut: a random part of the dirty data reaches the disk, and the cache is lost. */
   powerCut(random: Random, counts: LossCounts): void {
     if (this.#truncated && chance(random, 0.5)) this.#cutDisk()
     this.#writeBack(this.#dirty, random, counts)
@@ -111,30 +111,30 @@ export class VirtualFile {
     this.#size = this.#diskSize
   }
 
-  /** The next write lands elsewhere; that shows only once the cache is gone. */
+  /** Misdirects the next write, which shows only once the cache is lost. */
   misdirectNext(byBytes: number): void {
     this.#missBy = byBytes
   }
 
-  /** The medium cannot give back the sector that holds this byte. */
+  /** Makes the sector that holds this byte unreadable. */
   spoil(offset: number): void {
     this.#unreadable.add(Math.floor(offset / SECTOR_BYTES))
   }
 
-  /** The medium changed by itself. */
+  /** Flips a bit on the medium. */
   flipBit(offset: number, bit: number): void {
     for (const bytes of [this.#onDisk, this.#cached])
       if (offset < bytes.length) bytes[offset] = bytes[offset]! ^ (1 << bit)
   }
 
   #writeBack(writes: readonly DirtyWrite[], random: Random, counts: LossCounts): void {
-    const mood = pick(random, MOODS)
+    const profile = pick(random, WRITE_BACK_PROFILES)
     const reached = new Set<number>()
     const lost = new Set<number>()
     for (const [page, ofPage] of byPage(writes)) {
       // The page was written at some moment, with the writes up to then; the last of them may be torn.
-      const kept = chance(random, mood.kept) ? ofPage.length : below(random, ofPage.length)
-      const isTorn = kept > 0 && chance(random, mood.torn)
+      const kept = chance(random, profile.kept) ? ofPage.length : below(random, ofPage.length)
+      const isTorn = kept > 0 && chance(random, profile.torn)
       for (const [i, write] of ofPage.entries()) {
         if (i < kept) this.#pageToDisk(write, page, isTorn && i === kept - 1 ? random : undefined)
         ;(i < kept ? reached : lost).add(write.number)
@@ -171,8 +171,8 @@ export class VirtualFile {
   }
 }
 
-/** How far the kernel had come: with every page drawn alike, "all" and "nothing" would hardly ever happen. */
-const MOODS = [
+/** Write-back profiles. With one probability for all pages, "all" and "nothing" would hardly ever occur. */
+const WRITE_BACK_PROFILES = [
   { kept: 0, torn: 0 },
   { kept: 0.3, torn: 0.3 },
   { kept: 0.8, torn: 0.3 },

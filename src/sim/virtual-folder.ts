@@ -5,17 +5,17 @@ import type { VirtualFile } from './virtual-file.ts'
 export interface NameCounts {
   /** Creations, renamings and removals that a crash undid. */
   lostNames: number
-  /** Those that it let stand although nobody had synced the folder. */
+  /** Those that survived a crash although the folder was not synced. */
   keptNames: number
 }
 
-/** One creation, renaming or removal: all of it takes effect or none. */
+/** One atomic creation, rename or removal. */
 interface NameChange {
   readonly number: number
   readonly set: readonly (readonly [name: string, file: VirtualFile | undefined])[]
 }
 
-/** The names in one folder: those that everybody sees, and those that survive. */
+/** The entries of one directory: the visible ones and the durable ones. */
 export class VirtualFolder {
   readonly #names = new Map<string, VirtualFile>()
   readonly #onDisk = new Map<string, VirtualFile>()
@@ -41,7 +41,7 @@ export class VirtualFolder {
     this.#changes = this.#changes.filter((made) => made.number >= position)
   }
 
-  /** Each change that was not synced stands or falls by itself, in whatever order a journal may write them. */
+  /** Keeps or loses each unsynced change independently, since a journal may write them in any order. */
   powerCut(random: Random, counts: NameCounts): void {
     for (const made of this.#changes) {
       const kept = chance(random, 0.5)

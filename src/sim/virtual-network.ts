@@ -1,17 +1,17 @@
 import type { ByteStream, Random } from '../base/index.ts'
 import { below, between, chance } from './random.ts'
+import { type PipeOptions, type PipeWatcher, VirtualPipe } from './virtual-pipe.ts'
 import { VirtualStream } from './virtual-stream.ts'
 import type { VirtualTime } from './virtual-time.ts'
-import { VirtualWay, type WayNature, type WayWatcher } from './virtual-way.ts'
 
-/** A connection that was made, with the faults that may befall it. */
+/** An established virtual connection, with methods that inject faults. */
 export class VirtualLink {
   readonly client: VirtualStream
   readonly server: VirtualStream
-  readonly toServer: VirtualWay
-  readonly toClient: VirtualWay
+  readonly toServer: VirtualPipe
+  readonly toClient: VirtualPipe
 
-  constructor(client: VirtualStream, server: VirtualStream, toServer: VirtualWay, toClient: VirtualWay) {
+  constructor(client: VirtualStream, server: VirtualStream, toServer: VirtualPipe, toClient: VirtualPipe) {
     this.client = client
     this.server = server
     this.toServer = toServer
@@ -22,13 +22,13 @@ export class VirtualLink {
     return this.client.closed && this.server.closed
   }
 
-  /** It breaks for both ends, somewhere in what is on the way. */
+  /** Resets the connection for both ends; in-flight data is cut at a random point. */
   reset(): void {
     this.toServer.reset()
     this.toClient.reset()
   }
 
-  /** Nothing gets through in either direction, and neither end is told. */
+  /** Blocks both directions without notifying either end. */
   swallow(): void {
     this.toServer.stall()
     this.toClient.stall()
@@ -41,13 +41,13 @@ export class VirtualLink {
 }
 
 export interface LinkWatcher {
-  readonly toServer: WayWatcher
-  readonly toClient: WayWatcher
+  readonly toServer: PipeWatcher
+  readonly toClient: PipeWatcher
 }
 
 export interface VirtualNetworkOptions {
-  /** Draws what a direction of a new connection is like. */
-  readonly nature: () => WayNature
+  /** Returns the parameters for one direction of a new connection. */
+  readonly nature: () => PipeOptions
   /** Watches a new connection from its first byte. */
   readonly watch?: (link: VirtualLink) => LinkWatcher
 }
@@ -58,7 +58,7 @@ const CONNECT_MS_MAX = 5
 const PORT_MIN = 40_000
 const PORTS = 20_000
 
-/** Connections that split and join what they carry, delay it, stall, break and swallow, in virtual time. */
+/** A simulated TCP network in virtual time. Its connections split, coalesce and delay data, and can stall or break. */
 export class VirtualNetwork {
   /** Every connection that was made. */
   readonly links: VirtualLink[] = []
@@ -66,7 +66,7 @@ export class VirtualNetwork {
   readonly #random: Random
   readonly #options: VirtualNetworkOptions
   readonly #listeners = new Map<string, Accept>()
-  /** Addresses from which no answer comes to whoever connects. */
+  /** Addresses that do not answer connection attempts. */
   readonly #silent = new Set<string>()
 
   constructor(time: VirtualTime, random: Random, options: VirtualNetworkOptions) {
@@ -79,12 +79,12 @@ export class VirtualNetwork {
     this.#listeners.set(`${host}:${port}`, accept)
   }
 
-  /** Whoever connects is refused from now on; connections that are there stay. */
+  /** Refuses new connections; existing ones stay open. */
   unlisten(host: string, port: number): void {
     this.#listeners.delete(`${host}:${port}`)
   }
 
-  /** Whether whoever connects hears nothing at all. */
+  /** Sets whether connection attempts get no answer at all. */
   silence(host: string, port: number, silent: boolean): void {
     if (silent) this.#silent.add(`${host}:${port}`)
     else this.#silent.delete(`${host}:${port}`)
@@ -104,7 +104,7 @@ export class VirtualNetwork {
       return
     }
     const server = new VirtualStream('client', PORT_MIN + below(this.#random, PORTS))
-    const link = new VirtualLink(client, server, this.#way(), this.#way())
+    const link = new VirtualLink(client, server, this.#newPipe(), this.#newPipe())
     this.links.push(link)
     const watcher = this.#options.watch?.(link)
     if (watcher !== undefined) {
@@ -115,7 +115,7 @@ export class VirtualNetwork {
       server.open(link.toClient, link.toServer)
       accept(server)
     }
-    // Either side may be the first to know.
+    // Either side may see the connection first.
     if (chance(this.#random, 0.5)) {
       openServer()
       client.open(link.toServer, link.toClient)
@@ -125,8 +125,8 @@ export class VirtualNetwork {
     }
   }
 
-  #way(): VirtualWay {
+  #newPipe(): VirtualPipe {
     const name = `way-${this.links.length}-${this.#random.uint32()}`
-    return new VirtualWay(this.#time, this.#random.split(name), this.#options.nature())
+    return new VirtualPipe(this.#time, this.#random.split(name), this.#options.nature())
   }
 }

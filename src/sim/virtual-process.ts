@@ -3,8 +3,7 @@ import type { VirtualDisk } from './virtual-disk.ts'
 import type { VirtualTime } from './virtual-time.ts'
 
 /**
- * One run of a program: a world whose timers and files die with it. Code of a dead process that still awaits
- * something simply never goes on.
+ * A simulated process, whose timers and file operations end with it. After a kill, its pending promises never settle.
  */
 export class VirtualProcess {
   readonly world: World
@@ -23,7 +22,7 @@ export class VirtualProcess {
     return this.#isAlive
   }
 
-  /** As kill -9: nothing it asked for happens any more; what it wrote stays in the page cache. */
+  /** Like kill -9: cancels its timers and pending operations. Its writes stay in the page cache. */
   kill(): void {
     this.#isAlive = false
     for (const timer of this.#timers) timer.cancel()

@@ -1,19 +1,19 @@
 import type { ByteStream, StreamEvent } from '../base/index.ts'
-import type { VirtualWay, WayReader } from './virtual-way.ts'
+import type { PipeReader, VirtualPipe } from './virtual-pipe.ts'
 
 type Listener = (value: never) => void
 
-/** One end of a virtual connection, which behaves as a socket of Node does. */
-export class VirtualStream implements ByteStream, WayReader {
+/** One end of a virtual connection, which behaves like a Node socket. */
+export class VirtualStream implements ByteStream, PipeReader {
   readonly remoteAddress: string
   readonly remotePort: number
   allowHalfOpen = false
   bytesRead = 0
-  /** Times that its owner stopped reading. */
+  /** Number of calls to `pause`. */
   pauses = 0
   readonly #listeners = new Map<string, Listener[]>()
-  #out: VirtualWay | undefined
-  #in: VirtualWay | undefined
+  #out: VirtualPipe | undefined
+  #in: VirtualPipe | undefined
   #reading = false
   #paused = false
   #peerEnded = false
@@ -26,8 +26,8 @@ export class VirtualStream implements ByteStream, WayReader {
     this.remotePort = remotePort
   }
 
-  /** The peer was reached. */
-  open(out: VirtualWay, incoming: VirtualWay): void {
+  /** Completes the connection. */
+  open(out: VirtualPipe, incoming: VirtualPipe): void {
     this.#out = out
     this.#in = incoming
     incoming.readBy(this)
@@ -59,14 +59,14 @@ export class VirtualStream implements ByteStream, WayReader {
   end(): void {
     if (this.#destroyed || this.#ended) return
     this.#ended = true
-    this.#out?.end(() => this.#closeIfOver())
+    this.#out?.end(() => this.#closeIfFinished())
   }
 
   destroy(): void {
     if (this.#destroyed) return
     this.#destroyed = true
     const out = this.#out
-    // As TCP: who closes with bytes unread, or gets more of them, resets.
+    // As in TCP, closing with unread data, or receiving data afterwards, resets the connection.
     out?.abandon(this.#in?.discard(() => out.reset()) === true)
     later(() => {
       this.#closed = true
@@ -105,7 +105,7 @@ export class VirtualStream implements ByteStream, WayReader {
     this.#listeners.set(event, others)
   }
 
-  /** Bytes of the peer; they are worth nothing once the listeners have returned. */
+  /** Delivers a chunk, and overwrites it once the listeners have returned. */
   data(chunk: Uint8Array): void {
     this.bytesRead += chunk.length
     this.#emit('data', chunk)
@@ -117,17 +117,17 @@ export class VirtualStream implements ByteStream, WayReader {
     this.#peerEnded = true
     this.#emit('end')
     if (!this.allowHalfOpen) this.end()
-    this.#closeIfOver()
+    this.#closeIfFinished()
   }
 
-  /** The way is broken, or was never there. */
+  /** Fails the stream with a socket error code. */
   broken(code: string): void {
     if (this.#destroyed) return
     this.#emit('error', Object.assign(new Error(`virtual ${code}`), { code }))
     this.destroy()
   }
 
-  #closeIfOver(): void {
+  #closeIfFinished(): void {
     if (this.#ended && this.#peerEnded && this.#out?.heldBytes === 0) this.destroy()
   }
 
@@ -136,10 +136,10 @@ export class VirtualStream implements ByteStream, WayReader {
   }
 }
 
-/** Whoever keeps a part of a chunk instead of a copy finds this in it. */
+/** Fill byte that exposes code which keeps a chunk without copying it. */
 const SCRIBBLE = 0xa5
 
-/** Not before the caller has returned, as Node does. */
+/** Runs the action after the caller has returned, as Node does with callbacks. */
 export function later(action: () => void): void {
   void Promise.resolve().then(action)
 }

@@ -2,21 +2,21 @@ import { assert, type Clock, type Timer, type Timers } from '../base/index.ts'
 import { EventQueue } from './event-queue.ts'
 
 /**
- * Lets everything that is ready run: code under test awaits, and what it awaits must be over before time goes on.
- * The pure zone has no event loop to wait for, so the caller hands one in: in Node `() => new Promise(setImmediate)`.
+ * Waits until all ready promise callbacks have run, which must happen before time advances. Pure code has no event
+ * loop, so the caller provides this; in Node, `() => new Promise(setImmediate)`.
  */
 export type Settle = () => Promise<unknown>
 
 interface TimeEvent {
-  /** Ms. */
+  /** Due time, in ms. */
   readonly at: number
-  /** In the order in which they were set. */
+  /** Creation order, which breaks ties. */
   readonly number: number
   readonly action: () => void
   cancelled: boolean
 }
 
-/** Time that stands still until the next event is run: the same seed gives the same run on any machine. */
+/** A virtual clock with timers. Time advances only when an event is run, so a run is the same on any machine. */
 export class VirtualTime {
   readonly #events = new EventQueue<TimeEvent>()
   #nowMs = 0
@@ -27,7 +27,7 @@ export class VirtualTime {
   readonly clock: Clock = { monotonicMs: () => this.#nowMs, wallMs: () => this.#nowMs + this.#wallOffsetMs }
   readonly timers: Timers = { after: (delayMs, action) => this.after(delayMs, action) }
 
-  /** `wallMs` is what the wall clock shows at the start. */
+  /** `wallMs` is the initial reading of the wall clock. */
   constructor(wallMs = 1_600_000_000_000) {
     this.#wallOffsetMs = wallMs
   }
@@ -40,7 +40,7 @@ export class VirtualTime {
     return this.#eventsRun
   }
 
-  /** The wall clock jumps; the monotonic one does not notice. */
+  /** Steps the wall clock, without affecting the monotonic one. */
   jumpWall(byMs: number): void {
     this.#wallOffsetMs += byMs
   }

@@ -90,7 +90,7 @@ function coordinatorRole(
     },
     shown: ({ records }) =>
       records.map((record) =>
-        record.type === 'office' ? `office ${record.epoch}` : `${record.type} ${record.transaction}`,
+        record.type === 'epoch' ? `epoch ${record.epoch}` : `${record.type} ${record.transaction}`,
       ),
   }
 }

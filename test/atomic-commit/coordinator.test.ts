@@ -44,7 +44,7 @@ describe('a coordinator', () => {
     start([], { transactionsMax: 1 })
     expect(out.of(core, { type: 'begin', request, nowMs: 0 })).toEqual(['begun c/1/1'])
     expect(out.of(core, { type: 'begin', request, nowMs: 0 })).toEqual([
-      'rejected: too many transactions are under way',
+      'rejected: too many transactions are in progress',
     ])
   })
 
@@ -52,7 +52,7 @@ describe('a coordinator', () => {
     core = twoPhaseCommit.coordinator({ id: 'c' as NodeId, records: [] })
     expect(out.of(core, { type: 'begin', request, nowMs: 0 })).toEqual(['write office'])
     expect(out.of(core.clone(), { type: 'refused', id: 1 as WriteId })).toEqual([
-      'rejected: another coordinator is in office',
+      'rejected: another coordinator has taken over',
     ])
     expect(out.of(core, { type: 'written', id: 1 as WriteId })).toEqual(['begun c/1/1'])
   })
@@ -76,11 +76,13 @@ describe('a coordinator', () => {
   test('aborts what was left open, and what is given up', () => {
     out.of(core, { type: 'begin', request, nowMs: 0 })
     expect(out.of(core, { type: 'tick', nowMs: 60_000 })).toEqual([
-      'c/1/1 aborted: its commit was not asked for in time',
+      'c/1/1 aborted: the commit was not requested in time',
     ])
     out.of(core, { type: 'begin', request, nowMs: 0 })
     const transaction = 'c/1/2' as TransactionId
-    expect(out.of(core, { type: 'abort', transaction })).toEqual(['c/1/2 aborted: given up'])
+    expect(out.of(core, { type: 'abort', transaction })).toEqual([
+      'c/1/2 aborted: aborted by the application',
+    ])
     expect(out.of(core, { type: 'abort', transaction })).toEqual(['dropped: abort after the decision'])
   })
 
@@ -92,16 +94,16 @@ describe('a coordinator', () => {
 
   test('counts no votes of strangers, and none twice', () => {
     commit(A, B)
-    expect(hear('x' as NodeId, yes)).toEqual(['dropped: a vote that is not wanted'])
+    expect(hear('x' as NodeId, yes)).toEqual(['dropped: unexpected vote'])
     expect(hear(A, yes)).toEqual([])
-    expect(hear(A, yes)).toEqual(['dropped: a vote that is not wanted'])
+    expect(hear(A, yes)).toEqual(['dropped: unexpected vote'])
     expect(hear(B, yes)).toEqual(['write commit', 'commit to a after 2', 'commit to b after 2'])
   })
 
   test('does not say of a transaction that it has not begun that it was aborted', () => {
     for (const id of ['c/1/1', 'c/2/1', 'd/1/1', 'c/0/1', 'nonsense'])
       expect(hear(A, { type: 'inquire', transaction: id as TransactionId, incarnation: 0 })).toEqual([
-        'dropped: a transaction of another office',
+        'dropped: a transaction of another coordinator',
       ])
   })
 
@@ -121,7 +123,7 @@ describe('a coordinator', () => {
     hear(A, acknowledge)
     const records = core.records()
     expect(records).toEqual([
-      { type: 'office', epoch: 1 },
+      { type: 'epoch', epoch: 1 },
       { type: 'commit', transaction: T1, participants: [B] },
     ])
     start(records)

@@ -113,7 +113,7 @@ class Host implements CoordinatorOutput<TwoPhaseMessage> {
 
 /** As soon as the log has come to it, the next coordinator starts, which has written nothing yet. */
 function replace(log: SharedLog, started: (next: Host) => void): void {
-  log.propose(log.decisions.vacancyOf(C), (isAccepted) => {
+  log.propose(log.decisions.fenceEntry(C), (isAccepted) => {
     if (isAccepted) started(new Host(log))
   })
 }
@@ -177,7 +177,7 @@ describe('coordinators that share a replicated log', () => {
   test('of two that want to replace it only one is let start', () => {
     const log = new SharedLog()
     const accepted: boolean[] = []
-    for (const data of [log.decisions.vacancyOf(C), log.decisions.vacancyOf(C)])
+    for (const data of [log.decisions.fenceEntry(C), log.decisions.fenceEntry(C)])
       log.propose(data, (isAccepted) => void accepted.push(isAccepted))
     log.commit()
     expect(accepted).toEqual([true, false])
@@ -196,8 +196,8 @@ describe('coordinators that share a replicated log', () => {
     slow.core.step({ type: 'begin', request: 2 as RequestId, nowMs: 0 }, slow)
     slow.hear(A, { type: 'inquire', transaction: T1, incarnation: 0 })
     expect(slow.lines.slice(3)).toEqual([
-      'rejected: another coordinator is in office',
-      'dropped: out of office',
+      'rejected: another coordinator has taken over',
+      'dropped: coordinator is fenced',
     ])
   })
 
@@ -237,7 +237,7 @@ describe('coordinators that share a replicated log', () => {
     log.commit()
     expect(one.core.status().isSuperseded).toBe(false)
     expect(other.core.status().isSuperseded).toBe(true)
-    expect(other.lines).toEqual(['rejected: another coordinator is in office'])
+    expect(other.lines).toEqual(['rejected: another coordinator has taken over'])
   })
 })
 
@@ -256,7 +256,7 @@ describe('the state of the log', () => {
     (office) => {
       const decisions = filled()
       if (office === 'vacant') {
-        const data = decisions.vacancyOf(C)
+        const data = decisions.fenceEntry(C)
         decisions.apply({ type: 'data', index: 9, data } as unknown as Entry, { recorded: () => undefined })
       }
       for (const chunkBytes of [1, 50, 10_000]) {
@@ -266,7 +266,7 @@ describe('the state of the log', () => {
         for (let chunk = cursor.next(chunkBytes); chunk; chunk = cursor.next(chunkBytes)) loader.add(chunk)
         loader.finish()
         expect(restored.recordsOf(C)).toEqual(decisions.recordsOf(C))
-        expect(restored.vacancyOf(C)).toEqual(decisions.vacancyOf(C))
+        expect(restored.fenceEntry(C)).toEqual(decisions.fenceEntry(C))
         expect(restored.digest()).toBe(decisions.digest())
         expect(restored.digest()).not.toBe(new DecisionLog().digest())
       }

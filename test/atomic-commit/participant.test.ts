@@ -57,29 +57,29 @@ describe('a participant', () => {
       [C, [{ node: B, incarnation: 1 }]],
     ] as const)
       expect(hear(from, { ...message, participants: others })).toEqual([
-        'dropped: not asked by its coordinator',
+        'dropped: PREPARE from the wrong coordinator',
       ])
   })
 
   test('does no work for what its coordinator has closed, also of an earlier office', () => {
     expect(prepare(id(5), 4)).toEqual(['vote on c/1/5'])
-    expect(prepare(id(3))).toEqual(['dropped: asked again'])
+    expect(prepare(id(3))).toEqual(['dropped: duplicate PREPARE'])
     expect(prepare(id(1, 2))).toEqual(['vote on c/2/1'])
-    expect(prepare(id(6))).toEqual(['dropped: asked again'])
+    expect(prepare(id(6))).toEqual(['dropped: duplicate PREPARE'])
   })
 
   test('believes no commit that cannot be, and no abort of strangers', () => {
     const commit = { type: 'commit', transaction: id(1), claim: 'durable' } as const
     const abort = { type: 'abort', transaction: id(1) } as const
     prepare(id(1))
-    expect(hear(C, commit)).toEqual(['dropped: a commit that cannot be'])
+    expect(hear(C, commit)).toEqual(['dropped: unexpected COMMIT'])
     vote(id(1), 'yes')
-    expect(hear('x' as NodeId, commit)).toEqual(['dropped: a commit that cannot be'])
-    expect(hear('x' as NodeId, abort)).toEqual(['dropped: an abort that changes nothing'])
+    expect(hear('x' as NodeId, commit)).toEqual(['dropped: unexpected COMMIT'])
+    expect(hear('x' as NodeId, abort)).toEqual(['dropped: redundant ABORT'])
     expect(hear(C, abort)).toEqual(['abort c/1/1'])
-    expect(hear(C, commit)).toEqual(['dropped: a commit that cannot be'])
+    expect(hear(C, commit)).toEqual(['dropped: unexpected COMMIT'])
     expect(out.of(core, { type: 'applied', transaction: id(1) })).toEqual(['write ended', 'unlock c/1/1'])
-    expect(hear(C, commit)).toEqual(['dropped: a commit that cannot be'])
+    expect(hear(C, commit)).toEqual(['dropped: unexpected COMMIT'])
   })
 
   test('acknowledges a commit from before its crash, though a coordinator that had forgotten it has presumed an abort', () => {
@@ -124,7 +124,7 @@ describe('a participant', () => {
     const count = 100_001
     for (let number = 1; number <= count; number++) hear(C, { type: 'abort', transaction: id(number) })
     expect(prepare(id(count))).toEqual(['no to c'])
-    expect(prepare(id(1))).toEqual(['dropped: asked again'])
+    expect(prepare(id(1))).toEqual(['dropped: duplicate PREPARE'])
     expect(prepare(id(count + 1))).toEqual(['vote on c/1/100002'])
   })
 })

@@ -12,7 +12,7 @@ const bytes = fc.uint8Array()
 const enlisted = fc.record({ node: text, incarnation: counter })
 
 const coordinatorRecord: fc.Arbitrary<unknown> = fc.oneof(
-  fc.record({ type: fc.constant('office'), epoch: counter }),
+  fc.record({ type: fc.constant('epoch'), epoch: counter }),
   fc.record({
     type: fc.constantFrom('precommit', 'commit'),
     transaction: text,

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { sharedOfficeModel, threePhaseCommitModel, twoPhaseCommitModel } from '../../src/models/index.ts'
-import { ClusterSystem, describeWay, drawPlan, Explorer, Simulation, Tally } from '../../src/sim/index.ts'
+import { ClusterSystem, describePath, Explorer, randomPlan, Simulation, Tally } from '../../src/sim/index.ts'
 import { effort } from '../effort.ts'
 
 const SEEDS = Math.ceil(300 * effort)
@@ -9,7 +9,7 @@ describe.each([twoPhaseCommitModel, threePhaseCommitModel])('$about', (model) =>
   test('keeps its invariants, and ends what was begun, whatever befalls nodes, disks and network', () => {
     const tally = new Tally(model)
     for (let seed = 0; seed < SEEDS; seed++)
-      tally.add(seed, new Simulation(model, drawPlan(model, 'swarm', seed)).run())
+      tally.add(seed, new Simulation(model, randomPlan(model, 'swarm', seed)).run())
     const { violations, coverage } = tally.summary()
     expect(violations).toEqual([])
     for (const counter of model.counters) expect(coverage[counter], counter).toBeGreaterThan(SEEDS / 3)
@@ -19,7 +19,7 @@ describe.each([twoPhaseCommitModel, threePhaseCommitModel])('$about', (model) =>
     const system = new ClusterSystem(model, { operations: 1, waits: 0, crashes: 1, copies: 0, breaks: 0 })
     const explorer = new Explorer(system)
     explorer.advance()
-    expect(explorer.violation && describeWay(system, explorer.violation.way)).toBeUndefined()
+    expect(explorer.violation && describePath(system, explorer.violation.path)).toBeUndefined()
     expect(explorer.waiting).toBe(0)
   })
 })
@@ -29,7 +29,7 @@ describe('a decision that the last agent rolls back', () => {
 
   test('is an abort for all, among others that commit', () => {
     for (let seed = 0; seed < SEEDS / 6; seed++) {
-      const plan = drawPlan(model, 'swarm', seed, { rolledBackOneIn: 3 })
+      const plan = randomPlan(model, 'swarm', seed, { rolledBackOneIn: 3 })
       expect(new Simulation(model, plan).run().violation, `seed ${seed}`).toBeUndefined()
     }
   })
@@ -39,7 +39,7 @@ describe('a decision that the last agent rolls back', () => {
     const system = new ClusterSystem({ ...model, exploration })
     const explorer = new Explorer(system)
     explorer.advance()
-    expect(explorer.violation && describeWay(system, explorer.violation.way)).toBeUndefined()
+    expect(explorer.violation && describePath(system, explorer.violation.path)).toBeUndefined()
     expect(explorer.waiting).toBe(0)
   })
 })
@@ -47,7 +47,7 @@ describe('a decision that the last agent rolls back', () => {
 test('coordinators that replace each other, gone or only slow, decide as one', () => {
   const tally = new Tally(sharedOfficeModel)
   for (let seed = 0; seed < SEEDS; seed++)
-    tally.add(seed, new Simulation(sharedOfficeModel, drawPlan(sharedOfficeModel, 'swarm', seed)).run())
+    tally.add(seed, new Simulation(sharedOfficeModel, randomPlan(sharedOfficeModel, 'swarm', seed)).run())
   const { violations, coverage } = tally.summary()
   expect(violations).toEqual([])
   for (const counter of sharedOfficeModel.counters)
@@ -57,7 +57,7 @@ test('coordinators that replace each other, gone or only slow, decide as one', (
 test('three-phase commit with nothing but time-outs is caught disagreeing', () => {
   const found = new Set<string | undefined>()
   for (let seed = 0; seed < 100; seed++) {
-    const plan = drawPlan(threePhaseCommitModel, 'swarm', seed, { termination: 'time-out' })
+    const plan = randomPlan(threePhaseCommitModel, 'swarm', seed, { termination: 'time-out' })
     found.add(new Simulation(threePhaseCommitModel, plan).run().violation?.invariant)
   }
   expect(found).toContain('T1 all decide alike')

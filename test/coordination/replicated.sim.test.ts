@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { treeModel } from '../../src/models/index.ts'
-import { drawPlan, Simulation, Tally } from '../../src/sim/index.ts'
+import { randomPlan, Simulation, Tally } from '../../src/sim/index.ts'
 import { effort, firstSeed } from '../effort.ts'
 
 /** In such a share of the runs it must happen, or the others prove little; with few seeds half of it is enough. */
@@ -18,7 +18,7 @@ it('keeps its word to clients that go from server to server, whatever befalls th
   const seeds = Math.ceil(100 * effort)
   const tally = new Tally(treeModel)
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
-    const result = new Simulation(treeModel, drawPlan(treeModel, 'swarm', seed)).run()
+    const result = new Simulation(treeModel, randomPlan(treeModel, 'swarm', seed)).run()
     expect(result.violation, `npm run sim -- --protocol tree --seed ${seed} --shrink`).toBeUndefined()
     tally.add(seed, result)
   }
@@ -28,5 +28,7 @@ it('keeps its word to clients that go from server to server, whatever befalls th
 }, 600_000)
 
 it('answers no waiting read from a snapshot whose changes the watches of its connection have missed', () => {
-  expect(new Simulation(treeModel, drawPlan(treeModel, 'swarm', 53_409_910)).run().violation).toBeUndefined()
+  expect(
+    new Simulation(treeModel, randomPlan(treeModel, 'swarm', 53_409_910)).run().violation,
+  ).toBeUndefined()
 })

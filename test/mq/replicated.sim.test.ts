@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { mqModel } from '../../src/models/index.ts'
-import { drawPlan, Simulation, Tally } from '../../src/sim/index.ts'
+import { randomPlan, Simulation, Tally } from '../../src/sim/index.ts'
 import { effort } from '../effort.ts'
 
 /** In such a share of the runs it must happen, or the others prove little; with few seeds half of it is enough. */
@@ -17,7 +17,7 @@ it('delivers all that it confirmed, in order, and marks what comes again, alone 
   const seeds = Math.ceil(100 * effort)
   const tally = new Tally(mqModel)
   for (let seed = 0; seed < seeds; seed++) {
-    const result = new Simulation(mqModel, drawPlan(mqModel, 'swarm', seed)).run()
+    const result = new Simulation(mqModel, randomPlan(mqModel, 'swarm', seed)).run()
     expect(result.violation, `npm run sim -- --protocol mq --seed ${seed} --shrink`).toBeUndefined()
     tally.add(seed, result)
   }

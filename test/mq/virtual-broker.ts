@@ -3,19 +3,19 @@ import { connectIn } from '../../src/mq/client/connect.ts'
 import type { MqClient, MqClientOptions } from '../../src/mq/index.ts'
 import {
   type LinkWatcher,
+  type PipeOptions,
   seededRandom,
   type VirtualLink,
   VirtualNetwork,
-  type WayNature,
 } from '../../src/sim/index.ts'
 import { SimulatedServer } from './simulated-server.ts'
 
 const HOST = 'broker'
 const PORT = 5672
-const SMOOTH: WayNature = { delayMsMax: 1, capacityBytes: 2 ** 20, splitting: 0 }
+const SMOOTH: PipeOptions = { delayMsMax: 1, capacityBytes: 2 ** 20, splitting: 0 }
 
 export interface VirtualBrokerOptions {
-  readonly nature?: () => WayNature
+  readonly nature?: () => PipeOptions
   readonly watch?: (link: VirtualLink) => LinkWatcher
 }
 

@@ -89,7 +89,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   {
     id: 'operation without an end takes effect twice',
     file: 'src/sim/linearizability/search.ts',
-    find: '(lingering & bit) === 0n ?',
+    find: '(indeterminate & bit) === 0n ?',
     replace: 'true ?',
     why: 'A request that a retry let run twice would pass.',
     tests: REGISTER,
@@ -107,7 +107,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   {
     id: 'configuration dropped for one that can do less',
     file: 'src/sim/linearizability/findings.ts',
-    find: '(fewer & lingering) === fewer',
+    find: '(fewer & indeterminate) === fewer',
     replace: 'fewer !== undefined',
     why: 'Correct histories with lost answers would be called illegal.',
     tests: REGISTER,

@@ -34,8 +34,8 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
   {
     id: 'paxos: proposer prefers its own value',
     file: `${PAXOS}/paxos.ts`,
-    find: 'boundValue(promises.values()) ?? this.#proposals[0]?.value',
-    replace: 'this.#proposals[0]?.value ?? boundValue(promises.values())',
+    find: 'highestAcceptedValue(promises.values()) ?? this.#proposals[0]?.value',
+    replace: 'this.#proposals[0]?.value ?? highestAcceptedValue(promises.values())',
     why: 'A value that was chosen would change.',
     ...played('bound-by-a-value'),
   },

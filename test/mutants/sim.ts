@@ -26,7 +26,7 @@ export const SIM_MUTANTS: readonly Mutant[] = [
   {
     id: 'a crash loses no write',
     file: 'src/sim/run/unit-disk.ts',
-    find: 'const kept = this.#fates.survivors(this.#node, this.#agenda.nowMicros, length)',
+    find: 'const kept = this.#decisions.survivors(this.#node, this.#scheduler.nowMicros, length)',
     replace: 'const kept = length',
     why: 'Whoever acknowledges before the disk does would pass for right.',
     tests: FAULTS,
@@ -61,12 +61,12 @@ export const SIM_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'fates follow from a count',
-    file: 'src/sim/run/fates.ts',
-    find: '  #draw(what: number, at: number, nth: number): number {\n',
+    file: 'src/sim/run/fault-decisions.ts',
+    find: '  #hash(what: number, at: number, nth: number): number {\n',
     replace:
-      '  #count = 0\n  #draw(what: number, at: number, nth: number): number {\n    nth += this.#count++\n',
+      '  #count = 0\n  #hash(what: number, at: number, nth: number): number {\n    nth += this.#count++\n',
     why: 'To take one fault away would change everything after it, and nothing could be reduced.',
-    tests: ['test/sim/run/fates.test.ts'],
+    tests: ['test/sim/run/fault-decisions.test.ts'],
     title: 'does not depend on what was sent before',
   },
   {
@@ -81,8 +81,8 @@ export const SIM_MUTANTS: readonly Mutant[] = [
   {
     id: 'recovered as soon as somebody answers',
     file: 'src/sim/run/simulation.ts',
-    find: 'if (this.#clients.hasProbed && this.trial.isSettled(staysAway)) this.#end()',
-    replace: 'if (this.#clients.hasProbed || this.trial.isSettled(staysAway)) this.#end()',
+    find: 'if (this.#clients.hasProbed && this.cluster.isSettled(staysAway)) this.#end()',
+    replace: 'if (this.#clients.hasProbed || this.cluster.isSettled(staysAway)) this.#end()',
     why: 'A protocol that stands still after a fault would pass for one that recovers.',
     tests: ['test/sim/run/simulation.test.ts'],
     title: 'demands progress',

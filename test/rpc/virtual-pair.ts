@@ -9,11 +9,11 @@ import {
   SERVER_LIMITS,
 } from '../../src/rpc/index.ts'
 import {
+  type PipeOptions,
   seededRandom,
   type VirtualLink,
   VirtualNetwork,
   VirtualTime,
-  type WayNature,
 } from '../../src/sim/index.ts'
 import { MemoryRegistry } from './memory-registry.ts'
 import { settle, virtualWorld } from './simulation/virtual-world.ts'
@@ -23,7 +23,7 @@ const HOUR_MS = 3_600_000
 
 /** How a provider is made, and the way to it. */
 export interface PairOptions {
-  readonly way?: Partial<WayNature>
+  readonly way?: Partial<PipeOptions>
   readonly client?: Partial<RpcClientOptions>
   readonly maxConnectionAgeMs?: number
 }

@@ -4,7 +4,7 @@ import type { AddressInfo } from 'node:net'
 import { join, normalize } from 'node:path'
 import { expect, test } from 'vitest'
 import { MODELS } from '../../src/models/index.ts'
-import { drawPlan, Simulation } from '../../src/sim/index.ts'
+import { randomPlan, Simulation } from '../../src/sim/index.ts'
 import { launchChromium, patientPage } from '../pages/chromium.ts'
 
 const SEEDS = 20
@@ -17,14 +17,14 @@ test('a run in Chromium is the same as in Node, event by event', async () => {
     await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`)
     const inBrowser = await page.evaluate(`(async () => {
       const { MODELS } = await import('/models/index.js')
-      const { drawPlan, Simulation } = await import('/sim/index.js')
+      const { randomPlan, Simulation } = await import('/sim/index.js')
       return MODELS.map((model) => Array.from({ length: ${SEEDS} }, (_, seed) =>
-        new Simulation(model, drawPlan(model, 'swarm', seed)).run().digest))
+        new Simulation(model, randomPlan(model, 'swarm', seed)).run().digest))
     })()`)
     const inNode = MODELS.map((model) =>
       Array.from(
         { length: SEEDS },
-        (_, seed) => new Simulation(model, drawPlan(model, 'swarm', seed)).run().digest,
+        (_, seed) => new Simulation(model, randomPlan(model, 'swarm', seed)).run().digest,
       ),
     )
     expect(inBrowser).toEqual(inNode)

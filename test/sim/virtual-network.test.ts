@@ -3,10 +3,10 @@ import type { ByteStream } from '../../src/base/index.ts'
 import {
   below,
   chance,
+  type PipeOptions,
   seededRandom,
   VirtualNetwork,
   VirtualTime,
-  type WayNature,
 } from '../../src/sim/index.ts'
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
@@ -32,7 +32,7 @@ function watched(stream: ByteStream): End {
 }
 
 /** Both ends of a connection, and the time that it runs in. */
-async function connected(seed: number, nature: Partial<WayNature> = {}) {
+async function connected(seed: number, nature: Partial<PipeOptions> = {}) {
   const time = new VirtualTime()
   const network = new VirtualNetwork(time, seededRandom(seed), {
     nature: () => ({ delayMsMax: 3, capacityBytes: 100, splitting: 0.5, ...nature }),

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { barrierModel } from '../../src/models/barrier/barrier-model.ts'
 import { outboxModel, sqliteModel } from '../../src/models/files/files-model.ts'
 import { sagaModel, tccModel } from '../../src/models/saga/saga-model.ts'
-import { drawPlan, type Model, Simulation, Tally } from '../../src/sim/index.ts'
+import { type Model, randomPlan, Simulation, Tally } from '../../src/sim/index.ts'
 import { effort, firstSeed } from '../effort.ts'
 
 const SEEDS = Math.ceil(100 * effort)
@@ -16,7 +16,7 @@ it.each<[string, Model]>([
 ])('%s, whatever befalls processes, disks and network', (_, model) => {
   const tally = new Tally(model)
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
-    const result = new Simulation(model, drawPlan(model, 'swarm', seed)).run()
+    const result = new Simulation(model, randomPlan(model, 'swarm', seed)).run()
     expect(
       result.violation,
       `npm run sim -- --protocol ${model.name} --seed ${seed} --shrink`,

@@ -44,7 +44,7 @@ export function itIsALogOfDecisions(
     expect([await first.write([early]), await first.write([early])]).toEqual([true, true])
     await later(LEASE_MS + 1)
     const [second] = await next.acquireExpired([], [])
-    expect(second).toMatchObject({ name: first.name, records: [{ type: 'office', epoch: 1 }, early] })
+    expect(second).toMatchObject({ name: first.name, records: [{ type: 'epoch', epoch: 1 }, early] })
     expect([await first.write([late]), await first.write([early]), await first.renew()]).toEqual([
       false,
       false,
@@ -110,7 +110,7 @@ export function itIsALogOfDecisions(
     await asked!.release(true)
     expect(await decisions.acquire()).toMatchObject({
       name: office.name,
-      records: [{ type: 'office', epoch: 2 }],
+      records: [{ type: 'epoch', epoch: 2 }],
     })
   })
 

@@ -150,7 +150,7 @@ describe('the last agent', () => {
       interrupt(DECIDE, 'before', takeOver)
       await expect(move()).rejects.toMatchObject({
         code: 'TX_ABORTED',
-        message: expect.stringMatching(/another coordinator is in office(?!:)/),
+        message: expect.stringMatching(/another coordinator has taken over(?!:)/),
       })
       expect(await settled()).toEqual(DONE)
     },

@@ -50,7 +50,7 @@ export class SimpleDecisions implements DecisionLog {
     office.isHeld = true
     return {
       name,
-      records: [{ type: 'office', epoch: epoch - 1 }, ...office.commits.values()],
+      records: [{ type: 'epoch', epoch: epoch - 1 }, ...office.commits.values()],
       write: async (records) => {
         await this.onWrite(records, 'before')
         if (office.epoch !== epoch) return false

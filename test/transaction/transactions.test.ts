@@ -148,7 +148,7 @@ describe('transactions over several databases', () => {
       code: 'TX_ABORTED',
       outcome: 'not-executed',
       message: expect.stringMatching(
-        /\/1 .*another coordinator is in office.* in orders, stock: run it again/,
+        /\/1 .*another coordinator has taken over.* in orders, stock: run it again/,
       ),
     })
     await vi.waitFor(

@@ -1,5 +1,5 @@
 import { isFenbuError } from '../../src/base/index.ts'
-import { between, chance, type Draws, pick, seededRandom, VirtualTime } from '../../src/sim/index.ts'
+import { between, chance, pick, type RandomSource, seededRandom, VirtualTime } from '../../src/sim/index.ts'
 import { SqliteDecisionLog } from '../../src/transaction/log/sqlite/decision-log.ts'
 import { resolveTransactionsOptions } from '../../src/transaction/options.ts'
 import { databasesOf } from '../../src/transaction/resource/databases.ts'
@@ -26,7 +26,7 @@ export class VirtualBank {
   /** Errors that these faults should not cause. */
   readonly surprises: unknown[] = []
   isSelling = true
-  readonly random: Draws
+  readonly random: RandomSource
   readonly time: VirtualTime = new VirtualTime()
   readonly #folder: string
   readonly #unhandled = new Set<object>()

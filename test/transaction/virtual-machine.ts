@@ -1,7 +1,7 @@
 import { copyFileSync, mkdirSync, statSync, truncateSync } from 'node:fs'
 import type { Timers } from '../../src/base/index.ts'
 import { type SqliteConnection, sqliteOf } from '../../src/engines/index.ts'
-import { between, chance, type Draws, type VirtualTime } from '../../src/sim/index.ts'
+import { between, chance, type RandomSource, type VirtualTime } from '../../src/sim/index.ts'
 import type { FileWorld } from '../../src/transaction/resource/sqlite/file-world.ts'
 import { NOW_MS, PREPARED } from '../../src/transaction/resource/sqlite/schema.ts'
 import { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
@@ -22,7 +22,7 @@ export class Disk {
   readonly files: Record<FileName, File> = {} as never
 
   /** With what `before` had synced, and for some files a part of the rest, torn anywhere. */
-  static async mount(folder: string, random: Draws, before?: Disk): Promise<Disk> {
+  static async mount(folder: string, random: RandomSource, before?: Disk): Promise<Disk> {
     const disk = new Disk()
     mkdirSync(folder)
     for (const name of FILES) {
@@ -57,11 +57,11 @@ export class FileProcess {
   readonly timers: Timers = { after: (delayMs, action) => this.#after(delayMs, action) }
   readonly #name: string
   readonly #time: VirtualTime
-  readonly #random: Draws
+  readonly #random: RandomSource
   readonly #closings = new Set<() => void>()
   #offices = 0
 
-  constructor(name: string, time: VirtualTime, random: Draws) {
+  constructor(name: string, time: VirtualTime, random: RandomSource) {
     this.#name = name
     this.#time = time
     this.#random = random

@@ -4,10 +4,10 @@ import { RECOVERED } from '../atomic-commit.ts'
 import type { CommitMessage } from '../messages.ts'
 import type { CoordinatorRecord } from '../records.ts'
 import { renewed } from '../renewed.ts'
-import { msUntil, type Repetition, repeatAgain, repeatAtOnce, repeatFrom } from '../repetition.ts'
+import { msUntil, type Retry, retryAfter, retryNow, retryWithBackoff } from '../retry.ts'
 import type { TransactionId } from '../transaction-id.ts'
 import type { CoordinatorOutput } from './coordinator.ts'
-import type { Office } from './office.ts'
+import type { CoordinatorEpoch } from './coordinator-epoch.ts'
 
 type Output = CoordinatorOutput<CommitMessage>
 
@@ -15,19 +15,19 @@ type Output = CoordinatorOutput<CommitMessage>
 interface Committed {
   readonly write: WriteId
   readonly unacknowledged: readonly NodeId[]
-  readonly repetition: Repetition
+  readonly retry: Retry
 }
 
 /** Phase two on the coordinator: keeps each commit decision and resends COMMIT until every participant has sent ACK. */
 export class CommittedTransactions {
-  readonly #office: Office
+  readonly #epoch: CoordinatorEpoch
   readonly #repeatMs: number
   #transactions = new Map<TransactionId, Committed>()
   /** Transactions whose commit record is being written. */
   #recording = new Map<WriteId, TransactionId>()
 
-  constructor(office: Office, repeatMs: number) {
-    this.#office = office
+  constructor(epoch: CoordinatorEpoch, repeatMs: number) {
+    this.#epoch = epoch
     this.#repeatMs = repeatMs
   }
 
@@ -47,8 +47,8 @@ export class CommittedTransactions {
 
   /** Restores a commit decision from the log. */
   recover(id: TransactionId, unacknowledged: readonly NodeId[]): void {
-    const repetition = repeatAtOnce(this.#repeatMs)
-    this.#transactions.set(id, { write: RECOVERED, unacknowledged, repetition })
+    const retry = retryNow(this.#repeatMs)
+    this.#transactions.set(id, { write: RECOVERED, unacknowledged, retry })
   }
 
   forget(id: TransactionId): void {
@@ -57,13 +57,13 @@ export class CommittedTransactions {
 
   /** Logs the commit decision, and sends COMMIT once it is durable. */
   add(id: TransactionId, participants: readonly NodeId[], nowMs: number, out: Output): void {
-    const write = this.#office.persist(recordOf(id, participants), true, out)
+    const write = this.#epoch.persist(recordOf(id, participants), true, out)
     this.#transactions = renewed(this.#transactions, write)
     this.#recording = renewed(this.#recording, write)
-    const repetition = repeatFrom(nowMs, this.#repeatMs)
-    this.#transactions.set(id, { write, unacknowledged: participants, repetition })
+    const retry = retryAfter(nowMs, this.#repeatMs)
+    this.#transactions.set(id, { write, unacknowledged: participants, retry })
     this.#recording.set(write, id)
-    tell(participants, id, write, out)
+    sendCommit(participants, id, write, out)
   }
 
   written(write: WriteId, out: Output): void {
@@ -92,10 +92,10 @@ export class CommittedTransactions {
     const unacknowledged = committed?.unacknowledged.filter((node) => node !== from) ?? []
     if (committed === undefined) out.dropped('duplicate ACK')
     else if (unacknowledged.length > 0)
-      this.#transactions.set(id, { write: committed.write, unacknowledged, repetition: committed.repetition })
+      this.#transactions.set(id, { write: committed.write, unacknowledged, retry: committed.retry })
     else {
       this.#transactions.delete(id)
-      this.#office.persist({ type: 'end', transaction: id }, false, out)
+      this.#epoch.persist({ type: 'end', transaction: id }, false, out)
     }
   }
 
@@ -108,23 +108,23 @@ export class CommittedTransactions {
   /** Answers an inquiry with COMMIT. Returns false if the transaction is not known as committed. */
   answer(to: NodeId, id: TransactionId, out: Output): boolean {
     const committed = this.#transactions.get(id)
-    if (committed) tell([to], id, committed.write, out)
+    if (committed) sendCommit([to], id, committed.write, out)
     return committed !== undefined
   }
 
   tick(nowMs: number, out: Output): void {
     for (const [id, committed] of this.#transactions) {
-      const { write, unacknowledged, repetition } = committed
-      if (nowMs < repetition.atMs) continue
-      this.#transactions.set(id, { write, unacknowledged, repetition: repeatAgain(nowMs, repetition) })
-      tell(unacknowledged, id, write, out)
+      const { write, unacknowledged, retry } = committed
+      if (nowMs < retry.atMs) continue
+      this.#transactions.set(id, { write, unacknowledged, retry: retryWithBackoff(nowMs, retry) })
+      sendCommit(unacknowledged, id, write, out)
     }
   }
 
   /**
    * Aborts the decisions that are not durable yet: the coordinator was fenced, and its successor presumes them aborted.
    */
-  leave(reason: string, out: Output): void {
+  abandon(reason: string, out: Output): void {
     for (const id of this.#recording.values()) out.outcome(id, { type: 'aborted', reason })
     this.#recording.clear()
     this.#transactions.clear()
@@ -134,23 +134,23 @@ export class CommittedTransactions {
     return [...this.#transactions].map(([id, { unacknowledged }]) => recordOf(id, unacknowledged))
   }
 
-  clone(office: Office): CommittedTransactions {
-    const copy = new CommittedTransactions(office, this.#repeatMs)
+  clone(epoch: CoordinatorEpoch): CommittedTransactions {
+    const copy = new CommittedTransactions(epoch, this.#repeatMs)
     for (const [id, committed] of this.#transactions) copy.#transactions.set(id, committed)
     for (const [write, id] of this.#recording) copy.#recording.set(write, id)
     return copy
   }
 
   fingerprint(nowMs: number, nameOf: (id: NodeId) => string): string {
-    const shown = [...this.#transactions].map(([id, { unacknowledged, repetition }]) => {
-      const time = `${msUntil(repetition.atMs, nowMs)},${repetition.afterMs}`
+    const shown = [...this.#transactions].map(([id, { unacknowledged, retry }]) => {
+      const time = `${msUntil(retry.atMs, nowMs)},${retry.afterMs}`
       return `${id}:${time}:${unacknowledged.map(nameOf).sort()}`
     })
     return `${shown.sort()} ${this.recording}`
   }
 }
 
-function tell(to: readonly NodeId[], transaction: TransactionId, write: WriteId, out: Output): void {
+function sendCommit(to: readonly NodeId[], transaction: TransactionId, write: WriteId, out: Output): void {
   for (const node of to) out.sendAfter(write, node, { type: 'commit', transaction, claim: 'durable' })
 }
 

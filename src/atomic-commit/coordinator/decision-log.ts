@@ -45,15 +45,15 @@ function decodeDecisionEntry(data: Uint8Array): DecisionEntry {
 }
 
 /** The replicated state of one coordinator id. */
-interface Office {
+interface CoordinatorState {
   readonly epoch: number
   /** True between a fencing entry and the successor's epoch record. No decision is accepted meanwhile. */
-  readonly isVacant: boolean
+  readonly isFenced: boolean
   /** The records that a successor must recover, by transaction. */
   readonly decisions: Map<TransactionId, CoordinatorRecord>
 }
 
-const NEVER_TAKEN = { epoch: 0, isVacant: true }
+const NEVER_STARTED = { epoch: 0, isFenced: true }
 
 /**
  * A replicated state machine that holds the decision logs of many coordinators. A failed coordinator can be replaced on
@@ -65,22 +65,22 @@ const NEVER_TAKEN = { epoch: 0, isVacant: true }
  */
 export class DecisionLog implements ReplicatedStateMachine<DecisionOutput> {
   readonly level = 1
-  #offices = new Map<NodeId, Office>()
+  #coordinators = new Map<NodeId, CoordinatorState>()
 
   apply(entry: Entry, out: DecisionOutput): void {
-    out.recorded(entry.index, this.#take(entry.data))
+    out.recorded(entry.index, this.#apply(entry.data))
   }
 
   /** The entry to propose before starting a coordinator with this id. It is refused if another successor came first. */
-  vacancyOf(coordinator: NodeId): Uint8Array {
-    const { epoch } = this.#offices.get(coordinator) ?? NEVER_TAKEN
+  fenceEntry(coordinator: NodeId): Uint8Array {
+    const { epoch } = this.#coordinators.get(coordinator) ?? NEVER_STARTED
     return encodeDecisionEntry({ coordinator, epoch: epoch + 1, records: [] })
   }
 
   /** The records from which the successor starts, after its fencing entry is applied. */
   recordsOf(coordinator: NodeId): readonly CoordinatorRecord[] {
-    const office = this.#offices.get(coordinator)
-    return office ? [{ type: 'office', epoch: office.epoch }, ...office.decisions.values()] : []
+    const state = this.#coordinators.get(coordinator)
+    return state ? [{ type: 'epoch', epoch: state.epoch }, ...state.decisions.values()] : []
   }
 
   snapshot(): SnapshotCursor {
@@ -115,13 +115,13 @@ export class DecisionLog implements ReplicatedStateMachine<DecisionOutput> {
         while (reader.remaining > 0) {
           const length = reader.varint()
           if (length === 0) isComplete = reader.varint() === units
-          else if (loaded.#take(reader.bytes(length))) units++
+          else if (loaded.#apply(reader.bytes(length))) units++
         }
       },
       finish: () => {
         if (!isComplete)
           throw commitError('COMMIT_SNAPSHOT_INVALID', `the snapshot ends after ${units} records`)
-        this.#offices = loaded.#offices
+        this.#coordinators = loaded.#coordinators
       },
     }
   }
@@ -132,32 +132,32 @@ export class DecisionLog implements ReplicatedStateMachine<DecisionOutput> {
   }
 
   /** Applies an entry. Returns false if it is malformed or does not belong to the current epoch. */
-  #take(data: Uint8Array): boolean {
+  #apply(data: Uint8Array): boolean {
     const entry = decoded(data)
     if (entry === undefined) return false
     const { coordinator, epoch, records } = entry
-    const office = this.#offices.get(coordinator) ?? { ...NEVER_TAKEN, decisions: new Map() }
-    const isVacant = records.length === 0
-    const takesOffice = records.some(({ type }) => type === 'office')
+    const state = this.#coordinators.get(coordinator) ?? { ...NEVER_STARTED, decisions: new Map() }
+    const isFenced = records.length === 0
+    const startsEpoch = records.some(({ type }) => type === 'epoch')
     // Fencing raises the epoch too, so a coordinator with a higher epoch must have read the records afterwards.
-    if (isVacant || takesOffice ? epoch <= office.epoch : epoch !== office.epoch) return false
-    if (!isVacant && takesOffice !== office.isVacant) return false
+    if (isFenced || startsEpoch ? epoch <= state.epoch : epoch !== state.epoch) return false
+    if (!isFenced && startsEpoch !== state.isFenced) return false
     for (const record of records) {
-      if (record.type === 'end') office.decisions.delete(record.transaction)
-      else if (record.type !== 'office') office.decisions.set(record.transaction, record)
+      if (record.type === 'end') state.decisions.delete(record.transaction)
+      else if (record.type !== 'epoch') state.decisions.set(record.transaction, record)
     }
-    this.#offices.set(coordinator, { ...office, epoch, isVacant })
+    this.#coordinators.set(coordinator, { ...state, epoch, isFenced })
     return true
   }
 
   /** The state, encoded as the entries that rebuild it. */
   #units(): readonly Uint8Array[] {
-    return [...this.#offices].flatMap(([coordinator, { epoch, isVacant, decisions }]) => {
-      const taken = { type: 'office', epoch: isVacant ? epoch - 1 : epoch } as const
+    return [...this.#coordinators].flatMap(([coordinator, { epoch, isFenced, decisions }]) => {
+      const taken = { type: 'epoch', epoch: isFenced ? epoch - 1 : epoch } as const
       const records = taken.epoch > 0 ? [taken, ...decisions.values()] : []
       const entries = records.map((record) => ({ coordinator, epoch: taken.epoch, records: [record] }))
-      const vacated = isVacant ? [{ coordinator, epoch, records: [] }] : []
-      return [...entries, ...vacated].map(encodeDecisionEntry)
+      const fenced = isFenced ? [{ coordinator, epoch, records: [] }] : []
+      return [...entries, ...fenced].map(encodeDecisionEntry)
     })
   }
 }

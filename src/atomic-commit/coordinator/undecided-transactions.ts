@@ -3,10 +3,10 @@ import type { Vote } from '../atomic-commit.ts'
 import type { CommitMessage } from '../messages.ts'
 import type { CoordinatorOptions } from '../options.ts'
 import { renewed } from '../renewed.ts'
-import { msUntil, type Repetition, repeatAgain, repeatAtOnce, repeatFrom } from '../repetition.ts'
+import { msUntil, type Retry, retryAfter, retryNow, retryWithBackoff } from '../retry.ts'
 import type { TransactionId } from '../transaction-id.ts'
 import type { Branch, CoordinatorOutput, TransactionEnd } from './coordinator.ts'
-import type { Office } from './office.ts'
+import type { CoordinatorEpoch } from './coordinator-epoch.ts'
 
 type Output = CoordinatorOutput<CommitMessage>
 
@@ -19,7 +19,7 @@ interface Undecided {
   readonly votes: ReadonlyMap<NodeId, Vote>
   /** The transaction aborts at this time if it was abandoned or a vote is missing. */
   readonly deadlineMs: number
-  readonly repetition: Repetition
+  readonly retry: Retry
 }
 
 const NO_VOTES: Undecided['votes'] = new Map()
@@ -29,7 +29,7 @@ const NO_VOTES: Undecided['votes'] = new Map()
  * unanimous yes, 2PC or 3PC takes over.
  */
 export class UndecidedTransactions {
-  readonly #office: Office
+  readonly #epoch: CoordinatorEpoch
   readonly #options: Required<CoordinatorOptions>
   /** In the order of their numbers. */
   #transactions = new Map<TransactionId, Undecided>()
@@ -38,8 +38,8 @@ export class UndecidedTransactions {
    */
   #early: readonly (readonly [request: RequestId, nowMs: number])[] = []
 
-  constructor(office: Office, options: Required<CoordinatorOptions>) {
-    this.#office = office
+  constructor(epoch: CoordinatorEpoch, options: Required<CoordinatorOptions>) {
+    this.#epoch = epoch
     this.#options = options
   }
 
@@ -56,27 +56,27 @@ export class UndecidedTransactions {
   }
 
   begin(request: RequestId, nowMs: number, out: Output): void {
-    if (!this.#office.isOurs) {
+    if (!this.#epoch.isDurable) {
       this.#early = [...this.#early, [request, nowMs]]
       return
     }
-    const { id, number } = this.#office.nextTransaction()
+    const { id, number } = this.#epoch.nextTransaction()
     this.#transactions = renewed(this.#transactions, number)
     const deadlineMs = nowMs + this.#options.openTimeoutMs
-    const repetition = repeatAtOnce(this.#options.repeatMs)
-    this.#transactions.set(id, { id, number, branches: [], votes: NO_VOTES, deadlineMs, repetition })
+    const retry = retryNow(this.#options.repeatMs)
+    this.#transactions.set(id, { id, number, branches: [], votes: NO_VOTES, deadlineMs, retry })
     out.begun(request, id)
   }
 
   /** Begins the waiting transactions if the epoch is durable now. */
   written(out: Output): void {
-    if (!this.#office.isOurs) return
+    if (!this.#epoch.isDurable) return
     const early = this.#early
     this.#early = []
     for (const [request, nowMs] of early) this.begin(request, nowMs, out)
   }
 
-  askForVotes(id: TransactionId, branches: readonly Branch[], nowMs: number, out: Output): void {
+  prepare(id: TransactionId, branches: readonly Branch[], nowMs: number, out: Output): void {
     const open = this.#transactions.get(id)
     const nodes = new Set(branches.map(({ node }) => node))
     if (open === undefined || open.branches.length > 0)
@@ -85,8 +85,8 @@ export class UndecidedTransactions {
     else if (nodes.size < branches.length) this.#abort(open, 'a participant is named twice', out)
     else {
       const deadlineMs = nowMs + this.#options.voteTimeoutMs
-      const repetition = repeatFrom(nowMs, this.#options.repeatMs)
-      const voting = { id, number: open.number, branches, votes: open.votes, deadlineMs, repetition }
+      const retry = retryAfter(nowMs, this.#options.repeatMs)
+      const voting = { id, number: open.number, branches, votes: open.votes, deadlineMs, retry }
       this.#transactions.set(id, voting)
       this.#prepare(voting, out)
     }
@@ -108,8 +108,8 @@ export class UndecidedTransactions {
       return undefined
     }
     const votes = answer === 'forgotten' ? voting.votes : new Map(voting.votes).set(from, answer)
-    const { number, branches, deadlineMs, repetition } = voting
-    const counted = { id, number, branches, votes, deadlineMs, repetition }
+    const { number, branches, deadlineMs, retry } = voting
+    const counted = { id, number, branches, votes, deadlineMs, retry }
     this.#transactions.set(id, counted)
     if (answer === 'forgotten') this.#abort(counted, `${from} restarted`, out)
     else if (answer === 'no') this.#abort(counted, `${from} voted no`, out)
@@ -125,7 +125,7 @@ export class UndecidedTransactions {
     return true
   }
 
-  giveUp(id: TransactionId, out: Output, reason = 'aborted by the application'): void {
+  abort(id: TransactionId, out: Output, reason = 'aborted by the application'): void {
     const undecided = this.#transactions.get(id)
     if (undecided === undefined || isAlone(undecided)) out.dropped('abort after the decision')
     else this.#abort(undecided, reason, out)
@@ -134,37 +134,37 @@ export class UndecidedTransactions {
   tick(nowMs: number, out: Output): void {
     for (const undecided of this.#transactions.values()) {
       if (nowMs >= undecided.deadlineMs) this.#abort(undecided, missing(undecided), out)
-      else if (nowMs >= undecided.repetition.atMs) {
-        const repetition = repeatAgain(nowMs, undecided.repetition)
+      else if (nowMs >= undecided.retry.atMs) {
+        const retry = retryWithBackoff(nowMs, undecided.retry)
         const { id, number, branches, votes, deadlineMs } = undecided
-        this.#transactions.set(id, { id, number, branches, votes, deadlineMs, repetition })
+        this.#transactions.set(id, { id, number, branches, votes, deadlineMs, retry })
         this.#prepare(undecided, out)
       }
     }
   }
 
   /** Ends all transactions after the coordinator was fenced. Its successor presumes them aborted. */
-  leave(reason: string, out: Output): void {
+  abandon(reason: string, out: Output): void {
     for (const [request] of this.#early) out.rejected(request, reason)
     this.#early = []
     for (const undecided of this.#transactions.values())
       this.#end(undecided.id, { type: isAlone(undecided) ? 'unknown' : 'aborted', reason }, out)
   }
 
-  clone(office: Office): UndecidedTransactions {
-    const copy = new UndecidedTransactions(office, this.#options)
+  clone(epoch: CoordinatorEpoch): UndecidedTransactions {
+    const copy = new UndecidedTransactions(epoch, this.#options)
     for (const [id, undecided] of this.#transactions) copy.#transactions.set(id, undecided)
     copy.#early = this.#early
     return copy
   }
 
   fingerprint(nowMs: number, nameOf: (id: NodeId) => string): string {
-    const shown = [...this.#transactions.values()].map(({ id, branches, votes, deadlineMs, repetition }) => {
-      const times = [deadlineMs, repetition.atMs].map((atMs) => msUntil(atMs, nowMs))
+    const shown = [...this.#transactions.values()].map(({ id, branches, votes, deadlineMs, retry }) => {
+      const times = [deadlineMs, retry.atMs].map((atMs) => msUntil(atMs, nowMs))
       const answers = branches.map(
         ({ node, incarnation }) => `${nameOf(node)}.${incarnation}=${votes.get(node)}`,
       )
-      return `${id}:${times},${repetition.afterMs}:${answers.sort()}`
+      return `${id}:${times},${retry.afterMs}:${answers.sort()}`
     })
     const early = this.#early.map(([request, atMs]) => `${request}:${msUntil(atMs, nowMs)}`)
     return [...shown, ...early].join(' ')

@@ -2,11 +2,11 @@ import type { NodeId, WriteId } from '../../consensus/index.ts'
 import { RECOVERED } from '../atomic-commit.ts'
 import type { CommitMessage } from '../messages.ts'
 import type { ParticipantRecord } from '../records.ts'
-import { msUntil, type Repetition, repeatAtOnce, repeatFrom } from '../repetition.ts'
+import { msUntil, type Retry, retryAfter, retryNow } from '../retry.ts'
 import { parseTransactionId, type TransactionId } from '../transaction-id.ts'
 import type { FinishedTransactions } from './finished-transactions.ts'
-import type { Question } from './open-questions.ts'
 import type { ParticipantInput, ParticipantOutput } from './participant.ts'
+import type { VoteRequest } from './pending-votes.ts'
 
 type Output = ParticipantOutput<CommitMessage>
 type Answer = Extract<ParticipantInput<CommitMessage>, { type: 'vote' }>
@@ -20,7 +20,7 @@ export interface Branch {
   /** The write that contains its newest record. */
   readonly write: WriteId
   /** Time of the next inquiry while it is in doubt. */
-  readonly repetition: Repetition
+  readonly retry: Retry
 }
 
 export function isInDoubt({ phase }: Branch): boolean {
@@ -62,30 +62,30 @@ export class Branches {
     return this.#branches.values()
   }
 
-  postpone({ phase, coordinator, prepared, write }: Branch, repetition: Repetition): void {
-    this.#branches.set(prepared.transaction, { phase, coordinator, prepared, write, repetition })
+  postpone({ phase, coordinator, prepared, write }: Branch, retry: Retry): void {
+    this.#branches.set(prepared.transaction, { phase, coordinator, prepared, write, retry })
   }
 
   /** Prepares a branch after the host voted yes. A sole participant commits at once. */
-  open(question: Question, { undo, redo, nowMs }: Answer, out: Output): void {
-    const { transaction, coordinator, participants, isWithdrawn } = question
+  open(request: VoteRequest, { undo, redo, nowMs }: Answer, out: Output): void {
+    const { transaction, coordinator, participants, isAborted } = request
     const prepared = { type: 'prepared', transaction, participants, undo, redo } as const
-    const repetition = repeatFrom(nowMs, this.#doubtMs)
-    const branch: Branch = { phase: 'prepared', coordinator, prepared, write: RECOVERED, repetition }
-    if (isWithdrawn) this.abort(branch, out)
-    else if (participants.length > 1) this.tellCoordinator(this.#record(branch, [prepared], out), out)
+    const retry = retryAfter(nowMs, this.#doubtMs)
+    const branch: Branch = { phase: 'prepared', coordinator, prepared, write: RECOVERED, retry }
+    if (isAborted) this.abort(branch, out)
+    else if (participants.length > 1) this.replyToCoordinator(this.#record(branch, [prepared], out), out)
     else this.decide(branch, 'committed', out, [prepared])
   }
 
   /** Sends the coordinator the yes vote or the ACK, once its record is durable. */
-  tellCoordinator({ phase, coordinator, prepared, write }: Branch, out: Output): void {
+  replyToCoordinator({ phase, coordinator, prepared, write }: Branch, out: Output): void {
     const type = phase === 'committed' ? 'acknowledge' : 'yes'
     if (phase === 'aborted') out.dropped('PREPARE after the decision')
     else out.sendAfter(write, coordinator, { type, transaction: prepared.transaction, claim: 'durable' })
   }
 
   /** Sends the decision to another participant that is in doubt. */
-  tellParticipant(to: NodeId, { phase, prepared, write }: Branch, out: Output): void {
+  replyToParticipant(to: NodeId, { phase, prepared, write }: Branch, out: Output): void {
     const { transaction } = prepared
     if (phase === 'committed') out.sendAfter(write, to, { type: 'commit', transaction, claim: 'durable' })
     else if (phase === 'aborted') out.sendAfter(write, to, { type: 'abort', transaction })
@@ -111,7 +111,7 @@ export class Branches {
     const { transaction } = branch.prepared
     const decided = this.#record(inPhase(branch, phase), [...before, { type: phase, transaction }], out)
     this.#recording.set(decided.write, transaction)
-    if (phase === 'committed') this.tellCoordinator(decided, out)
+    if (phase === 'committed') this.replyToCoordinator(decided, out)
     return decided
   }
 
@@ -120,14 +120,14 @@ export class Branches {
    * answer.
    */
   abort(branch: Branch, out: Output): void {
-    this.#enforce(inPhase(branch, 'aborted'), out)
+    this.#apply(inPhase(branch, 'aborted'), out)
   }
 
   written(write: WriteId, out: Output): void {
     const id = this.#recording.get(write)
     if (id === undefined) return
     this.#recording.delete(write)
-    this.#enforce(this.#branches.get(id)!, out)
+    this.#apply(this.#branches.get(id)!, out)
   }
 
   /**
@@ -151,13 +151,13 @@ export class Branches {
     const branch = this.#branches.get(transaction)
     if (type === 'prepared') {
       const { coordinator } = parseTransactionId(transaction)!
-      const repetition = repeatAtOnce(this.#doubtMs)
+      const retry = retryNow(this.#doubtMs)
       this.#branches.set(transaction, {
         phase: type,
         coordinator,
         prepared: record,
         write: RECOVERED,
-        repetition,
+        retry,
       })
     } else if (type === 'ended') this.#branches.delete(transaction)
     else if (branch) this.#branches.set(transaction, inPhase(branch, type))
@@ -170,7 +170,7 @@ export class Branches {
   redo(out: Output): void {
     if (this.#hasRedone) return
     this.#hasRedone = true
-    for (const branch of this.#branches.values()) if (!isInDoubt(branch)) this.#enforce(branch, out)
+    for (const branch of this.#branches.values()) if (!isInDoubt(branch)) this.#apply(branch, out)
   }
 
   records(): readonly ParticipantRecord[] {
@@ -189,8 +189,8 @@ export class Branches {
   }
 
   fingerprint(nowMs: number): string {
-    const shown = [...this.#branches].map(([id, { phase, write, repetition }]) => {
-      const time = `${msUntil(repetition.atMs, nowMs)},${repetition.afterMs}`
+    const shown = [...this.#branches].map(([id, { phase, write, retry }]) => {
+      const time = `${msUntil(retry.atMs, nowMs)},${retry.afterMs}`
       return `${id}=${phase}:${write === RECOVERED ? '' : this.#lastWrite - write}:${time}`
     })
     return `${this.#hasRedone} ${[...this.#recording.values()]} ${shown.sort()}`
@@ -202,7 +202,7 @@ export class Branches {
     return recorded
   }
 
-  #enforce(branch: Branch, out: Output): void {
+  #apply(branch: Branch, out: Output): void {
     const { transaction, undo, redo } = branch.prepared
     this.#branches.set(transaction, branch)
     if (branch.phase === 'committed') out.applyDecision(transaction, 'commit', redo)
@@ -218,6 +218,6 @@ export class Branches {
 
 /** Copies field by field, because a spread is several times slower on Node 20. */
 function inPhase(branch: Branch, phase: Branch['phase'], write: WriteId = branch.write): Branch {
-  const { coordinator, prepared, repetition } = branch
-  return { phase, coordinator, prepared, write, repetition }
+  const { coordinator, prepared, retry } = branch
+  return { phase, coordinator, prepared, write, retry }
 }

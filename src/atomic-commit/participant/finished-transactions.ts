@@ -6,15 +6,15 @@ import type { TransactionName } from '../transaction-id.ts'
  * start. That ABORT may be a presumed abort of a transaction that had committed everywhere, from a coordinator that
  * later loses its end record.
  */
-export type Fate = 'committed' | 'aborted' | 'called-off' | 'read-only'
+export type Tombstone = 'committed' | 'aborted' | 'abort-only' | 'read-only'
 
 /** The tombstones for one coordinator. */
-interface Office {
+interface EpochState {
   readonly epoch: number
   /** Votes on lower transaction numbers are no longer needed. */
   openFrom: number
   /** Outcomes of the finished transactions from `openFrom` on, by number. */
-  readonly fates: Map<number, Fate>
+  readonly tombstones: Map<number, Tombstone>
 }
 
 /** Maximum number of coordinators tracked; the least recently seen is evicted. */
@@ -23,7 +23,7 @@ const COORDINATORS_MAX = 10_000
  * Maximum tombstones per coordinator. Beyond it the older half counts as late, which affects only very old open
  * transactions.
  */
-const FATES_MAX = 100_000
+const TOMBSTONES_MAX = 100_000
 
 /**
  * Tombstones that keep a late PREPARE from running the work again. Each PREPARE carries the coordinator's oldest open
@@ -31,55 +31,56 @@ const FATES_MAX = 100_000
  * is refused anyway.
  */
 export class FinishedTransactions {
-  readonly #offices = new Map<NodeId, Office>()
+  readonly #coordinators = new Map<NodeId, EpochState>()
 
   /** Returns `late` if the vote is no longer needed, and undefined if the transaction has not finished here. */
-  fateOf({ coordinator, epoch, number }: TransactionName): Fate | 'late' | undefined {
-    const office = this.#offices.get(coordinator)
-    if (office === undefined || epoch > office.epoch) return undefined
-    if (epoch < office.epoch || number < office.openFrom) return 'late'
-    return office.fates.get(number)
+  outcomeOf({ coordinator, epoch, number }: TransactionName): Tombstone | 'late' | undefined {
+    const state = this.#coordinators.get(coordinator)
+    if (state === undefined || epoch > state.epoch) return undefined
+    if (epoch < state.epoch || number < state.openFrom) return 'late'
+    return state.tombstones.get(number)
   }
 
   /** Drops the tombstones below `openFrom` and those of earlier epochs. */
-  hear(name: TransactionName, openFrom: number): void {
-    const office = this.#officeOf(name)
-    if (office === undefined || openFrom <= office.openFrom) return
-    office.openFrom = openFrom
-    for (const number of office.fates.keys()) if (number < openFrom) office.fates.delete(number)
+  advance(name: TransactionName, openFrom: number): void {
+    const state = this.#stateOf(name)
+    if (state === undefined || openFrom <= state.openFrom) return
+    state.openFrom = openFrom
+    for (const number of state.tombstones.keys()) if (number < openFrom) state.tombstones.delete(number)
   }
 
-  add(name: TransactionName, fate: Fate): void {
-    const office = this.#officeOf(name)
-    if (office === undefined || name.number < office.openFrom) return
-    office.fates.set(name.number, fate)
-    if (office.fates.size > FATES_MAX)
-      this.hear(name, [...office.fates.keys()].sort((a, b) => a - b)[FATES_MAX / 2]!)
+  add(name: TransactionName, tombstone: Tombstone): void {
+    const state = this.#stateOf(name)
+    if (state === undefined || name.number < state.openFrom) return
+    state.tombstones.set(name.number, tombstone)
+    if (state.tombstones.size > TOMBSTONES_MAX)
+      this.advance(name, [...state.tombstones.keys()].sort((a, b) => a - b)[TOMBSTONES_MAX / 2]!)
   }
 
   clone(): FinishedTransactions {
     const copy = new FinishedTransactions()
-    for (const [coordinator, office] of this.#offices)
-      copy.#offices.set(coordinator, { ...office, fates: new Map(office.fates) })
+    for (const [coordinator, state] of this.#coordinators)
+      copy.#coordinators.set(coordinator, { ...state, tombstones: new Map(state.tombstones) })
     return copy
   }
 
   fingerprint(nameOf: (id: NodeId) => string): string {
-    const shown = [...this.#offices].map(([coordinator, { epoch, openFrom, fates }]) => {
-      const sorted = [...fates].sort(([a], [b]) => a - b)
-      return `${nameOf(coordinator)}/${epoch}/${openFrom}:${sorted.map((fate) => fate.join('='))}`
+    const shown = [...this.#coordinators].map(([coordinator, { epoch, openFrom, tombstones }]) => {
+      const sorted = [...tombstones].sort(([a], [b]) => a - b)
+      return `${nameOf(coordinator)}/${epoch}/${openFrom}:${sorted.map((tombstone) => tombstone.join('='))}`
     })
     return shown.sort().join(' ')
   }
 
   /** The tombstones of this epoch, created on first use; undefined if a later epoch is known. */
-  #officeOf({ coordinator, epoch }: TransactionName): Office | undefined {
-    const known = this.#offices.get(coordinator)
+  #stateOf({ coordinator, epoch }: TransactionName): EpochState | undefined {
+    const known = this.#coordinators.get(coordinator)
     if (known && known.epoch > epoch) return undefined
-    const office = known?.epoch === epoch ? known : { epoch, openFrom: 1, fates: new Map() }
-    this.#offices.delete(coordinator)
-    this.#offices.set(coordinator, office)
-    if (this.#offices.size > COORDINATORS_MAX) this.#offices.delete(this.#offices.keys().next().value!)
-    return office
+    const state = known?.epoch === epoch ? known : { epoch, openFrom: 1, tombstones: new Map() }
+    this.#coordinators.delete(coordinator)
+    this.#coordinators.set(coordinator, state)
+    if (this.#coordinators.size > COORDINATORS_MAX)
+      this.#coordinators.delete(this.#coordinators.keys().next().value!)
+    return state
   }
 }

@@ -6,9 +6,9 @@ import type {
   CoordinatorOutput,
   CoordinatorStatus,
 } from '../coordinator/coordinator.ts'
-import type { CoordinatorDuties } from '../coordinator/duties.ts'
+import type { CoordinatorBase } from '../coordinator/coordinator-base.ts'
 import type { CoordinatorRecord } from '../records.ts'
-import { msUntil, type Repetition, repeatAgain, repeatAtOnce, repeatFrom } from '../repetition.ts'
+import { msUntil, type Retry, retryAfter, retryNow, retryWithBackoff } from '../retry.ts'
 import type { TransactionId } from '../transaction-id.ts'
 import type { ThreePhaseMessage } from './messages.ts'
 import { quorumOf, type Termination } from './termination.ts'
@@ -23,7 +23,7 @@ interface Precommitted {
   readonly ready: ReadonlySet<NodeId>
   /** Participants that have not answered by this time are presumed dead. */
   readonly deadlineMs: number
-  readonly repetition: Repetition
+  readonly retry: Retry
 }
 
 /**
@@ -31,7 +31,7 @@ interface Precommitted {
  * yes, so the participants can terminate the transaction without it.
  */
 export class ThreePhaseCoordinator implements Coordinator<ThreePhaseMessage> {
-  readonly #duties: CoordinatorDuties
+  readonly #base: CoordinatorBase
   readonly #termination: Termination
   #precommitted = new Map<TransactionId, Precommitted>()
 
@@ -40,29 +40,29 @@ export class ThreePhaseCoordinator implements Coordinator<ThreePhaseMessage> {
    * asks them.
    */
   constructor(
-    duties: CoordinatorDuties,
+    base: CoordinatorBase,
     termination: Termination,
     recovered: ReadonlyMap<TransactionId, readonly NodeId[]>,
   ) {
-    this.#duties = duties
+    this.#base = base
     this.#termination = termination
-    const repetition = repeatAtOnce(duties.options.repeatMs)
+    const retry = retryNow(base.options.repeatMs)
     for (const [id, participants] of recovered) {
       const [write, deadlineMs] = [RECOVERED, Number.POSITIVE_INFINITY]
-      this.#precommitted.set(id, { participants, write, ready: new Set(), deadlineMs, repetition })
+      this.#precommitted.set(id, { participants, write, ready: new Set(), deadlineMs, retry })
     }
   }
 
   step(input: CoordinatorInput<ThreePhaseMessage>, out: Output): void {
-    if (!this.#duties.isInOffice(input, out)) return
-    if (input.type === 'message') this.#hear(input.from, input.message, input.nowMs, out)
-    else this.#duties.step(input, out)
+    if (!this.#base.admit(input, out)) return
+    if (input.type === 'message') this.#receive(input.from, input.message, input.nowMs, out)
+    else this.#base.step(input, out)
     if (input.type === 'tick') this.#tick(input.nowMs, out)
-    else if (input.type === 'refused') this.#leaveOffice(out)
+    else if (input.type === 'refused') this.#abandonPrecommitted(out)
   }
 
   status(): CoordinatorStatus {
-    const status = this.#duties.status()
+    const status = this.#base.status()
     return { ...status, undecided: [...status.undecided, ...this.#precommitted.keys()] }
   }
 
@@ -74,24 +74,24 @@ export class ThreePhaseCoordinator implements Coordinator<ThreePhaseMessage> {
         participants,
       }),
     )
-    return [...this.#duties.records(), ...precommits]
+    return [...this.#base.records(), ...precommits]
   }
 
   clone(): ThreePhaseCoordinator {
-    const copy = new ThreePhaseCoordinator(this.#duties.clone(), this.#termination, new Map())
+    const copy = new ThreePhaseCoordinator(this.#base.clone(), this.#termination, new Map())
     copy.#precommitted = new Map(this.#precommitted)
     return copy
   }
 
   fingerprint(nowMs: number, nameOf: (id: NodeId) => string = String): string {
-    const shown = [...this.#precommitted].map(([id, { write, ready, deadlineMs, repetition }]) => {
-      const times = [deadlineMs, repetition.atMs].map((atMs) => msUntil(atMs, nowMs))
-      return `${id}:${write === RECOVERED}:${times},${repetition.afterMs}:${[...ready].map(nameOf).sort()}`
+    const shown = [...this.#precommitted].map(([id, { write, ready, deadlineMs, retry }]) => {
+      const times = [deadlineMs, retry.atMs].map((atMs) => msUntil(atMs, nowMs))
+      return `${id}:${write === RECOVERED}:${times},${retry.afterMs}:${[...ready].map(nameOf).sort()}`
     })
-    return `${this.#duties.fingerprint(nowMs, nameOf)}|${shown.sort()}`
+    return `${this.#base.fingerprint(nowMs, nameOf)}|${shown.sort()}`
   }
 
-  #hear(from: NodeId, message: ThreePhaseMessage, nowMs: number, out: Output): void {
+  #receive(from: NodeId, message: ThreePhaseMessage, nowMs: number, out: Output): void {
     const { type, transaction } = message
     const precommitted = this.#precommitted.get(transaction)
     switch (type) {
@@ -99,7 +99,7 @@ export class ThreePhaseCoordinator implements Coordinator<ThreePhaseMessage> {
       case 'no':
       case 'read-only':
       case 'forgotten': {
-        const participants = this.#duties.undecided.count(from, transaction, type, out)
+        const participants = this.#base.undecided.count(from, transaction, type, out)
         if (participants) this.#precommit(transaction, participants, nowMs, out)
         break
       }
@@ -111,15 +111,15 @@ export class ThreePhaseCoordinator implements Coordinator<ThreePhaseMessage> {
       case 'abort':
         // The participants terminated the transaction themselves.
         if (precommitted) this.#end(transaction, precommitted, type, `${from} aborted it`, nowMs, out)
-        else if (type === 'abort') this.#duties.undecided.giveUp(transaction, out, `${from} aborted it`)
+        else if (type === 'abort') this.#base.undecided.abort(transaction, out, `${from} aborted it`)
         break
-      case 'report':
+      case 'state-request':
         if (this.#isInCharge(transaction, precommitted)) out.sendNow(from, { type: 'in-charge', transaction })
         else if (precommitted) out.dropped('also in doubt')
-        else this.#duties.answer(from, transaction, out)
+        else this.#base.answer(from, transaction, out)
         break
       case 'acknowledge':
-        this.#duties.acknowledged(from, transaction, out)
+        this.#base.acknowledged(from, transaction, out)
         break
       default:
         out.dropped(`unexpected ${type} at a coordinator`)
@@ -132,23 +132,23 @@ export class ThreePhaseCoordinator implements Coordinator<ThreePhaseMessage> {
    */
   #isInCharge(id: TransactionId, precommitted: Precommitted | undefined): boolean {
     if (precommitted) return precommitted.write !== RECOVERED && this.#termination !== 'quorum'
-    return this.#duties.undecided.has(id)
+    return this.#base.undecided.has(id)
   }
 
   /** Starts the PRECOMMIT phase. */
   #precommit(id: TransactionId, participants: readonly NodeId[], nowMs: number, out: Output): void {
-    const { office, options } = this.#duties
-    const write = office.persist({ type: 'precommit', transaction: id, participants }, true, out)
+    const { epoch, options } = this.#base
+    const write = epoch.persist({ type: 'precommit', transaction: id, participants }, true, out)
     const deadlineMs = nowMs + options.voteTimeoutMs
-    const repetition = repeatFrom(nowMs, options.repeatMs)
-    this.#precommitted.set(id, { participants, write, ready: new Set(), deadlineMs, repetition })
+    const retry = retryAfter(nowMs, options.repeatMs)
+    this.#precommitted.set(id, { participants, write, ready: new Set(), deadlineMs, retry })
     for (const node of participants) out.sendAfter(write, node, { type: 'precommit', transaction: id })
   }
 
   #count(from: NodeId, id: TransactionId, precommitted: Precommitted, nowMs: number, out: Output): void {
-    const { participants, write, ready: before, deadlineMs, repetition } = precommitted
+    const { participants, write, ready: before, deadlineMs, retry } = precommitted
     const ready = new Set(before).add(from)
-    this.#precommitted.set(id, { participants, write, ready, deadlineMs, repetition })
+    this.#precommitted.set(id, { participants, write, ready, deadlineMs, retry })
     const needed = this.#termination === 'quorum' ? quorumOf(participants.length) : participants.length
     if (ready.size >= needed) this.#end(id, precommitted, 'commit', '', nowMs, out)
   }
@@ -156,30 +156,30 @@ export class ThreePhaseCoordinator implements Coordinator<ThreePhaseMessage> {
   /** Handles missing answers in the way that matches the participants' termination protocol. */
   #tick(nowMs: number, out: Output): void {
     for (const [id, precommitted] of this.#precommitted) {
-      const { participants, write, ready, deadlineMs, repetition } = precommitted
+      const { participants, write, ready, deadlineMs, retry } = precommitted
       const silent = participants.filter((node) => !ready.has(node))
       if (nowMs >= deadlineMs && this.#termination === 'time-out')
         this.#end(id, precommitted, 'abort', `no answer from ${silent}`, nowMs, out)
       else if (nowMs >= deadlineMs && this.#termination === 'survivors' && ready.size > 0)
         this.#end(id, precommitted, 'commit', '', nowMs, out)
-      else if (nowMs >= repetition.atMs) {
+      else if (nowMs >= retry.atMs) {
         this.#precommitted.set(id, {
           participants,
           write,
           ready,
           deadlineMs,
-          repetition: repeatAgain(nowMs, repetition),
+          retry: retryWithBackoff(nowMs, retry),
         })
         const isRecovered = write === RECOVERED
         for (const node of isRecovered ? participants : silent)
-          if (isRecovered) out.sendNow(node, { type: 'report', transaction: id, incarnation: 0 })
+          if (isRecovered) out.sendNow(node, { type: 'state-request', transaction: id, incarnation: 0 })
           else out.sendAfter(write, node, { type: 'precommit', transaction: id })
       }
     }
   }
 
   /** Reports precommitted transactions as unknown: the participants may have committed or aborted them. */
-  #leaveOffice(out: Output): void {
+  #abandonPrecommitted(out: Output): void {
     const reason = 'another coordinator has taken over'
     for (const id of this.#precommitted.keys()) out.outcome(id, { type: 'unknown', reason })
     this.#precommitted.clear()
@@ -194,9 +194,9 @@ export class ThreePhaseCoordinator implements Coordinator<ThreePhaseMessage> {
     out: Output,
   ): void {
     this.#precommitted.delete(id)
-    if (decision === 'commit') this.#duties.committed.add(id, participants, nowMs, out)
+    if (decision === 'commit') this.#base.committed.add(id, participants, nowMs, out)
     else {
-      this.#duties.office.persist({ type: 'end', transaction: id }, false, out)
+      this.#base.epoch.persist({ type: 'end', transaction: id }, false, out)
       for (const node of participants) out.sendNow(node, { type: 'abort', transaction: id })
       out.outcome(id, { type: 'aborted', reason })
     }

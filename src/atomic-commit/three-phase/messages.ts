@@ -1,6 +1,6 @@
 import type { CommitMessage } from '../messages.ts'
 import type { TransactionId } from '../transaction-id.ts'
-import type { Doubt } from './termination.ts'
+import type { InDoubtState } from './termination.ts'
 
 export type ThreePhaseMessage =
   | CommitMessage
@@ -12,11 +12,11 @@ export type ThreePhaseMessage =
    * STATE-REQ of the termination protocol. Answered by `commit`, `abort`, `state` or `in-charge`. `incarnation` is the
    * receiver's.
    */
-  | { readonly type: 'report'; readonly transaction: TransactionId; readonly incarnation: number }
+  | { readonly type: 'state-request'; readonly transaction: TransactionId; readonly incarnation: number }
   | {
       readonly type: 'state'
       readonly transaction: TransactionId
-      readonly state: Doubt
+      readonly state: InDoubtState
       /** True if the participant has restarted since its vote, and may have missed a decision. */
       readonly isRecovered: boolean
       readonly claim: 'durable'

@@ -1,9 +1,9 @@
 /** States of an in-doubt participant. `preaborted` occurs only with quorums. */
-export type Doubt = 'prepared' | 'precommitted' | 'preaborted'
+export type InDoubtState = 'prepared' | 'precommitted' | 'preaborted'
 
 /** A participant's answer to STATE-REQ. */
-export interface Report {
-  readonly state: Doubt
+export interface StateReport {
+  readonly state: InDoubtState
   readonly isRecovered: boolean
 }
 
@@ -25,8 +25,8 @@ export type Termination = 'time-out' | 'survivors' | 'quorum'
 /** The backup coordinator's next step, given its own state and the states received. */
 export function nextStep(
   termination: Termination,
-  own: Report,
-  others: readonly Report[],
+  own: StateReport,
+  others: readonly StateReport[],
   participants: number,
 ): Step {
   const reports = [own, ...others]
@@ -39,19 +39,20 @@ export function nextStep(
  * If any participant is precommitted, the coordinator may have committed; otherwise it cannot have. Restarted
  * participants count only once all are back, because their state may predate a decision.
  */
-function bySurvivors(reports: readonly Report[], participants: number): Step {
-  const judges = reports.length === participants ? reports : reports.filter(({ isRecovered }) => !isRecovered)
-  if (judges.every(({ state }) => state === 'prepared')) return 'abort'
-  return judges.every(({ state }) => state === 'precommitted') ? 'commit' : 'precommit'
+function bySurvivors(reports: readonly StateReport[], participants: number): Step {
+  const counted =
+    reports.length === participants ? reports : reports.filter(({ isRecovered }) => !isRecovered)
+  if (counted.every(({ state }) => state === 'prepared')) return 'abort'
+  return counted.every(({ state }) => state === 'precommitted') ? 'commit' : 'precommit'
 }
 
 /**
  * A participant goes from prepared to precommitted or to preaborted, and never from one of them to the other. So at most
  * one of the two can ever hold a majority, whoever leads and whatever is lost.
  */
-function byQuorum(reports: readonly Report[], participants: number): Step {
+function byQuorum(reports: readonly StateReport[], participants: number): Step {
   const quorum = quorumOf(participants)
-  const count = (state: Doubt): number => reports.filter((report) => report.state === state).length
+  const count = (state: InDoubtState): number => reports.filter((report) => report.state === state).length
   if (count('precommitted') >= quorum) return 'commit'
   if (count('preaborted') >= quorum) return 'abort'
   if (count('precommitted') > 0 && count('precommitted') + count('prepared') >= quorum) return 'precommit'

@@ -1,13 +1,13 @@
 import type { NodeId } from '../../consensus/index.ts'
 import type { AtomicCommit } from '../atomic-commit.ts'
-import { startCoordinator } from '../coordinator/duties.ts'
-import { startParticipant } from '../participant/duties.ts'
+import { startCoordinator } from '../coordinator/coordinator-base.ts'
+import { startParticipant } from '../participant/participant-base.ts'
 import type { CoordinatorRecord, ParticipantRecord } from '../records.ts'
 import type { TransactionId } from '../transaction-id.ts'
+import { BackupCoordinator } from './backup-coordinator.ts'
 import { ThreePhaseCoordinator } from './coordinator.ts'
 import type { ThreePhaseMessage } from './messages.ts'
 import { ThreePhaseParticipant } from './participant.ts'
-import { Takeovers } from './takeovers.ts'
 import type { Termination } from './termination.ts'
 
 /**
@@ -25,9 +25,9 @@ export function threePhaseCommit(termination: Termination): AtomicCommit<ThreePh
     coordinator: (start) =>
       new ThreePhaseCoordinator(startCoordinator(start), termination, precommitted(start.records)),
     participant({ options, ...start }) {
-      const duties = startParticipant({ ...start, options: { doubtMs: DOUBT_MS, ...options } })
-      const takeovers = new Takeovers(duties, termination, new Set(duties.status().inDoubt))
-      return new ThreePhaseParticipant(duties, takeovers, ends(start.records))
+      const base = startParticipant({ ...start, options: { doubtMs: DOUBT_MS, ...options } })
+      const backup = new BackupCoordinator(base, termination, new Set(base.status().inDoubt))
+      return new ThreePhaseParticipant(base, backup, ends(start.records))
     },
   }
 }
@@ -37,7 +37,7 @@ function precommitted(records: readonly CoordinatorRecord[]): Map<TransactionId,
   const found = new Map<TransactionId, readonly NodeId[]>()
   for (const record of records) {
     if (record.type === 'precommit') found.set(record.transaction, record.participants)
-    else if (record.type !== 'office') found.delete(record.transaction)
+    else if (record.type !== 'epoch') found.delete(record.transaction)
   }
   return found
 }

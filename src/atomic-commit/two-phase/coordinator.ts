@@ -6,7 +6,7 @@ import type {
   CoordinatorOutput,
   CoordinatorStatus,
 } from '../coordinator/coordinator.ts'
-import type { CoordinatorDuties } from '../coordinator/duties.ts'
+import type { CoordinatorBase } from '../coordinator/coordinator-base.ts'
 import type { CoordinatorRecord } from '../records.ts'
 import type { TransactionId } from '../transaction-id.ts'
 import type { TwoPhaseMessage } from './messages.ts'
@@ -18,40 +18,40 @@ type Output = CoordinatorOutput<TwoPhaseMessage>
  * and keeps each until every participant has acknowledged it. An inquiry about any other transaction gets ABORT.
  */
 export class TwoPhaseCoordinator implements Coordinator<TwoPhaseMessage> {
-  readonly #duties: CoordinatorDuties
+  readonly #base: CoordinatorBase
 
-  constructor(duties: CoordinatorDuties) {
-    this.#duties = duties
+  constructor(base: CoordinatorBase) {
+    this.#base = base
   }
 
   step(input: CoordinatorInput<TwoPhaseMessage>, out: Output): void {
-    if (!this.#duties.isInOffice(input, out)) return
-    if (input.type === 'message') this.#hear(input.from, input.message, input.nowMs, out)
-    else this.#duties.step(input, out)
+    if (!this.#base.admit(input, out)) return
+    if (input.type === 'message') this.#receive(input.from, input.message, input.nowMs, out)
+    else this.#base.step(input, out)
   }
 
   status(): CoordinatorStatus {
-    return this.#duties.status()
+    return this.#base.status()
   }
 
   records(): readonly CoordinatorRecord[] {
-    return this.#duties.records()
+    return this.#base.records()
   }
 
   clone(): TwoPhaseCoordinator {
-    return new TwoPhaseCoordinator(this.#duties.clone())
+    return new TwoPhaseCoordinator(this.#base.clone())
   }
 
   fingerprint(nowMs: number, nameOf: (id: NodeId) => string = String): string {
-    return this.#duties.fingerprint(nowMs, nameOf)
+    return this.#base.fingerprint(nowMs, nameOf)
   }
 
-  #hear(from: NodeId, { type, transaction }: TwoPhaseMessage, nowMs: number, out: Output): void {
+  #receive(from: NodeId, { type, transaction }: TwoPhaseMessage, nowMs: number, out: Output): void {
     switch (type) {
       case 'yes':
         // A yes vote after the decision comes from an in-doubt participant, so treat it as an inquiry.
-        if (this.#duties.undecided.has(transaction)) this.#count(from, transaction, type, nowMs, out)
-        else this.#duties.answer(from, transaction, out)
+        if (this.#base.undecided.has(transaction)) this.#count(from, transaction, type, nowMs, out)
+        else this.#base.answer(from, transaction, out)
         break
       case 'no':
       case 'read-only':
@@ -59,10 +59,10 @@ export class TwoPhaseCoordinator implements Coordinator<TwoPhaseMessage> {
         this.#count(from, transaction, type, nowMs, out)
         break
       case 'inquire':
-        this.#duties.answer(from, transaction, out)
+        this.#base.answer(from, transaction, out)
         break
       case 'acknowledge':
-        this.#duties.acknowledged(from, transaction, out)
+        this.#base.acknowledged(from, transaction, out)
         break
       default:
         out.dropped(`unexpected ${type} at a coordinator`)
@@ -71,7 +71,7 @@ export class TwoPhaseCoordinator implements Coordinator<TwoPhaseMessage> {
 
   /** The last vote decides the transaction. Phase two starts once the decision is durable. */
   #count(from: NodeId, id: TransactionId, vote: Vote | 'forgotten', nowMs: number, out: Output): void {
-    const participants = this.#duties.undecided.count(from, id, vote, out)
-    if (participants) this.#duties.committed.add(id, participants, nowMs, out)
+    const participants = this.#base.undecided.count(from, id, vote, out)
+    if (participants) this.#base.committed.add(id, participants, nowMs, out)
   }
 }

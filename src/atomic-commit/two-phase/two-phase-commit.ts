@@ -1,6 +1,6 @@
 import type { AtomicCommit } from '../atomic-commit.ts'
-import { startCoordinator } from '../coordinator/duties.ts'
-import { startParticipant } from '../participant/duties.ts'
+import { startCoordinator } from '../coordinator/coordinator-base.ts'
+import { startParticipant } from '../participant/participant-base.ts'
 import { TwoPhaseCoordinator } from './coordinator.ts'
 import type { TwoPhaseMessage } from './messages.ts'
 import { TwoPhaseParticipant } from './participant.ts'

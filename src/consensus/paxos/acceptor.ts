@@ -13,17 +13,17 @@ export interface AcceptorState {
 export const NOTHING_PROMISED: AcceptorState = { promised: NO_BALLOT, accepted: undefined }
 
 /** True unless the acceptor has promised a higher ballot. */
-export function mayJoin({ promised }: AcceptorState, ballot: Ballot): boolean {
+export function admitsBallot({ promised }: AcceptorState, ballot: Ballot): boolean {
   return compareBallots(ballot, promised) >= 0
 }
 
 export function promise(state: AcceptorState, ballot: Ballot): AcceptorState {
-  assert(mayJoin(state, ballot), 'the ballot is not below the promised one')
+  assert(admitsBallot(state, ballot), 'the ballot is not below the promised one')
   return { ...state, promised: ballot }
 }
 
 /** Accepts a proposal. This implies a promise for its ballot, even if the acceptor missed the Prepare. */
 export function accept(state: AcceptorState, ballot: Ballot, value: Uint8Array): AcceptorState {
-  assert(mayJoin(state, ballot), 'the ballot is not below the promised one')
+  assert(admitsBallot(state, ballot), 'the ballot is not below the promised one')
   return { promised: ballot, accepted: { ballot, value } }
 }

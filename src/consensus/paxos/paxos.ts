@@ -1,11 +1,11 @@
 import { unreachable } from '../../base/index.ts'
 import type { Instant, NodeId, RequestId, WriteId } from '../index.ts'
-import { type AcceptorState, accept, mayJoin, NOTHING_PROMISED, promise } from './acceptor.ts'
-import { backOffMs } from './back-off.ts'
+import { type AcceptorState, accept, admitsBallot, NOTHING_PROMISED, promise } from './acceptor.ts'
+import { backOffMs } from './backoff.ts'
 import { type Ballot, compareBallots, NO_BALLOT } from './ballot.ts'
 import type { Accepted, PaxosMessage } from './messages.ts'
 import { type PaxosOptions, resolvePaxosOptions } from './options.ts'
-import { type Attempt, beginAttempt, boundValue, isMajority } from './proposer.ts'
+import { type Attempt, beginAttempt, highestAcceptedValue, isMajority } from './proposer.ts'
 
 export interface PaxosSetup {
   readonly id: NodeId
@@ -60,7 +60,7 @@ export class Paxos {
   #nextMs = Number.NEGATIVE_INFINITY
   #lastWrite = 0 as WriteId
   /** Replies of the local acceptor to the local proposer, each delivered when its write is durable. */
-  #own = new Map<WriteId, Claim>()
+  #own = new Map<WriteId, AcceptorReply>()
 
   constructor(setup: PaxosSetup, recovered: AcceptorState = NOTHING_PROMISED) {
     this.#setup = setup
@@ -90,7 +90,7 @@ export class Paxos {
         this.#written(input.id, out)
         break
       case 'message':
-        this.#hear(input.from, input.message, input.now.monotonicMs, out)
+        this.#receive(input.from, input.message, input.now.monotonicMs, out)
         break
       default:
         unreachable(input)
@@ -123,13 +123,13 @@ export class Paxos {
       [...this.#attempt.acceptances].map(nameOf).sort(),
     ]
     const waits = [Math.max(0, this.#nextMs - nowMs), this.#failures, shownBallot(this.#highest)]
-    const wishes = this.#proposals.map(({ id, value }) => `${id}=${value}`)
+    const proposals = this.#proposals.map(({ id, value }) => `${id}=${value}`)
     const own = [...this.#own.values()].map(({ type, ballot }) => `${type} ${shownBallot(ballot)}`)
-    return [shownBallot(promised), shown(accepted), attempt, this.#chosen, waits, wishes, own].join('|')
+    return [shownBallot(promised), shown(accepted), attempt, this.#chosen, waits, proposals, own].join('|')
   }
 
   #tick(nowMs: number, out: PaxosOutput): void {
-    if (this.isOpen && nowMs >= this.#nextMs) this.#begin(nowMs, out)
+    if (this.isOpen && nowMs >= this.#nextMs) this.#prepare(nowMs, out)
   }
 
   #propose(id: RequestId, value: Uint8Array, nowMs: number, out: PaxosOutput): void {
@@ -137,7 +137,7 @@ export class Paxos {
     else {
       const isFirst = this.#proposals.length === 0
       this.#proposals = [...this.#proposals, { id, value }]
-      if (isFirst) this.#begin(nowMs, out)
+      if (isFirst) this.#prepare(nowMs, out)
     }
   }
 
@@ -145,7 +145,7 @@ export class Paxos {
    * Starts phase 1. The node's own promise is durable before it sends Prepare, so it uses a higher ballot after a crash
    * and never proposes two values in one ballot.
    */
-  #begin(nowMs: number, out: PaxosOutput): void {
+  #prepare(nowMs: number, out: PaxosOutput): void {
     const round = Math.max(this.#acceptor.promised.round, this.#highest.round) + 1
     const ballot = { round, node: this.#setup.id }
     const { accepted } = this.#acceptor
@@ -159,25 +159,25 @@ export class Paxos {
   #written(write: WriteId, out: PaxosOutput): void {
     const message = this.#own.get(write)
     this.#own.delete(write)
-    if (message) this.#count(this.#setup.id, message, out)
+    if (message) this.#onProposer(this.#setup.id, message, out)
   }
 
-  #hear(from: NodeId, message: PaxosMessage, nowMs: number, out: PaxosOutput): void {
+  #receive(from: NodeId, message: PaxosMessage, nowMs: number, out: PaxosOutput): void {
     switch (message.type) {
       case 'prepare':
       case 'accept':
         if (this.#chosen) out.sendNow(from, { type: 'chosen', value: this.#chosen })
-        else if (mayJoin(this.#acceptor, message.ballot)) this.#join(from, message, nowMs, out)
+        else if (admitsBallot(this.#acceptor, message.ballot)) this.#onAcceptor(from, message, nowMs, out)
         else out.sendNow(from, { type: 'refuse', ballot: message.ballot, promised: this.#acceptor.promised })
         break
       case 'refuse':
-        this.#giveWay(message.ballot, message.promised, nowMs, out)
+        this.#onRefuse(message.ballot, message.promised, nowMs, out)
         break
       case 'chosen':
         this.#learn(message.value, out)
         break
       default:
-        this.#count(from, message, out)
+        this.#onProposer(from, message, out)
     }
   }
 
@@ -185,10 +185,10 @@ export class Paxos {
    * Handles Prepare and Accept as an acceptor. A node without its own proposal gives the proposer `attemptMs` to
    * finish.
    */
-  #join(from: NodeId, message: Joinable, nowMs: number, out: PaxosOutput): void {
+  #onAcceptor(from: NodeId, message: AcceptorRequest, nowMs: number, out: PaxosOutput): void {
     const { type, ballot } = message
     const { accepted } = this.#acceptor
-    this.#stepBack(ballot, nowMs + (this.#proposals.length > 0 ? 0 : this.#options.attemptMs))
+    this.#backOff(ballot, nowMs + (this.#proposals.length > 0 ? 0 : this.#options.attemptMs))
     if (type === 'prepare') {
       const write = this.#persist(promise(this.#acceptor, ballot), out)
       out.sendAfter(write, from, { type: 'promise', ballot, accepted, claim: 'durable' })
@@ -199,7 +199,7 @@ export class Paxos {
   }
 
   /** Counts a Promise or Accepted as a proposer. */
-  #count(from: NodeId, message: PaxosMessage, out: PaxosOutput): void {
+  #onProposer(from: NodeId, message: PaxosMessage, out: PaxosOutput): void {
     const attempt = this.#attempt
     if (
       attempt === undefined ||
@@ -210,7 +210,7 @@ export class Paxos {
     else if (message.type === 'promise' && attempt.value === undefined) {
       const promises = new Map(attempt.promises).set(from, message.accepted)
       this.#attempt = { ...attempt, promises }
-      if (isMajority(promises.size, this.#setup.nodes.length)) this.#choose(this.#attempt, out)
+      if (isMajority(promises.size, this.#setup.nodes.length)) this.#sendAccept(this.#attempt, out)
     } else if (message.type === 'accepted' && attempt.value) {
       const acceptances = new Set(attempt.acceptances).add(from)
       this.#attempt = { ...attempt, acceptances }
@@ -221,10 +221,10 @@ export class Paxos {
   }
 
   /** Starts phase 2 with the highest accepted value among the promises, or else with the client's value. */
-  #choose(attempt: Attempt, out: PaxosOutput): void {
+  #sendAccept(attempt: Attempt, out: PaxosOutput): void {
     const { ballot, promises } = attempt
-    const value = boundValue(promises.values()) ?? this.#proposals[0]?.value
-    if (value === undefined || !mayJoin(this.#acceptor, ballot)) {
+    const value = highestAcceptedValue(promises.values()) ?? this.#proposals[0]?.value
+    if (value === undefined || !admitsBallot(this.#acceptor, ballot)) {
       this.#attempt = undefined
       return
     }
@@ -234,16 +234,16 @@ export class Paxos {
     for (const node of this.#others) out.sendNow(node, { type: 'accept', ballot, value })
   }
 
-  #giveWay(ballot: Ballot, promised: Ballot, nowMs: number, out: PaxosOutput): void {
+  #onRefuse(ballot: Ballot, promised: Ballot, nowMs: number, out: PaxosOutput): void {
     if (this.#attempt && compareBallots(this.#attempt.ballot, ballot) === 0) {
       this.#attempt = undefined
       this.#failures++
-      this.#stepBack(promised, nowMs)
+      this.#backOff(promised, nowMs)
     } else out.dropped('stale ballot')
   }
 
   /** Yields to a competing proposer: the next attempt starts after `atMs` plus a backoff, with a higher ballot. */
-  #stepBack(ballot: Ballot, atMs: number): void {
+  #backOff(ballot: Ballot, atMs: number): void {
     if (compareBallots(ballot, this.#highest) > 0) this.#highest = ballot
     this.#nextMs = atMs + backOffMs(this.#setup.seed, ballot.round, this.#failures, this.#options.backOffMs)
   }
@@ -268,5 +268,5 @@ export class Paxos {
   }
 }
 
-type Joinable = Extract<PaxosMessage, { type: 'prepare' | 'accept' }>
-type Claim = Extract<PaxosMessage, { claim: 'durable' }>
+type AcceptorRequest = Extract<PaxosMessage, { type: 'prepare' | 'accept' }>
+type AcceptorReply = Extract<PaxosMessage, { claim: 'durable' }>

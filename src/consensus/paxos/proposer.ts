@@ -25,7 +25,7 @@ export function isMajority(count: number, acceptors: number): boolean {
  * The value that the proposer must use: the accepted value with the highest ballot among the promises, since it may
  * have been chosen. Undefined if no acceptor reported one; any value may then be proposed.
  */
-export function boundValue(promises: Iterable<Accepted | undefined>): Uint8Array | undefined {
+export function highestAcceptedValue(promises: Iterable<Accepted | undefined>): Uint8Array | undefined {
   let highest: Accepted | undefined
   for (const accepted of promises) {
     if (accepted && (highest === undefined || compareBallots(accepted.ballot, highest.ballot) > 0))

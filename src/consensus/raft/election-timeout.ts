@@ -4,7 +4,7 @@ import type { NodeId } from '../replicated-log.ts'
  * A randomized election timeout between `electionTimeoutMs` and twice that, to avoid split votes (Raft thesis §3.4). It
  * is a hash of the arguments: different for each term and attempt, and reproducible from the seed.
  */
-export function drawnTimeoutMs(
+export function randomizedTimeoutMs(
   electionTimeoutMs: number,
   seed: number,
   id: NodeId,

@@ -1,7 +1,7 @@
 import { assert } from '../../base/index.ts'
 import type { NodeId, SnapshotPosition } from '../replicated-log.ts'
-import type { RaftMessageOf } from './messages.ts'
 import type { NodeState, RaftOutput } from './node-state.ts'
+import type { RaftMessageOf } from './wire/messages.ts'
 
 /** The follower's side of AppendEntries (Raft thesis §3.5) and InstallSnapshot (§5). */
 export class Follower {
@@ -10,7 +10,7 @@ export class Follower {
   #matchIndex = 0
   /** Progress is acknowledged early only beyond this index. */
   #storedIndex = 0
-  #isAnswerDue = false
+  #isAckDue = false
   #round = 0
   /** The snapshot being installed. Nothing else changes the log meanwhile. */
   #snapshot: SnapshotPosition | undefined
@@ -27,65 +27,76 @@ export class Follower {
   follow(): void {
     this.#matchIndex = 0
     this.#storedIndex = 0
-    this.#isAnswerDue = false
+    this.#isAckDue = false
     this.#round = 0
   }
 
-  append(from: NodeId, message: RaftMessageOf<'append'>, out: RaftOutput): void {
+  appendEntries(from: NodeId, message: RaftMessageOf<'AppendEntries'>, out: RaftOutput): void {
     const { log, term } = this.#state
-    const { prevIndex, prevEpoch, entries, round } = message
+    const { prevLogIndex, prevLogTerm, entries, round } = message
     const isNewRound = round > this.#round
     this.#round = Math.max(this.#round, round)
     if (this.isReplacingLog) {
-      this.#answerHeard(from, isNewRound, out)
+      this.#ackHeartbeat(from, isNewRound, out)
       return
     }
     // Consistency check. Up to the commit index all logs match, and the terms of old entries may be compacted.
-    if (prevIndex > this.#state.commitIndex && log.epochAt(prevIndex) !== prevEpoch) {
-      const hintIndex = Math.max(log.lastAtMost(prevIndex, prevEpoch), this.#state.commitIndex)
-      const hintEpoch = log.epochAt(hintIndex)!
-      out.sendNow(from, { type: 'append-refused', term, round: this.#round, prevIndex, hintIndex, hintEpoch })
+    if (prevLogIndex > this.#state.commitIndex && log.epochAt(prevLogIndex) !== prevLogTerm) {
+      const hintIndex = Math.max(log.lastAtMost(prevLogIndex, prevLogTerm), this.#state.commitIndex)
+      const hintTerm = log.epochAt(hintIndex)!
+      out.sendNow(from, {
+        type: 'AppendEntriesReject',
+        term,
+        round: this.#round,
+        prevLogIndex,
+        hintIndex,
+        hintTerm,
+      })
       return
     }
-    const next = entries[this.#state.commitIndex - prevIndex]
+    const next = entries[this.#state.commitIndex - prevLogIndex]
     if (next && next.epoch < log.epochAt(this.#state.commitIndex)!) {
       out.dropped('entries conflict with committed ones')
       return
     }
-    this.#take(message)
-    const matchIndex = prevIndex + entries.length
+    this.#appendNew(message)
+    const matchIndex = prevLogIndex + entries.length
     this.#matchIndex = Math.max(this.#matchIndex, matchIndex)
     // Commit only up to the last new entry: later entries may come from an earlier leader.
-    this.#state.commitTo(Math.min(message.commitIndex, matchIndex))
-    this.#isAnswerDue ||= isNewRound || entries.length > 0
+    this.#state.commitTo(Math.min(message.leaderCommit, matchIndex))
+    this.#isAckDue ||= isNewRound || entries.length > 0
     if (this.#isStored()) return
-    this.#answerHeard(from, isNewRound, out)
+    this.#ackHeartbeat(from, isNewRound, out)
     // The next acknowledgement covers only what becomes durable from now on.
     this.#storedIndex = Math.max(this.#storedIndex, log.durableIndex)
   }
 
   /** Acknowledges the durable entries that match the current leader's log. */
-  settle(out: RaftOutput): void {
+  flush(out: RaftOutput): void {
     const { leader, log, term, written, isHardStateDurable } = this.#state
-    if (!this.#isAnswerDue || !isHardStateDurable || leader === undefined) return
+    if (!this.#isAckDue || !isHardStateDurable || leader === undefined) return
     const matchIndex = Math.min(this.#matchIndex, log.durableIndex)
     const isStored = this.#isStored()
     if (!isStored && matchIndex <= this.#storedIndex) return
     this.#storedIndex = matchIndex
-    this.#isAnswerDue = !isStored
-    const { loyaltyMs } = this.#state
+    this.#isAckDue = !isStored
+    const { leaseGrantMs } = this.#state
     out.sendAfter(written, leader, {
-      type: 'append-stored',
+      type: 'AppendEntriesAck',
       claim: 'durable',
       term,
       round: this.#round,
-      loyaltyMs,
+      leaseGrantMs,
       matchIndex,
     })
   }
 
   /** Handles InstallSnapshot. The sender's term does not matter: a snapshot contains only committed entries. */
-  snapshotArrived(offer: RaftMessageOf<'snapshot-offer'>, snapshot: SnapshotPosition, out: RaftOutput): void {
+  snapshotArrived(
+    offer: RaftMessageOf<'InstallSnapshot'>,
+    snapshot: SnapshotPosition,
+    out: RaftOutput,
+  ): void {
     const state = this.#state
     if (this.isReplacingLog) out.dropped('another snapshot is being installed')
     else if (snapshot.index <= state.commitIndex) out.dropped('old snapshot')
@@ -109,15 +120,15 @@ export class Follower {
       `the installed snapshot is the requested one, not ${snapshot.index}`,
     )
     this.#snapshot = undefined
-    this.#state.startBehind(snapshot)
+    this.#state.resetToSnapshot(snapshot)
     this.#state.proposals.abandon(snapshot.index, 'a snapshot replaced the log', out)
     this.#matchIndex = snapshot.index
-    this.#isAnswerDue = true
+    this.#isAckDue = true
     out.trace(`installed the snapshot at index ${snapshot.index}`)
   }
 
   fingerprint(): string {
-    const answer = [this.#matchIndex, this.#storedIndex, this.#isAnswerDue, this.#round]
+    const answer = [this.#matchIndex, this.#storedIndex, this.#isAckDue, this.#round]
     return `${answer} ${this.#snapshot?.index ?? ''}`
   }
 
@@ -125,14 +136,14 @@ export class Follower {
     const copy = new Follower(state)
     copy.#matchIndex = this.#matchIndex
     copy.#storedIndex = this.#storedIndex
-    copy.#isAnswerDue = this.#isAnswerDue
+    copy.#isAckDue = this.#isAckDue
     copy.#round = this.#round
     copy.#snapshot = this.#snapshot
     return copy
   }
 
   /** Appends the new entries. Truncates only on a conflict, so that a delayed message cannot remove newer entries. */
-  #take({ entries }: RaftMessageOf<'append'>): void {
+  #appendNew({ entries }: RaftMessageOf<'AppendEntries'>): void {
     const { log, commitIndex } = this.#state
     for (const entry of entries) {
       if (entry.index <= commitIndex || log.epochAt(entry.index) === entry.epoch) continue
@@ -149,8 +160,8 @@ export class Follower {
    * Acknowledges a heartbeat without waiting for the disk, so that a slow disk does not cost the leader its quorum or
    * delay reads.
    */
-  #answerHeard(from: NodeId, isNewRound: boolean, out: RaftOutput): void {
-    const { term, loyaltyMs } = this.#state
-    if (isNewRound) out.sendNow(from, { type: 'append-heard', term, round: this.#round, loyaltyMs })
+  #ackHeartbeat(from: NodeId, isNewRound: boolean, out: RaftOutput): void {
+    const { term, leaseGrantMs } = this.#state
+    if (isNewRound) out.sendNow(from, { type: 'HeartbeatAck', term, round: this.#round, leaseGrantMs })
   }
 }

@@ -2,7 +2,7 @@ import { ByteReader, ByteWriter } from '../../bytes/index.ts'
 import { consensusError } from '../errors.ts'
 import { readMembers, writeMembers } from '../members-codec.ts'
 import type { NodeId } from '../replicated-log.ts'
-import type { MembersAt } from './configuration.ts'
+import type { MembersAt } from './membership/configuration.ts'
 
 /**
  * Raft's persistent state besides the log (Raft thesis §3.8), written as one atomic record. It includes the last

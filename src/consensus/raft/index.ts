@@ -1,6 +1,6 @@
 export { decodeHardState, encodeHardState, type HardState } from './hard-state.ts'
 export { type DurableView, RaftInvariants, type RaftView } from './invariants.ts'
-export { decodeRaftMessage, encodeRaftMessage } from './message-codec.ts'
-export { RAFT_MESSAGES, type RaftMessage } from './messages.ts'
 export type { RaftOptions } from './options.ts'
 export { Raft, type RaftSetup } from './raft.ts'
+export { decodeRaftMessage, encodeRaftMessage } from './wire/message-codec.ts'
+export { RAFT_MESSAGES, type RaftMessage } from './wire/messages.ts'

@@ -1,10 +1,10 @@
 import type { Members } from '../members.ts'
 import type { NodeId } from '../replicated-log.ts'
-import { type Configuration, votingGroups } from './configuration.ts'
-import type { RaftMessage } from './messages.ts'
+import { type Configuration, votingGroups } from './membership/configuration.ts'
 import type { NodeState } from './node-state.ts'
 import { reachedByQuorum } from './quorum.ts'
 import type { RaftLog } from './raft-log.ts'
+import type { RaftMessage } from './wire/messages.ts'
 
 /** The state of a node that the invariant checker may read. */
 export interface RaftView extends Pick<NodeState, 'id' | 'term' | 'leader' | 'commitIndex'> {
@@ -28,7 +28,7 @@ interface Commit {
   readonly epoch: number
 }
 
-interface Reign {
+interface Leadership {
   readonly leader: NodeId
   /** Index of the leader's first entry. */
   readonly firstIndex: number
@@ -46,7 +46,7 @@ export class RaftInvariants {
   readonly #diskOf: (id: NodeId) => DurableView
   // These fields are immutable values, so copying the checker is cheap.
   /** By term. */
-  #reigns: ReadonlyMap<number, Reign> = new Map()
+  #leaderships: ReadonlyMap<number, Leadership> = new Map()
   /** By term and voter. */
   #votes: ReadonlyMap<string, NodeId> = new Map()
   /** The last commit of each term, in index order. */
@@ -58,8 +58,8 @@ export class RaftInvariants {
   }
 
   /** Number of terms that had a leader. */
-  get reigns(): number {
-    return this.#reigns.size
+  get leaderships(): number {
+    return this.#leaderships.size
   }
 
   /** Runs after every step of a node. */
@@ -67,22 +67,25 @@ export class RaftInvariants {
     if (node.leader !== node.id) return
     const { id, term, log, commitIndex } = node
     if (commitIndex > (this.#commits.at(-1)?.index ?? 0)) this.#committed(node)
-    const reign = this.#reigns.get(term)
-    if (!reign) this.#checkCompleteness(node)
-    else if (reign.leader !== id)
-      this.#violated('Election Safety', `${reign.leader} and ${id} in term ${term}`)
-    else if (log.lastIndex < reign.lastIndex)
-      this.#violated('Leader Append-Only', `${id} in term ${term}: ${reign.lastIndex} to ${log.lastIndex}`)
+    const leadership = this.#leaderships.get(term)
+    if (!leadership) this.#checkCompleteness(node)
+    else if (leadership.leader !== id)
+      this.#violated('Election Safety', `${leadership.leader} and ${id} in term ${term}`)
+    else if (log.lastIndex < leadership.lastIndex)
+      this.#violated(
+        'Leader Append-Only',
+        `${id} in term ${term}: ${leadership.lastIndex} to ${log.lastIndex}`,
+      )
     const membersIndex = node.configuration.latest.index
     if (
-      reign &&
-      membersIndex !== reign.membersIndex &&
-      commitIndex < Math.max(reign.firstIndex, reign.membersIndex)
+      leadership &&
+      membersIndex !== leadership.membersIndex &&
+      commitIndex < Math.max(leadership.firstIndex, leadership.membersIndex)
     )
       this.#violated('one membership change at a time', `${id} in term ${term}, entry ${membersIndex}`)
-    if (reign?.lastIndex === log.lastIndex) return
-    const firstIndex = reign?.firstIndex ?? log.lastIndex
-    this.#reigns = new Map(this.#reigns).set(term, {
+    if (leadership?.lastIndex === log.lastIndex) return
+    const firstIndex = leadership?.firstIndex ?? log.lastIndex
+    this.#leaderships = new Map(this.#leaderships).set(term, {
       leader: id,
       firstIndex,
       lastIndex: log.lastIndex,
@@ -95,14 +98,14 @@ export class RaftInvariants {
     const disk = this.#diskOf(from)
     if (disk.term < claim.term)
       this.#violated('a term is durable before it is sent', `${from}: ${claim.term}`)
-    if (claim.type === 'vote-granted' || claim.type === 'vote-request') {
+    if (claim.type === 'VoteGranted' || claim.type === 'RequestVote') {
       const key = `${claim.term} ${from}`
-      const candidate = claim.type === 'vote-granted' ? to : from
+      const candidate = claim.type === 'VoteGranted' ? to : from
       const earlier = this.#votes.get(key) ?? candidate
       if (!this.#votes.has(key)) this.#votes = new Map(this.#votes).set(key, candidate)
       if (earlier !== candidate || (disk.term === claim.term && disk.votedFor !== candidate))
         this.#violated('one durable vote per term', `${from} in term ${claim.term}: ${earlier}, ${candidate}`)
-    } else if (claim.type === 'append-stored' && claim.matchIndex > disk.lastIndex)
+    } else if (claim.type === 'AppendEntriesAck' && claim.matchIndex > disk.lastIndex)
       this.#violated('acknowledged entries are durable', `${from}: ${claim.matchIndex} of ${disk.lastIndex}`)
   }
 
@@ -137,7 +140,7 @@ export class RaftInvariants {
     diskOf: (id: NodeId) => DurableView,
   ): RaftInvariants {
     const copy = new RaftInvariants(violated, diskOf)
-    copy.#reigns = this.#reigns
+    copy.#leaderships = this.#leaderships
     copy.#votes = this.#votes
     copy.#commits = this.#commits
     return copy

@@ -1,19 +1,19 @@
 import { encodeMembers } from '../members-codec.ts'
 import type { Entry, EntryType, Epoch, LogIndex, NodeId, RequestId } from '../replicated-log.ts'
-import { Lease } from './lease.ts'
-import type { MembersTarget } from './members-change.ts'
-import { MembersChanger } from './members-changer.ts'
+import type { MembersTarget } from './membership/members-change.ts'
+import { MembersChanger } from './membership/members-changer.ts'
 import type { About, NodeState, RaftOutput } from './node-state.ts'
 import type { Progress } from './progress.ts'
 import { rejectProposal } from './proposals.ts'
 import { entryBytes } from './raft-log.ts'
-import { ReadBatches } from './read-batches.ts'
-import { type AppendAnswer, Replication } from './replication.ts'
+import { Lease } from './reads/lease.ts'
+import { ReadBatches } from './reads/read-batches.ts'
+import { type AppendEntriesResponse, Replication } from './replication.ts'
 
 /** A batch of reads on a follower. */
 interface RemoteReads {
   readonly from: NodeId
-  readonly life: number
+  readonly incarnation: number
   readonly batch: number
 }
 
@@ -37,7 +37,7 @@ export class Leader {
   #leaseMsBefore: number
   #sinceMs: number
   #transfer: Transfer | undefined
-  #end: string | undefined
+  #stepDownReason: string | undefined
 
   constructor(state: NodeState, replication: Replication = new Replication(state)) {
     this.#state = state
@@ -51,28 +51,28 @@ export class Leader {
   }
 
   /** The reason why the leader must step down, if any. */
-  get end(): string | undefined {
-    return this.#end
+  get stepDownReason(): string | undefined {
+    return this.#stepDownReason
   }
 
   /** True if the leader gave up its lease for a transfer that failed. Only a new term can bring a new lease. */
-  get isInNeedOfTerm(): boolean {
+  get needsNewTerm(): boolean {
     return this.#lease.isGivenUp && this.#transfer === undefined
   }
 
   start(out: RaftOutput): void {
-    this.#state.proposals.abandonWithdrawn(this.#state.log, out)
+    this.#state.proposals.abandonTruncated(this.#state.log, out)
     this.#append('empty', new Uint8Array(0))
-    this.#speak(out)
+    this.#heartbeat(out)
   }
 
   tick(out: RaftOutput): void {
     const { clock, options } = this.#state
-    if (clock.monotonicMs - this.replication.spokenMs >= options.heartbeatMs) this.#speak(out)
-    this.replication.self.heardMs = clock.awakeMs
+    if (clock.monotonicMs - this.replication.heartbeatSentMs >= options.heartbeatMs) this.#heartbeat(out)
+    this.replication.self.lastAckMs = clock.awakeMs
     // Check quorum (§6.2): the majority may have elected another leader that this node cannot reach.
-    if (clock.awakeMs - this.replication.reached(heardMs) >= options.electionTimeoutMs)
-      this.#end = 'lost quorum'
+    if (clock.awakeMs - this.replication.reached(lastAckMs) >= options.electionTimeoutMs)
+      this.#stepDownReason = 'lost quorum'
     if (this.#transfer && clock.awakeMs - this.#transfer.sinceMs >= options.electionTimeoutMs) {
       out.trace(`leadership transfer to ${this.#transfer.to} timed out`)
       this.#transfer = undefined
@@ -101,14 +101,14 @@ export class Leader {
     this.#commit(out)
   }
 
-  answered(from: NodeId, answer: AppendAnswer, out: RaftOutput): void {
+  answered(from: NodeId, answer: AppendEntriesResponse, out: RaftOutput): void {
     const peer = this.replication.answered(from, answer, out)
     if (!peer) return
-    if (answer.type === 'append-stored') {
+    if (answer.type === 'AppendEntriesAck') {
       this.#commit(out)
-      if (this.#transfer?.to === from) this.#handOver(peer, out)
+      if (this.#transfer?.to === from) this.#sendTimeoutNow(peer, out)
     }
-    this.replication.serve(peer, out)
+    this.replication.sendPending(peer, out)
     this.#confirm(out)
   }
 
@@ -124,7 +124,7 @@ export class Leader {
       this.#answer(read, this.#state.commitIndex, out)
     else {
       this.#reads.add(read)
-      this.#askForReads(out)
+      this.#requestReadIndex(out)
     }
   }
 
@@ -147,7 +147,7 @@ export class Leader {
     else if (this.#transfer) out.dropped('transfer already in progress')
     else {
       this.#transfer = { to, sinceMs: this.#state.clock.awakeMs }
-      this.#handOver(peer, out)
+      this.#sendTimeoutNow(peer, out)
     }
   }
 
@@ -162,7 +162,7 @@ export class Leader {
     if (this.#transfer) about(this.#transfer.to, 'takes over')
     const reads = this.#reads.fingerprint((read) => {
       if (typeof read === 'number') return String(read)
-      about(read.from, `reads ${read.life} ${read.batch}`)
+      about(read.from, `reads ${read.incarnation} ${read.batch}`)
       return ''
     })
     return `${this.replication.fingerprint(about)}|${this.#members.fingerprint()}|${reads}`
@@ -177,7 +177,7 @@ export class Leader {
     copy.#leaseMsBefore = this.#leaseMsBefore
     copy.#sinceMs = this.#sinceMs
     copy.#transfer = this.#transfer
-    copy.#end = this.#end
+    copy.#stepDownReason = this.#stepDownReason
     return copy
   }
 
@@ -199,10 +199,10 @@ export class Leader {
     return entry
   }
 
-  #speak(out: RaftOutput): void {
+  #heartbeat(out: RaftOutput): void {
     const { clock, options } = this.#state
-    this.replication.speak(out)
-    this.#lease.ask(this.replication.round, clock.monotonicMs, options.electionTimeoutMs)
+    this.replication.heartbeat(out)
+    this.#lease.requestRenewal(this.replication.round, clock.monotonicMs, options.electionTimeoutMs)
   }
 
   /**
@@ -216,11 +216,11 @@ export class Leader {
     this.#state.commitTo(index)
     this.replication.replicate(out)
     if (configuration.committed !== committed) {
-      this.replication.dismiss(out)
-      this.replication.countMembers(log.lastIndex)
+      this.replication.notifyRemoved(out)
+      this.replication.updatePeers(log.lastIndex)
     }
     this.#changeMembers(out)
-    this.#askForReads(out)
+    this.#requestReadIndex(out)
   }
 
   #changeMembers(out: RaftOutput): void {
@@ -229,7 +229,7 @@ export class Leader {
     const next = this.#members.next()
     if (next) {
       this.#members.appended(next, this.#append('members', encodeMembers(next)))
-      this.replication.countMembers(this.#state.log.lastIndex)
+      this.replication.updatePeers(this.#state.log.lastIndex)
       this.replication.replicate(out)
     } else if (configuration.isCommitted && !configuration.isVoter(id)) this.#leave(out)
   }
@@ -240,20 +240,20 @@ export class Leader {
    */
   #leave(out: RaftOutput): void {
     const [successor] = this.replication.voters().sort((one, other) => other.matchIndex - one.matchIndex)
-    if (successor) out.sendNow(successor.id, { type: 'timeout-now', term: this.#state.term })
-    this.#end = 'removed from the configuration'
+    if (successor) out.sendNow(successor.id, { type: 'TimeoutNow', term: this.#state.term })
+    this.#stepDownReason = 'removed from the configuration'
   }
 
-  #handOver(peer: Progress, out: RaftOutput): void {
+  #sendTimeoutNow(peer: Progress, out: RaftOutput): void {
     if (peer.matchIndex < this.#state.log.lastIndex) return
     this.#lease.giveUp()
-    out.sendNow(peer.id, { type: 'timeout-now', term: this.#state.term })
+    out.sendNow(peer.id, { type: 'TimeoutNow', term: this.#state.term })
   }
 
-  #askForReads(out: RaftOutput): void {
+  #requestReadIndex(out: RaftOutput): void {
     if (!this.#reads.isDue || !this.#isEstablished) return
-    this.#speak(out)
-    this.#reads.ask(this.replication.round, this.#state.commitIndex)
+    this.#heartbeat(out)
+    this.#reads.request(this.replication.round, this.#state.commitIndex)
     this.#confirm(out)
   }
 
@@ -264,26 +264,26 @@ export class Leader {
   #confirm(out: RaftOutput): void {
     const { round: leaseRound } = this.#lease
     if (leaseRound !== undefined) {
-      const loyaltyMs = this.replication.reached((member) =>
-        member.round >= leaseRound ? member.loyaltyMs : 0,
+      const leaseGrantMs = this.replication.reached((member) =>
+        member.round >= leaseRound ? member.leaseGrantMs : 0,
       )
-      if (loyaltyMs > 0) this.#lease.renew(loyaltyMs)
+      if (leaseGrantMs > 0) this.#lease.renew(leaseGrantMs)
     }
-    const { question, readIndex } = this.#reads
+    const { requestId: question, readIndex } = this.#reads
     if (question === undefined || this.replication.reached(round) < question) return
-    for (const read of this.#reads.takeAsked()) this.#answer(read, readIndex, out)
-    this.#askForReads(out)
+    for (const read of this.#reads.takeRequested()) this.#answer(read, readIndex, out)
+    this.#requestReadIndex(out)
   }
 
   #answer(read: RequestId | RemoteReads, readIndex: number, out: RaftOutput): void {
     if (typeof read === 'number') out.answerRead(read, readIndex as LogIndex)
     else {
-      const { from, life, batch } = read
-      out.sendNow(from, { type: 'read-answer', term: this.#state.term, life, batch, readIndex })
+      const { from, incarnation, batch } = read
+      out.sendNow(from, { type: 'ReadIndexResponse', term: this.#state.term, incarnation, batch, readIndex })
     }
   }
 }
 
 const matchIndex = (member: Progress): number => member.matchIndex
-const heardMs = (member: Progress): number => member.heardMs
+const lastAckMs = (member: Progress): number => member.lastAckMs
 const round = (member: Progress): number => member.round

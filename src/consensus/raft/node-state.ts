@@ -4,12 +4,12 @@ import { decodeMembers } from '../members-codec.ts'
 import type { RecoveredState } from '../recovered-state.ts'
 import type { Entry, LogIndex, LogOutput, LogWrite, NodeId, WriteId } from '../replicated-log.ts'
 import { AwakeClock } from './awake-clock.ts'
-import { Configuration, everyone } from './configuration.ts'
 import { decodeHardState, encodeHardState } from './hard-state.ts'
-import type { RaftMessage } from './messages.ts'
+import { allMembers, Configuration } from './membership/configuration.ts'
 import type { ResolvedRaftOptions } from './options.ts'
 import { Proposals } from './proposals.ts'
 import { RaftLog } from './raft-log.ts'
+import type { RaftMessage } from './wire/messages.ts'
 
 export type RaftOutput = LogOutput<RaftMessage>
 
@@ -110,7 +110,7 @@ export class NodeState {
   }
 
   /** Lease that this node grants the leader: the time for which it votes for no other node (§6.4.1). */
-  get loyaltyMs(): number {
+  get leaseGrantMs(): number {
     const { leaseClockDriftPercent, electionTimeoutMs } = this.options
     // Without a durable hard state, a restart would look like a first start and ignore the lease.
     return leaseClockDriftPercent > 0 && this.isHardStateDurable ? electionTimeoutMs : 0
@@ -168,7 +168,7 @@ export class NodeState {
     this.#deliveredIndex = this.#commitIndex
   }
 
-  startBehind(snapshot: Parameters<RaftLog['reset']>[0]): void {
+  resetToSnapshot(snapshot: Parameters<RaftLog['reset']>[0]): void {
     this.log.reset(snapshot)
     this.configuration.forgetPending()
     this.#commitIndex = snapshot.index
@@ -207,7 +207,7 @@ export class NodeState {
     const next = this.#deliveredIndex + 1
     if (next < this.log.memoryIndex)
       this.readLog(next, Math.min(this.#commitIndex, this.log.memoryIndex - 1), out)
-    else this.#handOut(this.log.slice(next, this.#commitIndex, Number.POSITIVE_INFINITY), out)
+    else this.#deliverEntries(this.log.slice(next, this.#commitIndex, Number.POSITIVE_INFINITY), out)
   }
 
   readLog(from: number, to: number, out: RaftOutput): void {
@@ -222,7 +222,7 @@ export class NodeState {
     if (!first || entries.some(({ index, epoch }) => this.log.epochAt(index) !== epoch)) return false
     this.#reading = this.#reading.filter((from) => from !== first.index)
     if (first.index === this.#deliveredIndex + 1 && first.index <= this.#commitIndex)
-      this.#handOut(
+      this.#deliverEntries(
         entries.filter(({ index }) => index <= this.#commitIndex),
         out,
       )
@@ -241,8 +241,8 @@ export class NodeState {
   reportMembers(out: RaftOutput): void {
     const { members } = this.configuration.latest
     if (members === this.#reportedMembers) return
-    const staying = new Set(everyone(members).map(({ id }) => id))
-    const isLeaving = everyone(this.#reportedMembers ?? members).some(({ id }) => !staying.has(id))
+    const staying = new Set(allMembers(members).map(({ id }) => id))
+    const isLeaving = allMembers(this.#reportedMembers ?? members).some(({ id }) => !staying.has(id))
     if (isLeaving && !this.configuration.isCommitted) return
     this.#reportedMembers = members
     out.membersChanged(members)
@@ -295,7 +295,7 @@ export class NodeState {
     this.configuration.append(entry.index, decodeMembers(entry.data))
   }
 
-  #handOut(entries: readonly Entry[], out: RaftOutput): void {
+  #deliverEntries(entries: readonly Entry[], out: RaftOutput): void {
     this.#deliveredIndex = entries.at(-1)!.index
     out.committed(entries)
     this.proposals.settle(this.#deliveredIndex, this.log, out)

@@ -19,10 +19,10 @@ export class Progress {
   /** Highest heartbeat round that the member has acknowledged. */
   round = 0
   /** Time of its last response, in `awakeMs`. */
-  heardMs: number
-  loyaltyMs = 0
+  lastAckMs: number
+  leaseGrantMs = 0
   /** Highest commit index sent to it. */
-  toldCommitIndex = 0
+  sentCommitIndex = 0
   /** First index of the entries being read from disk for it; 0 if there are none. */
   readingFrom = 0
   /** In `probe`: true while a message is unanswered. */
@@ -35,7 +35,7 @@ export class Progress {
   constructor(id: NodeId, nextIndex: number, nowMs: number) {
     this.id = id
     this.nextIndex = nextIndex
-    this.heardMs = nowMs
+    this.lastAckMs = nowMs
   }
 
   get state(): ProgressState {
@@ -51,7 +51,7 @@ export class Progress {
     return this.#isProbing || this.#inflightEnds.length > 0
   }
 
-  mayTake({ maxInflightMessages, maxInflightBytes }: ResolvedRaftOptions): boolean {
+  canSend({ maxInflightMessages, maxInflightBytes }: ResolvedRaftOptions): boolean {
     if (this.#state === 'probe') return !this.#isProbing
     return (
       this.#state === 'replicate' &&
@@ -104,17 +104,17 @@ export class Progress {
   }
 
   fingerprint(): string {
-    const indices = [this.matchIndex, this.nextIndex, this.toldCommitIndex, this.readingFrom, this.round]
+    const indices = [this.matchIndex, this.nextIndex, this.sentCommitIndex, this.readingFrom, this.round]
     return `${this.#state} ${indices} ${this.#isProbing} ${this.#inflightEnds}`
   }
 
   clone(): Progress {
-    const copy = new Progress(this.id, this.nextIndex, this.heardMs)
+    const copy = new Progress(this.id, this.nextIndex, this.lastAckMs)
     copy.#state = this.#state
     copy.matchIndex = this.matchIndex
     copy.round = this.round
-    copy.loyaltyMs = this.loyaltyMs
-    copy.toldCommitIndex = this.toldCommitIndex
+    copy.leaseGrantMs = this.leaseGrantMs
+    copy.sentCommitIndex = this.sentCommitIndex
     copy.readingFrom = this.readingFrom
     copy.#isProbing = this.#isProbing
     copy.#inflightEnds = this.#inflightEnds.slice()

@@ -1,6 +1,6 @@
 import type { Entry, LogOutput, RequestId } from '../replicated-log.ts'
-import type { RaftMessage } from './messages.ts'
 import { entryBytes, type RaftLog } from './raft-log.ts'
+import type { RaftMessage } from './wire/messages.ts'
 
 /**
  * This node's appended proposals whose outcome is not reported yet, in index order. They outlive its leadership: the
@@ -38,7 +38,7 @@ export class Proposals {
   }
 
   /** Reports truncated proposals as unknown: another node may still hold and commit them. */
-  abandonWithdrawn(log: RaftLog, out: LogOutput<RaftMessage>): void {
+  abandonTruncated(log: RaftLog, out: LogOutput<RaftMessage>): void {
     // Truncation removes a suffix, so the remaining proposals are the oldest.
     const standing = this.#entries.findIndex(({ index, epoch }) => log.epochAt(index) !== epoch)
     if (standing === -1) return

@@ -27,19 +27,19 @@ import type {
   ReplicatedLog,
   SnapshotPosition,
 } from '../replicated-log.ts'
-import { everyone } from './configuration.ts'
 import { Election } from './election.ts'
 import { Follower } from './follower.ts'
-import { FollowerReads } from './follower-reads.ts'
 import type { RaftView } from './invariants.ts'
 import { Leader } from './leader.ts'
-import { brokenRule } from './members-change.ts'
-import { objectionTo } from './message-rules.ts'
-import type { RaftMessage } from './messages.ts'
+import { allMembers } from './membership/configuration.ts'
+import { violatedRule } from './membership/members-change.ts'
 import { type About, NodeState, type RaftOutput } from './node-state.ts'
 import { type RaftOptions, resolveRaftOptions } from './options.ts'
 import { rejectProposal } from './proposals.ts'
-import { objectionToSender } from './sender-rules.ts'
+import { FollowerReads } from './reads/follower-reads.ts'
+import { senderProblem } from './sender-rules.ts'
+import { messageProblem } from './wire/message-rules.ts'
+import type { RaftMessage } from './wire/messages.ts'
 
 export interface RaftSetup {
   readonly id: NodeId
@@ -47,7 +47,7 @@ export interface RaftSetup {
    * A random integer below 2^53, different at every start. It seeds the election timeouts, and distinguishes responses
    * to this process from those to an earlier one.
    */
-  readonly life: number
+  readonly incarnation: number
   /**
    * The bootstrap configuration, identical on all initial members and read only at the first start. Omit it on a node
    * that joins an existing group.
@@ -64,7 +64,7 @@ export interface RaftFingerprint {
 }
 
 /** Election timeouts for which a deposed leader waits to learn the outcome of its proposals. */
-const PROPOSAL_PATIENCE = 8
+const PROPOSAL_TIMEOUTS = 8
 
 /**
  * One Raft node (Ongaro, Consensus: Bridging Theory and Practice, 2014). This class dispatches inputs by role and term
@@ -93,11 +93,11 @@ export class Raft implements ReplicatedLog<RaftMessage> {
       this.#deposedMs = from.#deposedMs
       return
     }
-    const { id, life, firstMembers, options } = checkedSetup(from)
+    const { id, incarnation, firstMembers, options } = checkedSetup(from)
     this.#state = NodeState.recover(id, resolveRaftOptions(options), firstMembers, recovered)
-    this.#election = new Election(this.#state, life, recovered.hardState === undefined)
+    this.#election = new Election(this.#state, incarnation, recovered.hardState === undefined)
     this.#follower = new Follower(this.#state)
-    this.#reads = new FollowerReads(this.#state, life)
+    this.#reads = new FollowerReads(this.#state, incarnation)
   }
 
   step(input: LogInput<RaftMessage>, out: RaftOutput): void {
@@ -105,13 +105,13 @@ export class Raft implements ReplicatedLog<RaftMessage> {
     switch (input.type) {
       case 'tick':
         state.clock.advance(input.now)
-        if (this.#leader) this.#reign(this.#leader, out)
-        else this.#waitForLeader(out)
+        if (this.#leader) this.#tickLeader(this.#leader, out)
+        else this.#tickFollower(out)
         break
       case 'propose':
         state.clock.advance(input.now)
         if (this.#leader) this.#leader.propose(input.id, input.data, out)
-        else rejectProposal(input.id, this.#whoLeads(), out)
+        else rejectProposal(input.id, this.#notLeaderReason(), out)
         break
       case 'read':
         state.clock.advance(input.now)
@@ -133,7 +133,7 @@ export class Raft implements ReplicatedLog<RaftMessage> {
       case 'change-members':
         state.clock.advance(input.now)
         if (this.#leader) this.#leader.changeMembers(input.id, input, out)
-        else rejectProposal(input.id, this.#whoLeads(), out)
+        else rejectProposal(input.id, this.#notLeaderReason(), out)
         break
       case 'transfer':
         state.clock.advance(input.now)
@@ -161,12 +161,12 @@ export class Raft implements ReplicatedLog<RaftMessage> {
       default:
         unreachable(input)
     }
-    this.#settle(out)
+    this.#flush(out)
   }
 
   status(): LogStatus {
     const { id, leader, term, log, commitIndex, configuration, members } = this.#state
-    const isCandidate = this.#election.phase !== 'waiting'
+    const isCandidate = this.#election.phase !== 'follower'
     const follower = configuration.mayLead(id) ? 'follower' : 'learner'
     return {
       role: this.#leader ? 'leader' : isCandidate ? 'candidate' : follower,
@@ -206,108 +206,110 @@ export class Raft implements ReplicatedLog<RaftMessage> {
    * Runs after every input: sends durable acknowledgements, changes the role, persists changes and delivers committed
    * entries.
    */
-  #settle(out: RaftOutput): void {
+  #flush(out: RaftOutput): void {
     if (this.#leader) {
-      if (this.#leader.end !== undefined) this.#stepDown(this.#leader.end, out)
+      if (this.#leader.stepDownReason !== undefined) this.#stepDown(this.#leader.stepDownReason, out)
     } else {
-      this.#follower.settle(out)
-      this.#election.settle(out)
-      if (this.#election.isWon) this.#lead(out)
+      this.#follower.flush(out)
+      this.#election.flush(out)
+      if (this.#election.isWon) this.#becomeLeader(out)
     }
     this.#state.save(out)
     this.#state.deliver(out)
     this.#state.reportMembers(out)
   }
 
-  #reign(leader: Leader, out: RaftOutput): void {
+  #tickLeader(leader: Leader, out: RaftOutput): void {
     leader.tick(out)
-    if (leader.isInNeedOfTerm && leader.end === undefined && this.#election.mayStand) this.#stand(true, out)
+    if (leader.needsNewTerm && leader.stepDownReason === undefined && this.#election.mayCampaign)
+      this.#campaign(true, out)
   }
 
-  #waitForLeader(out: RaftOutput): void {
+  #tickFollower(out: RaftOutput): void {
     const { clock, options, proposals } = this.#state
     this.#reads.tick(out)
     if (
       !proposals.isEmpty &&
-      clock.awakeMs - this.#deposedMs >= PROPOSAL_PATIENCE * options.electionTimeoutMs
+      clock.awakeMs - this.#deposedMs >= PROPOSAL_TIMEOUTS * options.electionTimeoutMs
     )
       proposals.abandon(Number.POSITIVE_INFINITY, 'no later leader reported the outcome', out)
     // A node does not campaign while a snapshot is replacing its log.
-    if (!this.#follower.isReplacingLog && this.#election.tick(out)) this.#stand(false, out)
+    if (!this.#follower.isReplacingLog && this.#election.tick(out)) this.#campaign(false, out)
   }
 
   #receive(from: NodeId, message: RaftMessage, out: RaftOutput): void {
-    const objection = this.#objectionTo(from, message)
-    if (objection) out.dropped(objection)
-    else if (message.term < this.#state.term) this.#answerOutdated(from, message, out)
-    else if (isDisturbance(message) && this.#isLoyal) out.dropped('leader is alive')
-    else if (message.type === 'pre-vote-request') this.#election.preVoteRequested(from, message, out)
-    else if (message.type === 'outdated') this.#learnTerm(message.term, out)
+    const problem = this.#messageProblem(from, message)
+    if (problem) out.dropped(problem)
+    else if (message.term < this.#state.term) this.#answerStale(from, message, out)
+    else if (isDisruptive(message) && this.#inLease) out.dropped('leader is alive')
+    else if (message.type === 'PreVote') this.#election.preVoteRequested(from, message, out)
+    else if (message.type === 'StaleTerm') this.#learnTerm(message.term, out)
     else {
       if (message.term > this.#state.term) this.#enterTerm(message.term, undefined, out)
-      this.#receivePresent(from, message, out)
+      this.#receiveInTerm(from, message, out)
     }
   }
 
-  #objectionTo(from: NodeId, message: RaftMessage): string | undefined {
-    return objectionTo(message) ?? objectionToSender(from, message, this.#state, this.#isLoyal)
+  #messageProblem(from: NodeId, message: RaftMessage): string | undefined {
+    return messageProblem(message) ?? senderProblem(from, message, this.#state, this.#inLease)
   }
 
   /** Adopts a higher term. A candidate retries at once, since only its stale term kept it from winning. */
   #learnTerm(term: number, out: RaftOutput): void {
     if (term === this.#state.term) return
-    const isCandidate = this.#election.phase !== 'waiting'
+    const isCandidate = this.#election.phase !== 'follower'
     this.#enterTerm(term, undefined, out)
     if (isCandidate) this.#election.retry()
   }
 
   /** True while this node leads or has a live leader, in which case it grants no votes (§4.2.3, §9.6). */
-  get #isLoyal(): boolean {
-    return this.#leader ? this.#state.options.preVote : this.#election.isLoyal
+  get #inLease(): boolean {
+    return this.#leader ? this.#state.options.preVote : this.#election.inLease
   }
 
   /** Handles a message of the current term. */
-  #receivePresent(
+  #receiveInTerm(
     from: NodeId,
-    message: Exclude<RaftMessage, { type: 'pre-vote-request' | 'outdated' }>,
+    message: Exclude<RaftMessage, { type: 'PreVote' | 'StaleTerm' }>,
     out: RaftOutput,
   ): void {
     switch (message.type) {
-      case 'append':
+      case 'AppendEntries':
         if (this.#leader) out.dropped('a second leader')
         else {
           this.#follow(from, out)
-          this.#follower.append(from, message, out)
+          this.#follower.appendEntries(from, message, out)
         }
         return
-      case 'append-heard':
-      case 'append-stored':
-      case 'append-refused':
+      case 'HeartbeatAck':
+      case 'AppendEntriesAck':
+      case 'AppendEntriesReject':
         if (this.#leader) this.#leader.answered(from, message, out)
         else out.dropped('not the leader')
         return
-      case 'pre-vote-granted':
-        if (this.#election.preVoteGranted(from, out)) this.#stand(false, out)
+      case 'PreVoteGranted':
+        if (this.#election.preVoteGranted(from, out)) this.#campaign(false, out)
         return
-      case 'vote-request':
+      case 'RequestVote':
         this.#election.voteRequested(from, message, out)
         return
-      case 'vote-granted':
+      case 'VoteGranted':
         this.#election.voteGranted(from, out)
         return
-      case 'timeout-now':
-        if (from === this.#state.leader && !this.#follower.isReplacingLog && this.#election.mayStand)
-          this.#stand(true, out)
+      case 'TimeoutNow':
+        if (from === this.#state.leader && !this.#follower.isReplacingLog && this.#election.mayCampaign)
+          this.#campaign(true, out)
         else out.dropped('unexpected TimeoutNow')
         return
-      case 'read-request':
-        if (this.#leader) this.#leader.read({ from, life: message.life, batch: message.batch }, out)
+      case 'ReadIndex':
+        if (this.#leader)
+          this.#leader.read({ from, incarnation: message.incarnation, batch: message.batch }, out)
         else out.dropped('not the leader')
         return
-      case 'read-answer':
+      case 'ReadIndexResponse':
         this.#reads.answered(message, out)
         return
-      case 'snapshot-offer':
+      case 'InstallSnapshot':
         out.dropped('InstallSnapshot without a snapshot')
         return
       default:
@@ -316,16 +318,16 @@ export class Raft implements ReplicatedLog<RaftMessage> {
   }
 
   /** Sends the current term to a stale leader or candidate, and drops other messages of earlier terms. */
-  #answerOutdated(from: NodeId, { type }: RaftMessage, out: RaftOutput): void {
-    if (type === 'append' || type === 'vote-request' || type === 'pre-vote-request')
-      out.sendNow(from, { type: 'outdated', term: this.#state.term })
+  #answerStale(from: NodeId, { type }: RaftMessage, out: RaftOutput): void {
+    if (type === 'AppendEntries' || type === 'RequestVote' || type === 'PreVote')
+      out.sendNow(from, { type: 'StaleTerm', term: this.#state.term })
     else out.dropped('stale term')
   }
 
   #snapshotArrived(from: NodeId, offer: RaftMessage, snapshot: SnapshotPosition, out: RaftOutput): void {
-    const objection = this.#objectionTo(from, offer)
-    if (offer.type !== 'snapshot-offer') out.dropped('a snapshot without InstallSnapshot')
-    else if (objection) out.dropped(objection)
+    const problem = this.#messageProblem(from, offer)
+    if (offer.type !== 'InstallSnapshot') out.dropped('a snapshot without InstallSnapshot')
+    else if (problem) out.dropped(problem)
     else if (snapshot.epoch > offer.term) out.dropped('a snapshot of a later term than its sender')
     else if (this.#leader && offer.term <= this.#state.term) out.dropped('a leader needs no snapshot')
     else {
@@ -339,16 +341,16 @@ export class Raft implements ReplicatedLog<RaftMessage> {
   #follow(leader: NodeId, out: RaftOutput): void {
     if (this.#state.leader !== leader) out.trace(`follows ${leader} in term ${this.#state.term}`)
     this.#state.leader = leader
-    this.#election.heardLeader()
+    this.#election.leaderContacted()
   }
 
-  #stand(isAppointed: boolean, out: RaftOutput): void {
+  #campaign(isTransfer: boolean, out: RaftOutput): void {
     this.#enterTerm(this.#state.term + 1, this.#state.id, out)
-    this.#election.stand(isAppointed)
+    this.#election.campaign(isTransfer)
     out.trace(`becomes candidate in term ${this.#state.term}`)
   }
 
-  #lead(out: RaftOutput): void {
+  #becomeLeader(out: RaftOutput): void {
     out.trace(`becomes leader in term ${this.#state.term}`)
     this.#election.follow()
     this.#state.leader = this.#state.id
@@ -373,23 +375,23 @@ export class Raft implements ReplicatedLog<RaftMessage> {
     this.#election.stepDown()
   }
 
-  #whoLeads(): string {
+  #notLeaderReason(): string {
     const { leader } = this.#state
     return leader === undefined ? 'no leader' : `${leader} leads`
   }
 }
 
 /** True for vote requests that are not part of a leadership transfer. */
-function isDisturbance(message: RaftMessage): boolean {
-  return message.type === 'pre-vote-request' || (message.type === 'vote-request' && !message.isAppointed)
+function isDisruptive(message: RaftMessage): boolean {
+  return message.type === 'PreVote' || (message.type === 'RequestVote' && !message.isTransfer)
 }
 
 function checkedSetup(setup: RaftSetup): Required<RaftSetup> {
   const where = 'Raft'
   const { firstMembers = NO_MEMBERS, options = {} } = setup
   const id = stringOption(where, 'id', setup.id, '') as NodeId
-  const life = wholeNumberOption(where, 'life', setup.life, 0, 0)
-  const rule = everyone(firstMembers).length > 0 ? brokenRule(firstMembers) : undefined
+  const incarnation = wholeNumberOption(where, 'incarnation', setup.incarnation, 0, 0)
+  const rule = allMembers(firstMembers).length > 0 ? violatedRule(firstMembers) : undefined
   if (rule) throw invalidOption(where, 'firstMembers', firstMembers, rule)
-  return { id, life, firstMembers, options }
+  return { id, incarnation, firstMembers, options }
 }

@@ -1,14 +1,14 @@
 import type { Entry, NodeId } from '../replicated-log.ts'
-import { everyone, votingGroups } from './configuration.ts'
-import type { RaftMessage, RaftMessageOf } from './messages.ts'
+import { allMembers, votingGroups } from './membership/configuration.ts'
 import type { About, NodeState, RaftOutput } from './node-state.ts'
 import { Progress } from './progress.ts'
 import { reachedByQuorum } from './quorum.ts'
 import { fitting } from './raft-log.ts'
+import type { RaftMessage, RaftMessageOf } from './wire/messages.ts'
 
-export type AppendAnswer = Extract<
+export type AppendEntriesResponse = Extract<
   RaftMessage,
-  { readonly type: 'append-heard' | 'append-stored' | 'append-refused' }
+  { readonly type: 'HeartbeatAck' | 'AppendEntriesAck' | 'AppendEntriesReject' }
 >
 
 /**
@@ -22,7 +22,7 @@ export class Replication {
   #peers: readonly Progress[] = []
   #groups: readonly (readonly Progress[])[] = []
   #round = 0
-  #spokenMs = Number.NEGATIVE_INFINITY
+  #heartbeatSentMs = Number.NEGATIVE_INFINITY
 
   constructor(
     state: NodeState,
@@ -32,9 +32,9 @@ export class Replication {
     this.#state = state
     this.self = self
     // A leader votes for no other node.
-    this.self.loyaltyMs = state.options.electionTimeoutMs
+    this.self.leaseGrantMs = state.options.electionTimeoutMs
     this.#peers = peers
-    this.countMembers(state.log.lastIndex + 1)
+    this.updatePeers(state.log.lastIndex + 1)
   }
 
   /** The current heartbeat round, which responses echo. */
@@ -43,8 +43,8 @@ export class Replication {
   }
 
   /** Time of the last heartbeat, in monotonic ms. */
-  get spokenMs(): number {
-    return this.#spokenMs
+  get heartbeatSentMs(): number {
+    return this.#heartbeatSentMs
   }
 
   peer(id: NodeId): Progress | undefined {
@@ -65,10 +65,10 @@ export class Replication {
    * Updates the peers after a configuration change. Removed members get entries until their removal is committed. New
    * members are probed at `nextIndex`.
    */
-  countMembers(nextIndex: number): void {
+  updatePeers(nextIndex: number): void {
     const { id: self, clock } = this.#state
     const { members } = this.#state.configuration.latest
-    const ids = new Set(this.#everyone().filter((id) => id !== self))
+    const ids = new Set(this.#memberIds().filter((id) => id !== self))
     this.#peers = [...ids].map((id) => this.peer(id) ?? new Progress(id, nextIndex, clock.awakeMs))
     this.#groups = votingGroups(members).map((group) =>
       group.map(({ id }) => (id === self ? this.self : this.peer(id)!)),
@@ -76,34 +76,34 @@ export class Replication {
   }
 
   /** Sends removed members the commit index of their removal, so that they do not start elections. */
-  dismiss(out: RaftOutput): void {
-    const ids = this.#everyone()
+  notifyRemoved(out: RaftOutput): void {
+    const ids = this.#memberIds()
     for (const peer of this.#peers) if (!ids.includes(peer.id)) this.#send(peer, [], out)
   }
 
   /** Sends each peer the entries that its flow control allows, or else the new commit index. */
   replicate(out: RaftOutput): void {
-    for (const peer of this.#peers) this.serve(peer, out)
+    for (const peer of this.#peers) this.sendPending(peer, out)
   }
 
   /**
    * Starts a heartbeat round. A response to it proves that the peer still followed this leader when the round began.
    */
-  speak(out: RaftOutput): void {
+  heartbeat(out: RaftOutput): void {
     this.#round++
-    this.#spokenMs = this.#state.clock.monotonicMs
+    this.#heartbeatSentMs = this.#state.clock.monotonicMs
     this.self.round = this.#round
     for (const peer of this.#peers) {
       peer.probeAgain()
-      if (!this.serve(peer, out)) this.#send(peer, [], out)
+      if (!this.sendPending(peer, out)) this.#send(peer, [], out)
     }
   }
 
   /** Sends a peer its pending entries or commit index. Returns true if anything was sent. */
-  serve(peer: Progress, out: RaftOutput): boolean {
+  sendPending(peer: Progress, out: RaftOutput): boolean {
     const { log, options, commitIndex } = this.#state
     let hasSent = false
-    while (peer.nextIndex <= log.lastIndex && peer.mayTake(options)) {
+    while (peer.nextIndex <= log.lastIndex && peer.canSend(options)) {
       if (peer.nextIndex <= log.baseIndex) {
         this.#sendSnapshot(peer, out)
         return hasSent
@@ -116,7 +116,7 @@ export class Replication {
       this.#send(peer, log.slice(peer.nextIndex, log.lastIndex, options.maxMessageBytes), out)
       hasSent = true
     }
-    if (hasSent || peer.toldCommitIndex >= Math.min(commitIndex, peer.lastIndex)) return hasSent
+    if (hasSent || peer.sentCommitIndex >= Math.min(commitIndex, peer.lastIndex)) return hasSent
     // The follower's clients are waiting for the commit index. Under load, the next AppendEntries carries it anyway.
     if (peer.hasInflight && (peer.state !== 'replicate' || log.lastIndex > commitIndex)) return false
     this.#send(peer, [], out)
@@ -124,21 +124,21 @@ export class Replication {
   }
 
   /** Handles a response to AppendEntries. Returns the peer, or undefined if the response is invalid. */
-  answered(from: NodeId, answer: AppendAnswer, out: RaftOutput): Progress | undefined {
+  answered(from: NodeId, answer: AppendEntriesResponse, out: RaftOutput): Progress | undefined {
     const { clock, log } = this.#state
     const peer = this.peer(from)
     if (!peer) out.dropped('response from a non-member')
     else if (
       answer.round > this.#round ||
-      (answer.type === 'append-stored' && answer.matchIndex > log.lastIndex)
+      (answer.type === 'AppendEntriesAck' && answer.matchIndex > log.lastIndex)
     )
       out.dropped('response to an unsent request')
     else {
-      peer.heardMs = clock.awakeMs
+      peer.lastAckMs = clock.awakeMs
       peer.round = Math.max(peer.round, answer.round)
-      if (answer.type === 'append-refused') this.#refused(peer, answer, out)
-      else peer.loyaltyMs = answer.loyaltyMs
-      if (answer.type === 'append-stored') peer.stored(answer.matchIndex, log.baseIndex)
+      if (answer.type === 'AppendEntriesReject') this.#rejected(peer, answer, out)
+      else peer.leaseGrantMs = answer.leaseGrantMs
+      if (answer.type === 'AppendEntriesAck') peer.stored(answer.matchIndex, log.baseIndex)
       return peer
     }
     return undefined
@@ -150,12 +150,12 @@ export class Replication {
     for (const peer of this.#peers) {
       if (peer.readingFrom !== entries[0]!.index) continue
       peer.readingFrom = 0
-      for (let start = 0; start < entries.length && peer.mayTake(options); ) {
+      for (let start = 0; start < entries.length && peer.canSend(options); ) {
         const part = fitting(entries, start, entries.length, options.maxMessageBytes)
         this.#send(peer, part, out)
         start += part.length
       }
-      this.serve(peer, out)
+      this.sendPending(peer, out)
     }
   }
 
@@ -164,7 +164,7 @@ export class Replication {
     for (const peer of this.#peers) {
       if (peer.readingFrom === 0 || peer.readingFrom > upTo) continue
       peer.readingFrom = 0
-      this.serve(peer, out)
+      this.sendPending(peer, out)
     }
   }
 
@@ -176,7 +176,7 @@ export class Replication {
     const peer = this.peer(to)
     if (peer?.state !== 'snapshot') return
     peer.probe(this.#state.log.baseIndex + 1)
-    this.serve(peer, out)
+    this.sendPending(peer, out)
   }
 
   unreachable(id: NodeId): void {
@@ -196,36 +196,37 @@ export class Replication {
       this.#peers.map((peer) => peer.clone()),
     )
     copy.#round = this.#round
-    copy.#spokenMs = this.#spokenMs
+    copy.#heartbeatSentMs = this.#heartbeatSentMs
     return copy
   }
 
-  #everyone(): NodeId[] {
+  #memberIds(): NodeId[] {
     const { latest, committed } = this.#state.configuration
-    return [...everyone(latest.members), ...everyone(committed.members)].map(({ id }) => id)
+    return [...allMembers(latest.members), ...allMembers(committed.members)].map(({ id }) => id)
   }
 
-  #refused(peer: Progress, answer: RaftMessageOf<'append-refused'>, out: RaftOutput): void {
-    const { prevIndex, hintIndex, hintEpoch } = answer
-    const isLate = peer.state === 'probe' ? prevIndex !== peer.nextIndex - 1 : peer.state === 'snapshot'
-    if (isLate || prevIndex <= peer.matchIndex) out.dropped('stale rejection')
+  #rejected(peer: Progress, answer: RaftMessageOf<'AppendEntriesReject'>, out: RaftOutput): void {
+    const { prevLogIndex, hintIndex, hintTerm } = answer
+    const isLate = peer.state === 'probe' ? prevLogIndex !== peer.nextIndex - 1 : peer.state === 'snapshot'
+    if (isLate || prevLogIndex <= peer.matchIndex) out.dropped('stale rejection')
     // Every rejection moves back at least one entry, whatever the hint says.
-    else peer.probe(Math.min(prevIndex, this.#state.log.lastAtMost(hintIndex, hintEpoch) + 1))
+    else peer.probe(Math.min(prevLogIndex, this.#state.log.lastAtMost(hintIndex, hintTerm) + 1))
   }
 
   #send(peer: Progress, entries: readonly Entry[], out: RaftOutput): void {
     const { term, commitIndex, log } = this.#state
     // A follower that is behind the log base rejects this message, which shows that it needs a snapshot.
-    const prevIndex = entries.length > 0 ? entries[0]!.index - 1 : Math.max(peer.nextIndex - 1, log.baseIndex)
-    const prevEpoch = log.epochAt(prevIndex)!
-    peer.toldCommitIndex = Math.min(commitIndex, prevIndex + entries.length)
+    const prevLogIndex =
+      entries.length > 0 ? entries[0]!.index - 1 : Math.max(peer.nextIndex - 1, log.baseIndex)
+    const prevLogTerm = log.epochAt(prevLogIndex)!
+    peer.sentCommitIndex = Math.min(commitIndex, prevLogIndex + entries.length)
     peer.sent(entries)
     out.sendNow(peer.id, {
-      type: 'append',
+      type: 'AppendEntries',
       term,
-      prevIndex,
-      prevEpoch,
-      commitIndex,
+      prevLogIndex,
+      prevLogTerm,
+      leaderCommit: commitIndex,
       round: this.#round,
       entries,
     })
@@ -236,7 +237,7 @@ export class Replication {
     peer.awaitSnapshot()
     out.trace(`${peer.id} needs a snapshot`)
     out.sendSnapshot(peer.id, {
-      type: 'snapshot-offer',
+      type: 'InstallSnapshot',
       term: this.#state.term,
       membersIndex: index,
       members,

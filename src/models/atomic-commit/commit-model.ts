@@ -6,8 +6,8 @@ import {
 } from '../../atomic-commit/index.ts'
 import type { NodeId } from '../../consensus/index.ts'
 import type { ExploredModel, ModelTypes } from '../../sim/index.ts'
+import { CommitCluster } from './commit-cluster.ts'
 import type { CommitDisk, CommitUnit } from './commit-disk.ts'
-import { CommitTrial } from './commit-trial.ts'
 import type { AnyMessage } from './site.ts'
 import { drawTransfer, PROBE, type Transfer } from './transfer.ts'
 
@@ -54,7 +54,7 @@ function commitModel(name: string, about: string, settings: CommitSettings): Exp
     about,
     nodes: [3, 4, 5],
     tickMs: 20,
-    patienceMs: 200,
+    timeoutMs: 200,
     chaosMs: 3_000,
     recoveryMs: 10_000,
     messageTypes: ['prepare', 'yes', 'commit', 'abort', 'acknowledge'],
@@ -62,14 +62,14 @@ function commitModel(name: string, about: string, settings: CommitSettings): Exp
     probe: PROBE,
     settings: () => settings,
     operation: drawTransfer,
-    begin: (run) => new CommitTrial(run, protocolOf(run.settings)),
+    begin: (run) => new CommitCluster(run, protocolOf(run.settings)),
     exploration: {
       nodes: 2,
       settings,
       operations: [PROBE],
       bounds: { operations: 1, waits, crashes: 1, copies: 0, breaks: 0 },
       interchangeable: false,
-      sights: waits > 0 ? ['restart', 'doubt'] : ['restart'],
+      goals: waits > 0 ? ['restart', 'doubt'] : ['restart'],
     },
   }
 }

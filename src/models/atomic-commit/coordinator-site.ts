@@ -67,7 +67,7 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
   }
 
   receive(from: NodeId, message: AnyMessage): void {
-    this.#invariants.heard(from, this.id, message)
+    this.#invariants.received(from, this.id, message)
     this.#step({ type: 'message', from, message, nowMs: this.#host.nowMs })
   }
 
@@ -81,7 +81,7 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
     this.#step({ type, id })
   }
 
-  /** A shared log did not take the write: another coordinator is in office. */
+  /** A shared log did not take the write: another coordinator has taken over. */
   refused(id: WriteId): void {
     this.#step({ type: 'refused', id })
   }

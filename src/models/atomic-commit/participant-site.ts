@@ -56,7 +56,7 @@ export class ParticipantSite implements Site<ParticipantRecord>, ParticipantOutp
   }
 
   receive(from: NodeId, message: AnyMessage): void {
-    this.#invariants.heard(from, this.id, message)
+    this.#invariants.received(from, this.id, message)
     this.#step({ type: 'message', from, message, nowMs: this.#host.nowMs })
   }
 

@@ -1,5 +1,5 @@
 import type { Branch } from '../../atomic-commit/index.ts'
-import { below, type Draws } from '../../sim/index.ts'
+import { below, type RandomSource } from '../../sim/index.ts'
 import { idOf } from './simulated-site.ts'
 import { changeOf } from './stock.ts'
 
@@ -19,7 +19,7 @@ export const PROBE: Transfer = { item: PROBED_ITEM, giver: 0, gets: [1] }
 const GIVERS = 12
 const TAKERS_MAX = 3
 
-export function drawTransfer(random: Draws): Transfer {
+export function drawTransfer(random: RandomSource): Transfer {
   const gets: number[] = []
   for (let left = below(random, TAKERS_MAX + 1); left > 0; left--) gets.push(below(random, 3))
   return { item: below(random, PROBED_ITEM), giver: below(random, GIVERS), gets }

@@ -1,4 +1,4 @@
-import { type Model, pick, type Run, seededRandom, type Trial } from '../../sim/index.ts'
+import { type Cluster, type Model, pick, type Run, seededRandom } from '../../sim/index.ts'
 import type { BarrierTypes, Story } from './barrier-types.ts'
 import { Caller } from './caller.ts'
 import { Deeds } from './deeds.ts'
@@ -25,7 +25,7 @@ export const barrierModel: Model<BarrierTypes> = {
   about: 'calls of steps and messages that come twice, together, too late or never, and are done once',
   nodes: [2, 3],
   tickMs: 100,
-  patienceMs: 200,
+  timeoutMs: 200,
   chaosMs: 3_000,
   recoveryMs: 10_000,
   messageTypes: ['call', 'answer'],
@@ -37,7 +37,7 @@ export const barrierModel: Model<BarrierTypes> = {
   begin,
 }
 
-function begin(run: Run<BarrierTypes>): Trial<BarrierTypes> {
+function begin(run: Run<BarrierTypes>): Cluster<BarrierTypes> {
   const deeds = new Deeds(run)
   const nodes: { readonly service: GuardedService; readonly caller: Caller }[] = []
   return {

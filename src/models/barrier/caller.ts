@@ -1,4 +1,4 @@
-import { below, between, chance, type Draws, type Host } from '../../sim/index.ts'
+import { below, between, chance, type Host, type RandomSource } from '../../sim/index.ts'
 import {
   type BarrierAnswer,
   type BarrierCall,
@@ -18,11 +18,11 @@ const STRAGGLERS = 0.2
 export class Caller {
   readonly #host: Host<BarrierTypes>
   readonly #service: number
-  readonly #random: Draws
+  readonly #random: RandomSource
   /** The call whose answer each subject waits for. */
   readonly #open = new Map<number, { readonly call: BarrierCall; readonly story: Story }>()
 
-  constructor(host: Host<BarrierTypes>, service: number, random: Draws) {
+  constructor(host: Host<BarrierTypes>, service: number, random: RandomSource) {
     this.#host = host
     this.#service = service
     this.#random = random

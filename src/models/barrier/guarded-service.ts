@@ -1,4 +1,4 @@
-import { between, chance, type Draws, type Host, type Run } from '../../sim/index.ts'
+import { between, chance, type Host, type RandomSource, type Run } from '../../sim/index.ts'
 import { barrierOpsOf, barrierVerdict, messageOpsOf, messageVerdict } from '../../transaction/core/index.ts'
 import { type BarrierAnswer, type BarrierCall, type BarrierTypes, RETENTION_MS } from './barrier-types.ts'
 import { type MarkTable, rowOf } from './mark-table.ts'
@@ -21,13 +21,13 @@ export class GuardedService {
   readonly #host: Host<BarrierTypes>
   readonly #table: MarkTable
   readonly #run: Run<BarrierTypes>
-  readonly #random: Draws
+  readonly #random: RandomSource
   readonly #locks = new Map<number, Transaction>()
   /** What follows each write that is under way, in their order. */
   readonly #writing: (() => void)[] = []
   #writes = 0
 
-  constructor(host: Host<BarrierTypes>, table: MarkTable, run: Run<BarrierTypes>, random: Draws) {
+  constructor(host: Host<BarrierTypes>, table: MarkTable, run: Run<BarrierTypes>, random: RandomSource) {
     this.#host = host
     this.#table = table
     this.#run = run

@@ -10,7 +10,7 @@ import {
   twoPhaseCommit,
 } from '../../atomic-commit/index.ts'
 import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
-import { COORDINATOR_TIMES } from '../atomic-commit/commit-trial.ts'
+import { COORDINATOR_TIMES } from '../atomic-commit/commit-cluster.ts'
 import { type Answer, FileTransaction, type Work } from './file-transaction.ts'
 import type { Life } from './life.ts'
 import type { OpenFile } from './open-file.ts'

@@ -1,5 +1,5 @@
-import { below, chance, type Draws, type Model, pick } from '../../sim/index.ts'
-import { FilesTrial } from './files-trial.ts'
+import { below, chance, type Model, pick, type RandomSource } from '../../sim/index.ts'
+import { FilesCluster } from './files-cluster.ts'
 import { FILES, type FilesSettings, type FilesTypes, PROCESSES, type Rush, type Sale } from './files-types.ts'
 
 const SALES_MAX = 4
@@ -32,10 +32,10 @@ const OUTBOX_SHARES = {
 
 const COMMON = {
   tickMs: 40,
-  patienceMs: 200,
+  timeoutMs: 200,
   recoveryMs: 20_000,
   probe: { sales: Array.from({ length: PROCESSES }, (_, number) => ({ process: number, files: [0, 1, 2] })) },
-  settings: (random: Draws): FilesSettings => ({
+  settings: (random: RandomSource): FilesSettings => ({
     slowSyncMs: pick(random, [2, 8, 20]),
     troubled: pick(random, [0, 0.05, 0.2]),
   }),
@@ -56,7 +56,7 @@ export const sqliteModel: Model<FilesTypes> = {
       read: below(random, 2 * FILES),
       fails: chance(random, 0.05),
     })),
-  begin: (run) => new FilesTrial(run, false),
+  begin: (run) => new FilesCluster(run, false),
 }
 
 export const outboxModel: Model<FilesTypes> = {
@@ -75,10 +75,10 @@ export const outboxModel: Model<FilesTypes> = {
       publishes: true,
       fails: chance(random, 0.05),
     })),
-  begin: (run) => new FilesTrial(run, true),
+  begin: (run) => new FilesCluster(run, true),
 }
 
-function drawRush(random: Draws, { troubled }: FilesSettings, drawSale: () => Sale): Rush {
+function drawRush(random: RandomSource, { troubled }: FilesSettings, drawSale: () => Sale): Rush {
   const sales: Sale[] = []
   for (let left = 1 + below(random, SALES_MAX); left > 0; left--) sales.push(drawSale())
   if (!chance(random, troubled)) return { sales }

@@ -1,4 +1,4 @@
-import { below, chance, type Draws, type Host, type Run, seededRandom } from '../../sim/index.ts'
+import { below, chance, type Host, type RandomSource, type Run, seededRandom } from '../../sim/index.ts'
 import type { Audit } from './audit.ts'
 import type { Contents, FilesDisk } from './files-disk.ts'
 import type { FilesTypes } from './files-types.ts'
@@ -12,7 +12,7 @@ export class Machine {
   readonly run: Run<FilesTypes>
   readonly audit: Audit
   readonly disk: FilesDisk
-  readonly random: Draws
+  readonly random: RandomSource
   readonly files: Contents[]
   /** By file, the process that writes to it. The lock of a dead one counts for nothing. */
   readonly locks: ({ readonly isDead: boolean } | undefined)[]

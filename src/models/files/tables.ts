@@ -33,7 +33,7 @@ export function withOutbox({ last, decisions }: Tables, outbox: readonly OutboxR
 
 export function withDecision({ last, outbox, decisions }: Tables, record: CoordinatorRecord): Tables {
   if (record.type !== 'end') return { last, outbox, decisions: [...decisions, record] }
-  const left = decisions.filter((kept) => kept.type === 'office' || kept.transaction !== record.transaction)
+  const left = decisions.filter((kept) => kept.type === 'epoch' || kept.transaction !== record.transaction)
   return { last, outbox, decisions: left }
 }
 

@@ -1,4 +1,4 @@
-import type { NodeSight } from '../../sim/index.ts'
+import type { LiveNode } from '../../sim/index.ts'
 import type { CommitUnit } from '../atomic-commit/commit-disk.ts'
 import type { CommitTypes } from '../atomic-commit/commit-model.ts'
 import type { CommitNode } from '../atomic-commit/commit-node.ts'
@@ -24,7 +24,7 @@ export interface RecordLook {
 /** What scenes move. */
 export const ITEM = 0
 
-export function lookAtCommit({ core, disk, underWay }: NodeSight<CommitTypes>): CommitLook {
+export function lookAtCommit({ core, disk, pendingWrites }: LiveNode<CommitTypes>): CommitLook {
   const node = core as CommitNode | undefined
   const looks = (units: readonly CommitUnit[], isDurable: boolean): RecordLook[] =>
     units.flatMap(({ side, records }) => records.map(({ type }) => ({ side, type, isDurable })))
@@ -34,7 +34,7 @@ export function lookAtCommit({ core, disk, underWay }: NodeSight<CommitTypes>): 
   ]
   return {
     isUp: node !== undefined,
-    records: [...looks(written, true), ...looks(underWay, false)],
+    records: [...looks(written, true), ...looks(pendingWrites, false)],
     count: (node?.counts ?? disk.counts)[ITEM]!,
     isLocked: node !== undefined && node.participant.stock.lockedBy.length > 0,
   }

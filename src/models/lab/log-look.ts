@@ -1,5 +1,5 @@
 import type { Entry, LogStatus, Message } from '../../consensus/index.ts'
-import type { NodeSight } from '../../sim/index.ts'
+import type { LiveNode } from '../../sim/index.ts'
 import type { CopiedLog, LogNode } from '../replicated-log/log-node.ts'
 import type { LogTypes } from '../replicated-log/log-types.ts'
 import type { MapCommand } from '../replicated-log/map-machine.ts'
@@ -25,9 +25,9 @@ export interface EntryLook {
 }
 
 /** The log as it will be when all writes are done, and what of it is on disk already. */
-export function lookAtLog<M extends Message>({ core, disk, underWay }: NodeSight<LogTypes<M>>): LogLook {
+export function lookAtLog<M extends Message>({ core, disk, pendingWrites }: LiveNode<LogTypes<M>>): LogLook {
   const wanted = disk.copy()
-  for (const unit of underWay) wanted.write(unit)
+  for (const unit of pendingWrites) wanted.write(unit)
   const status = (core as LogNode<M, CopiedLog<M>> | undefined)?.log.status()
   return {
     role: status?.role ?? 'down',

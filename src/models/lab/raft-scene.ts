@@ -1,7 +1,7 @@
 import type { Plan } from '../../sim/index.ts'
+import type { RaftTypes } from '../raft/raft-cluster.ts'
 import { raftModel } from '../raft/raft-model.ts'
 import type { RaftSettings } from '../raft/raft-settings.ts'
-import type { RaftTypes } from '../raft/raft-trial.ts'
 import { type LogLook, lookAtLog } from './log-look.ts'
 import { calmPlan, play, type Scene } from './scene.ts'
 

@@ -1,4 +1,4 @@
-import { type Model, type ModelTypes, type NodeSight, type Plan, Playback } from '../../sim/index.ts'
+import { type LiveNode, type Model, type ModelTypes, type Plan, Playback } from '../../sim/index.ts'
 import { type Interference, interfered } from './interference.ts'
 
 /** What the lab can play: a model, the run that it begins with, and what it shows of a node. */
@@ -8,7 +8,7 @@ export interface Scene<Look = unknown, T extends ModelTypes = ModelTypes> {
   readonly model: Model<T>
   /** The run before anybody interferes; plain JSON, which `npm run sim -- --replay` takes as well. */
   plan(seed: number): Plan
-  look(node: NodeSight<T>): Look
+  look(node: LiveNode<T>): Look
   /** The node that a client asks now, if there is any to ask. */
   asks(nodes: readonly Look[]): number | undefined
   /** What the client number `number` asks for. */

@@ -1,6 +1,6 @@
-import { below, chance, type Draws, type Model, pick, SURVIVABLE } from '../../sim/index.ts'
+import { below, chance, type Model, pick, type RandomSource, SURVIVABLE } from '../../sim/index.ts'
 import { drawRaftSettings, ELECTION_TIMEOUT_MS } from '../raft/raft-settings.ts'
-import { MqTrial } from './mq-trial.ts'
+import { MqCluster } from './mq-cluster.ts'
 import type { MqOperation, MqSettings, MqTypes } from './mq-types.ts'
 
 /** One clock a tenth too fast and another a tenth too slow: 1.1 to 0.9. */
@@ -12,11 +12,11 @@ export const mqModel: Model<MqTypes> = {
   about: 'a message broker, alone or replicated by Raft: confirms, order, duplicates, dead letters',
   nodes: [1, 3, 3],
   tickMs: 20,
-  patienceMs: ELECTION_TIMEOUT_MS,
+  timeoutMs: ELECTION_TIMEOUT_MS,
   chaosMs: 10_000,
   recoveryMs: 10_000,
   spare: (nodes) => Math.floor((nodes - 1) / 2),
-  messageTypes: ['append', 'append-stored', 'vote-request', 'vote-granted', 'snapshot'],
+  messageTypes: ['AppendEntries', 'AppendEntriesAck', 'RequestVote', 'VoteGranted', 'snapshot'],
   profiles: {
     swarm: {
       about:
@@ -36,10 +36,10 @@ export const mqModel: Model<MqTypes> = {
   settings: drawSettings,
   operation: drawOperation,
   probe: { f: 'drain' },
-  begin: (run) => new MqTrial(run),
+  begin: (run) => new MqCluster(run),
 }
 
-function drawSettings(random: Draws, nodes: number): MqSettings {
+function drawSettings(random: RandomSource, nodes: number): MqSettings {
   const raft = drawRaftSettings(random, nodes, LEASE_CLOCK_DRIFT_PERCENT)
   return {
     ...raft,
@@ -52,7 +52,7 @@ function drawSettings(random: Draws, nodes: number): MqSettings {
   }
 }
 
-function drawOperation(random: Draws, number: number): MqOperation {
+function drawOperation(random: RandomSource, number: number): MqOperation {
   if (chance(random, 0.5)) return { f: 'publish', number, bytes: pick(random, [10, 10, 10, 1000]) }
   if (chance(random, 0.05)) return { f: 'reconnect' }
   if (chance(random, 0.02)) return { f: 'transfer', to: below(random, 3) }

@@ -1,7 +1,7 @@
 import type { PaxosMessage } from '../../consensus/paxos/index.ts'
 import type { ExploredModel, ModelTypes } from '../../sim/index.ts'
+import { PaxosCluster } from './paxos-cluster.ts'
 import type { PaxosDisk, PaxosUnit } from './paxos-disk.ts'
-import { PaxosTrial } from './paxos-trial.ts'
 
 export interface PaxosTypes extends ModelTypes {
   message: PaxosLetter
@@ -33,7 +33,7 @@ export const paxosModel: ExploredModel<PaxosTypes> = {
   about: 'single decisions by Paxos, with rival proposers',
   nodes: [3, 3, 5],
   tickMs: 20,
-  patienceMs: 200,
+  timeoutMs: 200,
   chaosMs: 3_000,
   recoveryMs: 10_000,
   messageTypes: ['prepare', 'promise', 'accept', 'accepted', 'chosen'],
@@ -42,7 +42,7 @@ export const paxosModel: ExploredModel<PaxosTypes> = {
   settings: () => null,
   operation: (_, number) => ({ decision: Math.floor(number / RIVALS), value: `v${number}` }),
   probe: { decision: PROBED_DECISION, value: 'probe' },
-  begin: (run) => new PaxosTrial(run),
+  begin: (run) => new PaxosCluster(run),
   exploration: {
     nodes: 3,
     settings: null,
@@ -52,6 +52,6 @@ export const paxosModel: ExploredModel<PaxosTypes> = {
     ],
     bounds: { operations: 2, waits: 0, crashes: 0, copies: 0, breaks: 0 },
     interchangeable: false,
-    sights: ['refused ballot'],
+    goals: ['refused ballot'],
   },
 }

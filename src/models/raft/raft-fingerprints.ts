@@ -25,8 +25,8 @@ export function fingerprintData(
     if (hardState) fingerprintHardState(hardState, into, renaming)
     into.number(truncateAfter)
     fingerprintEntries(entries, into)
-  } else if (data.type === 'append') {
-    for (const field of ['term', 'prevIndex', 'prevEpoch', 'commitIndex', 'round'] as const)
+  } else if (data.type === 'AppendEntries') {
+    for (const field of ['term', 'prevLogIndex', 'prevLogTerm', 'leaderCommit', 'round'] as const)
       into.number(data[field])
     fingerprintEntries(data.entries, into)
   } else if (data.type === 'snapshot') into.number(data.snapshot.index)

@@ -1,5 +1,6 @@
-import { below, chance, type Draws, type ExploredModel, pick, SURVIVABLE } from '../../sim/index.ts'
+import { below, chance, type ExploredModel, pick, type RandomSource, SURVIVABLE } from '../../sim/index.ts'
 import type { LogOperation } from '../replicated-log/log-types.ts'
+import { RaftCluster, type RaftTypes } from './raft-cluster.ts'
 import { fingerprintData } from './raft-fingerprints.ts'
 import {
   drawRaftSettings,
@@ -7,7 +8,6 @@ import {
   EXPLORED_RAFT_SETTINGS,
   type RaftSettings,
 } from './raft-settings.ts'
-import { RaftTrial, type RaftTypes } from './raft-trial.ts'
 
 const KEYS = ['a', 'b', 'c']
 
@@ -17,10 +17,10 @@ export const raftModel: ExploredModel<RaftTypes> = {
   about: 'a replicated map by Raft: elections, snapshots, changes of the members',
   nodes: [3, 3, 5],
   tickMs: 20,
-  patienceMs: ELECTION_TIMEOUT_MS,
+  timeoutMs: ELECTION_TIMEOUT_MS,
   chaosMs: 10_000,
   recoveryMs: 10_000,
-  messageTypes: ['append', 'append-stored', 'vote-request', 'vote-granted', 'snapshot'],
+  messageTypes: ['AppendEntries', 'AppendEntriesAck', 'RequestVote', 'VoteGranted', 'snapshot'],
   profiles: {
     'lost-disks': {
       about: 'some lose their disks, and must not take part any more',
@@ -42,7 +42,7 @@ export const raftModel: ExploredModel<RaftTypes> = {
   settings: (random, nodes) => drawRaftSettings(random, nodes, 0),
   operation: drawOperation,
   probe: { f: 'put', key: 'probe', value: 'probe' },
-  begin: (run) => new RaftTrial(run),
+  begin: (run) => new RaftCluster(run),
   fingerprintData,
   exploration: {
     nodes: 3,
@@ -50,7 +50,7 @@ export const raftModel: ExploredModel<RaftTypes> = {
     operations: [{ f: 'put', key: 'a', value: 'x' }],
     bounds: { operations: 1, waits: 1, crashes: 0, copies: 0, breaks: 0 },
     interchangeable: true,
-    sights: ['election'],
+    goals: ['election'],
   },
 }
 
@@ -73,7 +73,7 @@ export const raftLeasesModel: ExploredModel<RaftTypes> = {
 const LEASE_CLOCK_DRIFT_PERCENT = 23
 
 /** Values are those of no other operation: a history says where each came from. */
-function drawOperation(random: Draws, number: number, { nodes, unrest }: RaftSettings): LogOperation {
+function drawOperation(random: RandomSource, number: number, { nodes, unrest }: RaftSettings): LogOperation {
   if (chance(random, unrest)) return drawUnrest(random, nodes)
   const key = pick(random, KEYS)
   const value = `v${number}`
@@ -82,7 +82,7 @@ function drawOperation(random: Draws, number: number, { nodes, unrest }: RaftSet
   return f === 'cas' ? { f, key, value, version: below(random, 30) } : { f, key }
 }
 
-function drawUnrest(random: Draws, nodes: number): LogOperation {
+function drawUnrest(random: RandomSource, nodes: number): LogOperation {
   if (chance(random, 0.3)) return { f: 'transfer', to: below(random, nodes) }
   const all = Array.from({ length: nodes }, (_, node) => node)
   const voters = all.filter(() => chance(random, 0.6))

@@ -1,6 +1,6 @@
 import type { Members } from '../../consensus/index.ts'
 import type { RaftOptions } from '../../consensus/raft/index.ts'
-import { type Draws, pick } from '../../sim/index.ts'
+import { pick, type RandomSource } from '../../sim/index.ts'
 import { memberOf } from '../replicated-log/node-ids.ts'
 
 /** What differs from run to run. */
@@ -16,7 +16,11 @@ export interface RaftSettings {
 }
 
 /** Small bounds, so that they are reached. */
-export function drawRaftSettings(random: Draws, nodes: number, leaseClockDriftPercent: number): RaftSettings {
+export function drawRaftSettings(
+  random: RandomSource,
+  nodes: number,
+  leaseClockDriftPercent: number,
+): RaftSettings {
   const unrest = pick(random, [0, 0, 0.05, 0.2])
   return {
     nodes,

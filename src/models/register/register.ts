@@ -1,5 +1,5 @@
 import type { ExploredModel } from '../../sim/index.ts'
-import { RegisterTrial } from './register-trial.ts'
+import { RegisterCluster } from './register-cluster.ts'
 import type { Register, RegisterBug } from './register-types.ts'
 
 /**
@@ -13,7 +13,7 @@ export function registerModel(bug: RegisterBug = 'none'): ExploredModel<Register
     about: 'a register on one node, with copies: the example',
     nodes: [2, 3],
     tickMs: 20,
-    patienceMs: 100,
+    timeoutMs: 100,
     chaosMs: 3_000,
     recoveryMs: 2_000,
     messageTypes: ['copy', 'copied'],
@@ -21,14 +21,14 @@ export function registerModel(bug: RegisterBug = 'none'): ExploredModel<Register
     probe: 'write',
     settings: () => ({ bug }),
     operation: (random) => (random.uint32() % 3 === 0 ? 'read' : 'write'),
-    begin: (run) => new RegisterTrial(run),
+    begin: (run) => new RegisterCluster(run),
     exploration: {
       nodes: 2,
       settings: { bug },
       operations: ['write', 'write', 'read'],
       bounds: { operations: 3, waits: 2, crashes: 1, copies: 1, breaks: 0 },
       interchangeable: false,
-      sights: ['backup behind', 'primary restarted'],
+      goals: ['backup behind', 'primary restarted'],
     },
   }
 }

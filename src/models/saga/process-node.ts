@@ -1,4 +1,4 @@
-import { type Draws, type Host, type ModelNode, seededRandom } from '../../sim/index.ts'
+import { type Host, type ModelNode, type RandomSource, seededRandom } from '../../sim/index.ts'
 import {
   type Decision,
   retryDelayMs,
@@ -37,7 +37,7 @@ export class ProcessNode implements ModelNode<SagaTypes> {
   readonly #host: Host<SagaTypes>
   readonly #around: ProcessSurroundings
   readonly #provider: Provider
-  readonly #random: Draws
+  readonly #random: RandomSource
   /** Of the steps: one for each provider. */
   readonly #names: readonly string[]
   /** Whoever waits for an answer. */

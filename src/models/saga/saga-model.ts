@@ -1,5 +1,5 @@
 import { below, chance, type Model } from '../../sim/index.ts'
-import { SagaTrial } from './saga-trial.ts'
+import { SagaCluster } from './saga-cluster.ts'
 import type { SagaTypes } from './saga-types.ts'
 
 const STEPS_MAX = 4
@@ -31,7 +31,7 @@ function sagasWith(name: string, about: string, hasConfirm: boolean): Model<Saga
     about,
     nodes: [3, 4, 5],
     tickMs: 20,
-    patienceMs: 200,
+    timeoutMs: 200,
     chaosMs: 3_000,
     recoveryMs: 10_000,
     messageTypes: ['ask', 'tell', 'call', 'called'],
@@ -45,6 +45,6 @@ function sagasWith(name: string, about: string, hasConfirm: boolean): Model<Saga
       const impossible = 1 + below(random, providers.length)
       return chance(random, 0.2) ? { providers, impossible } : { providers }
     },
-    begin: (run) => new SagaTrial(run),
+    begin: (run) => new SagaCluster(run),
   }
 }

@@ -19,7 +19,7 @@ export class DecisionMachine implements LogMachine {
 
   /** The entry after which that is so. */
   get vacancy(): Uint8Array {
-    return this.#decisions.vacancyOf(COORDINATOR)
+    return this.#decisions.fenceEntry(COORDINATOR)
   }
 
   /** The index of the entry; 0 if it was not taken. */

@@ -11,7 +11,7 @@ import {
 import type { Outcome } from '../../base/index.ts'
 import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
 import type { Host } from '../../sim/index.ts'
-import { COORDINATOR_TIMES } from '../atomic-commit/commit-trial.ts'
+import { COORDINATOR_TIMES } from '../atomic-commit/commit-cluster.ts'
 import { CoordinatorSite } from '../atomic-commit/coordinator-site.ts'
 import { OUTCOMES } from '../atomic-commit/simulated-site.ts'
 import type { AnyMessage, SiteHost } from '../atomic-commit/site.ts'
@@ -94,7 +94,7 @@ export class OfficeHost implements SiteHost<CoordinatorRecord> {
   }
 
   persist({ id, records, forced }: CommitWrite<CoordinatorRecord>): void {
-    for (const record of records) if (record.type === 'office') this.#epoch = record.epoch
+    for (const record of records) if (record.type === 'epoch') this.#epoch = record.epoch
     const write: Write = { id, records, forced, end: undefined, held: [] }
     this.#writes.push(write)
     const data = encodeDecisionEntry({ coordinator: COORDINATOR, epoch: this.#epoch, records })

@@ -1,7 +1,7 @@
 import { chance, type Model } from '../../sim/index.ts'
 import { drawTransfer, PROBE } from '../atomic-commit/transfer.ts'
 import { drawRaftSettings, ELECTION_TIMEOUT_MS } from '../raft/raft-settings.ts'
-import { OfficeTrial } from './office-trial.ts'
+import { OfficeCluster } from './office-cluster.ts'
 import type { OfficeTypes } from './office-types.ts'
 
 /** Three servers with the decisions in a log that they share, any of which may become the coordinator at any time. */
@@ -10,7 +10,7 @@ export const sharedOfficeModel: Model<OfficeTypes> = {
   about: 'two-phase commit with its decisions in a log by Raft, and coordinators that replace each other',
   nodes: [3],
   tickMs: 20,
-  patienceMs: ELECTION_TIMEOUT_MS,
+  timeoutMs: ELECTION_TIMEOUT_MS,
   chaosMs: 5_000,
   recoveryMs: 15_000,
   transport: 'connections',
@@ -18,5 +18,5 @@ export const sharedOfficeModel: Model<OfficeTypes> = {
   settings: (random, nodes) => ({ ...drawRaftSettings(random, nodes, 0), founders: nodes, unrest: 0 }),
   operation: (random) => ({ ...drawTransfer(random), takesOffice: chance(random, 0.1) }),
   probe: { ...PROBE, takesOffice: true },
-  begin: (run) => new OfficeTrial(run),
+  begin: (run) => new OfficeCluster(run),
 }

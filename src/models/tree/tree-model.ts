@@ -1,7 +1,7 @@
-import { below, chance, type Draws, type Model, pick, SURVIVABLE } from '../../sim/index.ts'
+import { below, chance, type Model, pick, type RandomSource, SURVIVABLE } from '../../sim/index.ts'
 import { drawRaftSettings, ELECTION_TIMEOUT_MS } from '../raft/raft-settings.ts'
+import { SESSIONS, TreeCluster } from './tree-cluster.ts'
 import { KEYS } from './tree-machine.ts'
-import { SESSIONS, TreeTrial } from './tree-trial.ts'
 import type { TreeSettings, TreeTypes } from './tree-types.ts'
 
 /** Coordination servers that keep one tree by Raft, with clients that move their sessions from one to the other. */
@@ -10,12 +10,12 @@ export const treeModel: Model<TreeTypes> = {
   about: 'coordination servers replicated by Raft: sessions, watches, ephemeral nodes, synced reads',
   nodes: [3, 3, 5],
   tickMs: 20,
-  patienceMs: ELECTION_TIMEOUT_MS,
+  timeoutMs: ELECTION_TIMEOUT_MS,
   chaosMs: 10_000,
   recoveryMs: 15_000,
   transport: 'connections',
   spare: (nodes) => Math.floor((nodes - 1) / 2),
-  messageTypes: ['append', 'append-stored', 'vote-request', 'vote-granted', 'snapshot'],
+  messageTypes: ['AppendEntries', 'AppendEntriesAck', 'RequestVote', 'VoteGranted', 'snapshot'],
   profiles: {
     swarm: {
       about: 'everything that can be survived but clocks that run wrong: a session is a matter of time',
@@ -35,10 +35,10 @@ export const treeModel: Model<TreeTypes> = {
   settings: drawSettings,
   operation: drawOperation,
   probe: { f: 'put', session: 0, key: KEYS[0]!, value: 'probe' },
-  begin: (run) => new TreeTrial(run),
+  begin: (run) => new TreeCluster(run),
 }
 
-function drawSettings(random: Draws, nodes: number): TreeSettings {
+function drawSettings(random: RandomSource, nodes: number): TreeSettings {
   return {
     ...drawRaftSettings(random, nodes, pick(random, [0, 10])),
     founders: nodes,
@@ -48,7 +48,7 @@ function drawSettings(random: Draws, nodes: number): TreeSettings {
 }
 
 /** Values are those of no other operation: a history says where each came from. */
-function drawOperation(random: Draws, number: number): TreeTypes['operation'] {
+function drawOperation(random: RandomSource, number: number): TreeTypes['operation'] {
   if (chance(random, 0.01)) return { f: 'transfer', to: below(random, 3) }
   const session = below(random, SESSIONS)
   const key = pick(random, KEYS)

@@ -1,6 +1,6 @@
 import { Coordinator, type CoordinatorWorld, resolveServerOptions } from '../../coordination/core/index.ts'
 import { type Host, type ModelNode, seededRandom } from '../../sim/index.ts'
-import type { RaftTypes } from '../raft/raft-trial.ts'
+import type { RaftTypes } from '../raft/raft-cluster.ts'
 import type { LogMachine } from '../replicated-log/log-machine.ts'
 import type { TreeClient } from './tree-client.ts'
 import type { TreeLink } from './tree-link.ts'

@@ -1,7 +1,7 @@
 import type { ClusterAction, ClusterState, Flight } from './cluster-state.ts'
 import type { Bounds, ExploredModel } from './explored-model.ts'
 
-/** Everything that may happen next to a cluster, within its bounds. */
+/** The actions enabled in a state, within the bounds. */
 export function clusterActions(model: ExploredModel, bounds: Bounds, state: ClusterState): ClusterAction[] {
   const { nodes, spent } = state
   const actions: ClusterAction[] = []
@@ -30,7 +30,7 @@ export function isBetween({ from, to }: Flight, a: number, b: number): boolean {
   return (from === a && to === b) || (from === b && to === a)
 }
 
-/** Messages that overtake each other; of equal ones one is enough. */
+/** Datagrams may arrive in any order; one of several equal ones is enough. */
 function distinct(flights: readonly Flight[]): Flight[] {
   return flights.filter((flight, at) => flights.findIndex((other) => isSame(flight, other)) === at)
 }
@@ -41,7 +41,7 @@ function firstOfEachLink(flights: readonly Flight[]): Flight[] {
   )
 }
 
-/** By the fingerprints under the first renaming, which changes nothing. */
+/** Compares the fingerprints under the identity renaming. */
 function isSame({ fingerprints: [a] }: Flight, { fingerprints: [b] }: Flight): boolean {
   return a![0] === b![0] && a![1] === b![1]
 }

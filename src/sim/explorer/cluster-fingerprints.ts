@@ -5,14 +5,14 @@ import type { Renaming } from './explored-system.ts'
 import { Fingerprint } from './fingerprint.ts'
 import { renamingsOf } from './renamings.ts'
 
-/** Puts the fingerprint of a state together from those of its parts. */
+/** Computes a cluster state's fingerprint from the cached fingerprints of its parts. */
 export class ClusterFingerprints {
   readonly #model: ExploredModel
-  /** Where nodes are interchangeable the last one gives all of them the same name. */
+  /** If nodes are interchangeable, the last renaming maps all nodes to one name. */
   readonly #renamings: readonly Renaming[]
   readonly #numbers: ReadonlyMap<Renaming, number>
   readonly #hosts: readonly ExploredHost[]
-  /** Disks are replaced when something is written to them, which most steps do not do. */
+  /** Cached per disk object. A write replaces the object, and most steps write nothing. */
   readonly #disks = new WeakMap<ExploredDisk, PartFingerprints>()
   readonly #part = new Fingerprint()
 
@@ -25,22 +25,19 @@ export class ClusterFingerprints {
     this.#numbers = new Map(this.#renamings.map((renaming, number) => [renaming, number]))
   }
 
-  /**
-   * Those that put the nodes in the order of what they are without names. Only nodes that look the same then are tried in
-   * every order.
-   */
+  /** The renamings that sort the nodes by their name-independent fingerprints. Only ties are tried in every order. */
   renamings(state: ClusterState): readonly Renaming[] {
     if (this.#renamings.length === 1) return this.#renamings
     const nameless = this.#renamings.length - 1
-    const looks = state.nodes.map((_, node) => this.#ofNode(state, node, nameless)[0])
+    const hashes = state.nodes.map((_, node) => this.#ofNode(state, node, nameless)[0])
     return this.#renamings.filter(
       (renaming, number) =>
         number < nameless &&
-        looks.every((look, a) => looks.every((other, b) => look >= other || renaming[a]! < renaming[b]!)),
+        hashes.every((hash, a) => hashes.every((other, b) => hash >= other || renaming[a]! < renaming[b]!)),
     )
   }
 
-  /** A message that leaves, with the fingerprint by which equal ones are known. */
+  /** Creates an in-flight message with the fingerprint that identifies duplicates. */
   flight(from: number, to: number, message: Flight['message']): Flight {
     const flight: Flight = { from, to, message, fingerprints: [] }
     flight.fingerprints[0] = this.#takenOfFlight(flight, this.#renamings[0]!)
@@ -48,17 +45,17 @@ export class ClusterFingerprints {
   }
 
   addState(state: ClusterState, into: Fingerprint, renaming: Renaming): void {
-    const { trial, nodes, flights, calls, spent } = state
+    const { cluster, nodes, flights, calls, spent } = state
     const number = this.#numbers.get(renaming)!
-    for (let place = 0; place < nodes.length; place++) {
-      const node = renaming.indexOf(place)
+    for (let index = 0; index < nodes.length; index++) {
+      const node = renaming.indexOf(index)
       const [low, high] = this.#ofNode(state, node, number)
       into.number(low)
       into.number(high)
       into.number(nodes[node]!.isHalted ? 1 : 0)
     }
     this.#addFlights(flights, number, into)
-    trial.fingerprint(into, renaming)
+    cluster.fingerprint(into, renaming)
     for (const { askedAt, answeredAt, outcome, value } of calls) {
       into.number(askedAt)
       into.number(answeredAt === Number.POSITIVE_INFINITY ? -1 : answeredAt)
@@ -71,15 +68,15 @@ export class ClusterFingerprints {
     into.number(spent.breaks)
   }
 
-  /** Sums, since the order in which messages were sent counts at most within a link. */
+  /** Sums the fingerprints, since send order matters at most within one link. */
   #addFlights(flights: readonly Flight[], number: number, into: Fingerprint): void {
     const keepsOrder = this.#model.transport === 'connections'
     let sumLow = 0
     let sumHigh = 0
-    for (const [place, flight] of flights.entries()) {
+    for (const [index, flight] of flights.entries()) {
       flight.fingerprints[number] ??= this.#takenOfFlight(flight, this.#renamings[number]!)
       const [low, high] = flight.fingerprints[number]
-      const rank = keepsOrder ? rankOf(flights, place) : 0
+      const rank = keepsOrder ? rankOf(flights, index) : 0
       sumLow = (sumLow + Math.imul(low, 2 * rank + 1)) | 0
       sumHigh = (sumHigh + Math.imul(high, 2 * rank + 1)) | 0
     }
@@ -96,16 +93,16 @@ export class ClusterFingerprints {
     return this.#taken()
   }
 
-  #ofNode({ trial, nodes }: ClusterState, node: number, number: number): Halves {
+  #ofNode({ cluster, nodes }: ClusterState, node: number, number: number): Halves {
     const { fingerprints, disk, writes, monotonicMs } = nodes[node]!
     const known = fingerprints[number]
     if (known !== undefined) return known
     const renaming = this.#renamings[number]!
     const [diskLow, diskHigh] = this.#ofDisk(disk, number)
-    // Nodes tell times relative to their clocks.
+    // Nodes fingerprint times relative to their own clocks.
     this.#hosts[node]!.monotonicMs = monotonicMs
     this.#part.reset()
-    trial.fingerprintNode(node, this.#part, renaming)
+    cluster.fingerprintNode(node, this.#part, renaming)
     this.#part.number(diskLow)
     this.#part.number(diskHigh)
     for (const { unit, held } of writes) {
@@ -137,7 +134,7 @@ export class ClusterFingerprints {
     else this.#part.value(data)
   }
 
-  /** Signed, which is what engines keep without a box. */
+  /** Signed, so that JavaScript engines store the halves unboxed. */
   #taken(): Halves {
     return [this.#part.low | 0, this.#part.high | 0]
   }
@@ -145,10 +142,10 @@ export class ClusterFingerprints {
 
 type Halves = readonly [low: number, high: number]
 
-/** How many messages of the same link were sent before. */
-function rankOf(flights: readonly Flight[], place: number): number {
-  const { from, to } = flights[place]!
+/** Number of earlier in-flight messages on the same link. */
+function rankOf(flights: readonly Flight[], index: number): number {
+  const { from, to } = flights[index]!
   let rank = 0
-  for (let i = 0; i < place; i++) if (flights[i]!.from === from && flights[i]!.to === to) rank++
+  for (let i = 0; i < index; i++) if (flights[i]!.from === from && flights[i]!.to === to) rank++
   return rank
 }

@@ -1,21 +1,21 @@
 import type { Call, ModelTypes } from '../model.ts'
 import type { PendingWrite } from './explored-host.ts'
-import type { Bounds, ExploredDisk, ExploredTrial } from './explored-model.ts'
+import type { Bounds, ExploredCluster, ExploredDisk } from './explored-model.ts'
 
-/** Everything that decides what may still happen in a cluster. Parts that a step leaves alone are shared. */
+/** The complete state of an explored cluster. Parts that a step does not change are shared between states. */
 export interface ClusterState {
-  readonly trial: ExploredTrial
+  readonly cluster: ExploredCluster
   readonly nodes: readonly NodeState[]
-  /** Messages under way, in the order in which they were sent. */
+  /** In-flight messages, in send order. */
   readonly flights: readonly Flight[]
   readonly calls: readonly Call[]
-  /** How often things happened that `Bounds` limits. */
+  /** Counts of the actions that `Bounds` limits. */
   readonly spent: Bounds
-  /** Counters that the step to this state raised; no part of the state. */
+  /** Coverage counters raised by the step that led here. Not part of the fingerprint. */
   readonly seen: readonly string[]
-  /** What could as well have happened before that step, and was looked at: see `covered-actions.ts`. No part of the state. */
+  /** The sleep set: actions that need not be tried here (`covered-actions.ts`). Not part of the fingerprint. */
   readonly covered: readonly ClusterAction[]
-  /** What the step to this state did wrong. */
+  /** The invariant violated by the step that led here. */
   readonly violation: string | undefined
 }
 
@@ -28,8 +28,8 @@ export interface NodeState {
 }
 
 /**
- * Low and high half of a part's fingerprint under each renaming, noted when they are first needed: parts are shared by many
- * states, so a state costs little more than what changed.
+ * A part's fingerprint under each renaming, computed on first use. Parts are shared, so a new state costs little more
+ * than its changes.
  */
 export type PartFingerprints = (readonly [low: number, high: number] | undefined)[]
 
@@ -41,15 +41,15 @@ export interface Flight {
 }
 
 export type ClusterAction =
-  /** A client asks a node for the next operation. */
+  /** A client sends the next operation to a node. */
   | { readonly type: 'ask'; readonly node: number }
-  /** A message arrives; if `stays`, it will arrive once more. */
+  /** A message arrives. With `stays`, a duplicate remains in flight. */
   | { readonly type: 'deliver'; readonly flight: Flight; readonly stays: boolean }
-  /** The oldest write under way of a node is durable. */
+  /** A node's oldest pending write becomes durable. */
   | { readonly type: 'written'; readonly node: number }
-  /** A node hears nothing until it does something about it. */
+  /** Time passes on a node until a timeout makes it act. */
   | { readonly type: 'wait'; readonly node: number }
-  /** A node dies, and starts again with what is durable. */
+  /** A node crashes and restarts from its durable state. */
   | { readonly type: 'crash'; readonly node: number }
-  /** What is under way between two nodes is lost, and both know. */
+  /** A connection breaks: its in-flight messages are lost, and both nodes are notified. */
   | { readonly type: 'break'; readonly node: number; readonly peer: number }

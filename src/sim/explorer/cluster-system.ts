@@ -5,15 +5,15 @@ import type { ClusterAction, ClusterState, NodeState } from './cluster-state.ts'
 import { CoveredActions } from './covered-actions.ts'
 import { describeClusterStep } from './describe-cluster-step.ts'
 import { ExploredHost } from './explored-host.ts'
-import type { Bounds, ExploredDisk, ExploredModel, ExploredTrial } from './explored-model.ts'
+import type { Bounds, ExploredCluster, ExploredDisk, ExploredModel } from './explored-model.ts'
 import type { ExploredStep, ExploredSystem, Renaming } from './explored-system.ts'
 import type { Fingerprint } from './fingerprint.ts'
 
 /**
- * Lets everything happen to the nodes of a model that can, in every order: messages arrive, late, twice or never; writes
- * become durable or are lost; nodes lose patience, die and start again; clients ask.
+ * The transition system of a model's nodes, for the explorer. Messages are delayed or duplicated, writes complete or
+ * are lost, nodes time out, crash and restart, and clients send requests, all in every order.
  *
- * That a message is lost needs no action of its own: the states in which it has not arrived yet are visited anyway.
+ * Message loss needs no action of its own: the states in which a message has not arrived yet are visited anyway.
  */
 export class ClusterSystem implements ExploredSystem<ClusterState, ClusterAction> {
   readonly #model: ExploredModel
@@ -21,20 +21,20 @@ export class ClusterSystem implements ExploredSystem<ClusterState, ClusterAction
   readonly #hosts: readonly ExploredHost[]
   readonly #fingerprints: ClusterFingerprints
   readonly #covered = new CoveredActions()
-  /** What the model said during the step under way. */
+  /** The violation that the model reported during the current step. */
   #violation: string | undefined
   #seen: string[] = []
   readonly starts: readonly ClusterState[]
-  readonly sights: Readonly<Record<string, (state: ClusterState) => boolean>>
+  readonly goals: Readonly<Record<string, (state: ClusterState) => boolean>>
 
   constructor(model: ExploredModel, bounds: Bounds = model.exploration.bounds) {
-    const { nodes, sights } = model.exploration
+    const { nodes, goals: goals } = model.exploration
     this.#model = model
     this.#bounds = bounds
     this.#hosts = Array.from({ length: nodes }, (_, node) => new ExploredHost(node))
     this.#fingerprints = new ClusterFingerprints(model, this.#hosts)
-    this.sights = Object.fromEntries(
-      sights.map((sight) => [sight, ({ seen }: ClusterState) => seen.includes(sight)]),
+    this.goals = Object.fromEntries(
+      goals.map((goal) => [goal, ({ seen }: ClusterState) => seen.includes(goal)]),
     )
     this.starts = [this.#start()]
   }
@@ -92,12 +92,12 @@ export class ClusterSystem implements ExploredSystem<ClusterState, ClusterAction
     this.#fingerprints.addState(state, into, renaming)
   }
 
-  /** What the model said when it began. */
+  /** A violation reported while the model started. */
   violation({ violation }: ClusterState): string | undefined {
     return violation
   }
 
-  /** What it said of a step, also of one that leads to a state known before. */
+  /** A violation reported during a step, even one that leads to a known state. */
   stepViolation(
     _before: ClusterState,
     _action: ClusterAction,
@@ -121,10 +121,10 @@ export class ClusterSystem implements ExploredSystem<ClusterState, ClusterAction
       },
       saw: (counter) => void this.#seen.push(counter),
     }
-    const trial = this.#model.begin(run)
+    const cluster = this.#model.begin(run)
     const spent: Bounds = { operations: 0, waits: 0, crashes: 0, copies: 0, breaks: 0 }
     let state: ClusterState = {
-      trial,
+      cluster,
       nodes: [],
       flights: [],
       calls: [],
@@ -134,10 +134,10 @@ export class ClusterSystem implements ExploredSystem<ClusterState, ClusterAction
       violation: undefined,
     }
     for (const host of this.#hosts) {
-      const disk = trial.emptyDisk()
+      const disk = cluster.emptyDisk()
       host.begin(0, [])
-      trial.start(host, disk)
-      state = this.#after(state, trial, host, disk)
+      cluster.start(host, disk)
+      state = this.#after(state, cluster, host, disk)
     }
     return state
   }
@@ -151,7 +151,7 @@ export class ClusterSystem implements ExploredSystem<ClusterState, ClusterAction
       client: request,
       node,
       operation,
-      askedAt: momentOf(calls),
+      askedAt: nextPosition(calls),
       answeredAt: Number.POSITIVE_INFINITY,
       outcome: 'unknown',
       value: undefined,
@@ -175,12 +175,12 @@ export class ClusterSystem implements ExploredSystem<ClusterState, ClusterAction
     })
   }
 
-  /** Time passes for one node alone, until it does something about it; undefined if it is content to wait. */
+  /** Advances one node's clock until the node acts; undefined if it never does. */
   #wait(state: ClusterState, node: number): ClusterState | undefined {
-    const { tickMs, patienceMs } = this.#model
+    const { tickMs, timeoutMs: timeoutMs } = this.#model
     const host = this.#hosts[node]!
     const after = this.#step(state, node, (core) => {
-      for (let waitedMs = 0; waitedMs < PATIENCES_MAX * patienceMs && !host.hasActed; waitedMs += tickMs) {
+      for (let waitedMs = 0; waitedMs < TIMEOUTS_MAX * timeoutMs && !host.hasActed; waitedMs += tickMs) {
         host.monotonicMs += tickMs
         core.tick()
         host.settle()
@@ -190,29 +190,29 @@ export class ClusterSystem implements ExploredSystem<ClusterState, ClusterAction
   }
 
   /**
-   * What was under way is lost: that some of it survived, and that a last message still arrived, is what happens if the
-   * crash comes a little later. A connection dies with its ends.
+   * Crashes a node and drops its pending writes and its connections. A crash that keeps some writes or messages equals
+   * a slightly later crash, which is explored too.
    */
   #crash(state: ClusterState, node: number): ClusterState {
     const { disk } = state.nodes[node]!
-    const { trial, host } = this.#begin(state, node, 0, [])
-    trial.stopped?.(node)
-    trial.start(host, disk)
+    const { cluster, host } = this.#begin(state, node, 0, [])
+    cluster.stopped?.(node)
+    cluster.start(host, disk)
     const keepsOrder = this.#model.transport === 'connections'
     const flights = state.flights.filter(({ from, to }) => !keepsOrder || (from !== node && to !== node))
-    return this.#after({ ...state, flights }, trial, host, disk)
+    return this.#after({ ...state, flights }, cluster, host, disk)
   }
 
-  /** Hands one input to a copy of a node. */
+  /** Feeds one input to a copy of a node. */
   #step(
     state: ClusterState,
     node: number,
     input: (core: ModelNode, host: ExploredHost) => void,
   ): ClusterState {
     const { disk, monotonicMs, writes } = state.nodes[node]!
-    const { trial, host } = this.#begin(state, node, monotonicMs, writes)
-    input(trial.resume(node, disk), host)
-    return this.#after(state, trial, host, disk)
+    const { cluster, host } = this.#begin(state, node, monotonicMs, writes)
+    input(cluster.resume(node, disk), host)
+    return this.#after(state, cluster, host, disk)
   }
 
   #begin(
@@ -220,16 +220,21 @@ export class ClusterSystem implements ExploredSystem<ClusterState, ClusterAction
     node: number,
     monotonicMs: number,
     writes: NodeState['writes'],
-  ): { readonly trial: ExploredTrial; readonly host: ExploredHost } {
+  ): { readonly cluster: ExploredCluster; readonly host: ExploredHost } {
     this.#violation = undefined
     this.#seen = []
     const host = this.#hosts[node]!
     host.begin(monotonicMs, writes)
-    return { trial: state.trial.copy(), host }
+    return { cluster: state.cluster.copy(), host }
   }
 
-  /** The state that a node and what it asked for have led to. */
-  #after(before: ClusterState, trial: ExploredTrial, host: ExploredHost, disk: ExploredDisk): ClusterState {
+  /** Builds the successor state from the node's outputs. */
+  #after(
+    before: ClusterState,
+    cluster: ExploredCluster,
+    host: ExploredHost,
+    disk: ExploredDisk,
+  ): ClusterState {
     host.settle()
     const { node, writes, monotonicMs, isHalted } = host
     const nodes = [...before.nodes]
@@ -237,12 +242,12 @@ export class ClusterSystem implements ExploredSystem<ClusterState, ClusterAction
     const sent = host.sent.map(({ to, message }) => this.#fingerprints.flight(node, to, message))
     const calls = host.answers.reduce(answered, before.calls)
     if (nodes.length === this.#hosts.length) {
-      for (let other = 0; other < nodes.length; other++) trial.checkNode(other)
-      trial.checkAll()
-      if (calls !== before.calls) trial.checkCalls(calls)
+      for (let other = 0; other < nodes.length; other++) cluster.checkNode(other)
+      cluster.checkAll()
+      if (calls !== before.calls) cluster.checkCalls(calls)
     }
     return {
-      trial,
+      cluster,
       nodes,
       flights: sent.length === 0 ? before.flights : [...before.flights, ...sent],
       calls,
@@ -254,11 +259,11 @@ export class ClusterSystem implements ExploredSystem<ClusterState, ClusterAction
   }
 }
 
-/** A node acts on silence after one or two of its patiences, which it may draw. */
-const PATIENCES_MAX = 4
+/** Longest wait, in model timeouts. A node with a randomized timeout acts within two. */
+const TIMEOUTS_MAX = 4
 
-/** Questions and answers are counted together, so that their order is known. */
-function momentOf(calls: readonly Call[]): number {
+/** The next position in the common order of requests and responses. */
+function nextPosition(calls: readonly Call[]): number {
   return calls.length + calls.filter(({ answeredAt }) => answeredAt !== Number.POSITIVE_INFINITY).length
 }
 
@@ -268,5 +273,5 @@ function answered(
 ): readonly Call[] {
   const call = calls[request]!
   if (call.answeredAt !== Number.POSITIVE_INFINITY) return calls
-  return calls.with(request, { ...call, answeredAt: momentOf(calls), outcome, value })
+  return calls.with(request, { ...call, answeredAt: nextPosition(calls), outcome, value })
 }

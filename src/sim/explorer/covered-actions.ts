@@ -1,16 +1,16 @@
 import type { ClusterAction, ClusterState } from './cluster-state.ts'
 
 /**
- * Where two nodes each do something, the order does not matter to the state that both lead to, and one of the two is
- * enough (sleep sets: Godefroid, Partial-Order Methods, 1996, chapter 5). States are looked at in the order in which they
- * were reached, so the order that is kept has reached that state by then: none is lost, and none is reached later.
+ * Partial-order reduction with sleep sets (Godefroid, Partial-Order Methods, 1996, chapter 5). Actions on different
+ * nodes commute, so one order is enough. The search is breadth-first, so the order that is kept reaches each state no
+ * later than the one that is skipped.
  */
 export class CoveredActions {
   #from: ClusterState | undefined
-  /** Those of `#from` that were tried, and concern one node alone. */
+  /** The single-node actions already tried in `#from`. */
   #tried: ClusterAction[] = []
 
-  /** The state after an action that was tried, with what need not be tried there. */
+  /** Returns the successor state with its sleep set. */
   note(before: ClusterState, action: ClusterAction, after: ClusterState): ClusterState {
     if (this.#from !== before) {
       this.#from = before
@@ -29,7 +29,7 @@ export class CoveredActions {
   }
 }
 
-/** The only one that an action changes, besides what it sends; undefined if there are others. */
+/** The only node that an action changes; undefined if it affects several. */
 function nodeOf(action: ClusterAction): number | undefined {
   if (action.type === 'deliver') return action.flight.to
   return action.type === 'written' || action.type === 'wait' ? action.node : undefined

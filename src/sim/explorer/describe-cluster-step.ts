@@ -1,10 +1,10 @@
-import { shownValue } from '../run/moment.ts'
+import { shownValue } from '../run/trace-event.ts'
 import type { ClusterAction, ClusterState } from './cluster-state.ts'
 import type { ExploredStep } from './explored-system.ts'
 
 type ClusterStep = ExploredStep<ClusterState, ClusterAction>
 
-/** What happened, and below it what the nodes did about it. */
+/** Describes an action and, on the following lines, the outputs that it caused. */
 export function describeClusterStep({ before, action, after }: ClusterStep): string {
   const outcome = after
     ? [...writesOf(before, after), ...messagesOf(before, after), ...answersOf(before, after)]
@@ -18,7 +18,7 @@ function writesOf(before: ClusterState, after: ClusterState): string[] {
     const known = old.writes.map(({ number }) => number)
     const asked = writes.filter(({ number }) => !known.includes(number))
     const lines = asked.map(({ unit }) => `node ${node} writes ${shownValue(unit)}`)
-    return isHalted && !old.isHalted ? [...lines, `node ${node} stops for good`] : lines
+    return isHalted && !old.isHalted ? [...lines, `node ${node} halts`] : lines
   })
 }
 
@@ -31,7 +31,7 @@ function messagesOf(before: ClusterState, after: ClusterState): string[] {
 function answersOf(before: ClusterState, after: ClusterState): string[] {
   return after.calls.flatMap(({ answeredAt, outcome, value }, request) => {
     const known = before.calls[request]?.answeredAt ?? Number.POSITIVE_INFINITY
-    return answeredAt === known ? [] : [`client ${request} is told: ${outcome} ${shownValue(value)}`]
+    return answeredAt === known ? [] : [`client ${request} receives: ${outcome} ${shownValue(value)}`]
   })
 }
 
@@ -46,10 +46,10 @@ function describeAction(action: ClusterAction, { calls, nodes }: ClusterState): 
     case 'written':
       return `node ${action.node}: a write is durable`
     case 'wait':
-      return `node ${action.node} loses patience`
+      return `node ${action.node} times out`
     case 'crash': {
       const lost = nodes[action.node]!.writes.length
-      return `node ${action.node} dies and starts again${lost === 0 ? '' : `, and ${lost} writes are lost`}`
+      return `node ${action.node} crashes and restarts${lost === 0 ? '' : `, losing ${lost} writes`}`
     }
     case 'break':
       return `the connection of ${action.node} and ${action.peer} breaks`

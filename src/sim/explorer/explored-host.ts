@@ -1,7 +1,7 @@
 import { assert, type Outcome } from '../../base/index.ts'
 import type { Host, ModelTypes } from '../model.ts'
 
-/** A write under way, and the messages that wait for it. */
+/** A pending write, and the messages that wait for it. */
 export interface PendingWrite {
   readonly number: number
   readonly unit: unknown
@@ -22,8 +22,7 @@ export interface Answer {
 const LATER_MAX = 1000
 
 /**
- * What one node asks for during a step. Nodes are copied, hosts are not: each copy of a node finds its host set to the
- * instant at which the copy goes on.
+ * Collects a node's outputs during one step. Nodes are copied but hosts are not, so the host is reset before each step.
  */
 export class ExploredHost implements Host {
   readonly node: number
@@ -32,7 +31,7 @@ export class ExploredHost implements Host {
   writes: PendingWrite[] = []
   sent: Sending[] = []
   answers: Answer[] = []
-  /** Whether it asked for anything that can be noticed outside of the node. */
+  /** True if the step had an effect outside the node. */
   hasActed = false
   isHalted = false
   #later: (() => void)[] = []
@@ -73,15 +72,15 @@ export class ExploredHost implements Host {
     this.writes.push({ number: write, unit, held: [] })
   }
 
-  /** What a node asks for after a while belongs to the same step: its delay is no part of the state. */
+  /** Timers fire within the same step, so their delay is not part of the state. */
   after(_delayMs: number, action: () => void): void {
     this.#later.push(action)
   }
 
-  /** Does what was asked for after a while, and what that asks for in turn. */
+  /** Runs the timers set during the step, including those that they set. */
   settle(): void {
     for (let done = 0; this.#later.length > 0; done++) {
-      assert(done < LATER_MAX, 'a node does not ask itself for something again and again within one step')
+      assert(done < LATER_MAX, 'a node sets a bounded number of timers in one step')
       this.#later.shift()!()
     }
   }
@@ -91,7 +90,7 @@ export class ExploredHost implements Host {
     this.answers.push({ request, outcome, value })
   }
 
-  /** A death within a step is the same as one after it, with the writes undone and the messages never arriving. */
+  /** Always true: a crash within a step equals a crash after it in which the writes and messages are lost. */
   reaches(): boolean {
     return true
   }

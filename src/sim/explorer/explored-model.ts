@@ -1,60 +1,57 @@
-import type { Model, ModelDisk, ModelNode, ModelTypes, Run, Trial } from '../model.ts'
+import type { Cluster, Model, ModelDisk, ModelNode, ModelTypes, Run } from '../model.ts'
 import type { Renaming } from './explored-system.ts'
 import type { Fingerprint } from './fingerprint.ts'
 
-/**
- * A model of the simulator whose trials can also be copied and told apart: then the explorer tries everything that can
- * happen to it, instead of what chance brings.
- */
+/** A simulator model whose clusters can be copied and fingerprinted, so that the explorer can check it exhaustively. */
 export interface ExploredModel<T extends ModelTypes = ModelTypes> extends Model<T> {
   readonly exploration: Exploration<T>
-  begin(run: Run<T>): ExploredTrial<T>
-  /** Adds a message or a unit; needed where nodes are interchangeable and these name some of them in their fields. */
+  begin(run: Run<T>): ExploredCluster<T>
+  /** Fingerprints a message or a write. Required if nodes are interchangeable and the data contains node ids. */
   fingerprintData?(data: T['message'] | T['unit'], into: Fingerprint, renaming: Renaming): void
 }
 
-/** What is explored unless somebody asks for more. */
+/** The default configuration of an exploration. */
 export interface Exploration<T extends ModelTypes = ModelTypes> {
   readonly nodes: number
   readonly settings: T['settings']
-  /** What clients ask for, in this order and then from the start again, each of any node. */
+  /** Client operations, issued cyclically in this order, each to any node. */
   readonly operations: readonly T['operation'][]
   readonly bounds: Bounds
   /**
-   * Whether nodes differ in their number alone, so that one state stands for all in which they changed places. Fingerprints
-   * are then also taken with one name for all nodes: what depends on their order all the same tells equal states apart.
+   * Enables symmetry reduction, for nodes that differ only in their number. Fingerprints are then also taken with one
+   * name for all nodes, so they must not depend on node order.
    */
   readonly interchangeable: boolean
-  /** Those `counters` of the model that a whole exploration must come by, or it proves nothing. */
-  readonly sights: readonly string[]
+  /** The model's `counters` that a complete exploration must reach to be meaningful. */
+  readonly goals: readonly string[]
 }
 
-/** How often things may happen on one way through the states. Each one more multiplies their number. */
+/** Maximum number of each kind of action on one path. Each increment multiplies the number of states. */
 export interface Bounds {
   /** Operations of clients. */
   readonly operations: number
-  /** Times that a node acts because it heard nothing for long enough. */
+  /** Timeouts. */
   readonly waits: number
-  /** Crashes, after each of which the node starts again with what was durable. */
+  /** Crashes, each followed by a restart. */
   readonly crashes: number
-  /** Messages that arrive twice. */
+  /** Duplicated messages. */
   readonly copies: number
-  /** Connections that break, where the transport is one of connections. */
+  /** Broken connections, if the transport is `connections`. */
   readonly breaks: number
 }
 
-export interface ExploredTrial<T extends ModelTypes = ModelTypes> extends Trial<T> {
+export interface ExploredCluster<T extends ModelTypes = ModelTypes> extends Cluster<T> {
   emptyDisk(): T['disk'] & ExploredDisk<T['unit']>
-  /** Knows the same, and shares nodes and disks with this one until `resume` or `start` replaces them. */
-  copy(): ExploredTrial<T>
-  /** Puts a copy of a node in its place, which tells this trial what it does. `disk` is what is durable of it now. */
+  /** A copy that shares nodes and disks with this cluster until `resume` or `start` replaces them. */
+  copy(): ExploredCluster<T>
+  /** Replaces a node with a copy that reports to this cluster. `disk` is its durable state. */
   resume(node: number, disk: T['disk']): ModelNode<T>
   /**
-   * Adds what a node holds in memory, and what the trial has noted of it that a check may still need: only what the steps of
-   * this node change. Times relative to its clock, or states that behave alike are told apart for ever.
+   * Fingerprints a node's memory, and the checker state that only this node's steps change. Times must be relative to
+   * its clock, or equivalent states never merge.
    */
   fingerprintNode(node: number, into: Fingerprint, renaming: Renaming): void
-  /** Adds what the trial has noted of no node in particular, such as what was committed. */
+  /** Fingerprints the checker state that belongs to no single node, such as the committed entries. */
   fingerprint(into: Fingerprint, renaming: Renaming): void
 }
 

@@ -3,16 +3,16 @@ import type { ExploredSystem } from './explored-system.ts'
 import { Fingerprint } from './fingerprint.ts'
 import { FingerprintSet } from './fingerprint-set.ts'
 import { Origins, START } from './origins.ts'
-import { replayed, type Way } from './way.ts'
+import { type Path, replayed } from './path.ts'
 
 export interface Counterexample<State, Action> {
   readonly reason: string
-  readonly way: Way<State, Action>
+  readonly path: Path<State, Action>
 }
 
 /**
- * Visits every state that a system can reach, those nearest to a start first, so that the first violation found is also
- * one of the shortest. Of a state that was looked at only its fingerprint and its origin are kept.
+ * An explicit-state model checker. The search is breadth-first, so the first counterexample is a shortest one. Only the
+ * fingerprint and the predecessor of an expanded state are kept.
  */
 export class Explorer<State, Action> {
   readonly #system: ExploredSystem<State, Action>
@@ -20,24 +20,24 @@ export class Explorer<State, Action> {
   readonly #seen = new FingerprintSet()
   readonly #origins = new Origins()
   readonly #fingerprint = new Fingerprint()
-  /** States at the present depth that are still to be looked at, the next one last. */
+  /** Unexpanded states at the current depth, the next one last. */
   #layer: State[] = []
-  /** What they lead to, in the order of its numbers in `#origins`. */
+  /** Their successors, in the order of their numbers in `#origins`. */
   #nextLayer: State[] = []
-  #looked = 0
+  #expanded = 0
   #depth = 0
   #transitions = 0
   #violation: Counterexample<State, Action> | undefined
   readonly #unseen: Map<string, (state: State) => boolean>
-  /** The first state from which each sight was seen, and the place of the action that showed it. */
-  readonly #sights = new Map<string, readonly [parent: number, place: number]>()
+  /** For each goal reached, the parent state and the index of the action that reached it first. */
+  readonly #goals = new Map<string, readonly [parent: number, index: number]>()
 
-  /** `depthMax` bounds the number of actions from a start. */
+  /** `depthMax` limits the length of a path. */
   constructor(system: ExploredSystem<State, Action>, depthMax: number = Number.POSITIVE_INFINITY) {
     this.#system = system
     this.#depthMax = depthMax
-    this.#unseen = new Map(Object.entries(system.sights))
-    for (const [place, start] of system.starts.entries()) this.#reach(start, START, place)
+    this.#unseen = new Map(Object.entries(system.goals))
+    for (const [index, start] of system.starts.entries()) this.#reach(start, START, index)
     this.#layer = this.#nextLayer.reverse()
     this.#nextLayer = []
   }
@@ -47,17 +47,17 @@ export class Explorer<State, Action> {
     return this.#seen.size
   }
 
-  /** Actions taken, also those that led to a state known before. */
+  /** Transitions taken, including those to known states. */
   get transitions(): number {
     return this.#transitions
   }
 
-  /** Actions from a start to the states looked at now. */
+  /** Depth of the states being expanded. */
   get depth(): number {
     return this.#depth
   }
 
-  /** States that were reached and not looked at: none once everything was seen. */
+  /** States reached but not expanded; 0 once the search is complete. */
   get waiting(): number {
     return this.#layer.length + this.#nextLayer.length
   }
@@ -66,30 +66,30 @@ export class Explorer<State, Action> {
     return this.#violation
   }
 
-  /** Sights that no state has shown so far. */
+  /** Goals not reached so far. */
   get unseen(): readonly string[] {
     return [...this.#unseen.keys()]
   }
 
-  /** A shortest way to a sight; undefined if it was not seen. */
-  wayTo(sight: string): Way<State, Action> | undefined {
-    const seen = this.#sights.get(sight)
+  /** A shortest path to a goal; undefined if it was not reached. */
+  pathTo(goal: string): Path<State, Action> | undefined {
+    const seen = this.#goals.get(goal)
     if (seen === undefined) return undefined
-    const [parent, place] = seen
-    return replayed(this.#system, parent === START ? [place] : [...this.#origins.wayTo(parent), place])
+    const [parent, index] = seen
+    return replayed(this.#system, parent === START ? [index] : [...this.#origins.pathTo(parent), index])
   }
 
   /**
-   * Looks at up to `count` more states. False at the end: everything was seen, the greatest depth is reached, or there
-   * is a violation.
+   * Expands up to `count` states. Returns false once the search is complete, has reached `depthMax` or has found a
+   * violation.
    */
   advance(count: number = Number.POSITIVE_INFINITY): boolean {
-    for (let looked = 0; looked < count; looked++) {
+    for (let expanded = 0; expanded < count; expanded++) {
       if (this.#layer.length === 0) this.#descend()
       if (this.#violation !== undefined || this.#depth >= this.#depthMax) return false
       const state = this.#layer.pop()
       if (state === undefined) return false
-      this.#lookAt(state, this.#looked++)
+      this.#expand(state, this.#expanded++)
     }
     return true
   }
@@ -101,13 +101,13 @@ export class Explorer<State, Action> {
     this.#depth++
   }
 
-  #lookAt(state: State, number: number): void {
+  #expand(state: State, number: number): void {
     const actions = this.#system.actions(state)
-    for (const [place, action] of actions.entries()) {
+    for (const [index, action] of actions.entries()) {
       if (this.#system.isCovered?.(state, action)) continue
       const after = this.#attempt(state, number, action)
       if (this.#violation !== undefined) return
-      if (after !== undefined) this.#reach(after, number, place)
+      if (after !== undefined) this.#reach(after, number, index)
     }
     if (actions.length > 0) return
     const reason = this.#system.endViolation?.(state)
@@ -125,34 +125,34 @@ export class Explorer<State, Action> {
       reason = shownError(error)
     }
     if (reason === undefined) return after
-    const { start, steps } = replayed(this.#system, this.#origins.wayTo(number))
-    this.#violation = { reason, way: { start, steps: [...steps, { before, action, after }] } }
+    const { start, steps } = replayed(this.#system, this.#origins.pathTo(number))
+    this.#violation = { reason, path: { start, steps: [...steps, { before, action, after }] } }
     return undefined
   }
 
-  #reach(state: State, parent: number, place: number): void {
-    for (const [sight, shows] of this.#unseen) {
+  #reach(state: State, parent: number, index: number): void {
+    for (const [goal, shows] of this.#unseen) {
       if (!shows(state)) continue
-      this.#unseen.delete(sight)
-      this.#sights.set(sight, [parent, place])
+      this.#unseen.delete(goal)
+      this.#goals.set(goal, [parent, index])
     }
     if (!this.#isNew(state)) return
-    const number = this.#origins.add(parent, place)
+    const number = this.#origins.add(parent, index)
     this.#nextLayer.push(state)
     const reason = this.#system.violation(state)
     if (reason !== undefined) this.#violated(reason, number)
   }
 
-  /** Of all the names that a state can go by, the smallest fingerprint stands for it. */
+  /** A state is represented by its smallest fingerprint under all renamings. */
   #isNew(state: State): boolean {
     let low = 0
     let high = 0
-    for (const [place, renaming] of this.#system.renamings(state).entries()) {
+    for (const [index, renaming] of this.#system.renamings(state).entries()) {
       this.#fingerprint.reset()
       this.#system.fingerprint(state, this.#fingerprint, renaming)
       const nextHigh = this.#fingerprint.high
       const nextLow = this.#fingerprint.low
-      if (place > 0 && (nextHigh > high || (nextHigh === high && nextLow >= low))) continue
+      if (index > 0 && (nextHigh > high || (nextHigh === high && nextLow >= low))) continue
       low = nextLow
       high = nextHigh
     }
@@ -160,6 +160,6 @@ export class Explorer<State, Action> {
   }
 
   #violated(reason: string, number: number): void {
-    this.#violation ??= { reason, way: replayed(this.#system, this.#origins.wayTo(number)) }
+    this.#violation ??= { reason, path: replayed(this.#system, this.#origins.pathTo(number)) }
   }
 }

@@ -1,43 +1,43 @@
-/** The fingerprints seen so far: eight bytes each in one typed array, at most two thirds full. */
+/** An open-addressing hash set of 64-bit fingerprints in one typed array, at most two thirds full. */
 export class FingerprintSet {
-  /** Pairs of low and high half; two zeros are a free place. */
-  #places = new Uint32Array(2 * PLACES_MIN)
+  /** Pairs of low and high half; two zeros mark a free slot. */
+  #slots = new Uint32Array(2 * SLOTS_MIN)
   #size = 0
 
   get size(): number {
     return this.#size
   }
 
-  /** False if it was there. */
+  /** Returns false if the fingerprint was already present. */
   add(low: number, high: number): boolean {
-    if (!put(this.#places, low, high)) return false
+    if (!put(this.#slots, low, high)) return false
     this.#size++
-    if (3 * this.#size > this.#places.length) this.#grow()
+    if (3 * this.#size > this.#slots.length) this.#grow()
     return true
   }
 
   #grow(): void {
-    const larger = new Uint32Array(2 * this.#places.length)
-    for (let at = 0; at < this.#places.length; at += 2) {
-      const low = this.#places[at]!
-      const high = this.#places[at + 1]!
+    const larger = new Uint32Array(2 * this.#slots.length)
+    for (let at = 0; at < this.#slots.length; at += 2) {
+      const low = this.#slots[at]!
+      const high = this.#slots[at + 1]!
       if (low !== 0 || high !== 0) put(larger, low, high)
     }
-    this.#places = larger
+    this.#slots = larger
   }
 }
 
-const PLACES_MIN = 1 << 10
+const SLOTS_MIN = 1 << 10
 
-function put(places: Uint32Array, low: number, high: number): boolean {
-  // Zero means free: the one fingerprint that is all zeros shares a place with its neighbour.
+function put(slots: Uint32Array, low: number, high: number): boolean {
+  // Zero marks a free slot, so the all-zero fingerprint is stored as 1.
   const first = low === 0 && high === 0 ? 1 : low
-  const mask = places.length - 1
+  const mask = slots.length - 1
   for (let at = (2 * first) & mask; ; at = (at + 2) & mask) {
-    if (places[at] === first && places[at + 1] === high) return false
-    if (places[at] === 0 && places[at + 1] === 0) {
-      places[at] = first
-      places[at + 1] = high
+    if (slots[at] === first && slots[at + 1] === high) return false
+    if (slots[at] === 0 && slots[at + 1] === 0) {
+      slots[at] = first
+      slots[at + 1] = high
       return true
     }
   }

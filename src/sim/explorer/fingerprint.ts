@@ -1,6 +1,6 @@
 /**
- * Sixty-four bits that stand for a state. Two states that differ share them with a probability of about n² / 2⁶⁵ over n
- * states: one in a million for five million states.
+ * A 64-bit hash of a state. The probability of a collision among n states is about n² / 2⁶⁵: one in a million for five
+ * million states.
  */
 export class Fingerprint {
   #low = SEED_LOW
@@ -36,7 +36,7 @@ export class Fingerprint {
     for (; at < length; at++) this.#word(value[at]!)
   }
 
-  /** Plain data: what JSON can hold, bytes, and `undefined`. The order of fields counts. */
+  /** Adds plain data: JSON values, bytes and `undefined`. The order of fields matters. */
   value(value: unknown): void {
     if (typeof value === 'number') this.number(value)
     else if (typeof value === 'string') {
@@ -62,7 +62,7 @@ export class Fingerprint {
     }
   }
 
-  /** The lower half of what was added so far, as an unsigned integer. */
+  /** The lower 32 bits of the hash, unsigned. */
   get low(): number {
     return scattered(this.#low ^ rotated(this.#high, 16)) >>> 0
   }
@@ -83,7 +83,7 @@ const SEED_LOW = 0x9e3779b9 | 0
 const SEED_HIGH = 0x7f4a7c15
 const ODD_LOW = 0xcc9e2d51
 const ODD_HIGH = 0x1b873593
-/** Arbitrary words that no small number is taken for. */
+/** Type tags, chosen so that they do not collide with small numbers. */
 const KIND = {
   text: 0x6a09e667,
   bytes: 0x3c6ef372,

@@ -1,6 +1,9 @@
 import { assert } from '../../base/index.ts'
 
-/** How each state was reached first: six bytes a state, from which the way to it is found again. */
+/**
+ * The predecessor and action through which each state was first reached, in six bytes per state. Used to rebuild
+ * counterexamples.
+ */
 export class Origins {
   #parents = new Uint32Array(STATES_MIN)
   #actions = new Uint16Array(STATES_MIN)
@@ -11,7 +14,7 @@ export class Origins {
     return this.#size
   }
 
-  /** Of a start the parent is `START`, and `action` its place among the starts. */
+  /** For an initial state, `parent` is `START` and `action` is its index among the initial states. */
   add(parent: number, action: number): number {
     assert(action <= ACTIONS_MAX, `a state has at most ${ACTIONS_MAX} actions`)
     if (this.#size === this.#parents.length) this.#grow()
@@ -20,12 +23,12 @@ export class Origins {
     return this.#size++
   }
 
-  /** The place of the start among the starts, then the place of each action among those of its state. */
-  wayTo(state: number): number[] {
-    const way: number[] = []
+  /** The index of the initial state, followed by the index of each action taken. */
+  pathTo(state: number): number[] {
+    const path: number[] = []
     for (let at = state; ; at = this.#parents[at]!) {
-      way.push(this.#actions[at]!)
-      if (this.#parents[at] === START) return way.reverse()
+      path.push(this.#actions[at]!)
+      if (this.#parents[at] === START) return path.reverse()
     }
   }
 

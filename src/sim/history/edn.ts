@@ -1,9 +1,9 @@
 import type { HistoryEvent, HistoryValue } from './history-event.ts'
 
 /**
- * A history as Jepsen's checkers knossos and elle read it: one EDN map a line. They check one object at a time, so hand
- * in the events of one key. Within values a text that begins with a colon is written as a keyword, which is how elle wants
- * the operations of a transaction: `[[':append', 'x', 1], [':r', 'x', null]]`.
+ * Formats a history for Jepsen's checkers knossos and elle, one EDN map per line. They check one object at a time, so
+ * pass the events of one key. A string that starts with a colon becomes a keyword, as elle expects in transactions:
+ * `[[':append', 'x', 1], [':r', 'x', null]]`.
  */
 export function historyToEdn(events: readonly HistoryEvent[]): string {
   const arguments_ = new Map<number, HistoryValue>()
@@ -20,8 +20,7 @@ export function historyToEdn(events: readonly HistoryEvent[]): string {
 }
 
 /**
- * There an operation without a result of its own ends with its arguments again, and one whose condition did not hold
- * (`false`) fails.
+ * Applies Jepsen's conventions: an operation without a result repeats its arguments, and a false condition is a `fail`.
  */
 function asInJepsen(event: HistoryEvent, invoked: HistoryValue): HistoryEvent {
   if (event.type !== 'ok') return event.type === 'invoke' ? event : { ...event, value: invoked }

@@ -6,7 +6,7 @@ export type HistoryErrorCode = 'HISTORY_INVALID'
 export const HISTORY_ERRORS: ErrorTable<HistoryErrorCode> = {
   HISTORY_INVALID: {
     outcome: 'not-executed',
-    meaning: 'A history cannot be read, or a process in it ends what it did not begin.',
+    meaning: 'A history is malformed, or one of its processes completes an operation that it did not invoke.',
     remedy: 'The message names the event; docs/internals/linearizability.md describes the format.',
   },
 }

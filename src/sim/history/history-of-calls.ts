@@ -1,7 +1,7 @@
 import type { Call, ModelTypes } from '../model.ts'
 import type { HistoryEvent, HistoryValue } from './history-event.ts'
 
-/** What an operation of a model is in a history: see the objects of `linearizability`. */
+/** A model's operation in the terms of the objects in `linearizability/`. */
 export interface NamedOperation {
   readonly f: string
   readonly key: string | null

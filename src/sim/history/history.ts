@@ -1,7 +1,7 @@
 import { assert, type Clock, type Outcome } from '../../base/index.ts'
 import type { HistoryEvent, HistoryValue } from './history-event.ts'
 
-/** Records what clients ask of an object and what they are told, in the order in which it happens. */
+/** Records the invocations and responses of concurrent clients, in order. */
 export class History {
   readonly #clock: Pick<Clock, 'monotonicMs'>
   readonly #events: HistoryEvent[] = []
@@ -15,7 +15,7 @@ export class History {
     return this.#events
   }
 
-  /** One who does one thing after another; have as many as there are things under way at a time. */
+  /** Creates a sequential client. Use one for each concurrent operation. */
   client(): HistoryClient {
     return new HistoryClient(
       () => this.#processes++,
@@ -44,7 +44,7 @@ export class HistoryClient {
     return this.#running !== undefined
   }
 
-  /** Call it before anything is sent. */
+  /** Records an invocation. Call it before sending the request. */
   invoke(f: string, key: string | null, value: HistoryValue = null): void {
     assert(
       this.#running === undefined,
@@ -54,19 +54,19 @@ export class HistoryClient {
     this.#record({ process: this.#process, type: 'invoke', f, key, value })
   }
 
-  /** It happened, and this is its result. */
+  /** Records a successful result. */
   returned(result: HistoryValue = null): void {
     this.#end('ok', result)
   }
 
-  /** It failed; the outcome of a `FenbuError` says whether it may have happened all the same. */
+  /** Records a failure. `outcome`, as in `FenbuError`, determines whether the operation may still have happened. */
   failed(outcome: Outcome, reason: HistoryValue = null): void {
     this.#end(outcome === 'not-executed' ? 'fail' : 'info', reason)
     if (outcome !== 'not-executed') this.#process = this.#newProcess()
   }
 
   #end(type: 'ok' | 'fail' | 'info', value: HistoryValue): void {
-    assert(this.#running !== undefined, `nothing runs that could end (${type})`)
+    assert(this.#running !== undefined, `a client has a pending operation to complete (${type})`)
     const { f, key } = this.#running
     this.#running = undefined
     this.#record({ process: this.#process, type, f, key, value })

@@ -2,7 +2,7 @@ import { shown, shownError } from '../../base/index.ts'
 import { historyError } from './errors.ts'
 import type { HistoryEvent, HistoryValue } from './history-event.ts'
 
-/** A history as a text of one JSON object a line. */
+/** Formats a history as one JSON object per line. */
 export function historyToNdjson(events: readonly HistoryEvent[]): string {
   return events
     .map(
@@ -12,7 +12,7 @@ export function historyToNdjson(events: readonly HistoryEvent[]): string {
     .join('')
 }
 
-/** Reads what `historyToNdjson` wrote. Fields that it does not know are ignored; `key`, `time` may be missing. */
+/** Parses the output of `historyToNdjson`. Unknown fields are ignored; `key` and `time` are optional. */
 export function historyFromNdjson(text: string): HistoryEvent[] {
   return text
     .split('\n')

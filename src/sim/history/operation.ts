@@ -7,7 +7,7 @@ export interface Operation {
   readonly f: string
   readonly key: string | null
   readonly argument: HistoryValue
-  /** Undefined if nobody knows: then it may be any, and the operation may have happened or not. */
+  /** Undefined for an indeterminate operation, which may or may not have happened, with any result. */
   readonly result: HistoryValue | undefined
   /** Index of the event with which it began. */
   readonly invokedAt: number
@@ -15,13 +15,13 @@ export interface Operation {
   readonly returnedAt: number
 }
 
-/** The operations of a history in the order in which they began, without those that surely did not happen. */
+/** The operations of a history in invocation order, without those that definitely failed. */
 export function operationsOf(events: readonly HistoryEvent[]): Operation[] {
   const running = new Map<number, HistoryEvent>()
   const ended = new Map<HistoryEvent, HistoryEvent>()
   for (const event of events) {
     const begun = running.get(event.process)
-    if ((event.type === 'invoke') === (begun !== undefined)) throw outOfTurn(event, begun)
+    if ((event.type === 'invoke') === (begun !== undefined)) throw outOfOrder(event, begun)
     if (begun === undefined) running.set(event.process, event)
     else {
       running.delete(event.process)
@@ -40,8 +40,8 @@ function operationOf(begun: HistoryEvent, end: HistoryEvent | undefined): Operat
     : { process, f, key, argument, result: undefined, invokedAt, returnedAt: Number.POSITIVE_INFINITY }
 }
 
-function outOfTurn({ index, process, type, f }: HistoryEvent, begun: HistoryEvent | undefined): Error {
-  const state = begun === undefined ? 'nothing under way' : `${begun.f} of event ${begun.index} under way`
+function outOfOrder({ index, process, type, f }: HistoryEvent, begun: HistoryEvent | undefined): Error {
+  const state = begun === undefined ? 'no pending operation' : `${begun.f} of event ${begun.index} pending`
   return historyError(
     'HISTORY_INVALID',
     `event ${index}: ${type} ${f} of process ${process}, which has ${state}`,

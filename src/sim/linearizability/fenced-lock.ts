@@ -1,15 +1,15 @@
 import type { SequentialObject } from './sequential-object.ts'
 
 export interface LockState {
-  /** The token of the present holder; null if there is none, `unknown` if nobody was told his token. */
+  /** The holder's token; null if the lock is free, `unknown` if the holder's `acquire` is indeterminate. */
   readonly held: number | 'unknown' | null
   readonly newestToken: number
 }
 
 /**
- * A lock whose tokens only grow. `acquire` gives a token, or null if somebody holds the lock; `release`, whose argument is
- * a token, gives whether it was the holder's. Where leases run out, invoke `expire` with the token (null if it is not
- * known) at the earliest moment at which that may happen, by a client of its own, and never end it.
+ * A lock with increasing fencing tokens. `acquire` returns a token, or null if the lock is held. `release(token)`
+ * returns whether the token was the holder's. To model lease expiry, let a separate client invoke `expire` with the
+ * token (null if unknown) at the earliest possible time, and never complete it.
  */
 export const fencedLock: SequentialObject<LockState> = {
   initial: { held: null, newestToken: 0 },

@@ -1,8 +1,8 @@
 import type { SequentialObject } from './sequential-object.ts'
 
 /**
- * First in, first out. `enqueue` gives null, `dequeue` the oldest value, or null if there is none. The state is what is in
- * the queue, each value as a line of JSON.
+ * A FIFO queue. `enqueue` returns null; `dequeue` returns the oldest value, or null if it is empty. The state holds one
+ * line of JSON per value.
  */
 export const fifoQueue: SequentialObject<string> = {
   initial: '',

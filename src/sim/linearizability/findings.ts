@@ -1,18 +1,18 @@
 import type { SequentialObject } from './sequential-object.ts'
 
-/** A way in which everything up to some end can have happened. */
+/** One possible linearization of the history up to a return event. */
 export interface Configuration<State> {
   readonly state: State
-  /** Bits of the operations that took effect and end later. */
+  /** Bit set of the operations that are linearized but have not returned yet. */
   readonly done: bigint
-  /** Bits of the lingering operations, those without an end, that took effect. */
-  readonly lingering: bigint
+  /** Bit set of the indeterminate operations that are linearized. */
+  readonly indeterminate: bigint
 }
 
-/** The configurations found before one end. */
+/** The configurations visited before one return event. */
 export class Findings<State> {
   readonly #object: SequentialObject<State>
-  /** By `done` and state: the sets of lingering operations that it took to come there. */
+  /** By `done` and state: the sets of indeterminate operations used to reach it. */
   readonly #found = new Map<string, bigint[]>()
 
   constructor(object: SequentialObject<State>) {
@@ -20,15 +20,15 @@ export class Findings<State> {
   }
 
   /**
-   * False if the configuration can do no more than one found before: a lingering operation is worth more while it is
-   * unused.
+   * Returns false if a visited configuration subsumes this one, by reaching the same state with a subset of its
+   * indeterminate operations.
    */
-  add({ state, done, lingering }: Configuration<State>): boolean {
+  add({ state, done, indeterminate }: Configuration<State>): boolean {
     const key = `${done} ${this.#object.identify(state)}`
     const found = this.#found.get(key)
-    if (found?.some((fewer) => (fewer & lingering) === fewer)) return false
-    if (found === undefined) this.#found.set(key, [lingering])
-    else found.push(lingering)
+    if (found?.some((fewer) => (fewer & indeterminate) === fewer)) return false
+    if (found === undefined) this.#found.set(key, [indeterminate])
+    else found.push(indeterminate)
     return true
   }
 

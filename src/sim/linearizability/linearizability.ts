@@ -3,32 +3,32 @@ import { type Operation, operationsOf } from '../history/operation.ts'
 import { search } from './search.ts'
 import type { SequentialObject } from './sequential-object.ts'
 
-/** Enough for 10^5 operations, and over after some seconds where a history is hopeless. */
+/** Enough for 10^5 operations, while an intractable history is abandoned within seconds. */
 const CONFIGURATIONS_MAX = 2_000_000
-/** For each operation, when a key is looked at for the first time. */
+/** Search budget per operation in the first pass over a key. */
 const CONFIGURATIONS_EACH_AT_FIRST = 20
 
 export type Linearizability =
   | { readonly verdict: 'legal' }
-  /** The search was given up for these keys; the others are legal. */
+  /** The search exceeded its budget for these keys; the others are linearizable. */
   | { readonly verdict: 'undecided'; readonly keys: readonly (string | null)[] }
   | IllegalHistory
 
-/** The shortest beginning of a history of one key that has no explanation. */
+/** The shortest prefix of one key's history that is not linearizable. */
 export interface IllegalHistory {
   readonly verdict: 'illegal'
   readonly key: string | null
-  /** With its end the history becomes impossible. */
+  /** The operation whose return makes the history non-linearizable. */
   readonly operation: Operation
-  /** The events of the key up to that end. */
+  /** The key's events up to that return. */
   readonly events: readonly HistoryEvent[]
-  /** What the object can have been where no order of the operations went on. */
+  /** The states that the object could be in when the search got stuck. */
   readonly states: readonly string[]
 }
 
 /**
- * Whether the object can have given these results. What is done to one key is checked apart from all else (Herlihy and
- * Wing 1990: a history is linearizable if that of each object is). `configurationsMax` bounds the work for each key.
+ * Checks whether a history is linearizable. Each key is checked separately (locality, Herlihy and Wing 1990).
+ * `configurationsMax` limits the work per key.
  */
 export function checkLinearizability<State>(
   events: readonly HistoryEvent[],
@@ -36,7 +36,7 @@ export function checkLinearizability<State>(
   configurationsMax: number = CONFIGURATIONS_MAX,
 ): Linearizability {
   let left = [...byKey(events)].map(([key, ofKey]) => ({ key, ofKey, operations: operationsOf(ofKey) }))
-  // A little for every key first: what is wrong with one is often seen at once, while another is hopeless.
+  // Start with a small budget for every key: one may fail at once while another is intractable.
   for (let each = CONFIGURATIONS_EACH_AT_FIRST; left.length > 0; each *= 10) {
     const undecided: typeof left = []
     for (const entry of left) {
@@ -56,7 +56,7 @@ export function checkLinearizability<State>(
   return { verdict: 'legal' }
 }
 
-/** Every beginning of a linearizable history is one too, so the shortest that is not can be closed in on. */
+/** Searches for the shortest non-linearizable prefix. Every prefix of a linearizable history is linearizable. */
 function shortest<State>(
   key: string | null,
   events: readonly HistoryEvent[],
@@ -66,7 +66,7 @@ function shortest<State>(
 ): IllegalHistory {
   const ends = events.filter(({ type }) => type === 'ok')
   const upTo = (end: number): readonly HistoryEvent[] => events.slice(0, events.indexOf(ends[end]!) + 1)
-  // Up to `furthest` there was an order. The culprit is usually that very end, so the steps begin small.
+  // The history is linearizable before `furthest`, and that return is usually the culprit, so start with small steps.
   let low = furthest
   let high = ends.length - 1
   for (let step = 0; low < high; ) {

@@ -1,19 +1,19 @@
 import type { HistoryValue } from '../history/history-event.ts'
 import type { SequentialObject } from './sequential-object.ts'
 
-/** What is at one key. */
+/** The state of one key. */
 export interface MapEntry {
-  /** Undefined if there is nothing. */
+  /** Undefined if the key is absent. */
   readonly value: HistoryValue | undefined
-  /** Undefined if nobody was told: then greater than `olderVersion`. */
+  /** Undefined after an indeterminate write; it is then greater than `olderVersion`. */
   readonly version: number | undefined
   readonly olderVersion: number
 }
 
 /**
- * One key of a map whose versions only grow. `get` gives `[value, version]` or null; `put` gives the new version; `delete`
- * gives whether there was anything; `cas`, whose argument is `[version, value]`, gives the new version, or null if the
- * present one is another (0: there is nothing).
+ * One key of a map with increasing versions. `get` returns `[value, version]` or null, `put` the new version, and
+ * `delete` whether the key existed. `cas([version, value])` returns the new version, or null on a mismatch; version 0
+ * means absent.
  */
 export const mapEntry: SequentialObject<MapEntry> = {
   initial: { value: undefined, version: 0, olderVersion: 0 },

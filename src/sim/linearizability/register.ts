@@ -1,10 +1,7 @@
 import type { HistoryValue } from '../history/history-event.ts'
 import type { SequentialObject } from './sequential-object.ts'
 
-/**
- * One value, null at first. `read` gives it, `write` replaces it; `cas`, whose argument is `[expected, next]`, replaces it
- * and gives true if it is the expected one, and gives false otherwise.
- */
+/** A register, initially null, with `read`, `write` and `cas([expected, next])`, which returns whether it swapped. */
 export const register: SequentialObject<HistoryValue> = {
   initial: null,
   apply: (state, { f, argument, result }) => {

@@ -1,48 +1,53 @@
 import type { Operation } from '../history/operation.ts'
 
-/** An operation under way, and its bit in sets of operations. */
-export interface Placed {
+/** A pending operation and its bit in operation sets. */
+export interface Indexed {
   readonly operation: Operation
   readonly bit: bigint
 }
 
-/** The end of an operation: by now it must have taken effect. */
+/** The return of an operation, by which it must be linearized. */
 export interface Return {
-  readonly ending: Placed
-  /** What else is under way and ends later. */
-  readonly others: readonly Placed[]
-  /** How many of the lingering operations have begun. */
-  readonly lingeringBegun: number
+  readonly ending: Indexed
+  /** Concurrent operations that return later. */
+  readonly others: readonly Indexed[]
+  /** Number of indeterminate operations invoked so far. */
+  readonly indeterminateBegun: number
 }
 
-/** What a search goes through: ends in their order, and the operations that have none. */
+/** The input of a search: the returns in order, and the indeterminate operations. */
 export interface Returns {
   readonly returns: readonly Return[]
-  readonly lingering: readonly Placed[]
+  readonly indeterminate: readonly Indexed[]
 }
 
-/** `operations` are in the order in which they began. Places are used again, so that sets stay small. */
+/** `operations` must be in invocation order. Bits are reused to keep the sets small. */
 export function returnsOf(operations: readonly Operation[]): Returns {
-  const lingering = operations
+  const indeterminate = operations
     .filter(({ returnedAt }) => returnedAt === Number.POSITIVE_INFINITY)
-    .map((operation, place) => ({ operation, bit: 1n << BigInt(place) }))
+    .map((operation, index) => ({ operation, bit: 1n << BigInt(index) }))
   const ending = operations.filter(({ returnedAt }) => returnedAt !== Number.POSITIVE_INFINITY)
-  const active: (Placed | undefined)[] = []
+  const active: (Indexed | undefined)[] = []
   const returns: Return[] = []
   let begun = 0
-  let lingeringBegun = 0
+  let indeterminateBegun = 0
   for (const last of [...ending].sort((a, b) => a.returnedAt - b.returnedAt)) {
     for (; begun < ending.length && ending[begun]!.invokedAt < last.returnedAt; begun++) {
       const free = active.indexOf(undefined)
-      const place = free === -1 ? active.length : free
-      active[place] = { operation: ending[begun]!, bit: 1n << BigInt(place) }
+      const index = free === -1 ? active.length : free
+      active[index] = { operation: ending[begun]!, bit: 1n << BigInt(index) }
     }
-    while (lingering[lingeringBegun] && lingering[lingeringBegun]!.operation.invokedAt < last.returnedAt)
-      lingeringBegun++
-    const place = active.findIndex((placed) => placed?.operation === last)
-    const others = active.filter((placed) => placed !== undefined && placed.operation !== last) as Placed[]
-    returns.push({ ending: active[place]!, others, lingeringBegun })
-    active[place] = undefined
+    while (
+      indeterminate[indeterminateBegun] &&
+      indeterminate[indeterminateBegun]!.operation.invokedAt < last.returnedAt
+    )
+      indeterminateBegun++
+    const index = active.findIndex((indexed) => indexed?.operation === last)
+    const others = active.filter(
+      (indexed) => indexed !== undefined && indexed.operation !== last,
+    ) as Indexed[]
+    returns.push({ ending: active[index]!, others, indeterminateBegun })
+    active[index] = undefined
   }
-  return { returns, lingering }
+  return { returns, indeterminate }
 }

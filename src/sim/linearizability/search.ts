@@ -1,20 +1,20 @@
 import { EventQueue } from '../event-queue.ts'
 import type { Operation } from '../history/operation.ts'
 import { type Configuration, Findings } from './findings.ts'
-import { type Placed, type Returns, returnsOf } from './returns.ts'
+import { type Indexed, type Returns, returnsOf } from './returns.ts'
 import type { SequentialObject } from './sequential-object.ts'
 
 /**
- * Whether operations on one object can have happened one at a time. `illegal` says at which end, counted from 0, the
- * search could get no further, and in which states the object may have been then.
+ * The verdict for one object. `illegal` includes the index of the return at which the search got stuck, and the
+ * object's possible states there.
  */
 export type SearchResult =
   | { readonly verdict: 'legal' | 'undecided' }
   | { readonly verdict: 'illegal'; readonly furthest: number; readonly states: readonly string[] }
 
 /**
- * Looks for an order as Wing and Gong (1993) do, with what Lowe (Testing for linearizability, 2017) added: an operation
- * takes effect no earlier than the end of some operation demands it, and no configuration is looked at twice.
+ * Searches for a linearization (Wing and Gong 1993) with the improvements of Lowe (Testing for linearizability, 2017):
+ * operations are linearized just in time, and no configuration is visited twice.
  */
 export function search<State>(
   operations: readonly Operation[],
@@ -24,31 +24,31 @@ export function search<State>(
   return new Search(returnsOf(operations), object).run(configurationsMax)
 }
 
-/** What is to be done next with a configuration: each of them once, and the later ones only if need be. */
-const STEP = { endNext: 0, putBefore: 1, useLingering: 2 } as const
+/** The ways to expand a configuration. Each is tried once, the later ones only if needed. */
+const STEP = { endNext: 0, putBefore: 1, useIndeterminate: 2 } as const
 
-/** A configuration that waits for its next step, the one with the lowest `at` first. */
+/** A configuration queued for expansion; the lowest `at` comes first. */
 interface Candidate<State> {
   readonly at: number
   readonly number: number
   readonly configuration: Configuration<State>
-  /** The end that comes next: its place among all ends. */
+  /** Index of the next return. */
   readonly end: number
-  /** What it cost to come here since the search was last as far as it ever had been. */
+  /** Cost accumulated since the search last reached a new furthest return. */
   readonly detours: number
   readonly step: (typeof STEP)[keyof typeof STEP]
 }
 
 /**
- * How many ends the search goes back rather than take one more detour. A wrong turn is usually not far behind, and one
- * operation put right is usually enough. If this is lower, queues take long; if it is higher, registers do.
+ * Number of returns that the search backtracks rather than take another detour. A wrong choice is usually recent, and
+ * one reordering usually fixes it. Lower values are slow for queues, higher ones for registers.
  */
 const DETOUR_COST = 8
 
 class Search<State> {
   readonly #timeline: Returns
   readonly #object: SequentialObject<State>
-  /** For each end. */
+  /** Visited configurations, for each return. */
   readonly #findings: readonly Findings<State>[]
   readonly #candidates = new EventQueue<Candidate<State>>()
   #number = 0
@@ -61,32 +61,32 @@ class Search<State> {
   }
 
   run(configurationsMax: number): SearchResult {
-    this.#reach(0, { state: this.#object.initial, done: 0n, lingering: 0n }, 0)
-    for (let looked = 0; this.#furthest < this.#findings.length; looked++) {
+    this.#reach(0, { state: this.#object.initial, done: 0n, indeterminate: 0n }, 0)
+    for (let expanded = 0; this.#furthest < this.#findings.length; expanded++) {
       const candidate = this.#candidates.pop()
       if (candidate === undefined) {
         const furthest = this.#furthest
         return { verdict: 'illegal', furthest, states: this.#findings[furthest]!.states() }
       }
-      if (looked === configurationsMax) return { verdict: 'undecided' }
+      if (expanded === configurationsMax) return { verdict: 'undecided' }
       if (candidate.step === STEP.endNext) this.#endNext(candidate)
       else if (candidate.step === STEP.putBefore) this.#putBefore(candidate)
-      else this.#useLingering(candidate)
+      else this.#useIndeterminate(candidate)
     }
     return { verdict: 'legal' }
   }
 
-  /** Notes a configuration, if it is new, in which all operations before an end have ended. */
-  #reach(end: number, { state, done, lingering }: Configuration<State>, detours: number): void {
+  /** Queues a configuration in which all operations before return `end` have returned, unless it was visited. */
+  #reach(end: number, { state, done, indeterminate }: Configuration<State>, detours: number): void {
     const isFurthest = end > this.#furthest
     if (isFurthest) this.#furthest = end
     if (end === this.#findings.length) return
-    const configuration = { state, done: done | this.#readable(end, state), lingering }
+    const configuration = { state, done: done | this.#readable(end, state), indeterminate }
     if (this.#findings[end]!.add(configuration))
       this.#wait({ configuration, end, detours: isFurthest ? 0 : detours }, STEP.endNext)
   }
 
-  /** Reads happen as soon as they can: that spares the search all the other moments at which they might. */
+  /** Linearizes reads as early as possible, which saves trying every later point. */
   #readable(end: number, state: State): bigint {
     const { ending, others } = this.#timeline.returns[end]!
     let reads = 0n
@@ -103,42 +103,46 @@ class Search<State> {
     this.#candidates.push({ at, number: this.#number++, configuration, end, detours, step })
   }
 
-  /** Lets the operation end that is the next to do so, where it can have had its result. */
+  /** Linearizes the operation that returns next, if its result is possible. */
   #endNext(candidate: Candidate<State>): void {
     const { configuration, end, detours } = candidate
-    const { state, done, lingering } = configuration
-    const { operation, bit }: Placed = this.#timeline.returns[end]!.ending
-    if ((done & bit) !== 0n) this.#reach(end + 1, { state, done: done ^ bit, lingering }, detours)
+    const { state, done, indeterminate } = configuration
+    const { operation, bit }: Indexed = this.#timeline.returns[end]!.ending
+    if ((done & bit) !== 0n) this.#reach(end + 1, { state, done: done ^ bit, indeterminate }, detours)
     else {
       const after = this.#object.apply(state, operation)
-      if (after !== undefined) this.#reach(end + 1, { state: after, done, lingering }, detours)
+      if (after !== undefined) this.#reach(end + 1, { state: after, done, indeterminate }, detours)
     }
     this.#wait(candidate, STEP.putBefore)
   }
 
-  /** Lets each operation that ends later take effect first. */
+  /** Tries each concurrent operation first. */
   #putBefore(candidate: Candidate<State>): void {
     const { configuration, end, detours } = candidate
-    const { state, done, lingering } = configuration
-    const { others, lingeringBegun } = this.#timeline.returns[end]!
+    const { state, done, indeterminate } = configuration
+    const { others, indeterminateBegun } = this.#timeline.returns[end]!
     for (const { operation, bit } of others) {
       const after = (done & bit) === 0n ? this.#object.apply(state, operation) : undefined
       if (after !== undefined)
-        this.#reach(end, { state: after, done: done | bit, lingering }, detours + STEP.putBefore)
+        this.#reach(end, { state: after, done: done | bit, indeterminate }, detours + STEP.putBefore)
     }
-    if (lingeringBegun > 0) this.#wait(candidate, STEP.useLingering)
+    if (indeterminateBegun > 0) this.#wait(candidate, STEP.useIndeterminate)
   }
 
-  /** Lets each operation of which nobody knows the end take effect first. */
-  #useLingering({ configuration, end, detours }: Candidate<State>): void {
-    const { state, done, lingering } = configuration
-    for (const { operation, bit } of this.#timeline.lingering.slice(
+  /** Tries each indeterminate operation first. */
+  #useIndeterminate({ configuration, end, detours }: Candidate<State>): void {
+    const { state, done, indeterminate } = configuration
+    for (const { operation, bit } of this.#timeline.indeterminate.slice(
       0,
-      this.#timeline.returns[end]!.lingeringBegun,
+      this.#timeline.returns[end]!.indeterminateBegun,
     )) {
-      const after = (lingering & bit) === 0n ? this.#object.apply(state, operation) : undefined
+      const after = (indeterminate & bit) === 0n ? this.#object.apply(state, operation) : undefined
       if (after !== undefined && after !== state)
-        this.#reach(end, { state: after, done, lingering: lingering | bit }, detours + STEP.useLingering)
+        this.#reach(
+          end,
+          { state: after, done, indeterminate: indeterminate | bit },
+          detours + STEP.useIndeterminate,
+        )
     }
   }
 }

@@ -1,9 +1,9 @@
-import type { Model, ModelNode, ModelTypes, Trial } from '../model.ts'
-import type { Moment } from '../run/moment.ts'
+import type { Cluster, Model, ModelNode, ModelTypes } from '../model.ts'
 import type { Plan } from '../run/plan.ts'
 import { Simulation, type Violation } from '../run/simulation.ts'
+import type { TraceEvent } from '../run/trace-event.ts'
 
-/** A message on its way. */
+/** A message in flight. */
 export interface Flight {
   readonly from: number
   readonly to: number
@@ -13,68 +13,67 @@ export interface Flight {
   readonly arrivesMicros: number | undefined
 }
 
-/** A run as it stands after one event that could be seen from outside. */
-export interface Frame<Look> {
+/** The state of a run after one observable event. */
+export interface Frame<View> {
   readonly atMicros: number
-  /** What was seen, in its order. */
-  readonly moments: readonly Moment[]
+  /** The trace events of this step, in order. */
+  readonly events: readonly TraceEvent[]
   readonly flights: readonly Flight[]
-  readonly nodes: readonly Look[]
+  readonly nodes: readonly View[]
 }
 
-/** One node at an instant; what is made of it for a frame must not change any more. */
-export interface NodeSight<T extends ModelTypes = ModelTypes> {
+/** A live reference to a node. A view derived from it must be an immutable copy. */
+export interface LiveNode<T extends ModelTypes = ModelTypes> {
   /** Undefined while it is down. */
   readonly core: ModelNode<T> | undefined
   readonly disk: T['disk']
-  /** What it writes and has not on disk yet, oldest first. */
-  readonly underWay: readonly T['unit'][]
+  /** Writes that are not durable yet, oldest first. */
+  readonly pendingWrites: readonly T['unit'][]
 }
 
-/** How long a message is shown that gets lost, since nobody sees it arrive. */
+/** Display time of a lost message, which has no arrival time. */
 const LOST_MICROS = 4_000
 
 interface WatchedNode<T extends ModelTypes> {
   core: ModelNode<T> | undefined
   disk: T['disk']
-  underWay: readonly T['unit'][]
+  pendingWrites: readonly T['unit'][]
 }
 
 /**
- * A simulated run that can be looked at from any of its instants, forwards and backwards, up to the one at which everything
- * is healed. It is simulated only as far as somebody looks. To change what happens, play another plan: up to the change both
- * are the same.
+ * A simulated run that can be stepped forwards and backwards, up to the point of healing. It is simulated lazily. To
+ * change the run, play another plan: both are identical up to the change.
  */
-export class Playback<Look, T extends ModelTypes = ModelTypes> {
+export class Playback<View, T extends ModelTypes = ModelTypes> {
   readonly #simulation: Simulation
-  readonly #look: (node: NodeSight<T>) => Look
-  readonly #frames: Frame<Look>[] = []
+  readonly #view: (node: LiveNode<T>) => View
+  readonly #frames: Frame<View>[] = []
   readonly #nodes: WatchedNode<T>[] = []
   #flights: readonly Flight[] = []
-  #moments: Moment[] = []
+  #events: TraceEvent[] = []
   #atMicros = 0
-  #isOver = false
+  #isFinished = false
 
-  constructor(model: Model<T>, plan: Plan, look: (node: NodeSight<T>) => Look) {
-    this.#look = look
+  constructor(model: Model<T>, plan: Plan, view: (node: LiveNode<T>) => View) {
+    this.#view = view
     const watched: Model<T> = { ...model, begin: (run) => this.#watched(model.begin(run), run.nodes) }
     this.#simulation = new Simulation(watched as Model, plan, {
-      watch: (atMicros, moment) => {
+      watch: (atMicros, event) => {
         this.#atMicros = atMicros
-        this.#moments.push(moment)
+        this.#events.push(event)
       },
     })
   }
 
   /** Undefined beyond the end of the run. */
-  frame(number: number): Frame<Look> | undefined {
-    while (number >= this.#frames.length && !this.#isOver) this.#next()
+  frame(number: number): Frame<View> | undefined {
+    while (number >= this.#frames.length && !this.#isFinished) this.#next()
     return this.#frames[number]
   }
 
   /** The number of the last frame that is not after this instant; 0 before the first. */
   frameAt(micros: number): number {
-    while ((this.#frames.at(-1)?.atMicros ?? 0) <= micros && !this.#isOver) this.#next()
+    while ((this.#frames.at(-1)?.atMicros ?? 0) <= micros && !this.#isFinished) this.#next()
     let low = 0
     for (let high = this.#frames.length; high - low > 1; ) {
       const middle = (low + high) >>> 1
@@ -84,63 +83,63 @@ export class Playback<Look, T extends ModelTypes = ModelTypes> {
     return low
   }
 
-  /** What ended the run before its time, if it was looked at so far. */
+  /** The violation that ended the run, if it has been simulated that far. */
   get violation(): Violation | undefined {
     return this.#simulation.result().violation
   }
 
   #next(): void {
-    this.#moments = []
-    this.#isOver = !this.#simulation.next()
-    if (this.#moments.length === 0) return
-    if (this.#moments.some(({ type }) => type === 'healed')) {
-      this.#isOver = true
+    this.#events = []
+    this.#isFinished = !this.#simulation.next()
+    if (this.#events.length === 0) return
+    if (this.#events.some(({ type }) => type === 'healed')) {
+      this.#isFinished = true
       return
     }
-    for (const moment of this.#moments) this.#notice(moment)
+    for (const event of this.#events) this.#notice(event)
     const atMicros = this.#atMicros
     this.#flights = this.#flights.filter(
       ({ sentMicros, arrivesMicros = sentMicros + LOST_MICROS }) => arrivesMicros > atMicros,
     )
-    const nodes = this.#nodes.map((node) => this.#look(node))
-    this.#frames.push({ atMicros, moments: this.#moments, flights: this.#flights, nodes })
+    const nodes = this.#nodes.map((node) => this.#view(node))
+    this.#frames.push({ atMicros, events: this.#events, flights: this.#flights, nodes })
   }
 
-  #notice(moment: Moment): void {
-    if (moment.type === 'sent') {
-      const { from, to, message, takesMicros } = moment
+  #notice(event: TraceEvent): void {
+    if (event.type === 'sent') {
+      const { from, to, message, takesMicros } = event
       const sentMicros = this.#atMicros
       const arrivesMicros = takesMicros === undefined ? undefined : sentMicros + takesMicros
       this.#flights = [...this.#flights, { from, to, message, sentMicros, arrivesMicros }]
-    } else if (moment.type === 'persisting') {
-      const node = this.#nodes[moment.node]!
-      node.underWay = [...node.underWay, moment.unit]
-    } else if (moment.type === 'durable') {
-      const node = this.#nodes[moment.node]!
-      node.underWay = node.underWay.slice(1)
-    } else if (moment.type === 'died' || moment.type === 'halted') {
-      const node = this.#nodes[moment.node]!
+    } else if (event.type === 'persisting') {
+      const node = this.#nodes[event.node]!
+      node.pendingWrites = [...node.pendingWrites, event.unit]
+    } else if (event.type === 'durable') {
+      const node = this.#nodes[event.node]!
+      node.pendingWrites = node.pendingWrites.slice(1)
+    } else if (event.type === 'died' || event.type === 'halted') {
+      const node = this.#nodes[event.node]!
       node.core = undefined
-      node.underWay = []
+      node.pendingWrites = []
     }
   }
 
-  /** Notes which cores and disks there are; everything else is the trial's. */
-  #watched(trial: Trial<T>, nodes: number): Trial<T> {
+  /** Wraps a cluster to keep track of its cores and disks. */
+  #watched(cluster: Cluster<T>, nodes: number): Cluster<T> {
     for (let node = 0; node < nodes; node++)
-      this.#nodes.push({ core: undefined, disk: trial.emptyDisk(), underWay: [] })
+      this.#nodes.push({ core: undefined, disk: cluster.emptyDisk(), pendingWrites: [] })
     return {
-      emptyDisk: () => trial.emptyDisk(),
+      emptyDisk: () => cluster.emptyDisk(),
       start: (host, disk) => {
-        const core = trial.start(host, disk)
+        const core = cluster.start(host, disk)
         Object.assign(this.#nodes[host.node]!, { core, disk })
         return core
       },
-      stopped: (node) => trial.stopped?.(node),
-      checkNode: (node) => trial.checkNode(node),
-      checkAll: () => trial.checkAll(),
-      isSettled: (staysAway) => trial.isSettled(staysAway),
-      checkCalls: (calls) => trial.checkCalls(calls),
+      stopped: (node) => cluster.stopped?.(node),
+      checkNode: (node) => cluster.checkNode(node),
+      checkAll: () => cluster.checkAll(),
+      isSettled: (staysAway) => cluster.isSettled(staysAway),
+      checkCalls: (calls) => cluster.checkCalls(calls),
     }
   }
 }

@@ -1,13 +1,13 @@
 import type { Outcome } from '../../base/index.ts'
 import type { Call } from '../model.ts'
-import { type Agenda, EVENT } from './agenda.ts'
-import type { Watch } from './moment.ts'
 import type { PlannedOperation } from './plan.ts'
+import { EVENT, type Scheduler } from './scheduler.ts'
+import type { Watch } from './trace-event.ts'
 
-/** Who asks after healing is no client of the plan. */
+/** Client id of the probes after healing. */
 const PROBER = -1
-/** A client gives an operation up after so many times the patience of a node. */
-const CLIENT_PATIENCE = 2
+/** A client abandons an operation after this many model timeouts. */
+const CLIENT_TIMEOUTS = 2
 
 interface OpenCall extends Call {
   readonly askedMicros: number
@@ -17,33 +17,33 @@ interface OpenCall extends Call {
 }
 
 /**
- * Those who ask for something. Each has one operation under way at a time; a question reaches its node at once, and so
- * does the answer, which leaves the least room for an order of operations that explains what was answered.
+ * The simulated clients. Each has one operation in flight at a time. Requests and responses take no time, which makes
+ * the linearizability check as strict as possible.
  */
 export class Clients {
-  readonly #agenda: Agenda
+  readonly #scheduler: Scheduler
   readonly #operations: readonly PlannedOperation[]
-  readonly #patienceMicros: number
+  readonly #timeoutMicros: number
   readonly #watch: Watch | undefined
   readonly #calls: OpenCall[] = []
   /** The latest call of each client. */
   readonly #latest = new Map<number, OpenCall>()
-  /** The node that executed an operation last: where clients go that have found the right one. */
-  #favourite = 0
+  /** The node that last executed an operation; the default target of the next one. */
+  #lastExecutor = 0
   #next = 0
-  #moment = 0
-  /** An operation that was asked for after healing was executed. */
+  #position = 0
+  /** True once a probe after healing has been executed. */
   hasProbed = false
 
   constructor(
-    agenda: Agenda,
+    scheduler: Scheduler,
     operations: readonly PlannedOperation[],
-    patienceMs: number,
+    timeoutMs: number,
     watch: Watch | undefined,
   ) {
-    this.#agenda = agenda
+    this.#scheduler = scheduler
     this.#operations = operations
-    this.#patienceMicros = patienceMs * 1000 * CLIENT_PATIENCE
+    this.#timeoutMicros = timeoutMs * 1000 * CLIENT_TIMEOUTS
     this.#watch = watch
     this.#plan()
   }
@@ -53,11 +53,11 @@ export class Clients {
   }
 
   askPlanned(): void {
-    const { client, node = this.#favourite, operation } = this.#operations[this.#next++]!
+    const { client, node = this.#lastExecutor, operation } = this.#operations[this.#next++]!
     const latest = this.#latest.get(client)
     const isWaiting =
       latest?.answeredAt === Number.POSITIVE_INFINITY &&
-      this.#agenda.nowMicros < latest.askedMicros + this.#patienceMicros
+      this.#scheduler.nowMicros < latest.askedMicros + this.#timeoutMicros
     if (!isWaiting) this.#ask(client, node, operation)
     this.#plan()
   }
@@ -69,11 +69,11 @@ export class Clients {
   answered(request: number, outcome: Outcome, value: unknown): void {
     const call = this.#calls[request]!
     if (call.answeredAt !== Number.POSITIVE_INFINITY) return
-    this.#watch?.(this.#agenda.nowMicros, { type: 'answered', node: call.node, request, outcome, value })
-    call.answeredAt = this.#moment++
+    this.#watch?.(this.#scheduler.nowMicros, { type: 'answered', node: call.node, request, outcome, value })
+    call.answeredAt = this.#position++
     call.outcome = outcome
     call.value = value
-    if (outcome === 'executed') this.#favourite = call.node
+    if (outcome === 'executed') this.#lastExecutor = call.node
     if (call.client === PROBER && outcome === 'executed') this.hasProbed = true
   }
 
@@ -82,20 +82,20 @@ export class Clients {
       client,
       node,
       operation,
-      askedMicros: this.#agenda.nowMicros,
-      askedAt: this.#moment++,
+      askedMicros: this.#scheduler.nowMicros,
+      askedAt: this.#position++,
       answeredAt: Number.POSITIVE_INFINITY,
       outcome: 'unknown',
       value: undefined,
     }
     this.#latest.set(client, call)
     const request = this.#calls.push(call) - 1
-    this.#watch?.(this.#agenda.nowMicros, { type: 'asked', client, node, request, operation })
-    this.#agenda.add(this.#agenda.nowMicros, EVENT.request, node, 0, request, operation)
+    this.#watch?.(this.#scheduler.nowMicros, { type: 'asked', client, node, request, operation })
+    this.#scheduler.add(this.#scheduler.nowMicros, EVENT.request, node, 0, request, operation)
   }
 
   #plan(): void {
     const planned = this.#operations[this.#next]
-    if (planned) this.#agenda.add(planned.atMs * 1000, EVENT.operation, 0, 0, 0, undefined)
+    if (planned) this.#scheduler.add(planned.atMs * 1000, EVENT.operation, 0, 0, 0, undefined)
   }
 }

@@ -1,19 +1,19 @@
-import { below, type Draws, pick } from '../random.ts'
+import { below, pick, type RandomSource } from '../random.ts'
 import type { MessageNetwork } from './message-network.ts'
 import type { NodeProcess } from './node-process.ts'
 
-/** One thing that goes wrong, for a while; plain JSON. */
+/** One injected fault, as plain JSON. */
 export interface Fault {
   readonly kind: FaultKind
   readonly atMs: number
   readonly forMs: number
-  /** Whom it befalls; of a network one of the two sides. Empty: all. */
+  /** The affected nodes, or one side of a network fault. Empty means all. */
   readonly nodes: readonly number[]
-  /** Of a network, the other side; everybody else unless it is given. */
+  /** The other side of a network fault. Default: all other nodes. */
   readonly others?: readonly number[]
-  /** How much, in the unit of its kind. */
+  /** Magnitude, in a unit that depends on the kind. */
   readonly amount?: number
-  /** Of the messages that are lost. */
+  /** The message type that `lost-type` drops. */
   readonly messageType?: string
 }
 
@@ -40,29 +40,32 @@ export type FaultKind =
   | 'frozen-clock'
   | 'wall-jump'
 
-/** What faults act on. */
-export interface Victims {
+/** The objects that faults act on. */
+export interface FaultTargets {
   readonly nowMicros: number
   readonly network: MessageNetwork
   readonly nodes: readonly NodeProcess[]
 }
 
-/** What a fault is drawn for. */
-export interface Scene {
+/** The parameters for generating a fault. */
+export interface FaultScope {
   readonly nodes: number
-  /** Nodes that may lose what they had on disk. */
+  /** Nodes that may lose their disks. */
   readonly expendable: readonly number[]
   readonly messageTypes: readonly string[]
 }
 
 interface FaultSpec {
-  /** Whom it befalls and how much; undefined if it can befall nobody. */
-  draw(random: Draws, scene: Scene): Pick<Fault, 'nodes' | 'amount' | 'messageType'> | undefined
-  /** Ends by itself at `untilMicros`. */
-  begin(fault: Fault, victims: Victims, untilMicros: number): void
+  /** Picks random targets and a magnitude; undefined if there is no possible target. */
+  generate(
+    random: RandomSource,
+    scene: FaultScope,
+  ): Pick<Fault, 'nodes' | 'amount' | 'messageType'> | undefined
+  /** Starts the fault, which ends by itself at `untilMicros`. */
+  begin(fault: Fault, targets: FaultTargets, untilMicros: number): void
 }
 
-/** Every kind of fault: whom it befalls, and how it begins. */
+/** The definition of each kind of fault. */
 export const FAULTS: Readonly<Record<FaultKind, FaultSpec>> = {
   partition: betweenSides((network, here, there, until) => {
     network.cut(here, there, until)
@@ -76,7 +79,7 @@ export const FAULTS: Readonly<Record<FaultKind, FaultSpec>> = {
     [0.1, 0.5, 0.9],
   ),
   'lost-type': {
-    draw: (random, { messageTypes }) =>
+    generate: (random, { messageTypes }) =>
       messageTypes.length > 0 ? { nodes: [], messageType: pick(random, messageTypes) } : undefined,
     begin: ({ messageType = '' }, { network }, until) => network.loseType(messageType, until),
   },
@@ -87,7 +90,7 @@ export const FAULTS: Readonly<Record<FaultKind, FaultSpec>> = {
   'crash-in-write': ofNode((node) => node.crashInWrite()),
   'crash-loop': ofNode((node, outputs, until) => node.crashLoop(outputs, until), [0, 1, 3, 10, 30, 100]),
   'power-cut': {
-    draw: () => ({ nodes: [] }),
+    generate: () => ({ nodes: [] }),
     begin: (_fault, { nodes }, until) => {
       for (const node of nodes) node.crash(until)
     },
@@ -111,7 +114,7 @@ function ofNode(
   amounts?: readonly number[],
 ): FaultSpec {
   return {
-    draw: (random, { nodes }) => ({
+    generate: (random, { nodes }) => ({
       nodes: [below(random, nodes)],
       ...(amounts && { amount: pick(random, amounts) }),
     }),
@@ -122,7 +125,7 @@ function ofNode(
 
 function ofExpendable(begin: (node: NodeProcess, untilMicros: number) => void): FaultSpec {
   return {
-    draw: (random, { expendable }) =>
+    generate: (random, { expendable }) =>
       expendable.length > 0 ? { nodes: [pick(random, expendable)] } : undefined,
     begin: ({ nodes: [node] }, { nodes }, until) => begin(nodes[node!]!, until),
   }
@@ -133,7 +136,7 @@ function betweenSides(
   amounts?: readonly number[],
 ): FaultSpec {
   return {
-    draw: (random, { nodes }) => ({
+    generate: (random, { nodes }) => ({
       nodes: oneSide(random, nodes),
       ...(amounts && { amount: pick(random, amounts) }),
     }),
@@ -145,8 +148,8 @@ function betweenSides(
   }
 }
 
-/** At least one node, and not all. */
-function oneSide(random: Draws, nodes: number): readonly number[] {
+/** A random non-empty proper subset of the nodes. */
+function oneSide(random: RandomSource, nodes: number): readonly number[] {
   const chosen = 1 + below(random, 2 ** nodes - 2)
   return Array.from({ length: nodes }, (_, node) => node).filter((node) => chosen & (1 << node))
 }

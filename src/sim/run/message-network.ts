@@ -1,59 +1,59 @@
 import { assert } from '../../base/index.ts'
-import { type Agenda, EVENT } from './agenda.ts'
-import { type Fates, LOST, type Weather } from './fates.ts'
-import type { Watch } from './moment.ts'
+import { type FaultDecisions, type LinkConditions, LOST } from './fault-decisions.ts'
+import { EVENT, type Scheduler } from './scheduler.ts'
+import type { Watch } from './trace-event.ts'
 
-/** One direction between two nodes. Times in microseconds of true time; what was set for a while ends by itself. */
+/** One direction between two nodes. Times are simulated microseconds. */
 interface Link {
-  /** Nothing that is sent before arrives. */
+  /** Messages sent before this time are lost. */
   cutUntil: number
-  /** What is sent before arrives after. */
+  /** Messages sent before this time are delayed until after it. */
   cloggedUntil: number
   weatherUntil: number
-  weather: Weather
+  weather: LinkConditions
   /** Counts messages that are sent at the same moment. */
   sentAt: number
   nth: number
   /** The latest arrival, for links that keep the order. */
   lastArrival: number
-  /** Counts how often the connection broke: what was under way then is lost. */
+  /** Number of times the connection broke. A break loses the messages in flight. */
   breaks: number
-  /** When the receiver hears of the last break. */
-  toldAt: number
+  /** Time at which the receiver learns of the last break. */
+  notifiedAt: number
 }
 
 export interface MessageNetworkOptions {
   readonly nodes: number
-  /** Messages arrive in order, and are lost only with everything under way: as over TCP. */
+  /** Behave like TCP: deliver in order, and lose messages only by breaking the connection. */
   readonly keepsOrder: boolean
-  readonly weather: Weather
+  readonly weather: LinkConditions
   readonly watch: Watch | undefined
 }
 
 export interface MessageCounts {
   lost: number
   copied: number
-  /** Arrived after one that was sent later. */
+  /** Messages that arrived after one sent later. */
   overtaken: number
 }
 
-/** Carries messages as values between nodes: late, never, twice, in any order or, over connections, in theirs. */
+/** A network that passes messages as values, with delay, loss, duplication and, unless it keeps order, reordering. */
 export class MessageNetwork {
-  readonly #agenda: Agenda
-  readonly #fates: Fates
+  readonly #scheduler: Scheduler
+  readonly #decisions: FaultDecisions
   readonly #nodes: number
   readonly #keepsOrder: boolean
   readonly #links: Link[]
   readonly #watch: Watch | undefined
   #lostType: string | undefined
   #lostTypeUntil = 0
-  weather: Weather
+  weather: LinkConditions
   readonly counts: MessageCounts = { lost: 0, copied: 0, overtaken: 0 }
 
-  constructor(agenda: Agenda, fates: Fates, options: MessageNetworkOptions) {
+  constructor(scheduler: Scheduler, decisions: FaultDecisions, options: MessageNetworkOptions) {
     const { nodes, weather } = options
-    this.#agenda = agenda
-    this.#fates = fates
+    this.#scheduler = scheduler
+    this.#decisions = decisions
     this.#nodes = nodes
     this.#keepsOrder = options.keepsOrder
     this.#watch = options.watch
@@ -67,13 +67,13 @@ export class MessageNetwork {
       nth: 0,
       lastArrival: 0,
       breaks: 0,
-      toldAt: 0,
+      notifiedAt: 0,
     }))
   }
 
   send(from: number, to: number, message: { readonly type: string }): void {
     assert(to < this.#nodes, `there is a node ${to}`)
-    const now = this.#agenda.nowMicros
+    const now = this.#scheduler.nowMicros
     const link = this.#links[from * this.#nodes + to]!
     link.nth = link.sentAt === now ? link.nth + 1 : 0
     link.sentAt = now
@@ -82,7 +82,7 @@ export class MessageNetwork {
       return
     }
     const weather = now < link.weatherUntil ? link.weather : this.weather
-    const takes = this.#fates.message(from, to, now, link.nth, weather)
+    const takes = this.#decisions.message(from, to, now, link.nth, weather)
     if (
       takes === LOST ||
       now < link.cutUntil ||
@@ -96,26 +96,26 @@ export class MessageNetwork {
     const travels = this.#keepsOrder ? Math.min(takes, RESENT_MICROS) : takes
     this.#arrive(link, Math.max(now, link.cloggedUntil) + travels, from, to, message)
     if (this.#keepsOrder) return
-    const again = this.#fates.copy(from, to, now, link.nth, weather)
+    const again = this.#decisions.copy(from, to, now, link.nth, weather)
     if (again === LOST) return
     this.counts.copied++
     this.#arrive(link, Math.max(now, link.cloggedUntil) + again, from, to, message)
   }
 
-  /** False for what was under way when its connection broke. */
+  /** False for a message that was in flight when its connection broke. */
   arrives(from: number, to: number, breaks: number): boolean {
     if (!this.#keepsOrder || this.#links[from * this.#nodes + to]!.breaks === breaks) return true
     this.counts.lost++
     return false
   }
 
-  /** The connection between two nodes breaks; both hear of it. */
+  /** Breaks the connection between two nodes and notifies both. */
   reset(a: number, b: number): void {
     this.#break(a, b)
     this.#break(b, a)
   }
 
-  /** A process is gone: its peers hear that their connections to it broke. */
+  /** Breaks the connections of a crashed node and notifies its peers. */
   disconnect(node: number): void {
     for (let other = 0; other < this.#nodes; other++) if (other !== node) this.#break(node, other)
   }
@@ -130,7 +130,7 @@ export class MessageNetwork {
     link.cloggedUntil = Math.max(link.cloggedUntil, untilMicros)
   }
 
-  change(from: number, to: number, weather: Weather, untilMicros: number): void {
+  change(from: number, to: number, weather: LinkConditions, untilMicros: number): void {
     const link = this.#links[from * this.#nodes + to]!
     link.weather = weather
     link.weatherUntil = untilMicros
@@ -149,23 +149,23 @@ export class MessageNetwork {
       else this.counts.overtaken++
     }
     link.lastArrival = Math.max(arrival, link.lastArrival)
-    this.#agenda.add(arrival, EVENT.message, to, link.breaks, from, message)
-    const { nowMicros } = this.#agenda
+    this.#scheduler.add(arrival, EVENT.message, to, link.breaks, from, message)
+    const { nowMicros } = this.#scheduler
     this.#watch?.(nowMicros, { type: 'sent', from, to, message, takesMicros: arrival - nowMicros })
   }
 
-  /** What is under way is lost if messages come over connections, and `to` hears of it when it can. */
+  /** Loses the connection's in-flight messages, and notifies `to` once the link allows it. */
   #break(from: number, to: number): void {
     const link = this.#links[from * this.#nodes + to]!
     link.breaks++
-    const at = Math.max(this.#agenda.nowMicros, link.cutUntil, link.cloggedUntil) + BREAK_MICROS
-    if (at === link.toldAt) return
-    link.toldAt = at
-    this.#agenda.add(at, EVENT.unreachable, to, 0, from, undefined)
+    const at = Math.max(this.#scheduler.nowMicros, link.cutUntil, link.cloggedUntil) + BREAK_MICROS
+    if (at === link.notifiedAt) return
+    link.notifiedAt = at
+    this.#scheduler.add(at, EVENT.unreachable, to, 0, from, undefined)
   }
 }
 
-/** A connection sends again what does not come, so nothing holds up what is behind it for longer. */
+/** Maximum latency on a connection, which retransmits delayed packets. */
 const RESENT_MICROS = 500_000
-/** Until a peer hears that a connection broke, if nothing is in the way. */
+/** Time for a peer to notice a broken connection on a healthy link. */
 const BREAK_MICROS = 1000

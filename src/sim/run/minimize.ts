@@ -1,7 +1,7 @@
 /**
- * Takes away as many items as can be while `isEnough` holds of the rest, which stays in order: the algorithm `ddmin`
- * of Zeller and Hildebrandt, "Simplifying and isolating failure-inducing input" (2002). In the end no single item can
- * be spared. It may take about as many trials as there are items, and few where few matter.
+ * Removes as many items as possible while `isEnough` holds for the rest, keeping their order: `ddmin` of Zeller and
+ * Hildebrandt, "Simplifying and isolating failure-inducing input" (2002). No single item can be removed from the
+ * result. It takes up to about one test per item, and far fewer if few items matter.
  */
 export function minimize<Item>(
   items: readonly Item[],
@@ -26,7 +26,7 @@ function withoutOnePart<Item>(
   size: number,
   isEnough: (fewer: readonly Item[]) => boolean,
 ): readonly Item[] | undefined {
-  // From the end: what happened last before a failure is seldom its cause alone, but what comes after it never is.
+  // Start at the end: items after the failure are never its cause.
   for (let end = items.length; end > 0; end -= size) {
     const rest = [...items.slice(0, Math.max(0, end - size)), ...items.slice(end)]
     if (isEnough(rest)) return rest

@@ -1,6 +1,6 @@
 /** The two clocks of one node. The monotonic one may run too fast, too slowly or not at all, but never goes back. */
 export class NodeClock {
-  /** What the monotonic clock showed at `#sinceMicros`, ms. */
+  /** The monotonic clock's reading at `#sinceMicros`, in ms. */
   #shownMs: number
   #sinceMicros = 0
   #rate = 1
@@ -21,7 +21,7 @@ export class NodeClock {
     return this.monotonicMs(nowMicros) + this.#wallOffsetMs
   }
 
-  /** For a while both clocks go `rate` times as fast as time; 0 stops them. */
+  /** Runs both clocks at `rate` times real time until `untilMicros`; 0 stops them. */
   drift(nowMicros: number, rate: number, untilMicros: number): void {
     this.monotonicMs(nowMicros)
     this.#turn(nowMicros, rate)

@@ -1,33 +1,33 @@
-import type { Weather } from './fates.ts'
+import type { LinkConditions } from './fault-decisions.ts'
 import type { Fault } from './faults.ts'
-import type { FateList } from './listed-fates.ts'
+import type { DecisionList } from './recorded-decisions.ts'
 
-/** Everything that is decided before a run begins, as plain JSON: the same plan gives the same run. */
+/** The complete input of a run, as plain JSON. The same plan gives the same run. */
 export interface Plan {
   readonly protocol: string
   readonly profile: string
-  /** Of what nodes draw themselves, and of the fates of messages and writes. */
+  /** Seed of the nodes' own randomness and of the fault decisions. */
   readonly seed: number
   readonly nodes: number
   readonly settings: unknown
-  readonly weather: Weather
-  /** Half of the writes take less; 0.3 unless it is given. */
+  readonly weather: LinkConditions
+  /** Median write duration. Default 0.3. */
   readonly writeMs?: number
-  /** In the order of their times. */
+  /** Sorted by time. */
   readonly faults: readonly Fault[]
   readonly operations: readonly PlannedOperation[]
   /** Nodes that never start. */
   readonly absent?: readonly number[]
-  /** Nodes that do not come back when everything else is healed. */
+  /** Nodes that stay down after healing. */
   readonly gone: readonly number[]
-  /** The fates of messages and writes one by one; absent, they are drawn from the seed. */
-  readonly fates?: FateList
+  /** Recorded decisions for single messages and writes. If absent, they are derived from the seed. */
+  readonly fates?: DecisionList
 }
 
 export interface PlannedOperation {
   readonly atMs: number
   readonly client: number
-  /** Absent: the one that executed an operation last. */
+  /** The target. Default: the node that last executed an operation. */
   readonly node?: number
   readonly operation: unknown
 }

@@ -1,15 +1,15 @@
 import type { FaultKind } from './faults.ts'
 
-/** Which faults a run may have, and what is demanded of the protocol under them. */
+/** A set of fault kinds, and the guarantee that a protocol must keep under them. */
 export interface Profile {
   readonly about: string
-  /** For each seed every kind is off, mild or extreme. */
+  /** Each seed disables some of these kinds and varies the intensity of the others. */
   readonly faults: readonly FaultKind[]
-  /** `progress`: once healed, it must achieve something again. `safety`: it may stand still, but never be wrong. */
+  /** `progress`: the protocol must be safe and recover after healing. `safety`: it may block. */
   readonly demands: 'progress' | 'safety'
 }
 
-/** What a protocol must survive that keeps what it has acknowledged on disk. */
+/** Faults that a protocol must tolerate if it persists what it acknowledges. */
 export const SURVIVABLE: readonly FaultKind[] = [
   'partition',
   'one-way',
@@ -33,10 +33,10 @@ export const SURVIVABLE: readonly FaultKind[] = [
 ]
 
 export const PROFILES: Readonly<Record<string, Profile>> = {
-  swarm: { about: 'everything that can be survived', faults: SURVIVABLE, demands: 'progress' },
-  calm: { about: 'nothing goes wrong', faults: [], demands: 'progress' },
+  swarm: { about: 'every fault that keeps the disks intact', faults: SURVIVABLE, demands: 'progress' },
+  calm: { about: 'no faults', faults: [], demands: 'progress' },
   'lost-disks': {
-    about: 'disks are wiped or replaced by older copies as well: it must be noticed',
+    about: 'swarm, plus wiped disks and disks restored from older copies, which nodes must detect',
     faults: [...SURVIVABLE, 'wiped-disk', 'old-disk'],
     demands: 'safety',
   },

@@ -1,38 +1,45 @@
 import type { Model } from '../model.ts'
-import { CALM, DrawnFates } from './fates.ts'
+import { CALM, RandomDecisions } from './fault-decisions.ts'
 import type { Fault, FaultKind } from './faults.ts'
-import { ListedFates, RecordedFates } from './listed-fates.ts'
-import type { Moment } from './moment.ts'
 import type { Plan, PlannedOperation } from './plan.ts'
+import { RecordedDecisions, ReplayedDecisions } from './recorded-decisions.ts'
 import { Simulation } from './simulation.ts'
+import type { TraceEvent } from './trace-event.ts'
 
 /**
- * The same run with everything written down that was left open: the fate of each message and write, and the node that
- * each operation was asked of. It needs no seed, and single decisions can be taken away without moving the others.
+ * An equivalent plan that lists every fault decision and each operation's target. Single decisions can then be removed
+ * without shifting the others.
  */
 export function recordRun(model: Model, plan: Plan): Plan {
-  const fates = new RecordedFates(plan.fates ? new ListedFates(plan.fates) : new DrawnFates(plan.seed))
-  return { ...plan, operations: askedOperations(model, plan, fates), weather: CALM, fates: fates.list }
+  const decisions = new RecordedDecisions(
+    plan.fates ? new ReplayedDecisions(plan.fates) : new RandomDecisions(plan.seed),
+  )
+  return {
+    ...plan,
+    operations: askedOperations(model, plan, decisions),
+    weather: CALM,
+    fates: decisions.list,
+  }
 }
 
-/** Only what was asked at all, and of whom. */
+/** The operations that were actually sent, with their target nodes. */
 export function askedOperations(
   model: Model,
   plan: Plan,
-  fates?: RecordedFates,
+  decisions?: RecordedDecisions,
 ): readonly PlannedOperation[] {
   const nodes = new Map<string, number>()
-  const watch = (atMicros: number, moment: Moment): void => {
-    if (moment.type === 'asked') nodes.set(`${atMicros} ${moment.client}`, moment.node)
+  const watch = (atMicros: number, event: TraceEvent): void => {
+    if (event.type === 'asked') nodes.set(`${atMicros} ${event.client}`, event.node)
   }
-  new Simulation(model, plan, { watch, ...(fates && { fates }) }).run()
+  new Simulation(model, plan, { watch, ...(decisions && { decisions }) }).run()
   return plan.operations.flatMap((operation) => {
     const node = nodes.get(`${operation.atMs * 1000} ${operation.client}`)
     return node === undefined ? [] : [{ ...operation, node }]
   })
 }
 
-/** Kinds of which a process dies, at once or at some later output. */
+/** Fault kinds that crash a process, at once or at a later output. */
 const DEADLY: readonly FaultKind[] = [
   'crash',
   'crash-in-step',
@@ -42,13 +49,13 @@ const DEADLY: readonly FaultKind[] = [
   'failed-write',
   'full-disk',
 ]
-/** Outputs of a step after which a process may have died. */
+/** Maximum number of outputs tried for a crash within a step. */
 const OUTPUTS_MAX = 16
 const MICROSECOND_MS = 0.001
 
 /**
- * Plans in which each process dies at the very moment at which it did, whatever it did before: first just before or
- * after a step, then within it, after more and more of its outputs. One of them often fails as the run did.
+ * Variants of a plan in which each process crashes at the exact time at which it did originally: first just before or
+ * after a step, then within it after more and more outputs. One of them often reproduces the failure.
  */
 export function* withPlainCrashes(model: Model, plan: Plan): Iterable<Plan> {
   const deaths = deathsIn(model, plan)
@@ -67,11 +74,11 @@ export function* withPlainCrashes(model: Model, plan: Plan): Iterable<Plan> {
 
 function deathsIn(model: Model, plan: Plan): readonly Pick<Fault, 'atMs' | 'forMs' | 'nodes'>[] {
   const deaths: { atMs: number; forMs: number; nodes: readonly number[] }[] = []
-  const watch = (atMicros: number, moment: Moment): void => {
+  const watch = (atMicros: number, event: TraceEvent): void => {
     const atMs = atMicros / 1000
-    if (moment.type === 'died') deaths.push({ atMs, forMs: model.chaosMs - atMs, nodes: [moment.node] })
-    if (moment.type !== 'started') return
-    const last = deaths.findLast(({ nodes }) => nodes[0] === moment.node)
+    if (event.type === 'died') deaths.push({ atMs, forMs: model.chaosMs - atMs, nodes: [event.node] })
+    if (event.type !== 'started') return
+    const last = deaths.findLast(({ nodes }) => nodes[0] === event.node)
     if (last) last.forMs = atMs - last.atMs
   }
   new Simulation(model, plan, { watch }).run()

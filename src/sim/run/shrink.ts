@@ -1,26 +1,26 @@
 import { assert } from '../../base/index.ts'
 import type { Model } from '../model.ts'
-import { CALM } from './fates.ts'
+import { CALM } from './fault-decisions.ts'
 import { minimize } from './minimize.ts'
 import type { Plan } from './plan.ts'
 import { askedOperations, recordRun, withPlainCrashes } from './record.ts'
 import { PROGRESS, Simulation } from './simulation.ts'
 
-/** A failing run reduced to what it takes. */
+/** A minimized failing run. */
 export interface Shrunk {
   readonly plan: Plan
-  /** Faults, operations and fates that are left. */
+  /** Number of faults, operations and fault decisions left. */
   readonly decisions: number
-  /** Runs that it took. */
+  /** Number of runs that shrinking took. */
   readonly runs: number
 }
 
-/** More runs than this are not worth the last few decisions. */
+/** Budget of runs for shrinking. */
 const RUNS_MAX = 3_000
 
 /**
- * Finds a small plan that violates the same invariant: first without faults, then without operations, then with
- * messages and writes that go as usual, then without some of the nodes, and again until nothing more can be spared.
+ * Finds a small plan that violates the same invariant, by repeatedly removing faults, operations, fault decisions and
+ * nodes.
  */
 export function shrink(model: Model, failing: Plan): Shrunk {
   return new Shrinker(model, failing).shrink()
@@ -43,15 +43,15 @@ class Shrinker {
   shrink(): Shrunk {
     this.#try({ ...this.#plan, operations: askedOperations(this.#model, this.#plan) })
     this.#withPlainCrashes()
-    // Fates that are drawn stay hostile wherever the run takes another course: most else can be spared before they are
-    // written down.
+    // Random decisions stay hostile when the run takes another course, so remove what is possible before recording
+    // them.
     this.#withoutFaults()
     this.#withoutOperations()
     this.#try({ ...this.#plan, weather: CALM })
     this.#try(recordRun(this.#model, this.#plan))
     for (let last = Number.POSITIVE_INFINITY; decisionsOf(this.#plan) < last; ) {
       last = decisionsOf(this.#plan)
-      this.#withoutFates()
+      this.#withoutDecisions()
       this.#withoutNodes()
       this.#withoutFaults()
       this.#withoutOperations()
@@ -71,7 +71,7 @@ class Shrinker {
     minimize(this.#plan.operations, (operations) => this.#try({ ...this.#plan, operations }))
   }
 
-  #withoutFates(): void {
+  #withoutDecisions(): void {
     const { fates } = this.#plan
     if (fates)
       minimize(Object.entries(fates), (fewer) =>
@@ -79,9 +79,9 @@ class Shrinker {
       )
   }
 
-  /** They keep their numbers, which operations and settings may name. */
+  /** Marks nodes as absent. The others keep their numbers, which operations and settings may refer to. */
   #withoutNodes(): void {
-    // Whoever is absent keeps the others from getting on whatever else is wrong.
+    // An absent node could by itself prevent progress, and so hide the real cause.
     if (this.#invariant === PROGRESS) return
     for (let node = this.#plan.nodes - 1; node >= 0; node--) {
       const { absent = [], gone } = this.#plan
@@ -94,7 +94,7 @@ class Shrinker {
     }
   }
 
-  /** Keeps a plan that fails as the first did. */
+  /** Keeps the plan if it violates the same invariant. */
   #try(plan: Plan): boolean {
     if (this.#runs >= RUNS_MAX) return false
     this.#runs++
@@ -108,7 +108,7 @@ function decisionsOf({ faults, operations, fates = {} }: Plan): number {
   return faults.length + operations.length + Object.keys(fates).length
 }
 
-/** What comes after the violation does not matter for it. */
+/** Drops the faults and operations after the violation. */
 function upTo(lastMs: number, plan: Plan): Plan {
   return {
     ...plan,

@@ -1,60 +1,60 @@
-import type { Model, ModelDisk, Run, Trial } from '../model.ts'
-import { Agenda, EVENT, type SimulatedEvent } from './agenda.ts'
+import type { Cluster, Model, ModelDisk, Run } from '../model.ts'
 import { Clients } from './clients.ts'
-import { profileOf } from './draw-plan.ts'
-import { CALM, DrawnFates, type Fates, WRITE_MICROS } from './fates.ts'
+import type { RunEnvironment } from './environment.ts'
+import { CALM, type FaultDecisions, RandomDecisions, WRITE_MICROS } from './fault-decisions.ts'
 import { FAULTS, type Fault } from './faults.ts'
-import { ListedFates } from './listed-fates.ts'
 import { MessageNetwork } from './message-network.ts'
-import type { Watch } from './moment.ts'
 import { NodeProcess } from './node-process.ts'
 import type { Plan } from './plan.ts'
-import type { Surroundings } from './surroundings.ts'
+import { profileOf } from './random-plan.ts'
+import { ReplayedDecisions } from './recorded-decisions.ts'
+import { EVENT, Scheduler, type SimulatedEvent } from './scheduler.ts'
+import type { Watch } from './trace-event.ts'
 
 export interface SimulationOptions {
-  /** Instead of those that the plan lists or draws. */
-  readonly fates?: Fates
+  /** Overrides the plan's recorded or random decisions. */
+  readonly decisions?: FaultDecisions
   readonly watch?: Watch
 }
 
 export interface Violation {
-  /** The same words whenever the same thing is wrong. */
+  /** A fixed name for the invariant. */
   readonly invariant: string
   readonly detail: string
   readonly atMs: number
 }
 
 export interface RunResult {
-  /** Inputs that nodes have taken. */
+  /** Number of inputs handled by nodes. */
   readonly events: number
   readonly virtualMs: number
-  /** Of all inputs and their times: equal for equal runs. */
+  /** Hash of all inputs and their times; equal for equal runs. */
   readonly digest: number
   readonly violation: Violation | undefined
-  /** How often each kind of fault happened. */
+  /** Number of faults, by kind. */
   readonly faults: Readonly<Record<string, number>>
-  /** How often each counter of the model went up. */
+  /** The model's coverage counters. */
   readonly seen: Readonly<Record<string, number>>
 }
 
-/** Only a protocol that answers each message with two comes here. */
+/** Only a message storm reaches this limit. */
 const EVENTS_MAX = 1_000_000
-/** A process that fell by itself is started again after so much of a node's patience. */
-const RESTART_PATIENCE = 0.25
-/** After so many inputs all nodes are compared. */
+/** Restart delay after a crash without a planned duration, as a share of the model's timeout. */
+const RESTART_SHARE = 0.25
+/** Number of inputs between two checks of all nodes. */
 const CHECK_ALL_EVERY = 64
 
-/** The invariant that every model has: what was asked for gets done once nothing goes wrong any more. */
+/** The liveness invariant of every model: requests are executed once all faults are healed. */
 export const PROGRESS = 'progress after healing'
 
 /**
- * One run of a model by its plan: chaos, then healing, then time to recover, with the model's checks all the way. It is
- * determined by the model and the plan, and can be stepped through event by event.
+ * One deterministic run of a model according to a plan: faults, healing, then recovery, with invariant checks
+ * throughout. It can be stepped event by event.
  */
 export class Simulation implements Run {
   readonly #model: Model
   readonly #plan: Plan
-  readonly #agenda = new Agenda()
+  readonly #scheduler = new Scheduler()
   readonly #network: MessageNetwork
   readonly #clients: Clients
   readonly #processes: readonly NodeProcess[]
@@ -62,30 +62,31 @@ export class Simulation implements Run {
   readonly #restartMicros: number
   readonly #seen: Record<string, number> = {}
   readonly #faults: Record<string, number> = {}
-  readonly trial: Trial
+  readonly cluster: Cluster
   #nextFault = 0
   #violation: Violation | undefined
-  #isOver = false
+  #isFinished = false
   #events = 0
   #digest = 0
 
   constructor(model: Model, plan: Plan, options: SimulationOptions = {}) {
     const { nodes, weather, writeMs = WRITE_MICROS / 1000, seed, operations } = plan
-    const fates = options.fates ?? (plan.fates ? new ListedFates(plan.fates) : new DrawnFates(seed))
+    const decisions =
+      options.decisions ?? (plan.fates ? new ReplayedDecisions(plan.fates) : new RandomDecisions(seed))
     const { watch } = options
     this.#model = model
     this.#plan = plan
     this.#watch = watch
-    this.#restartMicros = Math.ceil(model.patienceMs * 1000 * RESTART_PATIENCE)
+    this.#restartMicros = Math.ceil(model.timeoutMs * 1000 * RESTART_SHARE)
     const keepsOrder = model.transport === 'connections'
-    this.#network = new MessageNetwork(this.#agenda, fates, { nodes, weather, keepsOrder, watch })
-    this.#clients = new Clients(this.#agenda, operations, model.patienceMs, watch)
-    this.trial = model.begin(this)
-    const around: Surroundings = {
-      agenda: this.#agenda,
-      fates,
+    this.#network = new MessageNetwork(this.#scheduler, decisions, { nodes, weather, keepsOrder, watch })
+    this.#clients = new Clients(this.#scheduler, operations, model.timeoutMs, watch)
+    this.cluster = model.begin(this)
+    const env: RunEnvironment = {
+      scheduler: this.#scheduler,
+      decisions,
       network: this.#network,
-      trial: this.trial,
+      cluster: this.cluster,
       seed,
       tickMicros: model.tickMs * 1000,
       restartMicros: this.#restartMicros,
@@ -94,11 +95,11 @@ export class Simulation implements Run {
       stepped: (event, isAlive) => this.#stepped(event, isAlive),
       saw: (counter) => this.saw(counter),
     }
-    this.#processes = Array.from({ length: nodes }, (_, node) => new NodeProcess(node, around))
+    this.#processes = Array.from({ length: nodes }, (_, node) => new NodeProcess(node, env))
     for (const { disk } of this.#processes) disk.medianMicros = writeMs * 1000
     for (const node of plan.absent ?? []) this.#processes[node]!.halt()
-    for (const { node } of this.#processes) this.#agenda.add(0, EVENT.start, node, 0, 0, undefined)
-    this.#agenda.add(model.chaosMs * 1000, EVENT.heal, 0, 0, 0, undefined)
+    for (const { node } of this.#processes) this.#scheduler.add(0, EVENT.start, node, 0, 0, undefined)
+    this.#scheduler.add(model.chaosMs * 1000, EVENT.heal, 0, 0, 0, undefined)
     this.#planFault()
   }
 
@@ -111,7 +112,7 @@ export class Simulation implements Run {
   }
 
   get nowMs(): number {
-    return this.#agenda.nowMicros / 1000
+    return this.#scheduler.nowMicros / 1000
   }
 
   run(): RunResult {
@@ -119,16 +120,16 @@ export class Simulation implements Run {
     return this.result()
   }
 
-  /** Lets the next event happen; false once the run is over. */
+  /** Runs the next event. Returns false once the run has finished. */
   next(): boolean {
-    if (this.#isOver) return false
+    if (this.#isFinished) return false
     try {
-      this.#happen(this.#agenda.next()!)
+      this.#happen(this.#scheduler.next()!)
     } catch (error) {
       const stack = error instanceof Error ? error.stack : undefined
       this.violated(`never throws ${String(error).replaceAll(/\d+/g, '#')}`, stack)
     }
-    return !this.#isOver
+    return !this.#isFinished
   }
 
   result(): RunResult {
@@ -149,18 +150,18 @@ export class Simulation implements Run {
     }
   }
 
-  /** Something goes wrong now, besides what was planned. */
-  befall(fault: Fault): void {
-    const { nowMicros } = this.#agenda
+  /** Injects a fault now, in addition to the planned ones. */
+  inject(fault: Fault): void {
+    const { nowMicros } = this.#scheduler
     this.#watch?.(nowMicros, { type: 'fault', fault })
     this.#faults[fault.kind] = (this.#faults[fault.kind] ?? 0) + 1
-    const victims = { nowMicros, network: this.#network, nodes: this.#processes }
-    FAULTS[fault.kind].begin(fault, victims, nowMicros + Math.round(fault.forMs * 1000))
+    const targets = { nowMicros, network: this.#network, nodes: this.#processes }
+    FAULTS[fault.kind].begin(fault, targets, nowMicros + Math.round(fault.forMs * 1000))
   }
 
   violated(invariant: string, detail = ''): void {
     this.#violation ??= { invariant, detail, atMs: this.nowMs }
-    this.#isOver = true
+    this.#isFinished = true
   }
 
   saw(counter: string): void {
@@ -170,19 +171,20 @@ export class Simulation implements Run {
   #stepped({ at, type, node, from }: SimulatedEvent, isAlive: boolean): void {
     this.#events++
     this.#digest = (Math.imul(this.#digest ^ at, 0x01000193) + (type | (node << 4) | (from << 12))) | 0
-    if (isAlive) this.trial.checkNode(node)
-    if (this.#events % CHECK_ALL_EVERY === 0) this.trial.checkAll()
+    if (isAlive) this.cluster.checkNode(node)
+    if (this.#events % CHECK_ALL_EVERY === 0) this.cluster.checkAll()
     if (this.#events === EVENTS_MAX) this.violated('messages do not multiply', `${EVENTS_MAX} inputs`)
   }
 
   #happen(event: SimulatedEvent): void {
     const { type } = event
     if (type === EVENT.message) {
-      if (this.#network.arrives(event.from, event.node, event.life)) this.#processes[event.node]!.take(event)
+      if (this.#network.arrives(event.from, event.node, event.incarnation))
+        this.#processes[event.node]!.take(event)
     } else if (type === EVENT.written) this.#processes[event.node]!.complete(event)
     else if (type === EVENT.resume) this.#processes[event.node]!.resume()
     else if (type === EVENT.start) this.#processes[event.node]!.start()
-    else if (type === EVENT.die) this.#processes[event.node]!.fall()
+    else if (type === EVENT.die) this.#processes[event.node]!.crashAndRestart()
     else if (type === EVENT.restore) this.#processes[event.node]!.restore(event.payload as ModelDisk)
     else if (type === EVENT.fault) this.#planned()
     else if (type === EVENT.operation) this.#clients.askPlanned()
@@ -193,39 +195,46 @@ export class Simulation implements Run {
 
   #planFault(): void {
     const fault = this.#plan.faults[this.#nextFault]
-    if (fault) this.#agenda.add(Math.round(fault.atMs * 1000), EVENT.fault, 0, 0, 0, undefined)
+    if (fault) this.#scheduler.add(Math.round(fault.atMs * 1000), EVENT.fault, 0, 0, 0, undefined)
   }
 
   #planned(): void {
-    this.befall(this.#plan.faults[this.#nextFault++]!)
+    this.inject(this.#plan.faults[this.#nextFault++]!)
     this.#planFault()
   }
 
-  /** All faults are over by now. */
+  /** Ends the fault phase. All planned faults have expired by now. */
   #heal(): void {
-    this.#watch?.(this.#agenda.nowMicros, { type: 'healed' })
+    this.#watch?.(this.#scheduler.nowMicros, { type: 'healed' })
     this.#network.weather = CALM
     for (const { disk } of this.#processes) disk.medianMicros = WRITE_MICROS
     for (const node of this.#plan.gone) this.#processes[node]!.halt()
     this.#probe(0)
   }
 
-  /** Each node in turn is asked for something, until that is done and nothing is left undecided. */
+  /** Probes each node in turn, until a probe succeeds and the cluster has settled. */
   #probe(number: number): void {
     const { chaosMs, recoveryMs, probe } = this.#model
     const staysAway = (node: number): boolean => this.#plan.gone.includes(node)
-    if (this.#clients.hasProbed && this.trial.isSettled(staysAway)) this.#end()
+    if (this.#clients.hasProbed && this.cluster.isSettled(staysAway)) this.#end()
     else if (this.nowMs < chaosMs + recoveryMs) {
       this.#clients.probe(number % this.nodes, probe)
-      this.#agenda.add(this.#agenda.nowMicros + this.#restartMicros, EVENT.probe, 0, 0, number + 1, undefined)
-    } else if (profileOf(this.#model, this.#plan.profile).demands === 'safety' || this.trial.isStuck?.())
+      this.#scheduler.add(
+        this.#scheduler.nowMicros + this.#restartMicros,
+        EVENT.probe,
+        0,
+        0,
+        number + 1,
+        undefined,
+      )
+    } else if (profileOf(this.#model, this.#plan.profile).demands === 'safety' || this.cluster.isStuck?.())
       this.#end()
     else this.violated(PROGRESS, `not within ${recoveryMs} ms`)
   }
 
   #end(): void {
-    this.#isOver = true
-    this.trial.checkAll()
-    this.trial.checkCalls(this.#clients.calls)
+    this.#isFinished = true
+    this.cluster.checkAll()
+    this.cluster.checkCalls(this.#clients.calls)
   }
 }

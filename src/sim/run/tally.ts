@@ -1,19 +1,19 @@
 import type { Model } from '../model.ts'
 import type { RunResult, Violation } from './simulation.ts'
 
-/** What came of many runs; plain JSON. */
+/** The totals of many runs, as plain JSON. */
 export interface TallySummary {
   readonly seeds: number
   readonly events: number
   readonly virtualHours: number
-  /** How often each kind of fault happened. */
+  /** Number of faults, by kind. */
   readonly faults: Readonly<Record<string, number>>
-  /** In how many runs each counter of the model went up: what is 0 was not tried. */
+  /** Number of runs that reached each coverage counter. */
   readonly coverage: Readonly<Record<string, number>>
   readonly violations: readonly (Violation & { readonly seed: number })[]
 }
 
-/** Adds up runs, also those that were added up elsewhere. */
+/** Aggregates run results, and summaries from other threads. */
 export class Tally {
   #seeds = 0
   #events = 0
@@ -58,7 +58,7 @@ export class Tally {
   }
 }
 
-/** Why these runs show less than they must; empty if they do not. */
+/** The coverage requirements that these runs miss; empty if they meet all. */
 export function shortfallsOf(
   { quota }: Pick<Model, 'quota'>,
   { seeds, events, coverage }: Pick<TallySummary, 'seeds' | 'events' | 'coverage'>,

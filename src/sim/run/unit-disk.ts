@@ -1,7 +1,7 @@
 import { assert } from '../../base/index.ts'
 import type { ModelDisk } from '../model.ts'
-import { type Agenda, EVENT } from './agenda.ts'
-import { type Fates, WRITE_MICROS } from './fates.ts'
+import { type FaultDecisions, WRITE_MICROS } from './fault-decisions.ts'
+import { EVENT, type Scheduler } from './scheduler.ts'
 
 /** A write that is not durable yet, and the messages that wait for it. */
 export interface Write {
@@ -10,12 +10,12 @@ export interface Write {
   readonly held: { readonly to: number; readonly message: { readonly type: string } }[]
 }
 
-/** Makes units durable one after another. A crash keeps a prefix of those under way. */
+/** A disk that makes atomic writes durable in order. A crash keeps a prefix of the pending ones. */
 export class UnitDisk {
-  readonly #agenda: Agenda
-  readonly #fates: Fates
+  readonly #scheduler: Scheduler
+  readonly #decisions: FaultDecisions
   readonly #node: number
-  #underWay: Write[] = []
+  #pending: Write[] = []
   #lastDone = 0
   #askedAt = -1
   #nth = 0
@@ -23,43 +23,43 @@ export class UnitDisk {
   #slowness = 1
   #fullUntil = 0
   #failsNext = false
-  /** Half of the writes take less. */
+  /** Median write duration. */
   medianMicros: number = WRITE_MICROS
-  /** What survives. */
+  /** The state that survives a crash. */
   durable: ModelDisk
-  /** Writes that were under way in a crash, and did not survive it. */
+  /** Number of pending writes lost in crashes. */
   lostWrites = 0
 
-  constructor(agenda: Agenda, fates: Fates, node: number, durable: ModelDisk) {
-    this.#agenda = agenda
-    this.#fates = fates
+  constructor(scheduler: Scheduler, decisions: FaultDecisions, node: number, durable: ModelDisk) {
+    this.#scheduler = scheduler
+    this.#decisions = decisions
     this.#node = node
     this.durable = durable
   }
 
   /** False if the write fails. */
-  persist(life: number, number: number, unit: unknown): boolean {
-    const now = this.#agenda.nowMicros
+  persist(incarnation: number, number: number, unit: unknown): boolean {
+    const now = this.#scheduler.nowMicros
     if (this.#failsNext || now < this.#fullUntil) {
       this.#failsNext = false
       return false
     }
     this.#nth = this.#askedAt === now ? this.#nth + 1 : 0
     this.#askedAt = now
-    const takes = this.#fates.write(this.#node, now, this.#nth, this.medianMicros)
+    const takes = this.#decisions.write(this.#node, now, this.#nth, this.medianMicros)
     const slowed =
       now < this.#slowUntil ? Math.min(now + takes * this.#slowness, this.#slowUntil + takes) : now + takes
     this.#lastDone = Math.max(this.#lastDone, slowed)
     const write: Write = { number, unit, held: [] }
-    this.#underWay.push(write)
-    this.#agenda.add(this.#lastDone, EVENT.written, this.#node, life, number, write)
+    this.#pending.push(write)
+    this.#scheduler.add(this.#lastDone, EVENT.written, this.#node, incarnation, number, write)
     return true
   }
 
-  /** Lets a message wait for a write; false if that is durable already. */
+  /** Holds a message until a write is durable. Returns false if it already is. */
   hold(number: number, to: number, message: { readonly type: string }): boolean {
-    for (let i = this.#underWay.length - 1; i >= 0; i--) {
-      const write = this.#underWay[i]!
+    for (let i = this.#pending.length - 1; i >= 0; i--) {
+      const write = this.#pending[i]!
       if (write.number !== number) continue
       write.held.push({ to, message })
       return true
@@ -67,19 +67,19 @@ export class UnitDisk {
     return false
   }
 
-  /** The oldest write under way is durable now. */
+  /** Makes the oldest pending write durable. */
   complete(write: Write): void {
-    assert(this.#underWay.shift() === write, 'writes complete in their order')
+    assert(this.#pending.shift() === write, 'writes complete in their order')
     this.durable.write(write.unit)
   }
 
   crash(): void {
-    const { length } = this.#underWay
+    const { length } = this.#pending
     if (length === 0) return
-    const kept = this.#fates.survivors(this.#node, this.#agenda.nowMicros, length)
-    for (let i = 0; i < kept; i++) this.durable.write(this.#underWay[i]!.unit)
+    const kept = this.#decisions.survivors(this.#node, this.#scheduler.nowMicros, length)
+    for (let i = 0; i < kept; i++) this.durable.write(this.#pending[i]!.unit)
     this.lostWrites += length - kept
-    this.#underWay = []
+    this.#pending = []
     this.#lastDone = 0
   }
 
@@ -88,7 +88,7 @@ export class UnitDisk {
     this.#slowUntil = untilMicros
   }
 
-  /** There is no room until then: every write fails. */
+  /** Fails every write until `untilMicros`, like a full disk. */
   fill(untilMicros: number): void {
     this.#fullUntil = untilMicros
   }

@@ -165,7 +165,12 @@ export abstract class VirtualNode<P extends Part = Part> {
       peers: networkPeers(peers, { encode: encodeRaftMessage, decode: decodeRaftMessage }),
       createLog: (recovered) =>
         new Raft(
-          { id, life: world.random.uint32(), options: RAFT_OPTIONS, ...(firstMembers && { firstMembers }) },
+          {
+            id,
+            incarnation: world.random.uint32(),
+            options: RAFT_OPTIONS,
+            ...(firstMembers && { firstMembers }),
+          },
           recovered,
         ),
       onFailure: (error) => this.failed(error),

@@ -1,6 +1,13 @@
 import { expect, test } from 'vitest'
 import { paxosModel } from '../../../src/models/index.ts'
-import { ClusterSystem, describeWay, drawPlan, Explorer, Simulation, Tally } from '../../../src/sim/index.ts'
+import {
+  ClusterSystem,
+  describePath,
+  Explorer,
+  randomPlan,
+  Simulation,
+  Tally,
+} from '../../../src/sim/index.ts'
 import { effort } from '../../effort.ts'
 
 const SEEDS = Math.ceil(300 * effort)
@@ -8,7 +15,7 @@ const SEEDS = Math.ceil(300 * effort)
 test('one value is chosen in each decision, whatever befalls nodes, disks and network', () => {
   const tally = new Tally(paxosModel)
   for (let seed = 0; seed < SEEDS; seed++)
-    tally.add(seed, new Simulation(paxosModel, drawPlan(paxosModel, 'swarm', seed)).run())
+    tally.add(seed, new Simulation(paxosModel, randomPlan(paxosModel, 'swarm', seed)).run())
   const { violations, coverage } = tally.summary()
   expect(violations).toEqual([])
   for (const counter of paxosModel.counters) expect(coverage[counter], counter).toBeGreaterThan(SEEDS / 3)
@@ -18,6 +25,6 @@ test('and in every order that the first steps of two proposers can have', () => 
   const system = new ClusterSystem(paxosModel)
   const explorer = new Explorer(system, effort < 1 ? 11 : 14)
   explorer.advance()
-  expect(explorer.violation && describeWay(system, explorer.violation.way)).toBeUndefined()
+  expect(explorer.violation && describePath(system, explorer.violation.path)).toBeUndefined()
   expect(explorer.unseen).toEqual([])
 })

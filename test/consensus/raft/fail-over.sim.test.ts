@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { raftModel } from '../../../src/models/index.ts'
-import { RaftTrial } from '../../../src/models/raft/raft-trial.ts'
-import { below, drawPlan, type Fault, Simulation, seededRandom } from '../../../src/sim/index.ts'
+import { RaftCluster } from '../../../src/models/raft/raft-cluster.ts'
+import { below, type Fault, randomPlan, Simulation, seededRandom } from '../../../src/sim/index.ts'
 import { effort } from '../../effort.ts'
 
 const ROUNDS = Math.ceil(60 * effort)
@@ -10,7 +10,7 @@ const STALL_MS = 200
 const STALL_EVERY_MS = 500
 
 /** Shows who leads. */
-class OpenTrial extends RaftTrial {
+class OpenCluster extends RaftCluster {
   /** The leader of the latest term, if it has committed anything in it. */
   get leader(): number {
     const statuses = this.nodes.map(({ log }) => log.status())
@@ -27,29 +27,29 @@ function begin(
   seed: number,
   lastsMs: number,
   faults: readonly Fault[],
-): { simulation: Simulation; trial: OpenTrial } {
-  let trial: OpenTrial | undefined
+): { simulation: Simulation; cluster: OpenCluster } {
+  let cluster: OpenCluster | undefined
   const model = {
     ...raftModel,
     transport: 'connections' as const,
     chaosMs: lastsMs,
-    begin: (run: ConstructorParameters<typeof RaftTrial>[0]) => {
-      trial = new OpenTrial(run)
-      return trial
+    begin: (run: ConstructorParameters<typeof RaftCluster>[0]) => {
+      cluster = new OpenCluster(run)
+      return cluster
     },
   }
   const settings = { nodes: 3, founders: 3, snapshotAfter: 1000, unrest: 0, options: {} }
-  const plan = { ...drawPlan(raftModel, 'calm', seed), nodes: 3, settings, faults, operations: [] }
-  return { simulation: new Simulation(model, plan), trial: trial! }
+  const plan = { ...randomPlan(raftModel, 'calm', seed), nodes: 3, settings, faults, operations: [] }
+  return { simulation: new Simulation(model, plan), cluster: cluster! }
 }
 
 /** How long the group is without a leader that can commit after these faults hit the one that it has. */
 function gapMs(seed: number, faultsOf: (leader: number) => readonly Fault[]): number {
   const before = begin(seed, 10_000, [])
   while (before.simulation.nowMs < SETTLED_MS) before.simulation.next()
-  const { leader } = before.trial
-  const { simulation, trial } = begin(seed, 10_000, faultsOf(leader))
-  while (simulation.nowMs < SETTLED_MS || trial.leader === leader || trial.leader < 0) simulation.next()
+  const { leader } = before.cluster
+  const { simulation, cluster } = begin(seed, 10_000, faultsOf(leader))
+  while (simulation.nowMs < SETTLED_MS || cluster.leader === leader || cluster.leader < 0) simulation.next()
   return simulation.nowMs - SETTLED_MS
 }
 

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import type { Member, Members, NodeId } from '../../../src/consensus/index.ts'
-import { votingGroups } from '../../../src/consensus/raft/configuration.ts'
-import { brokenRule, nextMembers } from '../../../src/consensus/raft/members-change.ts'
+import { votingGroups } from '../../../src/consensus/raft/membership/configuration.ts'
+import { nextMembers, violatedRule } from '../../../src/consensus/raft/membership/members-change.ts'
 
 const member = (id: string): Member => ({ id: id as NodeId, address: `${id}:1` })
 const some = (min: number) => fc.subarray(['n1', 'n2', 'n3', 'n4', 'n5'], { minLength: min })
@@ -52,9 +52,9 @@ describe('the way from some members to others', () => {
 
 test.each([
   ['no voter', { voters: [], learners: [member('n1')] }, 'at least one voter'],
-  ['a voter that learns too', { voters: [member('n1')], learners: [member('n1')] }, 'every member once'],
+  ['a voter that learns too', { voters: [member('n1')], learners: [member('n1')] }, 'unique member ids'],
   ['too many', { voters: Array.from({ length: 65 }, (_, i) => member(`${i}`)), learners: [] }, 'at most 64'],
   ['an id that does not fit', { voters: [member('n'.repeat(300))], learners: [] }, 'ids of 1 to 255 bytes'],
 ])('members are refused with %s', (_what, members, rule) => {
-  expect(brokenRule(members)).toContain(rule)
+  expect(violatedRule(members)).toContain(rule)
 })

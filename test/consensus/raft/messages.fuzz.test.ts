@@ -100,19 +100,19 @@ describe('messages between nodes', () => {
   })
 
   const append = {
-    type: 'append',
+    type: 'AppendEntries',
     term: 2,
-    prevIndex: 4,
-    prevEpoch: 1,
-    commitIndex: 0,
+    prevLogIndex: 4,
+    prevLogTerm: 1,
+    leaderCommit: 0,
     round: 1,
     entries: [],
   }
   test.each([
     ['a term without elections', { ...append, term: 0 }],
-    ['a term beyond all elections', { ...append, term: 2 ** 50 }],
-    ['an entry of a later term', { ...append, prevEpoch: 3 }],
-    ['an entry without an epoch', { ...append, prevEpoch: 0 }],
+    ['a term above the limit', { ...append, term: 2 ** 50 }],
+    ['an entry of a later term', { ...append, prevLogTerm: 3 }],
+    ['an entry without a term', { ...append, prevLogTerm: 0 }],
     ['a gap in the entries', { ...append, entries: [entryOf(6, 1)] }],
     ['epochs that go back', { ...append, entries: [entryOf(5, 2), entryOf(6, 1)] }],
   ])('with %s are refused', (_what, message) => {
@@ -130,21 +130,21 @@ describe('a node survives any message', () => {
   const append = fc
     .record({
       term: few,
-      prevIndex: few,
-      prevEpoch: few,
-      commitIndex: few,
+      prevLogIndex: few,
+      prevLogTerm: few,
+      leaderCommit: few,
       round: few,
       epochs: fc.array(few),
     })
     .map(({ epochs, ...fields }) => {
-      const entries = epochs.sort().map((epoch, at) => entryOf(fields.prevIndex + 1 + at, epoch))
-      return { type: 'append', ...fields, entries } as unknown as RaftMessage
+      const entries = epochs.sort().map((epoch, at) => entryOf(fields.prevLogIndex + 1 + at, epoch))
+      return { type: 'AppendEntries', ...fields, entries } as unknown as RaftMessage
     })
   const any = fc.oneof({ arbitrary: append, weight: 10 }, ...messages.map(([, drawn]) => drawn))
 
   test.each([
     ['a follower', []],
-    ['a leader', ['pre-vote-granted', 'vote-granted']],
+    ['a leader', ['PreVoteGranted', 'VoteGranted']],
   ])('%s', (_role, votes) => {
     fc.assert(
       fc.property(fc.array(fc.tuple(from, any), { maxLength: 30 }), (received) => {
@@ -170,7 +170,7 @@ class AloneNode {
   constructor() {
     const voters = ['n1', 'n2', 'n3'].map((id) => ({ id: id as NodeId, address: '' }))
     const firstMembers = { voters, outgoing: [], learners: [] }
-    this.raft = new Raft({ id: 'n1' as NodeId, life: 1, firstMembers }, NOTHING_RECOVERED)
+    this.raft = new Raft({ id: 'n1' as NodeId, incarnation: 1, firstMembers }, NOTHING_RECOVERED)
   }
 
   /** Long enough to stand for election. */

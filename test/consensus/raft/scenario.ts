@@ -73,14 +73,14 @@ class Scenario {
         this.#commands['timeout']!([id!])
         this.#settle(isLeader)
       }
-      this.#tellOnly(before, /leads/)
+      this.#tellOnly(before, /becomes leader/)
     },
     /** The same, and everybody has heard. */
     leader: ([id]) => {
       this.#commands['elect']!([id!])
       const before = this.#lines.length
       this.#settle()
-      this.#tellOnly(before, /leads/)
+      this.#tellOnly(before, /becomes leader/)
     },
     /** Nobody hears of the leader for so long that this node wants to be it. */
     timeout: ([id]) => {
@@ -182,7 +182,7 @@ class Scenario {
       })
     },
     transfer: ([id, to]) => this.#node(id!).step({ type: 'transfer', to: to!, now: this.#now(id!) }),
-    /** `send n4 n1 vote-granted term=1`: a message that n4 would not send by itself. */
+    /** `send n4 n1 VoteGranted term=1`: a message that n4 would not send by itself. */
     send: ([from, to, type, ...fields]) => {
       const values = (fields as string[]).map((field) => field.split('='))
       const message = {
@@ -269,7 +269,7 @@ class Scenario {
       if (text.startsWith('snapshot')) this.#node(from).step({ type: 'snapshot-sent', to })
       return
     }
-    if (text.startsWith('append t')) this.#loyal.add(to)
+    if (text.startsWith('AppendEntries t')) this.#loyal.add(to)
     open()
     this.#write()
   }

@@ -2,13 +2,13 @@ import { expect, test } from 'vitest'
 import { type Member, NO_MEMBERS, NOTHING_RECOVERED, type NodeId } from '../../../src/consensus/index.ts'
 import { Raft, type RaftSetup } from '../../../src/consensus/raft/index.ts'
 
-const setup: RaftSetup = { id: 'n1' as NodeId, life: 1 }
+const setup: RaftSetup = { id: 'n1' as NodeId, incarnation: 1 }
 const member: Member = { id: 'n1' as NodeId, address: '' }
 
 test.each([
   ['an id that is empty', { id: '' as NodeId }, 'id is ""'],
-  ['a life that is no whole number', { life: 0.5 }, 'life is 0.5'],
-  ['members named twice', { firstMembers: { ...NO_MEMBERS, voters: [member, member] } }, 'every member once'],
+  ['a incarnation that is no whole number', { incarnation: 0.5 }, 'incarnation is 0.5'],
+  ['members named twice', { firstMembers: { ...NO_MEMBERS, voters: [member, member] } }, 'unique member ids'],
   [
     'too few heartbeats in a time-out',
     { options: { electionTimeoutMs: 100, heartbeatMs: 50 } },

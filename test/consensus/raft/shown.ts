@@ -37,28 +37,28 @@ export function shownWrite({ hardState, truncateAfter, entries }: LogWrite): str
 export function shownMessage(message: RaftMessage): string {
   const parts = [`${message.type} t${message.term}`]
   switch (message.type) {
-    case 'pre-vote-request':
-    case 'vote-request':
-      parts.push(`last ${shownPosition(message.lastIndex, message.lastEpoch)}`)
+    case 'PreVote':
+    case 'RequestVote':
+      parts.push(`last ${shownPosition(message.lastLogIndex, message.lastLogTerm)}`)
       break
-    case 'append':
+    case 'AppendEntries':
       parts.push(
-        `after ${shownPosition(message.prevIndex, message.prevEpoch)}`,
+        `after ${shownPosition(message.prevLogIndex, message.prevLogTerm)}`,
         ...message.entries.map(shownEntry),
       )
-      parts.push(`commit ${message.commitIndex}`)
+      parts.push(`commit ${message.leaderCommit}`)
       break
-    case 'append-stored':
+    case 'AppendEntriesAck':
       parts.push(`to ${message.matchIndex}`)
       break
-    case 'append-refused':
-      parts.push(`after ${message.prevIndex}, try ${shownPosition(message.hintIndex, message.hintEpoch)}`)
+    case 'AppendEntriesReject':
+      parts.push(`after ${message.prevLogIndex}, try ${shownPosition(message.hintIndex, message.hintTerm)}`)
       break
-    case 'read-request':
-      parts.push(`batch ${message.life}/${message.batch}`)
+    case 'ReadIndex':
+      parts.push(`batch ${message.incarnation}/${message.batch}`)
       break
-    case 'read-answer':
-      parts.push(`batch ${message.life}/${message.batch} from ${message.readIndex}`)
+    case 'ReadIndexResponse':
+      parts.push(`batch ${message.incarnation}/${message.batch} from ${message.readIndex}`)
       break
     default:
   }

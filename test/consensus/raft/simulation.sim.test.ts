@@ -1,6 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import { raftLeasesModel, raftModel } from '../../../src/models/index.ts'
-import { ClusterSystem, describeWay, drawPlan, Explorer, Simulation, Tally } from '../../../src/sim/index.ts'
+import {
+  ClusterSystem,
+  describePath,
+  Explorer,
+  randomPlan,
+  Simulation,
+  Tally,
+} from '../../../src/sim/index.ts'
 import { effort } from '../../effort.ts'
 
 /** What must happen in a least share of the runs, or the others prove little; with few seeds half of it is enough. */
@@ -13,7 +20,7 @@ const SHARES: Readonly<Record<string, number>> = {
   'unknown outcome': 0.005,
 }
 
-describe('one leader in a term, nothing lost, a linearizable map, and progress after healing', () => {
+describe('Election Safety, nothing lost, a linearizable map, and progress after healing', () => {
   test.each([
     ['raft swarm', raftModel, 'swarm', 200],
     ['raft-leases swarm', raftLeasesModel, 'swarm', 50],
@@ -22,7 +29,7 @@ describe('one leader in a term, nothing lost, a linearizable map, and progress a
     const seeds = Math.ceil(runs * effort)
     const tally = new Tally(model)
     for (let seed = 0; seed < seeds; seed++) {
-      const result = new Simulation(model, drawPlan(model, profile, seed)).run()
+      const result = new Simulation(model, randomPlan(model, profile, seed)).run()
       const repeat = `npm run sim -- --protocol ${model.name} --profile ${profile} --seed ${seed} --shrink`
       expect(result.violation, repeat).toBeUndefined()
       tally.add(seed, result)
@@ -36,7 +43,7 @@ describe('one leader in a term, nothing lost, a linearizable map, and progress a
     const system = new ClusterSystem(raftModel)
     const explorer = new Explorer(system)
     explorer.advance()
-    expect(explorer.violation && describeWay(system, explorer.violation.way)).toBeUndefined()
+    expect(explorer.violation && describePath(system, explorer.violation.path)).toBeUndefined()
     expect(explorer.unseen).toEqual([])
     expect(explorer.states).toBeGreaterThan(10_000)
   })

@@ -51,7 +51,7 @@ const ENTRIES_PER_READ = 3
 /** A Raft core with a disk that loses what was not written when the node crashes, and a machine that appends texts. */
 export class TestNode {
   readonly id: NodeId
-  readonly #setup: Omit<RaftSetup, 'life'>
+  readonly #setup: Omit<RaftSetup, 'incarnation'>
   readonly #surroundings: Surroundings
   disk: Disk = { hardState: undefined, snapshot: NO_SNAPSHOT, snapshotState: [], entries: [] }
   raft: Raft | undefined
@@ -64,7 +64,7 @@ export class TestNode {
   #written = 0
   #lives = 0
 
-  constructor(setup: Omit<RaftSetup, 'life'>, surroundings: Surroundings) {
+  constructor(setup: Omit<RaftSetup, 'incarnation'>, surroundings: Surroundings) {
     this.id = setup.id
     this.#setup = setup
     this.#surroundings = surroundings
@@ -75,7 +75,7 @@ export class TestNode {
     this.#written = 0
     this.state = this.disk.snapshotState
     this.applied = this.disk.snapshot
-    this.raft = new Raft({ ...this.#setup, life: ++this.#lives }, recovered(this.disk))
+    this.raft = new Raft({ ...this.#setup, incarnation: ++this.#lives }, recovered(this.disk))
   }
 
   crash(): void {

@@ -1,5 +1,5 @@
 import { FRAMES, type FrameName } from '../../../src/rpc/core/index.ts'
-import type { LinkWatcher, WayWatcher } from '../../../src/sim/index.ts'
+import type { LinkWatcher, PipeWatcher } from '../../../src/sim/index.ts'
 
 /** As docs/internals/rpc.md says them; on purpose not read from the code. */
 const FRAME_COST = 64
@@ -52,7 +52,7 @@ function account(): Account {
   return { sent: 0, arrived: 0, given: 0, got: 0, sendingCost: 0, arrivingCost: 0 }
 }
 
-class WireWay implements WayWatcher {
+class WireWay implements PipeWatcher {
   readonly #sender: 'client' | 'server'
   readonly #windowBytes: number
   readonly #count: Count

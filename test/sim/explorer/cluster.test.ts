@@ -4,7 +4,7 @@ import {
   type Bounds,
   type ClusterState,
   ClusterSystem,
-  describeWay,
+  describePath,
   type ExploredModel,
   Explorer,
   type Fingerprint,
@@ -35,7 +35,7 @@ describe('the example', () => {
 
   test('tells how: who did what, and what came of it', () => {
     const { system, explorer } = explored(registerModel('claims early'))
-    expect(describeWay(system, explorer.violation!.way)).toMatchInlineSnapshot(`
+    expect(describePath(system, explorer.violation!.path)).toMatchInlineSnapshot(`
       "1. client 0 asks node 0
             node 0 writes 1
       2. node 0: a write is durable
@@ -108,10 +108,10 @@ test('of two things that happen at different nodes one order is tried, and no st
 })
 
 /** What a node adds to the fingerprint of its state. */
-function inMemory({ trial }: ClusterState, node: number): readonly unknown[] {
+function inMemory({ cluster }: ClusterState, node: number): readonly unknown[] {
   const added: unknown[] = []
   const into: Partial<Fingerprint> = { value: (value) => void added.push(value) }
-  trial.fingerprintNode(node, into as Fingerprint, [0, 1])
+  cluster.fingerprintNode(node, into as Fingerprint, [0, 1])
   return added
 }
 

@@ -27,7 +27,7 @@ test('npm run explore ends with one line of JSON', () => {
 
 test('it tells how the model came to see something', () => {
   const { lines } = explore('--protocol', 'register', '--find', 'primary restarted')
-  expect(lines.slice(1, 3)).toEqual(['"primary restarted" is seen after:', '1. node 0 dies and starts again'])
+  expect(lines.slice(1, 3)).toEqual(['"primary restarted" is seen after:', '1. node 0 crashes and restarts'])
 })
 
 test('it says what it does not understand, and what there is', () => {

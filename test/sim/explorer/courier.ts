@@ -1,8 +1,8 @@
 import type {
   Bounds,
+  ExploredCluster,
   ExploredDisk,
   ExploredModel,
-  ExploredTrial,
   Fingerprint,
   Host,
   ModelNode,
@@ -38,21 +38,21 @@ export function courier(
     about: 'what can happen to messages and writes',
     nodes: [2],
     tickMs: 1,
-    patienceMs: 1,
+    timeoutMs: 1,
     chaosMs: 1,
     recoveryMs: 1,
     counters: SIGHTS,
     probe: 'ask',
     settings: () => undefined,
     operation: () => 'ask',
-    begin: (run) => new CourierTrial(run),
+    begin: (run) => new CourierCluster(run),
     exploration: {
       nodes: 2,
       settings: undefined,
       operations: ['ask'],
       bounds: { ...NOTHING, operations: 1, ...bounds },
       interchangeable: false,
-      sights: SIGHTS,
+      goals: SIGHTS,
     },
     ...given,
   }
@@ -134,7 +134,7 @@ class CourierNode implements ModelNode<Courier> {
   }
 }
 
-class CourierTrial implements ExploredTrial<Courier> {
+class CourierCluster implements ExploredCluster<Courier> {
   readonly #run: Run<Courier>
   readonly #nodes: CourierNode[]
 
@@ -143,8 +143,8 @@ class CourierTrial implements ExploredTrial<Courier> {
     this.#nodes = [...nodes]
   }
 
-  copy(): CourierTrial {
-    return new CourierTrial(this.#run, this.#nodes)
+  copy(): CourierCluster {
+    return new CourierCluster(this.#run, this.#nodes)
   }
 
   resume(node: number): CourierNode {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { describeWay, type ExploredSystem, Explorer } from '../../../src/sim/index.ts'
+import { describePath, type ExploredSystem, Explorer } from '../../../src/sim/index.ts'
 import { twoPhaseCommit } from './two-phase-commit.ts'
 
 function explored<State, Action>(system: ExploredSystem<State, Action>, depthMax?: number) {
@@ -54,7 +54,7 @@ describe('a violation', () => {
   test('is shown with a shortest way to it', () => {
     const { violation } = explored(hasty)
     expect(violation?.reason).toBe('one manager committed, another aborted')
-    expect(describeWay(hasty, violation!.way)).toMatchInlineSnapshot(`
+    expect(describePath(hasty, violation!.path)).toMatchInlineSnapshot(`
       "1. give up: 0
       2. the coordinator decides: commit
       3. obey: 1"
@@ -63,7 +63,7 @@ describe('a violation', () => {
 
   test('is shown with one also if the managers are interchangeable', () => {
     const symmetric = { ...hasty, ...{ renamings: twoPhaseCommit(3, true).renamings } }
-    expect(explored(symmetric).violation?.way.steps).toHaveLength(3)
+    expect(explored(symmetric).violation?.path.steps).toHaveLength(3)
   })
 
   test('may be a step between two states that are right', () => {
@@ -73,7 +73,7 @@ describe('a violation', () => {
         type === 'commit' && before.managers.includes('prepared') ? 'committed' : undefined,
     }
     const { violation } = explored(system)
-    const types = violation?.way.steps.map(({ action }) => action.type)
+    const types = violation?.path.steps.map(({ action }) => action.type)
     expect(types?.join(' ')).toBe('prepare hear prepare hear prepare hear commit')
   })
 
@@ -86,7 +86,7 @@ describe('a violation', () => {
       },
     }
     const { violation } = explored(system)
-    expect([violation?.reason, violation?.way.steps.length]).toEqual(['Error: disobedience', 2])
+    expect([violation?.reason, violation?.path.steps.length]).toEqual(['Error: disobedience', 2])
   })
 
   test('may be a state in which nothing more can happen', () => {
@@ -97,16 +97,16 @@ describe('a violation', () => {
     }
     const { violation } = explored(system)
     expect(violation?.reason).toBe('nobody decides')
-    expect(system.actions(violation!.way.steps.at(-1)!.after!)).toEqual([])
+    expect(system.actions(violation!.path.steps.at(-1)!.after!)).toEqual([])
   })
 })
 
 test('a sight is shown with a shortest way to it, and one that nobody saw is named', () => {
-  const system = { ...twoPhaseCommit(2), ...{ sights: { ...twoPhaseCommit(2).sights, never: () => false } } }
+  const system = { ...twoPhaseCommit(2), ...{ goals: { ...twoPhaseCommit(2).goals, never: () => false } } }
   const explorer = explored(system)
   expect(explorer.unseen).toEqual(['never'])
-  expect(explorer.wayTo('never')).toBeUndefined()
-  expect(explorer.wayTo('everybody commits')?.steps).toHaveLength(7)
+  expect(explorer.pathTo('never')).toBeUndefined()
+  expect(explorer.pathTo('everybody commits')?.steps).toHaveLength(7)
 })
 
 test('an exploration goes on where it stopped, and ends at the depth that it was given', () => {

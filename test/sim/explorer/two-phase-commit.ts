@@ -69,7 +69,7 @@ export function twoPhaseCommit(managers: number, symmetric = false): ExploredSys
       managers.includes('committed') && managers.includes('aborted')
         ? 'one manager committed, another aborted'
         : undefined,
-    sights: {
+    goals: {
       'everybody commits': (state) => state.managers.every((manager) => manager === 'committed'),
       'everybody aborts': (state) => state.managers.every((manager) => manager === 'aborted'),
     },

@@ -7,8 +7,8 @@ import {
   seededRandom,
 } from '../../../src/sim/index.ts'
 import { effort } from '../../effort.ts'
-import { legalHistory } from './drawn-at-random.ts'
-import { drawnHistory } from './drawn-history.ts'
+import { drawnHistory } from './random-history.ts'
+import { legalHistory } from './random-operations.ts'
 import { SAMPLES } from './samples.ts'
 
 test('an illegal history is shown up to the end with which it became impossible', () => {

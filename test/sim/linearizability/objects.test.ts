@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability, fencedLock, fifoQueue, mapEntry } from '../../../src/sim/index.ts'
-import { drawnHistory } from './drawn-history.ts'
+import { drawnHistory } from './random-history.ts'
 
 describe('a key of a map', () => {
   test.each([

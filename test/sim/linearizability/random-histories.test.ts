@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { checkLinearizability, seededRandom } from '../../../src/sim/index.ts'
 import { effort } from '../../effort.ts'
 import { isLinearizable } from './brute-force.ts'
-import { legalHistory, withOneResultChanged } from './drawn-at-random.ts'
+import { legalHistory, withOneResultChanged } from './random-operations.ts'
 import { SAMPLES } from './samples.ts'
 
 const HISTORIES = Math.ceil(1_000 * effort)

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability, register } from '../../../src/sim/index.ts'
-import { drawnHistory } from './drawn-history.ts'
+import { drawnHistory } from './random-history.ts'
 
 describe('a register can give', () => {
   test.each([

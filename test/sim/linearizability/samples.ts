@@ -8,7 +8,7 @@ import {
   pick,
   register,
 } from '../../../src/sim/index.ts'
-import type { Sample } from './drawn-at-random.ts'
+import type { Sample } from './random-operations.ts'
 
 /** Objects that run, with so few values that each comes again and again. */
 export const SAMPLES: readonly Sample[] = [

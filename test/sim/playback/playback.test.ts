@@ -1,29 +1,29 @@
 import { expect, test } from 'vitest'
 import { registerModel } from '../../../src/models/index.ts'
-import { drawPlan, Playback, Simulation } from '../../../src/sim/index.ts'
+import { Playback, randomPlan, Simulation } from '../../../src/sim/index.ts'
 
 const model = registerModel()
-const plan = drawPlan(model, 'swarm', 3)
+const plan = randomPlan(model, 'swarm', 3)
 
 function playback() {
-  return new Playback(model, plan, ({ core, disk, underWay }) => ({
+  return new Playback(model, plan, ({ core, disk, pendingWrites }) => ({
     isUp: core !== undefined,
     disk: JSON.stringify(disk),
-    underWay: underWay.length,
+    pendingWrites.length,
   }))
 }
 
 test('a run that is looked at is the run that is simulated, moment by moment', () => {
-  const moments: string[] = []
-  new Simulation(model, plan, { watch: (at, moment) => moments.push(JSON.stringify([at, moment])) }).run()
-  const healed = moments.findIndex((text) => text.includes('"healed"'))
+  const events: string[] = []
+  new Simulation(model, plan, { watch: (at, moment) => events.push(JSON.stringify([at, moment])) }).run()
+  const healed = events.findIndex((text) => text.includes('"healed"'))
   const played = playback()
   const seen: string[] = []
   for (let number = 0; played.frame(number); number++) {
-    const { atMicros, moments } = played.frame(number)!
-    seen.push(...moments.map((moment) => JSON.stringify([atMicros, moment])))
+    const { atMicros, events } = played.frame(number)!
+    seen.push(...events.map((moment) => JSON.stringify([atMicros, moment])))
   }
-  expect(seen).toEqual(moments.slice(0, healed))
+  expect(seen).toEqual(events.slice(0, healed))
 })
 
 test('an earlier instant shows what it showed before, however far the run was looked at', () => {
@@ -38,15 +38,15 @@ test('an earlier instant shows what it showed before, however far the run was lo
 
 test('it shows who is down, what is on its way, and what is not on disk yet', () => {
   const played = playback()
-  const shown = { down: 0, underWay: 0, flights: 0 }
+  const shown = { down: 0, pendingWrites: 0, flights: 0 }
   for (let number = 0; played.frame(number); number++) {
     const { atMicros, nodes, flights } = played.frame(number)!
     shown.down += nodes.filter(({ isUp }) => !isUp).length
-    shown.underWay += nodes.filter(({ underWay }) => underWay > 0).length
+    shown.pendingWrites += nodes.filter(({ pendingWrites }) => pendingWrites > 0).length
     shown.flights += flights.length
     for (const { sentMicros, arrivesMicros = Number.POSITIVE_INFINITY } of flights)
       expect(sentMicros <= atMicros && atMicros < arrivesMicros).toBe(true)
-    for (const { isUp, underWay } of nodes) expect(isUp || underWay === 0).toBe(true)
+    for (const { isUp, pendingWrites } of nodes) expect(isUp || pendingWrites === 0).toBe(true)
   }
   expect(Math.min(...Object.values(shown))).toBeGreaterThan(0)
 })

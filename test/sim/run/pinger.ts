@@ -1,14 +1,14 @@
 import {
+  type Cluster,
   type Fault,
   type Host,
   type Model,
   type ModelDisk,
   type ModelNode,
   type ModelTypes,
-  type Moment,
   type Plan,
   Simulation,
-  type Trial,
+  type TraceEvent,
 } from '../../../src/sim/index.ts'
 
 interface Pinger extends ModelTypes {
@@ -20,7 +20,7 @@ interface Pinger extends ModelTypes {
 }
 
 /** What one node did or was told, and what its clocks showed. */
-export interface Sight {
+export interface Observation {
   readonly atMs: number
   readonly node: number
   readonly what: 'start' | 'tick' | 'ping' | 'pong' | 'written' | 'unreachable'
@@ -60,9 +60,12 @@ export interface PingOptions {
 export function ping(
   faults: readonly Omit<Fault, 'forMs'>[],
   { transport = 'datagrams', seed }: PingOptions = {},
-): { readonly sights: readonly Sight[]; readonly moments: readonly (Moment & { atMs: number })[] } {
-  const sights: Sight[] = []
-  const moments: (Moment & { atMs: number })[] = []
+): {
+  readonly observations: readonly Observation[]
+  readonly events: readonly (TraceEvent & { atMs: number })[]
+} {
+  const observations: Observation[] = []
+  const events: (TraceEvent & { atMs: number })[] = []
   const plan: Plan = {
     protocol: 'pinger',
     profile: 'calm',
@@ -75,20 +78,20 @@ export function ping(
     gone: [],
     ...(seed === undefined && { fates: {} }),
   }
-  const watch = (atMicros: number, moment: Moment): void =>
-    void moments.push({ ...moment, atMs: atMicros / 1000 })
-  const { violation } = new Simulation(pinger(sights, transport), plan, { watch }).run()
+  const watch = (atMicros: number, moment: TraceEvent): void =>
+    void events.push({ ...moment, atMs: atMicros / 1000 })
+  const { violation } = new Simulation(pinger(observations, transport), plan, { watch }).run()
   if (violation) throw new Error(`${violation.invariant}: ${violation.detail}`)
-  return { sights, moments }
+  return { observations, events }
 }
 
-function pinger(sights: Sight[], transport: 'datagrams' | 'connections'): Model<Pinger> {
+function pinger(observations: Observation[], transport: 'datagrams' | 'connections'): Model<Pinger> {
   return {
     name: 'pinger',
     about: 'nodes that write and talk all the time',
     nodes: [3],
     tickMs: TICK_MS,
-    patienceMs: 100,
+    timeoutMs: 100,
     chaosMs: CHAOS_MS,
     recoveryMs: 1_000,
     transport,
@@ -96,12 +99,12 @@ function pinger(sights: Sight[], transport: 'datagrams' | 'connections'): Model<
     probe: 'ask',
     settings: () => undefined,
     operation: () => 'ask',
-    begin: (run): Trial<Pinger> => ({
+    begin: (run): Cluster<Pinger> => ({
       emptyDisk: () => new PingerDisk(),
       start: (host, disk) =>
         new PingerNode(host, run.nodes, disk.newest, (what, number) => {
           const { node, monotonicMs, wallMs } = host
-          if (host.reaches()) sights.push({ atMs: run.nowMs, node, what, number, monotonicMs, wallMs })
+          if (host.reaches()) observations.push({ atMs: run.nowMs, node, what, number, monotonicMs, wallMs })
         }),
       checkNode: () => undefined,
       checkAll: () => undefined,
@@ -114,14 +117,14 @@ function pinger(sights: Sight[], transport: 'datagrams' | 'connections'): Model<
 class PingerNode implements ModelNode<Pinger> {
   readonly #host: Host<Pinger>
   readonly #nodes: number
-  readonly #saw: (what: Sight['what'], number: number) => void
+  readonly #saw: (what: Observation['what'], number: number) => void
   #number: number
 
   constructor(
     host: Host<Pinger>,
     nodes: number,
     newest: number,
-    saw: (what: Sight['what'], number: number) => void,
+    saw: (what: Observation['what'], number: number) => void,
   ) {
     this.#host = host
     this.#nodes = nodes

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest'
 import { type RegisterBug, registerModel } from '../../../src/models/index.ts'
-import { drawPlan, type Plan, recordRun, Simulation, shrink } from '../../../src/sim/index.ts'
+import { type Plan, randomPlan, recordRun, Simulation, shrink } from '../../../src/sim/index.ts'
 
 const BUGS = ['answers early', 'claims early', 'takes any order'] as const
 
 function firstFailing(bug: RegisterBug): Plan {
   const model = registerModel(bug)
   for (let seed = 0; ; seed++) {
-    const plan = drawPlan(model, 'swarm', seed)
+    const plan = randomPlan(model, 'swarm', seed)
     if (new Simulation(model, plan).run().violation) return plan
   }
 }

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import { type Register, type RegisterBug, registerModel } from '../../../src/models/index.ts'
 import {
-  drawPlan,
-  type Moment,
+  type Cluster,
   type Run,
   type RunResult,
+  randomPlan,
   Simulation,
-  type Trial,
+  type TraceEvent,
 } from '../../../src/sim/index.ts'
 import { effort } from '../../effort.ts'
 
@@ -14,7 +14,7 @@ const SEEDS = Math.ceil(200 * effort)
 
 function runSeed(bug: RegisterBug, seed: number): RunResult {
   const model = registerModel(bug)
-  return new Simulation(model, drawPlan(model, 'swarm', seed)).run()
+  return new Simulation(model, randomPlan(model, 'swarm', seed)).run()
 }
 
 describe('a simulated run', () => {
@@ -25,25 +25,25 @@ describe('a simulated run', () => {
 
   test('goes event by event, and takes faults that were not planned', () => {
     const model = registerModel()
-    const moments: Moment[] = []
-    const plan = drawPlan(model, 'calm', 1)
-    const simulation = new Simulation(model, plan, { watch: (_at, moment) => void moments.push(moment) })
+    const events: TraceEvent[] = []
+    const plan = randomPlan(model, 'calm', 1)
+    const simulation = new Simulation(model, plan, { watch: (_at, moment) => void events.push(moment) })
     while (simulation.nowMs < 1_000) expect(simulation.next()).toBe(true)
-    simulation.befall({ kind: 'crash', atMs: simulation.nowMs, forMs: 500, nodes: [0] })
-    expect(moments.at(-1)).toEqual({ type: 'died', node: 0 })
+    simulation.inject({ kind: 'crash', atMs: simulation.nowMs, forMs: 500, nodes: [0] })
+    expect(events.at(-1)).toEqual({ type: 'died', node: 0 })
     expect(simulation.run()).toMatchObject({ violation: undefined, faults: { crash: 1 } })
-    expect(moments.filter((moment) => moment.type === 'started' && moment.node === 0).length).toBe(2)
+    expect(events.filter((moment) => moment.type === 'started' && moment.node === 0).length).toBe(2)
   })
 
   test('demands progress once everything is healed: an answer, and nothing left undecided', () => {
-    const changed = (change: Partial<Trial<Register>>): RunResult => {
+    const changed = (change: Partial<Cluster<Register>>): RunResult => {
       const original = registerModel()
-      const begin = (run: Run<Register>): Trial<Register> => {
-        const trial = original.begin(run)
-        return Object.assign(trial, change)
+      const begin = (run: Run<Register>): Cluster<Register> => {
+        const cluster = original.begin(run)
+        return Object.assign(cluster, change)
       }
       const model = { ...original, begin }
-      return new Simulation(model, drawPlan(model, 'calm', 1)).run()
+      return new Simulation(model, randomPlan(model, 'calm', 1)).run()
     }
     expect(changed({}).violation).toBeUndefined()
     const stuck = { invariant: 'progress after healing', atMs: 5_000 }

@@ -3,28 +3,28 @@ import { words } from './words.js'
 
 const LINES_MAX = 12
 /** What leaders and followers say when they have nothing to say. */
-const SMALL_TALK = new Set(['append-heard'])
+const SMALL_TALK = new Set(['HeartbeatAck'])
 
 /** What a message says, as its sender would say it. */
 export function speech(message) {
   const { says, newTerm } = words()
-  if (message.type === 'append') {
+  if (message.type === 'AppendEntries') {
     const texts = message.entries.map(({ type, data }) => (type === 'data' ? valueIn(data) : newTerm))
-    return says.append(texts.join(', '))
+    return says.AppendEntries(texts.join(', '))
   }
   return (says[message.type] ?? (() => message.type))(message.matchIndex)
 }
 
 export function isSmallTalk({ type, entries }) {
-  return SMALL_TALK.has(type) || (type === 'append' && entries.length === 0)
+  return SMALL_TALK.has(type) || (type === 'AppendEntries' && entries.length === 0)
 }
 
 /** One sentence for each moment that is worth one; what one says to several is one sentence. */
-function sentencesOf({ moments }, machines) {
+function sentencesOf({ events }, machines) {
   const { happened } = words()
   const heard = new Map()
   const sentences = []
-  for (const { type, node, from, to, message, takesMicros, outcome, fault, unit } of moments) {
+  for (const { type, node, from, to, message, takesMicros, outcome, fault, unit } of events) {
     const machine = machines[node]
     if (type === 'sent') {
       if (isSmallTalk(message)) continue

@@ -192,7 +192,7 @@ class PostgresLease implements CoordinatorLease {
     this.lastAgent = agent && new PostgresLastAgent(engine, agent, name, epoch)
     // The coordinator takes the next epoch, which is this one: it was raised when the office was taken.
     this.records = [
-      { type: 'office', epoch: epoch - 1 },
+      { type: 'epoch', epoch: epoch - 1 },
       ...decided.filter(({ participants }) => participants.length > 0),
     ]
     // Only the last agent has changed something in these.

@@ -218,7 +218,7 @@ class SqliteLease implements CoordinatorLease {
   ) {
     this.name = name
     // The coordinator takes the next epoch, which is this one: it was raised when the office was taken.
-    this.records = [{ type: 'office', epoch: epoch - 1 }, ...decided]
+    this.records = [{ type: 'epoch', epoch: epoch - 1 }, ...decided]
     this.#file = file
     this.#epoch = epoch
     this.#leaseMs = leaseMs

@@ -35,7 +35,7 @@ export class ZooKeeperLease implements CoordinatorLease {
   private constructor(tree: LogTree, path: string, data: LeaseData, decided: readonly CoordinatorRecord[]) {
     this.name = data.office
     // The coordinator takes the next epoch, which is this one: it was raised when the office was taken.
-    this.records = [{ type: 'office', epoch: data.epoch - 1 }, ...decided]
+    this.records = [{ type: 'epoch', epoch: data.epoch - 1 }, ...decided]
     this.#tree = tree
     this.#path = path
     this.#data = data

@@ -1,0 +1,111 @@
+import type { Members } from '../../members.ts'
+import type { Entry } from '../../replicated-log.ts'
+
+/** Wire encoding of a field. */
+export type FieldType =
+  /** LEB128, below 2^53. */
+  | 'counter'
+  /** One byte, 0 or 1. */
+  | 'flag'
+  /** As in `members-codec.ts`. */
+  | 'members'
+  /** `entry-list.ts`; the rest of the message. */
+  | 'entries'
+
+export interface MessageSpec {
+  readonly code: number
+  /** Set if the message reports durable state. It is sent only after the write has completed. */
+  readonly claim?: 'durable'
+  /** In wire order. */
+  readonly fields: Readonly<Record<string, FieldType>>
+}
+
+/**
+ * All Raft messages. The types, the codec, the fuzzer and the check of `docs/internals/raft.md` derive from this table.
+ * `term` is the sender's current term.
+ */
+export const RAFT_MESSAGES = {
+  /** Asks whether the receiver would vote for the sender in the next term (Raft thesis §9.6). */
+  PreVote: { code: 1, fields: { term: 'counter', lastLogIndex: 'counter', lastLogTerm: 'counter' } },
+  /** Positive response to PreVote. `term` is that of the request. */
+  PreVoteGranted: { code: 2, fields: { term: 'counter' } },
+  /**
+   * Requests a vote (§3.4). The candidacy must be durable: a node that lost it in a crash, together with the end of its
+   * log, could be elected by late votes. `isTransfer`: the election follows a TimeoutNow.
+   */
+  RequestVote: {
+    code: 3,
+    claim: 'durable',
+    fields: { term: 'counter', lastLogIndex: 'counter', lastLogTerm: 'counter', isTransfer: 'flag' },
+  },
+  VoteGranted: { code: 4, claim: 'durable', fields: { term: 'counter' } },
+  /** Response to a request of an earlier term; carries the current one. */
+  StaleTerm: { code: 5, fields: { term: 'counter' } },
+  /** Replicates entries (§3.5). Without entries it is a heartbeat. */
+  AppendEntries: {
+    code: 6,
+    fields: {
+      term: 'counter',
+      prevLogIndex: 'counter',
+      prevLogTerm: 'counter',
+      leaderCommit: 'counter',
+      /** Heartbeat round. Responses echo the highest round received, which confirms leadership for reads. */
+      round: 'counter',
+      entries: 'entries',
+    },
+  },
+  /**
+   * Response to AppendEntries while the entries are not durable yet. `leaseGrantMs`: the time for which the follower
+   * votes for no other node.
+   */
+  HeartbeatAck: { code: 7, fields: { term: 'counter', round: 'counter', leaseGrantMs: 'counter' } },
+  /** Successful response to AppendEntries: the log matches the leader's up to `matchIndex`, durably. */
+  AppendEntriesAck: {
+    code: 8,
+    claim: 'durable',
+    fields: { term: 'counter', round: 'counter', leaseGrantMs: 'counter', matchIndex: 'counter' },
+  },
+  /** The consistency check failed at `prevLogIndex`. The logs may match up to `hintIndex`. */
+  AppendEntriesReject: {
+    code: 9,
+    fields: {
+      term: 'counter',
+      round: 'counter',
+      prevLogIndex: 'counter',
+      hintIndex: 'counter',
+      hintTerm: 'counter',
+    },
+  },
+  /** Accompanies a snapshot (§5) with the last committed configuration, whose entry may be compacted. */
+  InstallSnapshot: { code: 10, fields: { term: 'counter', membersIndex: 'counter', members: 'members' } },
+  /** Leadership transfer: makes the receiver start an election at once (§3.10). */
+  TimeoutNow: { code: 11, fields: { term: 'counter' } },
+  /** Asks the leader for a read index (§6.4). `incarnation` and `batch` identify the request uniquely. */
+  ReadIndex: { code: 12, fields: { term: 'counter', incarnation: 'counter', batch: 'counter' } },
+  ReadIndexResponse: {
+    code: 13,
+    fields: { term: 'counter', incarnation: 'counter', batch: 'counter', readIndex: 'counter' },
+  },
+} as const
+
+export type RaftMessageType = keyof typeof RAFT_MESSAGES
+
+interface FieldValues {
+  readonly counter: number
+  readonly flag: boolean
+  readonly members: Members
+  readonly entries: readonly Entry[]
+}
+
+type Fields<Types extends Readonly<Record<string, FieldType>>> = {
+  readonly [Name in keyof Types]: FieldValues[Types[Name]]
+}
+
+type Claim<Spec> = Spec extends { readonly claim: 'durable' } ? { readonly claim: 'durable' } : unknown
+
+export type RaftMessageOf<Type extends RaftMessageType> = { readonly type: Type } & Claim<
+  (typeof RAFT_MESSAGES)[Type]
+> &
+  Fields<(typeof RAFT_MESSAGES)[Type]['fields']>
+
+export type RaftMessage = { [Type in RaftMessageType]: RaftMessageOf<Type> }[RaftMessageType]

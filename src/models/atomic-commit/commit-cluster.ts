@@ -1,0 +1,162 @@
+import {
+  type AtomicCommit,
+  CommitInvariants,
+  type CoordinatorRecord,
+  type ParticipantRecord,
+} from '../../atomic-commit/index.ts'
+import type { RequestId } from '../../consensus/index.ts'
+import type { ExploredCluster, Fingerprint, Host, Run } from '../../sim/index.ts'
+import { CommitDisk } from './commit-disk.ts'
+import type { CommitTypes, Letter } from './commit-model.ts'
+import { CommitNode, type CommitSurroundings } from './commit-node.ts'
+import { CoordinatorSite } from './coordinator-site.ts'
+import { ParticipantSite } from './participant-site.ts'
+import { idOf, SimulatedSite } from './simulated-site.ts'
+import type { AnyMessage } from './site.ts'
+import { INITIAL_COUNT, Stock } from './stock.ts'
+import { branchesOf, ITEMS, type Transfer } from './transfer.ts'
+
+/** Much quicker than by default: what matters is their order, and runs have only seconds. */
+export const COORDINATOR_TIMES = { openTimeoutMs: 1_000, voteTimeoutMs: 200, repeatMs: 50 } as const
+export const DOUBT_MS = 100
+/** Longer than a coordinator can be silent. */
+const THREE_PHASE_DOUBT_MS = 500
+
+/** What only happens when something went wrong, by the message that tells of it. */
+const SIGHTS: Partial<Record<Letter['type'], string>> = {
+  inquire: 'doubt',
+  'state-request': 'doubt',
+  forgotten: 'forgotten work',
+  preabort: 'majority bound to abort',
+}
+
+/** One run: the nodes, and what is known of all of them together. */
+export class CommitCluster implements ExploredCluster<CommitTypes>, CommitSurroundings {
+  readonly #run: Run<CommitTypes>
+  readonly #protocol: AtomicCommit<AnyMessage>
+  readonly invariants: CommitInvariants
+  readonly #nodes: CommitNode[]
+  /** Counts the starts of each node. An application learns them from the nodes that it works with. */
+  readonly #incarnations: number[]
+
+  constructor(run: Run<CommitTypes>, protocol: AtomicCommit<AnyMessage>, from?: CommitCluster) {
+    const participants = Array.from({ length: run.nodes }, (_, node) => idOf('participant', node))
+    this.#run = run
+    this.#protocol = protocol
+    this.invariants = from
+      ? from.invariants.clone()
+      : new CommitInvariants(participants, (...violation) => run.violated(...violation))
+    this.#nodes = from ? [...from.#nodes] : []
+    this.#incarnations = from ? [...from.#incarnations] : participants.map(() => 0)
+  }
+
+  copy(): CommitCluster {
+    return new CommitCluster(this.#run, this.#protocol, this)
+  }
+
+  resume(node: number, disk: CommitDisk): CommitNode {
+    this.#watch(node, disk)
+    this.#nodes[node] = this.#nodes[node]!.copy(this)
+    return this.#nodes[node]
+  }
+
+  emptyDisk(): CommitDisk {
+    return new CommitDisk(Array(ITEMS).fill(INITIAL_COUNT))
+  }
+
+  start(host: Host<CommitTypes>, disk: CommitDisk): CommitNode {
+    const { node } = host
+    const [c, p] = [idOf('coordinator', node), idOf('participant', node)]
+    const incarnation = ++this.#incarnations[node]!
+    if (incarnation > 1) this.#run.saw('restart')
+    const coordinator = this.#protocol.coordinator({
+      id: c,
+      records: disk.coordinator,
+      options: COORDINATOR_TIMES,
+    })
+    const doubtMs = this.#run.settings.termination ? THREE_PHASE_DOUBT_MS : DOUBT_MS
+    const participant = this.#protocol.participant({
+      id: p,
+      incarnation,
+      records: disk.participant,
+      options: { doubtMs },
+    })
+    const coordinatorHost = new SimulatedSite<CoordinatorRecord>(host, 'coordinator')
+    const participantHost = new SimulatedSite<ParticipantRecord>(host, 'participant')
+    const stock = Stock.recovered(disk.counts, disk.participant)
+    this.#watch(node, disk)
+    this.#nodes[node] = new CommitNode(
+      host,
+      coordinatorHost.runs(
+        new CoordinatorSite(
+          c,
+          coordinator,
+          coordinatorHost,
+          this.invariants,
+          this.#run.settings.rolledBackOneIn,
+        ),
+      ),
+      participantHost.runs(new ParticipantSite(p, participant, stock, participantHost, this.invariants)),
+      this,
+    )
+    return this.#nodes[node]
+  }
+
+  checkNode(): void {}
+
+  checkAll(): void {}
+
+  isSettled(): boolean {
+    return this.#nodes.every(({ unfinished }) => unfinished.every((id) => this.invariants.isStuck(id)))
+  }
+
+  /** What holds the items that every probe asks for may be such a transaction. */
+  isStuck(): boolean {
+    return this.isSettled() && this.#nodes.some(({ unfinished }) => unfinished.length > 0)
+  }
+
+  checkCalls(): void {
+    if (this.#nodes.every(({ unfinished }) => unfinished.length === 0)) checkStock(this.#run, this.#nodes)
+  }
+
+  fingerprintNode(node: number, into: Fingerprint): void {
+    into.text(this.#nodes[node]!.fingerprint())
+  }
+
+  fingerprint(into: Fingerprint): void {
+    into.value(this.#incarnations)
+    into.text(this.invariants.fingerprint())
+  }
+
+  commit(coordinator: CoordinatorSite, request: RequestId, transfer: Transfer): void {
+    coordinator.commit(request, branchesOf(transfer, this.#incarnations))
+  }
+
+  heard(type: Letter['type']): void {
+    const sight = SIGHTS[type]
+    if (sight) this.#run.saw(sight)
+  }
+
+  /** Notes what is on disk already, and what will be. */
+  #watch(node: number, disk: CommitDisk): void {
+    const [c, p] = [idOf('coordinator', node), idOf('participant', node)]
+    disk.watcher = ({ side, records }) => {
+      if (side === 'coordinator') for (const record of records) this.invariants.decided(c, record)
+      else for (const record of records) this.invariants.prepared(p, record)
+    }
+    disk.watcher({ side: 'coordinator', records: disk.coordinator })
+    disk.watcher({ side: 'participant', records: disk.participant, counts: disk.counts })
+  }
+}
+
+/** Whatever was moved where, and whoever was told so. */
+export function checkStock(
+  run: Pick<Run, 'nodes' | 'violated'>,
+  stocks: readonly { readonly counts: readonly number[] }[],
+): void {
+  for (let item = 0; item < ITEMS; item++) {
+    const total = stocks.reduce((sum, { counts }) => sum + counts[item]!, 0)
+    if (total !== run.nodes * INITIAL_COUNT)
+      run.violated('nothing appears and nothing is lost', `${total} of item ${item}`)
+  }
+}

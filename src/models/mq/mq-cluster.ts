@@ -1,0 +1,71 @@
+import type { Call, Cluster, Host, Run } from '../../sim/index.ts'
+import { RaftCluster } from '../raft/raft-cluster.ts'
+import type { LogDisk } from '../replicated-log/log-disk.ts'
+import { Ledger } from './ledger.ts'
+import { MqNode } from './mq-node.ts'
+import type { MqTypes } from './mq-types.ts'
+
+/** A run of brokers that keep the same: what Raft promises, and what publishers and consumers were promised. */
+export class MqCluster implements Cluster<MqTypes> {
+  readonly #run: Run<MqTypes>
+  readonly #group: RaftCluster
+  readonly #brokers: MqNode[] = []
+  readonly #ledger: Ledger
+
+  constructor(run: Run<MqTypes>) {
+    this.#run = run
+    this.#group = new RaftCluster({
+      nodes: run.nodes,
+      settings: run.settings,
+      get nowMs() {
+        return run.nowMs
+      },
+      violated: (invariant, detail) => run.violated(invariant, detail),
+      saw: (counter) => run.saw(counter),
+    })
+    this.#ledger = new Ledger(run)
+  }
+
+  emptyDisk(): LogDisk {
+    return this.#group.emptyDisk()
+  }
+
+  start(host: Host<MqTypes>, disk: LogDisk): MqNode {
+    const node = new MqNode(host, this.#run.settings, this.#ledger, (hostOfLog, machine) =>
+      this.#group.start(hostOfLog, disk, machine),
+    )
+    this.#brokers[host.node] = node
+    return node
+  }
+
+  checkNode(node: number): void {
+    this.#group.checkNode(node)
+  }
+
+  checkAll(): void {
+    this.#group.checkAll()
+    const digests = new Map<number, number>()
+    for (const { appliedIndex, site } of this.#brokers) {
+      const { digest } = site
+      if ((digests.get(appliedIndex) ?? digest) !== digest)
+        this.#run.violated('brokers that applied the same hold the same', `after entry ${appliedIndex}`)
+      digests.set(appliedIndex, digest)
+    }
+  }
+
+  isSettled(staysAway: (node: number) => boolean): boolean {
+    return this.#group.isSettled(staysAway)
+  }
+
+  checkCalls(calls: readonly Call<MqTypes>[]): void {
+    const isDone = (f: string) => (call: Call<MqTypes>) =>
+      call.outcome === 'executed' && call.operation.f === f
+    // Where nobody could take what was left, nothing can be said of it.
+    if (!calls.some(isDone('drain'))) return
+    this.#ledger.ended(
+      calls
+        .filter(isDone('publish'))
+        .map(({ operation }) => (operation as { readonly number: number }).number),
+    )
+  }
+}

@@ -1,0 +1,149 @@
+import type { Entry, Message, RecoveredState } from '../../consensus/index.ts'
+import {
+  type Call,
+  checkLinearizability,
+  type ExploredCluster,
+  type Fingerprint,
+  type Host,
+  mapEntry,
+  type Renaming,
+  type Run,
+} from '../../sim/index.ts'
+import type { LogDisk } from './log-disk.ts'
+import type { LogMachine } from './log-machine.ts'
+import { type CopiedLog, LogNode, type LogWatcher } from './log-node.ts'
+import type { LogTypes } from './log-types.ts'
+import { mapHistory } from './map-history.ts'
+import { MapMachine } from './map-machine.ts'
+import { nodeId } from './node-ids.ts'
+
+/**
+ * A run of a replicated log of any protocol, with what all of them promise: everybody delivers the same, in order, by
+ * epochs that never go back, and the map above it is linearizable. A protocol adds its own invariants.
+ */
+export abstract class LogCluster<M extends Message, Log extends CopiedLog<M>, Settings>
+  implements ExploredCluster<LogTypes<M, Settings>>, LogWatcher<M>
+{
+  protected readonly run: Run<LogTypes<M, Settings>>
+  protected readonly nodes: LogNode<M, Log>[]
+  protected readonly disks: LogDisk[]
+  /** What was delivered anywhere, by index. */
+  #delivered: Entry[]
+  /** Up to here without a gap: what a node delivered that died in the same step may only be known from a snapshot. */
+  #decidedIndex: number
+  toldIndex = 0
+
+  constructor(run: Run<LogTypes<M, Settings>>, original?: LogCluster<M, Log, Settings>) {
+    this.run = run
+    this.nodes = original?.nodes.slice() ?? []
+    this.disks = original?.disks.slice() ?? []
+    this.#delivered = original ? original.#delivered.slice() : []
+    this.#decidedIndex = original ? original.#decidedIndex : 0
+    this.toldIndex = original?.toldIndex ?? 0
+  }
+
+  protected abstract startLog(host: Host<LogTypes<M, Settings>>, recovered: RecoveredState): Log
+  /** Entries after which a node takes a snapshot. */
+  protected abstract snapshotAfter(): number
+  abstract claimed(node: number, to: number, claim: M): void
+  abstract checkNode(node: number): void
+  abstract checkAll(): void
+  abstract copy(): LogCluster<M, Log, Settings>
+
+  /** Called for each entry once, in order. */
+  protected abstract decided(entry: Entry): void
+
+  abstract emptyDisk(): LogDisk
+
+  start(
+    host: Host<LogTypes<M, Settings>>,
+    disk: LogDisk,
+    machine: LogMachine = new MapMachine(),
+  ): LogNode<M, Log> {
+    const { node } = host
+    // A server knows whose folder it has: without one it must not vote or acknowledge under its old name.
+    if (this.disks[node]?.hardState && !disk.hardState) host.halt('the disk is empty')
+    else this.disks[node] = disk
+    if (disk.state !== undefined) machine.restore(disk.state)
+    const log = this.startLog(host, disk.recovered())
+    this.nodes[node] = new LogNode(host, disk, log, this, this.snapshotAfter(), machine)
+    return this.nodes[node]
+  }
+
+  resume(node: number, disk: LogDisk): LogNode<M, Log> {
+    this.disks[node] = disk
+    this.nodes[node] = this.nodes[node]!.copy(disk, this)
+    return this.nodes[node]
+  }
+
+  delivered(node: number, entry: Entry): void {
+    const known = this.#delivered[entry.index]
+    if (known === undefined) {
+      this.#delivered[entry.index] = entry
+      while (this.#delivered[this.#decidedIndex + 1]) this.#decide(this.#delivered[++this.#decidedIndex]!)
+    } else if (known !== entry && !isSame(known, entry))
+      this.run.violated('everybody delivers the same', `entry ${entry.index} at ${nodeId(node)}`)
+  }
+
+  saw(counter: string): void {
+    this.run.saw(counter)
+  }
+
+  #decide(entry: Entry): void {
+    const before = this.#delivered[entry.index - 1]
+    if (before && (before.epoch > entry.epoch || before.leaseMs > entry.leaseMs))
+      this.run.violated('epochs and replicated time never go back', `at entry ${entry.index}`)
+    this.decided(entry)
+  }
+
+  told(index: number): void {
+    this.toldIndex = Math.max(this.toldIndex, index)
+  }
+
+  answered(node: number, readIndex: number, toldIndex: number): void {
+    if (readIndex < toldIndex)
+      this.run.violated('reads see what was told', `${nodeId(node)} from ${readIndex}, not ${toldIndex}`)
+  }
+
+  /** Everybody who takes part has applied all that there is. */
+  isSettled(staysAway: (node: number) => boolean): boolean {
+    const leaders = this.nodes.filter(({ log }, node) => log.status().role === 'leader' && !staysAway(node))
+    const [leader] = leaders
+    if (!leader || leaders.length > 1) return false
+    const { members, lastIndex } = leader.log.status()
+    return this.nodes.every(
+      ({ appliedIndex }, node) =>
+        appliedIndex === lastIndex ||
+        staysAway(node) ||
+        !members.voters.some(({ id }) => id === nodeId(node)),
+    )
+  }
+
+  checkCalls(calls: readonly Call[]): void {
+    const result = checkLinearizability(mapHistory(calls), mapEntry)
+    if (result.verdict === 'illegal')
+      this.run.violated(
+        'the map is linearizable',
+        `key ${result.key}: ${result.operation.f} gave ${JSON.stringify(result.operation.result)}; it was ${result.states.join(' or ')}`,
+      )
+  }
+
+  fingerprintNode(node: number, into: Fingerprint, renaming: Renaming): void {
+    this.nodes[node]!.fingerprint(into, renaming)
+  }
+
+  fingerprint(into: Fingerprint, _renaming: Renaming): void {
+    into.number(this.toldIndex)
+    for (const entry of this.#delivered) if (entry) into.number(entry.epoch)
+  }
+}
+
+function isSame(one: Entry, other: Entry): boolean {
+  const { type, epoch, data } = one
+  return (
+    type === other.type &&
+    epoch === other.epoch &&
+    data.length === other.data.length &&
+    data.every((byte, at) => byte === other.data[at])
+  )
+}
