@@ -9,7 +9,7 @@ function playback() {
   return new Playback(model, plan, ({ core, disk, pendingWrites }) => ({
     isUp: core !== undefined,
     disk: JSON.stringify(disk),
-    pendingWrites.length,
+    pendingWrites: pendingWrites.length,
   }))
 }
 
