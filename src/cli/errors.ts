@@ -13,40 +13,42 @@ export type CliErrorCode =
 export const CLI_ERRORS: ErrorTable<CliErrorCode> = {
   CLI_ARGUMENT_INVALID: {
     outcome: 'not-executed',
-    meaning: 'An argument of the command line cannot be understood.',
-    remedy: 'The message says which, and what to write; fenbu <verb> --help has examples.',
+    meaning: 'A command-line argument is invalid.',
+    remedy: 'Correct the argument that the message names. fenbu <command> --help has examples.',
   },
   CLI_ENGINES_UNFIT: {
     outcome: 'not-executed',
     meaning:
-      'Engines do not answer, or are set up so that they cannot do what fenbu needs, or lose what they confirmed.',
-    remedy: 'fenbu doctor has printed what to do about each; nothing was changed.',
+      'An engine is unreachable, lacks a setting that fenbu needs, or is configured so that it can lose acknowledged writes.',
+    remedy: 'Apply the fixes that fenbu doctor printed. The command itself changed nothing.',
   },
   CLI_INPUT_INVALID: {
     outcome: 'unknown',
-    meaning: 'A line of the standard input is not JSON; the lines before it were sent.',
-    remedy: 'The message says which line. Every line is one JSON value: a text is quoted.',
+    meaning: 'A line of standard input is not JSON. The lines before it were sent.',
+    remedy:
+      'Correct the line that the message names. Each line must be one JSON value, so strings need quotes.',
   },
   CLI_INTERRUPTED: {
     outcome: 'unknown',
-    meaning: 'Ctrl-C ended a call before its answer came; the provider was told to stop.',
-    remedy: 'Call again, if the method may run twice or the call has an idempotency key.',
+    meaning: 'Ctrl-C interrupted a call before its result arrived. A cancellation was sent to the provider.',
+    remedy: 'Retry if the method is idempotent or the call has an idempotency key.',
   },
   CLI_MANAGEMENT_FAILED: {
     outcome: 'not-executed',
-    meaning: 'The management API of a message broker did not answer, or refused.',
+    meaning: "The broker's management API did not respond, or rejected the request.",
     remedy:
       'Start the server with --management 15672; for RabbitMQ: rabbitmq-plugins enable rabbitmq_management. Check user and password.',
   },
   CLI_NO_INSTANCES: {
     outcome: 'not-executed',
     meaning: 'No instance of a service is registered.',
-    remedy: 'Start a provider, or check the name with: fenbu services --registry URL.',
+    remedy: 'Start a provider, or check the service name with: fenbu services --registry URL.',
   },
   CLI_TRANSACTIONS_LEFT: {
     outcome: 'unknown',
-    meaning: 'Transactions over several databases are still in doubt.',
-    remedy: 'Look at them with fenbu tx list; try again when all their databases and the log answer.',
+    meaning: 'Some distributed transactions are still in doubt.',
+    remedy:
+      'Inspect them with fenbu tx list. Retry when the decision log and all their databases are reachable.',
   },
 }
 

@@ -1,11 +1,11 @@
-/** What a verb ends with. Scripts rely on them. */
+/** Exit codes of the command line. Scripts rely on them. */
 export const EXIT = {
   OK: 0,
-  /** It was tried and did not succeed. */
+  /** The command ran and failed. */
   FAILED: 1,
-  /** The command line makes no sense; nothing was tried. */
+  /** The command line is invalid; nothing was run. */
   USAGE: 2,
-  /** Ended at once by a second Ctrl-C; as shells count it. */
+  /** A second Ctrl-C forced the exit: 128 + SIGINT, as shells report it. */
   INSISTED: 130,
 } as const
 

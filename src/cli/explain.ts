@@ -2,8 +2,8 @@ import { type ErrorTable, isFenbuError } from '../base/index.ts'
 import { escapeControls } from './escape.ts'
 
 /**
- * An error for people: what happened, its code, what to do. The tables of all areas are loaded only now: a command
- * that succeeds does not need them.
+ * Formats an error for the terminal: its message, causes, code and remedy. The error tables are loaded only here,
+ * because a command that succeeds does not need them.
  */
 export async function explain(error: unknown): Promise<string> {
   if (!isFenbuError(error))
@@ -11,7 +11,7 @@ export async function explain(error: unknown): Promise<string> {
   const remedy = (await allErrors())[error.code]?.remedy
   const lines = [`fenbu: ${error.message}`, ...causes(error).map((cause) => `  because  ${cause}`)]
   lines.push(`  code     ${error.code}`)
-  if (remedy !== undefined) lines.push(`  do       ${remedy}`)
+  if (remedy !== undefined) lines.push(`  fix      ${remedy}`)
   return lines.map(escapeControls).join('\n')
 }
 
@@ -31,9 +31,9 @@ function causes(error: Error): readonly string[] {
   return found
 }
 
-/** Every table that a door exports. What only simulations and their checkers say never reaches a command. */
+/** Merges the error tables of all modules. The simulator's errors never reach a command. */
 async function allErrors(): Promise<ErrorTable<string>> {
-  const doors: readonly object[] = await Promise.all([
+  const modules: readonly object[] = await Promise.all([
     import('../base/index.ts'),
     import('../bytes/index.ts'),
     import('../host/index.ts'),
@@ -55,6 +55,6 @@ async function allErrors(): Promise<ErrorTable<string>> {
     import('../app/index.ts'),
     import('./errors.ts'),
   ])
-  const tables = doors.flatMap((door) => Object.entries(door).filter(([name]) => name.endsWith('_ERRORS')))
+  const tables = modules.flatMap((module) => Object.entries(module).filter(([name]) => name.endsWith('_ERRORS')))
   return Object.assign({}, ...tables.map(([, table]) => table)) as ErrorTable<string>
 }

@@ -1,12 +1,12 @@
 import { urlOption, withoutCredentials } from '../base/index.ts'
 import { cliError } from './errors.ts'
 
-/** Where RabbitMQ's management plugin listens, and what a user of a new broker is called. */
+/** The default port of RabbitMQ's management plugin, with the default user. */
 export const MANAGEMENT_URL_DEFAULT = 'http://guest:guest@127.0.0.1:15672'
 
 /**
- * A list of the management API at `url`, whose name and password are sent as it wants them. Rejects with
- * `CLI_MANAGEMENT_FAILED`, `CLI_ARGUMENT_INVALID`.
+ * Fetches a list from the management API. The credentials in the URL are sent with basic authentication. Rejects with
+ * `CLI_MANAGEMENT_FAILED` or `CLI_ARGUMENT_INVALID`.
  */
 export async function listOf<Item>(given: string, what: string, timeoutMs: number): Promise<readonly Item[]> {
   const url = urlOption('--management', given)
@@ -14,12 +14,12 @@ export async function listOf<Item>(given: string, what: string, timeoutMs: numbe
   if (target === undefined || !/^https?:$/.test(target.protocol))
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      `--management ${withoutCredentials(url)}: write for example ${MANAGEMENT_URL_DEFAULT}`,
+      `--management ${withoutCredentials(url)} is not an HTTP URL; use one such as ${MANAGEMENT_URL_DEFAULT}`,
     )
   const login = [target.username, target.password].map(decodeURIComponent).join(':')
   const authorization = `Basic ${Buffer.from(login).toString('base64')}`
   const failed = (why: string, cause?: unknown): Error =>
-    cliError('CLI_MANAGEMENT_FAILED', `${target.origin} gave no ${what}: ${why}`, { cause })
+    cliError('CLI_MANAGEMENT_FAILED', `cannot list the ${what} of ${target.origin}: ${why}`, { cause })
   let response: Response
   try {
     response = await fetch(new URL(`/api/${what}`, target.origin), {
@@ -28,7 +28,7 @@ export async function listOf<Item>(given: string, what: string, timeoutMs: numbe
       signal: AbortSignal.timeout(timeoutMs),
     })
   } catch (cause) {
-    throw failed(`it did not answer within ${timeoutMs} ms, or nobody listens there`, cause)
+    throw failed(`the connection failed, or there was no response within ${timeoutMs} ms`, cause)
   }
   if (!response.ok) throw failed(`${response.status} ${(await response.text()).slice(0, 200)}`)
   return (await response.json()) as readonly Item[]

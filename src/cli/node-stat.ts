@@ -1,6 +1,6 @@
 import type { Acl, Stat } from '../coordination/index.ts'
 
-/** A node's figures, with the numbers that JSON does not have as people write them: zxids and sessions in hexadecimal. */
+/** Converts a znode's stat for JSON, which has no 64-bit integers: zxids and session ids become hexadecimal strings. */
 export function statForJson(stat: Stat): Readonly<Record<keyof Stat, string | number>> {
   const { czxid, mzxid, pzxid, ephemeralOwner } = stat
   return {
@@ -18,7 +18,7 @@ export function hexadecimal(value: bigint): string {
 
 const PERMISSIONS = ['read', 'write', 'create', 'delete', 'admin'] as const
 
-/** `world:anyone may read`. */
+/** Formats an ACL entry, such as `world:anyone may read`. */
 export function aclEntry({ permissions, id }: Acl): string {
   const names = PERMISSIONS.filter((_, bit) => (permissions & (1 << bit)) !== 0)
   const what = names.length === PERMISSIONS.length ? 'do everything' : names.join(', ') || 'do nothing'

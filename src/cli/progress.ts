@@ -1,13 +1,13 @@
 const INTERVAL_MS = 200
 
-/** A count that grows on a terminal's last line while long work goes on; nothing where nobody looks. */
+/** A progress counter on the last line of the terminal. Prints nothing if stderr is not a terminal. */
 export class Progress {
   readonly #what: string
   #count = 0
   #shownMs = performance.now()
   #isShown = false
 
-  /** `what` stands behind the number: `nodes deleted`. */
+  /** `what` is the label after the number, such as `znodes deleted`. */
   constructor(what: string) {
     this.#what = what
   }
@@ -25,7 +25,7 @@ export class Progress {
     process.stderr.write(`\r${this.#count} ${this.#what}`)
   }
 
-  /** Takes the line away. */
+  /** Erases the line. */
   end(): void {
     if (this.#isShown) process.stderr.write('\r\u001b[K')
     this.#isShown = false

@@ -7,24 +7,24 @@ import { VERBS } from './verbs.ts'
 
 const EXAMPLES = `
 Examples:
-  fenbu server                                                 a server on 127.0.0.1:7430, data in ./fenbu-data
-  fenbu services --registry fenbu://localhost                  who provides what
-  fenbu describe order --registry fenbu://localhost            its methods
-  fenbu call order buy '"HHKB键盘"' --registry fenbu://localhost   call a method by its name
-  fenbu rules set rules.json --coordination fenbu://localhost  limits, breakers and time-outs, changed while all runs
-  fenbu zk ls / --recursive --coordination fenbu://localhost   the tree of nodes, here or on a ZooKeeper
+  fenbu server                                                    start a server on 127.0.0.1:7430
+  fenbu services --registry fenbu://localhost                     list the registered instances
+  fenbu describe order --registry fenbu://localhost               list the methods of a service
+  fenbu call order buy '"HHKB键盘"' --registry fenbu://localhost  call a method
+  fenbu rules set rules.json --coordination fenbu://localhost     change rate limits and timeouts at run time
+  fenbu zk ls / --recursive --coordination fenbu://localhost      list all znodes
 
-Exit code: 0 done, 1 failed, 2 wrong command line.`
+Exit codes: 0 success, 1 failure, 2 usage error.`
 
-/** Errors that the command line itself is to blame for. */
+/** Error codes that count as usage errors. */
 const USAGE_CODES =
   /^(OPTION_|CLI_ARGUMENT_|ENGINE_(URL_INVALID|SCHEME_UNKNOWN|NOT_AVAILABLE|WRONG_ROLE)|REGISTRY_URL_|HOST_ADDRESS_INVALID$)/
 
-/** Runs one command line; resolves with the exit code when it is done. Data goes to stdout, all else to stderr. */
+/** Runs one command line and resolves with its exit code. Data goes to stdout, everything else to stderr. */
 export async function run(args: readonly string[]): Promise<ExitCode> {
   const program = new Command('fenbu')
     .description(
-      'Distributed systems, batteries included: a server to start, services to look at and to call.',
+      'A toolkit for distributed systems: run a server, call services, and inspect queues and transactions.',
     )
     .version(packageVersion())
     .addHelpText('after', EXAMPLES)
@@ -40,7 +40,7 @@ export async function run(args: readonly string[]): Promise<ExitCode> {
   }
 }
 
-/** The one that is named first, so that no other is loaded; all where help or a suggestion may be asked for. */
+/** Loads only the command that the first argument names, or all commands if help or a suggestion may be needed. */
 async function verbsFor(args: readonly string[]): Promise<readonly Command[]> {
   const named = VERBS.filter(({ name }) => name === args[0])
   return await Promise.all((named.length > 0 ? named : VERBS).map(({ load }) => load()))
@@ -48,14 +48,14 @@ async function verbsFor(args: readonly string[]): Promise<readonly Command[]> {
 
 async function exitCodeOf(error: unknown): Promise<ExitCode> {
   if (error instanceof ExitWith) return error.exitCode
-  // Commander has said what is wrong.
+  // Commander has already printed the error.
   if (error instanceof CommanderError) return error.exitCode === 0 ? EXIT.OK : EXIT.USAGE
   const { explain } = await import('./explain.ts')
   printMessage(...(await explain(error)).split('\n'))
   return isFenbuError(error) && USAGE_CODES.test(error.code) ? EXIT.USAGE : EXIT.FAILED
 }
 
-/** Verbs are made before they are added, so that each has to be told. */
+/** Commands added with `addCommand` do not inherit these settings, so each one is configured. */
 function throwInsteadOfExiting(command: Command, path: string): void {
   command.configureOutput({ outputError: printUsageError })
   command.exitOverride().showHelpAfterError(`See: ${path} --help`)

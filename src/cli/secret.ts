@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { cliError } from './errors.ts'
 
-/** The secret in a file, without the line break that editors put behind it. Fails with `CLI_ARGUMENT_INVALID`. */
+/** Reads a secret from a file, without surrounding white space. Throws `CLI_ARGUMENT_INVALID`. */
 export function readSecret(flag: string, file: string): string {
   try {
     return readFileSync(file, 'utf8').trim()

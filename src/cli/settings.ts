@@ -5,17 +5,17 @@ import { cliError } from './errors.ts'
 const FILE_FLAG = 'config'
 
 /**
- * Lets the options of a verb come from the environment, too (`--tls-cert` as `FENBU_SERVER_TLS_CERT`), and from a JSON file
- * that `--config` names (`"tls-cert"`). What is on the command line counts first, then the environment, then the file.
+ * Lets a command also take its options from the environment (`--tls-cert` as `FENBU_SERVER_TLS_CERT`) and from the JSON
+ * file of `--config` (`"tls-cert"`). The command line overrides the environment, which overrides the file.
  */
 export function withSettings(verb: Command): Command {
   return verb.option(
     `--${FILE_FLAG} <file>`,
-    `JSON of these options, such as {"port": 7430}; each may also be a variable, such as ${variableOf(verb, 'port')}`,
+    `JSON file with these options, such as {"port": 7430}; environment variables such as ${variableOf(verb, 'port')} override it`,
   )
 }
 
-/** All options, from wherever they come. Fails with `CLI_ARGUMENT_INVALID`. */
+/** Merges the options of the command line, the environment and the file. Throws `CLI_ARGUMENT_INVALID`. */
 export function settledOptions<Flags extends object>(verb: Command): Flags {
   const file =
     (verb.getOptionValue(FILE_FLAG) as string | undefined) ?? process.env[variableOf(verb, FILE_FLAG)]
@@ -50,22 +50,22 @@ function readSettings(file: string, verb: Command): Readonly<Record<string, unkn
   const isObject = typeof settings === 'object' && settings !== null && !Array.isArray(settings)
   const unknown = isObject
     ? Object.keys(settings as object).find((name) => !known.includes(name))
-    : 'no object'
+    : 'a value that is not an object'
   if (unknown !== undefined)
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      `${file}: ${unknown} is not known; it may have ${known.join(', ')}`,
+      `${file}: ${unknown} is not a known option; valid options are ${known.join(', ')}`,
     )
   return settings as Readonly<Record<string, unknown>>
 }
 
-/** A list may be an array, or text with commas; a switch is true or false. */
+/** Parses an option's value. A list is an array or a comma-separated string; a switch is true or false. */
 function givenValue(option: Option, given: unknown, where: string): unknown {
   if (given === undefined) return undefined
   const text = String(given)
   if (option.isBoolean()) {
     if (text !== 'true' && text !== 'false')
-      throw cliError('CLI_ARGUMENT_INVALID', `${where} is ${JSON.stringify(given)}; write true or false`)
+      throw cliError('CLI_ARGUMENT_INVALID', `${where} is ${JSON.stringify(given)}; expected true or false`)
     return text === 'true' ? true : undefined
   }
   try {

@@ -1,6 +1,6 @@
 import { escapeControls } from './escape.ts'
 
-/** Rows under a heading: aligned for a terminal, separated by tabs for a program. */
+/** Formats a table: aligned columns for a terminal, tab-separated otherwise. */
 export function formatTable(
   heading: readonly string[],
   rows: readonly (readonly string[])[],

@@ -1,10 +1,10 @@
 import { isFenbuError } from '../base/index.ts'
 import type { CoordinationClient } from '../engines/index.ts'
 
-/** Lists asked for at once: so many nodes cost one round trip. */
+/** Number of pipelined `children` requests, which share one round trip. */
 const LISTS_AT_ONCE = 100
 
-/** All nodes below one, parents first, sorted by name; nodes that go meanwhile are left out. */
+/** Yields all descendants of a znode, parents first, sorted by name. Skips znodes that are deleted during the walk. */
 export async function* nodesBelow(client: CoordinationClient, top: string): AsyncGenerator<string, void> {
   yield* walk(client, top, (await client.children(top)).children)
 }

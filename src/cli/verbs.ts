@@ -1,12 +1,12 @@
 import type { Command } from 'commander'
 
-/** A verb of the command line; what it is made of is loaded when it is asked for. */
+/** A subcommand, loaded on demand. */
 interface Verb {
   readonly name: string
   load(): Promise<Command>
 }
 
-/** In the order of the help. */
+/** All subcommands, in the order of `--help`. */
 export const VERBS: readonly Verb[] = [
   { name: 'demo', load: async () => (await import('./verbs/demo.ts')).demoCommand() },
   { name: 'server', load: async () => (await import('./verbs/server.ts')).serverCommand() },

@@ -14,21 +14,26 @@ export interface CoordinationFlags extends AccessFlags {
   readonly timeoutMs: number
 }
 
-/** Where credentials are looked for that no option names: a command line is seen by everybody on the machine. */
+/**
+ * Fallback for `--credentials-file`. Credentials are never an argument, because all local users can see a command line.
+ */
 const CREDENTIALS_VARIABLE = 'FENBU_CREDENTIALS'
 
-/** Adds what every verb takes that talks to a coordinator; `meaning` says what is kept there. */
+/** Adds the options of commands that use coordination servers. `meaning` names the data, such as `the rules`. */
 export function withCoordinationFlags(verb: Command, meaning: string): Command {
   verb
-    .option('--coordination <url>', `where ${meaning}, such as fenbu://localhost or zookeeper://zk1,zk2/shop`)
-    .option('--timeout-ms <ms>', 'time for the servers to answer', wholeNumber(1, 600_000), 5_000)
+    .option(
+      '--coordination <url>',
+      `servers that store ${meaning}, such as fenbu://localhost or zookeeper://zk1,zk2/shop`,
+    )
+    .option('--timeout-ms <ms>', 'timeout for the servers', wholeNumber(1, 600_000), 5_000)
   return withAccessFlags(verb)
 }
 
-/** Adds what a coordinator may ask of its clients. */
+/** Adds the options for credentials and TLS. */
 export function withAccessFlags(verb: Command): Command {
-  verb.option('--credentials-file <file>', `user:password (default: what ${CREDENTIALS_VARIABLE} holds)`)
-  return withTlsFlags(verb, 'authority that signed the certificate of the servers; makes the connection TLS')
+  verb.option('--credentials-file <file>', `file with user:password (default: the ${CREDENTIALS_VARIABLE} variable)`)
+  return withTlsFlags(verb, 'verifies the servers and enables TLS')
 }
 
 /** Opens a coordination client for one command. */
@@ -39,10 +44,7 @@ export async function withCoordination(
   const { openCoordinationEngine } = await import('../engines/index.ts')
   const { coordination, credentialsFile: file, timeoutMs } = flags
   if (coordination === undefined)
-    throw cliError(
-      'CLI_ARGUMENT_INVALID',
-      'on which servers? Add --coordination URL, such as fenbu://localhost',
-    )
+    throw cliError('CLI_ARGUMENT_INVALID', '--coordination is missing; pass a URL such as fenbu://localhost')
   const tls = readTls(flags)
   const secret =
     file === undefined ? process.env[CREDENTIALS_VARIABLE] : readSecret('--credentials-file', file)

@@ -1,7 +1,7 @@
 import type { TlsOptions } from '../host/index.ts'
 import type { Registry } from '../registry/index.ts'
 
-/** Opens a registry for one command, without a cache: what is shown is what it says now. */
+/** Opens a registry for one command. The cache is disabled so that the output is never stale. */
 export async function withRegistry(
   url: string,
   timeoutMs: number,

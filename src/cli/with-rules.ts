@@ -9,22 +9,22 @@ export interface RulesFlags extends CoordinationFlags {
   readonly root?: string
 }
 
-/** Adds what every verb about rules takes. */
+/** Adds the options that all `fenbu rules` commands share. */
 export function withRulesFlags(verb: Command): Command {
-  return withCoordinationFlags(verb, 'the rules are kept').option(
+  return withCoordinationFlags(verb, 'the rules').option(
     '--root <name>',
-    'first folder in the tree (default: fenbu)',
+    'name of the root znode (default: fenbu)',
   )
 }
 
-/** Opens the store of rules for one command. */
+/** Opens the rule store for one command. */
 export async function withRules(flags: RulesFlags, use: (store: RuleStore) => Promise<void>): Promise<void> {
   const { ruleStore } = await import('../governance/index.ts')
   const { root } = flags
   await withCoordination(flags, (client) => use(ruleStore(client, root === undefined ? {} : { root })))
 }
 
-/** Reads and checks a document of rules; `-` is stdin. `force`: rules that reject every call are meant. */
+/** Reads and validates a rule document; `-` is stdin. `force` accepts rules that reject every call. */
 export async function readRules(file: string, force: boolean): Promise<RuleDocument> {
   const { RuleBook } = await import('../governance/index.ts')
   const text = await textIn(file)
@@ -33,7 +33,7 @@ export async function readRules(file: string, force: boolean): Promise<RuleDocum
   return RuleBook.parse(JSON.stringify({ ...document, force: true })).document
 }
 
-/** The rules in force; none where nobody has set any. */
+/** Returns the active rules, or an empty document if none were ever set. */
 export async function rulesInForce(store: RuleStore): Promise<RuleDocument> {
   const { RULE_FORMAT } = await import('../governance/index.ts')
   return (await store.get())?.book.document ?? { format: RULE_FORMAT, rules: [] }

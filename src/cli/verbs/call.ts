@@ -22,36 +22,32 @@ interface CallFlags extends TlsFlags {
 const EXAMPLES = `
 Examples:
   fenbu call order buy '"HHKB键盘"' 2 --registry fenbu://localhost
-  fenbu call stock look '{"sku":"A-1"}' --registry zookeeper://zk1:2181/shop --timeout-ms 3000
+  fenbu call stock get '{"sku":"A-1"}' --registry zookeeper://zk1:2181/shop --timeout-ms 3000
   fenbu call order find '"17"' --registry static:order=127.0.0.1:7001
   fenbu call order import --input --registry fenbu://localhost < orders.jsonl
 
-Arguments are JSON, so that a text is quoted twice: '"like this"'. The result is printed as JSON; of a stream
-each message on a line of its own, until it ends or Ctrl-C, which the provider is told. What JSON does not have is
-written as a text (bigints, NaN; bytes as base64), a Map as a list of pairs, a Set as a list, and no value as undefined.
-What methods there are says fenbu describe <service>. Rules for consumers (fenbu rules set) do not govern this command,
-those for providers do.`
+Arguments are JSON, so a string needs two pairs of quotes: '"like this"'. The result is printed as JSON.
+A stream is printed one message per line until it ends or Ctrl-C cancels it. Bigints and NaN are printed as
+strings, bytes as base64, a Map as an array of pairs, a Set as an array, and a missing result as undefined.
+
+fenbu describe <service> lists the methods. Provider rules (fenbu rules set) apply to this command; consumer
+rules do not.`
 
 export function callCommand(): Command {
   const verb = new Command('call')
-    .description('Call a method of a service by its name.')
-    .argument('<service>', 'name of the service')
-    .argument('<method>', 'name of the method')
-    .argument('[args...]', 'arguments, each one JSON')
-    .requiredOption('--registry <url>', 'where the instances are found, such as fenbu://localhost')
-    .option('--group <group>', 'group of the instances (default: default)')
-    .option('--range <range>', 'versions of the service, such as ^1.2 (default: all)')
-    .option(
-      '--timeout-ms <ms>',
-      'time for the call, all attempts together',
-      wholeNumber(1, 86_400_000),
-      5_000,
-    )
-    .option('--input', 'send the lines of standard input, each one JSON, as a stream behind the arguments')
-    .option('--idempotent', 'the method may run twice without harm: retry it')
-    .option('--idempotency-key <key>', 'names this piece of work, for methods that do each one once')
-    .option('--tls-providers', 'the providers speak TLS too, with the same files')
-  return withTlsFlags(verb, 'authority that signed the certificate of the registry; makes the connection TLS')
+    .description('Call a method of a service.')
+    .argument('<service>', 'service name')
+    .argument('<method>', 'method name')
+    .argument('[args...]', 'arguments, each a JSON value')
+    .requiredOption('--registry <url>', 'registry URL, such as fenbu://localhost')
+    .option('--group <group>', 'service group (default: default)')
+    .option('--range <range>', 'version range, such as ^1.2 (default: any version)')
+    .option('--timeout-ms <ms>', 'deadline of the call, including retries', wholeNumber(1, 86_400_000), 5_000)
+    .option('--input', 'send standard input, one JSON value per line, as a stream after the arguments')
+    .option('--idempotent', 'treat the method as idempotent, so that the call may be retried')
+    .option('--idempotency-key <key>', 'idempotency key, for methods that deduplicate calls')
+    .option('--tls-providers', 'use TLS for the providers too, with the same files')
+  return withTlsFlags(verb, 'verifies the registry and enables TLS')
     .addHelpText('after', EXAMPLES)
     .action(call)
 }
@@ -88,7 +84,7 @@ async function call(
   })
 }
 
-/** One result over several lines, or each message of a stream on a line of its own. */
+/** Prints a single result as indented JSON, or a stream as one message per line. */
 async function print(answer: Promise<unknown> & AsyncIterable<unknown>, streams: () => void): Promise<void> {
   let result: unknown
   try {
@@ -102,7 +98,7 @@ async function print(answer: Promise<unknown> & AsyncIterable<unknown>, streams:
   await write(JSON.stringify(result, readable, 2))
 }
 
-/** Until it ends, or until Ctrl-C, which is an orderly end here and there. */
+/** Prints a stream until it ends or Ctrl-C cancels it. */
 async function printStream(stream: AsyncIterable<unknown>): Promise<void> {
   const messages = stream[Symbol.asyncIterator]()
   const leave = (): void => void messages.return?.()
@@ -121,7 +117,7 @@ async function printStream(stream: AsyncIterable<unknown>): Promise<void> {
   }
 }
 
-/** False once nobody reads the output any more. */
+/** Returns false once the reader of stdout has exited. */
 async function write(text: string | undefined): Promise<boolean> {
   try {
     if (!printText(text ?? 'undefined')) await once(process.stdout, 'drain')
@@ -132,7 +128,7 @@ async function write(text: string | undefined): Promise<boolean> {
   }
 }
 
-/** What the lines of standard input say, read as fast as the provider takes it. */
+/** Yields the JSON values on standard input, at the pace of the provider. */
 async function* inputLines(): AsyncGenerator<unknown, void> {
   let number = 0
   for await (const line of createInterface({ input: process.stdin, crlfDelay: Number.POSITIVE_INFINITY })) {
@@ -159,13 +155,13 @@ function parseArgument(text: string, at: number): unknown {
   } catch (cause) {
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      `argument ${at + 1} is not JSON: ${text}; if it is a text, write '${JSON.stringify(text)}'`,
+      `argument ${at + 1} is not JSON: ${text}; to pass a string, write '${JSON.stringify(text)}'`,
       { cause },
     )
   }
 }
 
-/** What MessagePack carries and JSON would refuse, or leave out without a word. */
+/** JSON replacer for values that MessagePack supports and JSON would reject or silently drop. */
 function readable(_key: string, value: unknown): unknown {
   if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value)))
     return String(value)

@@ -22,37 +22,38 @@ const COLUMNS = ['MEMBER', 'ADDRESS', 'VOTE', 'STATE', 'CONNECTION'] as const
 
 const EXAMPLES = `
 Examples:
-  fenbu cluster status --server 127.0.0.1:7431                  who takes part, who leads, who is missing
-  fenbu cluster add 10.0.0.4:7430 --server 10.0.0.1:7430        takes in a server that waits with an empty folder
-  fenbu cluster remove 5f0c8a9e2b7d4c11 --server 10.0.0.1:7430  a member that is gone for good
-  fenbu cluster transfer 9a1b… --server 10.0.0.1:7430           hands the lead to it, before the leader is stopped
+  fenbu cluster status --server 127.0.0.1:7431                    show the members and the leader
+  fenbu cluster add 10.0.0.4:7430 --server 10.0.0.1:7430          add a server with an empty data directory
+  fenbu cluster remove 5f0c8a9e2b7d4c11 --server 10.0.0.1:7430    remove a member permanently
+  fenbu cluster transfer 9a1b… --server 10.0.0.1:7430             move leadership before stopping the leader
   fenbu cluster restore backup/data --address 10.0.0.9:7430 --ledger backup/restores
-                                                                begins a new cluster with the copy of a member's folder
+                                                                  start a new cluster from a member's backup
 
-Any member can be asked. A server that lost its data folder is a new one: remove the old member, then add it.`
+--server can be any member. A server that has lost its data directory gets a new id: remove the old member,
+then add the server again.`
 
 export function clusterCommand(): Command {
   return new Command('cluster')
-    .description('Look at a cluster of servers, and change who takes part.')
+    .description('Inspect a cluster, change its members, or restore a backup.')
     .addHelpText('after', EXAMPLES)
     .addCommand(
-      question('status', 'Show the members, as one server sees them.', 5_000).action((flags: ClusterFlags) =>
-        ask(flags, { ask: 'report' }),
+      question('status', 'Show the members of the cluster, as seen by one server.', 5_000).action(
+        (flags: ClusterFlags) => ask(flags, { ask: 'report' }),
       ),
     )
     .addCommand(
-      question('add', 'Take in the server at an address; it copies the data before it votes.', 120_000)
-        .argument('<address>', 'host:port of the server that waits')
+      question('add', 'Add a server. It catches up as a learner before it becomes a voter.', 120_000)
+        .argument('<address>', 'host:port of the new server, which must be running')
         .action((address: string, flags: ClusterFlags) => ask(flags, { ask: 'add', address })),
     )
     .addCommand(
-      question('remove', 'Let a member go, for ever.', 30_000)
-        .argument('<member>', 'its id, as status shows it')
+      question('remove', 'Remove a member permanently.', 30_000)
+        .argument('<member>', 'member id, as shown by fenbu cluster status')
         .action((node: string, flags: ClusterFlags) => ask(flags, { ask: 'remove', node })),
     )
     .addCommand(
-      question('transfer', 'Hand the lead to a member.', 30_000)
-        .argument('<member>', 'its id, as status shows it')
+      question('transfer', 'Transfer leadership to a member.', 30_000)
+        .argument('<member>', 'member id, as shown by fenbu cluster status')
         .action((node: string, flags: ClusterFlags) => ask(flags, { ask: 'transfer', node })),
     )
     .addCommand(restoreCommand())
@@ -66,14 +67,14 @@ interface RestoreFlags {
 
 function restoreCommand(): Command {
   return new Command('restore')
-    .description('Restore the copy of a data folder, as a new cluster or as a standalone server.')
-    .argument('<folder>', 'the copy; no server may be using it')
+    .description('Restore a copy of a data directory as a new cluster or a standalone server.')
+    .argument('<folder>', 'the copy of the data directory; it must not be in use')
     .option('--address <host:port>', 'address of the restored server; required for a cluster member')
     .requiredOption(
       '--ledger <folder>',
-      'where restores are noted, so that no fencing token comes twice: always the same, kept with the backups',
+      'directory that records restores so that fencing tokens never repeat; always use the same one, and keep it with the backups',
     )
-    .option('--new-ledger', 'begin the ledger: only if this cluster has never been restored', false)
+    .option('--new-ledger', 'create the ledger; use only if this cluster has never been restored', false)
     .action(async (folder: string, { address, ledger, newLedger }: RestoreFlags) => {
       const { restoreData } = await import('../../server/index.ts')
       const { clusterId, founders } = await restoreData(folder, address, ledger, { newLedger })
@@ -84,20 +85,20 @@ function restoreCommand(): Command {
       const { isLoopback, parseAddress } = await import('../../host/index.ts')
       const { host, port } = parseAddress(address)
       const start = `fenbu server --data ${folder} --host ${host} --port ${port} --cluster ${address}`
-      printMessage(`${folder} is cluster ${clusterId} now; start it with: ${start}`)
+      printMessage(`${folder} is restored as cluster ${clusterId}; start it with: ${start}`)
       if (!isLoopback(host))
-        printMessage('and with the flags for the secret and TLS that the lost servers had')
+        printMessage('add the cluster secret and TLS flags that the original servers used')
     })
 }
 
 function question(name: string, description: string, timeoutMs: number): Command {
   const verb = new Command(name)
     .description(description)
-    .requiredOption('--server <host:port>', 'a member of the cluster')
-    .option('--cluster-secret-file <file>', 'what all members know')
-    .option('--timeout-ms <ms>', 'time for the answer', wholeNumber(1, 3_600_000), timeoutMs)
-    .option('--json', 'one JSON document')
-  return withTlsFlags(verb, 'authority that signed the certificates of the members; makes the connection TLS')
+    .requiredOption('--server <host:port>', 'address of any cluster member')
+    .option('--cluster-secret-file <file>', 'file with the shared secret of the cluster')
+    .option('--timeout-ms <ms>', 'request timeout', wholeNumber(1, 3_600_000), timeoutMs)
+    .option('--json', 'print JSON')
+  return withTlsFlags(verb, 'verifies the members and enables TLS')
 }
 
 async function ask(flags: ClusterFlags, asked: Question): Promise<void> {
@@ -116,11 +117,11 @@ async function ask(flags: ClusterFlags, asked: Question): Promise<void> {
 function show(report: NodeReport): void {
   const [group] = report.groups
   if (group === undefined) {
-    printMessage(`${report.address} (node ${report.nodeId}) belongs to no cluster yet`)
+    printMessage(`${report.address} (node ${report.nodeId}) is not a member of a cluster yet`)
     return
   }
   const { voters, outgoing, learners, epoch, commitIndex } = group
-  printMessage(`cluster ${report.clusterId}, epoch ${epoch}, agreed up to entry ${commitIndex}`)
+  printMessage(`cluster ${report.clusterId}, epoch ${epoch}, commit index ${commitIndex}`)
   const members = new Map([...voters, ...outgoing, ...learners].map((member) => [member.id, member]))
   const rows = [...members.values()].map((member) => [
     member.id,
@@ -139,27 +140,27 @@ function showCounts(what: string, byReason: Readonly<Record<string, number>> = {
   if (counts.length > 0) printMessage(`${what}: ${counts.join(', ')}`)
 }
 
-/** In the middle of a change those who leave still vote. */
+/** During joint consensus, outgoing members still vote. */
 function voteOf({ id }: NodeName, { voters, outgoing }: GroupReport): string {
   if (voters.some((voter) => voter.id === id)) return 'yes'
   return outgoing.some((voter) => voter.id === id) ? 'leaving' : 'no'
 }
 
-/** Each group has a leader of its own. */
+/** Each replication group has its own leader. */
 function stateOf({ id }: NodeName, { groups, nodeId, peers }: NodeReport): string {
   const led = groups.filter(({ leader }) => leader === id).map(({ name }) => name)
-  if (led.length > 0) return `leads ${led.join(', ')}`
+  if (led.length > 0) return `leader of ${led.join(', ')}`
   if (id !== nodeId && !peers.some((peer) => peer.id === id && peer.connected)) return 'unreachable'
-  return groups.every(({ leader }) => leader !== undefined) ? 'follows' : 'no leader'
+  return groups.every(({ leader }) => leader !== undefined) ? 'follower' : 'no leader'
 }
 
-/** As the server sees it that was asked. */
+/** The state of the connection from the queried server to a member. */
 function connectionOf(
   { id }: NodeName,
   { nodeId, peers }: NodeReport,
   { appliedIndex }: GroupReport,
 ): string {
-  if (id === nodeId) return `this one, at entry ${appliedIndex}`
+  if (id === nodeId) return `this server, applied index ${appliedIndex}`
   const peer = peers.find((other) => other.id === id)
   return peer?.connected ? 'connected' : (peer?.problem ?? 'none')
 }

@@ -10,7 +10,7 @@ interface Demo {
 export function demoCommand(): Command {
   return new Command('demo')
     .description('Run the example shop: services, a queue and transactions in separate processes.')
-    .argument('[flags...]', 'listed by fenbu demo --help')
+    .argument('[flags...]', 'see fenbu demo --help')
     .helpOption(false)
     .allowUnknownOption()
     .action(async (flags: readonly string[]) => {

@@ -15,29 +15,30 @@ interface DescribeFlags extends TlsFlags {
   readonly tlsProviders?: true
 }
 
-const COLUMNS = ['METHOD', 'ANSWERS', 'IDEMPOTENT', 'ARGUMENTS', 'ANSWER', 'ERRORS'] as const
+const COLUMNS = ['METHOD', 'RETURNS', 'IDEMPOTENT', 'ARGUMENTS', 'RESULT', 'ERRORS'] as const
 
 const EXAMPLES = `
 Examples:
-  fenbu describe order --registry fenbu://localhost         its methods, in each of its versions and groups
-  fenbu describe order --registry static:order=127.0.0.1:7001 --json    with JSON Schema where the provider has it
+  fenbu describe order --registry fenbu://localhost                     list the methods of each version and group
+  fenbu describe order --registry static:order=127.0.0.1:7001 --json    include JSON Schema, where available
 
-One instance of each version and group is asked (its service fenbu.Reflection). A dash: the provider does not say.`
+The command calls fenbu.Reflection on one instance of each version and group. A dash means that the provider
+does not declare the value.`
 
 export function describeCommand(): Command {
   const verb = new Command('describe')
     .description('List the methods of a service.')
-    .argument('<service>', 'name of the service')
-    .requiredOption('--registry <url>', 'where the instances are found, such as fenbu://localhost')
-    .option('--json', 'one JSON document')
+    .argument('<service>', 'service name')
+    .requiredOption('--registry <url>', 'registry URL, such as fenbu://localhost')
+    .option('--json', 'print JSON')
     .option(
       '--timeout-ms <ms>',
-      'time for the registry, and for each instance',
+      'timeout for the registry and for each instance',
       wholeNumber(1, 600_000),
       5_000,
     )
-    .option('--tls-providers', 'the providers speak TLS too, with the same files')
-  return withTlsFlags(verb, 'authority that signed the certificate of the registry; makes the connection TLS')
+    .option('--tls-providers', 'use TLS for the providers too, with the same files')
+  return withTlsFlags(verb, 'verifies the registry and enables TLS')
     .addHelpText('after', EXAMPLES)
     .action(describe)
 }
@@ -59,7 +60,7 @@ async function describe(service: string, flags: DescribeFlags): Promise<void> {
   })
 }
 
-/** One instance of each version and group: the others say the same. */
+/** Picks one instance per version and group, since the others have the same methods. */
 async function oneOfEach(
   registry: Registry,
   service: string,
@@ -75,7 +76,7 @@ async function oneOfEach(
   }
 }
 
-/** Asks just this instance. */
+/** Fetches the service description from one specific instance. */
 async function ask(
   { service, host, port, version, group }: Instance,
   timeoutMs: number,
@@ -91,7 +92,7 @@ async function ask(
   try {
     const all = (await client.invoke(REFLECTION_SERVICE, 'describe', [service])) as ServiceDescription[]
     const found = all.find((one) => one.version === version && one.group === group)
-    // A static list knows no versions.
+    // A static registry has no versions.
     if (found ?? all[0]) return (found ?? all[0])!
     throw cliError('CLI_NO_INSTANCES', `${address} does not provide ${service} ${version} in group ${group}`)
   } finally {
@@ -119,7 +120,7 @@ function row({ name, kind, idempotent, input, output, errors }: MethodDescriptio
   ]
 }
 
-/** A schema in a few words. */
+/** Summarises a schema for a table cell. */
 function shape({ vendor, jsonSchema, callback }: SchemaDescription): string {
   if (callback !== undefined) {
     const { input, output } = callback

@@ -22,18 +22,21 @@ const EXAMPLES = `
 Examples:
   fenbu doctor postgres://localhost/orders postgres://localhost/stock
   fenbu doctor zookeeper://zk1:2181,zk2:2181 amqp://rabbit redis://cache
-  fenbu doctor --config shop.json           every URL of an engine in it, such as {"mq": "amqp://rabbit"}
+  fenbu doctor --config shop.json    check every engine URL in the file, such as {"mq": "amqp://rabbit"}
 
-Exit code 1 if one does not answer, or is unfit or unsafe for what fenbu does with it.`
+The exit code is 1 if an engine is unreachable, UNFIT (fenbu cannot work with it) or UNSAFE (it can lose data).`
 
 export function doctorCommand(): Command {
   const verb = new Command('doctor')
-    .description('Ask engines how they are set up, and say what is wrong with that and what to do.')
-    .argument('[urls...]', 'engines: PostgreSQL, MariaDB, SQLite, Redis, etcd, ZooKeeper, RabbitMQ, fenbu')
-    .option('--config <file>', 'JSON that names them')
-    .option('--json', 'one JSON document')
-    .option('--timeout-ms <ms>', 'time for each answer', wholeNumber(1, 600_000), 5_000)
-  return withTlsFlags(verb, 'authority that signed the certificates of zookeeper:, fenbu: and etcd:')
+    .description('Check the configuration of engines, and print each problem with its fix.')
+    .argument(
+      '[urls...]',
+      'engine URLs: PostgreSQL, MariaDB, SQLite, Redis, etcd, ZooKeeper, RabbitMQ, fenbu',
+    )
+    .option('--config <file>', 'JSON file that contains engine URLs')
+    .option('--json', 'print JSON')
+    .option('--timeout-ms <ms>', 'timeout for each request', wholeNumber(1, 600_000), 5_000)
+  return withTlsFlags(verb, 'verifies zookeeper:, fenbu: and etcd: servers')
     .addHelpText('after', EXAMPLES)
     .action(examineAll)
 }
@@ -45,7 +48,7 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
   if (all.length === 0)
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      'no engine is named; write a URL, such as postgres://localhost/orders',
+      'no engine was given; pass a URL such as postgres://localhost/orders',
     )
   const tls = readTls(flags)
   const examined = await Promise.all(
@@ -53,20 +56,20 @@ async function examineAll(urls: readonly string[], flags: Flags): Promise<void> 
   )
   if (flags.json) printJson(examined)
   else print(...examined.flatMap(described))
-  const ill = examined.filter(({ findings }) => findings.some(({ severity }) => severity !== 'advice'))
-  if (ill.length > 0)
+  const failing = examined.filter(({ findings }) => findings.some(({ severity }) => severity !== 'advice'))
+  if (failing.length > 0)
     throw cliError(
       'CLI_ENGINES_UNFIT',
-      `${ill.length} of ${all.length}: ${ill.map(({ url }) => url).join(', ')}`,
+      `${failing.length} of ${all.length} engines failed the check: ${failing.map(({ url }) => url).join(', ')}`,
     )
 }
 
 function described({ url, version = 'no answer', findings }: Diagnosis): readonly string[] {
   const lines = findings.flatMap(({ severity, what, todo }) => [
     `  ${HEADS[severity].padEnd(7)} ${what}`,
-    `  ${'do'.padEnd(7)} ${todo}`,
+    `  ${'fix'.padEnd(7)} ${todo}`,
   ])
-  return [`${url}  ${version}${findings.length === 0 ? ': well' : ''}`, ...lines]
+  return [`${url}  ${version}${findings.length === 0 ? ': ok' : ''}`, ...lines]
 }
 
 function readConfig(file: string): unknown {
@@ -77,7 +80,7 @@ function readConfig(file: string): unknown {
   }
 }
 
-/** Wherever they stand. */
+/** Collects all strings of a JSON value, at any depth. */
 function textsIn(value: unknown): readonly string[] {
   if (typeof value === 'string') return [value]
   return typeof value === 'object' && value !== null ? Object.values(value).flatMap(textsIn) : []

@@ -20,18 +20,18 @@ interface NextFlags extends TlsFlags, LayoutFlags {
 
 const WITHOUT_ENGINE = ['uuidv7', 'uuidv4', 'objectid']
 const WITH_ENGINE = ['snowflake', 'segment', 'strict']
-/** Who gives one of these options does not expect the UUID that comes by default. */
+/** Options of numeric ids. Giving one without `--scheme` is a mistake, because the default scheme is a UUID. */
 const OF_NUMBERS = ['engine', 'name', 'form', 'layout']
 
 const EXAMPLES = `
 Examples:
-  fenbu id next                                                a UUID whose time comes first
+  fenbu id next                                            generate a time-ordered UUID (version 7)
   fenbu id next --scheme snowflake --engine fenbu://localhost --count 3
-  fenbu id inspect 0198b2f4-6f5e-7c3a-9d41-2b7f0e6a91c5        its kind, and when it was made`
+  fenbu id inspect 0198b2f4-6f5e-7c3a-9d41-2b7f0e6a91c5    show the type and timestamp of an id`
 
 export function idCommand(): Command {
   return new Command('id')
-    .description('Make ids that never repeat, and look into them.')
+    .description('Generate unique ids, or decode one.')
     .addHelpText('after', EXAMPLES)
     .addCommand(nextCommand())
     .addCommand(inspectCommand())
@@ -39,23 +39,26 @@ export function idCommand(): Command {
 
 function nextCommand(): Command {
   const verb = new Command('next')
-    .description('Print new ids, one on each line.')
+    .description('Generate ids, one per line.')
     .addOption(
-      new Option('--scheme <scheme>', 'how they are made')
+      new Option('--scheme <scheme>', 'id scheme')
         .choices([...WITHOUT_ENGINE, ...WITH_ENGINE])
         .default('uuidv7'),
     )
-    .option('--engine <url>', `what gives out numbers; needed for ${WITH_ENGINE.join(', ')}`)
-    .option('--name <name>', 'what the ids are for', 'default')
+    .option(
+      '--engine <url>',
+      `URL of the engine that allocates worker ids or ranges; required for ${WITH_ENGINE.join(', ')}`,
+    )
+    .option('--name <name>', 'name of the id sequence', 'default')
     .addOption(
-      new Option('--form <form>', 'of ids that are numbers')
+      new Option('--form <form>', 'encoding of numeric ids')
         .choices(['decimal', 'base32', 'base62'])
         .default('decimal'),
     )
     .addOption(layoutOption())
-    .option('--count <n>', 'how many', wholeNumber(1, 1_000_000), 1)
-    .option('--timeout-ms <ms>', 'time for the engine to answer', wholeNumber(1, 600_000), 5_000)
-  return withTlsFlags(verb, 'authority that signed the certificate of the engine').action(printNext)
+    .option('--count <n>', 'number of ids', wholeNumber(1, 1_000_000), 1)
+    .option('--timeout-ms <ms>', 'timeout for the engine', wholeNumber(1, 600_000), 5_000)
+  return withTlsFlags(verb, 'verifies the engine').action(printNext)
 }
 
 async function printNext(flags: NextFlags, command: Command): Promise<void> {
@@ -95,7 +98,7 @@ async function printShared(flags: NextFlags, engine: string): Promise<void> {
 
 function inspectCommand(): Command {
   return new Command('inspect')
-    .description('Tell the kind of an id, when it was made, and by whom, as JSON.')
+    .description('Decode an id, and print its type, timestamp and other fields as JSON.')
     .argument('<id>', 'a UUID, an ObjectId, or a snowflake')
     .addOption(layoutOption())
     .action(async (text: string, { layout }: LayoutFlags) => {
@@ -107,9 +110,10 @@ function inspectCommand(): Command {
 }
 
 function layoutOption(): Option {
-  const about = 'of snowflakes: bits of time/worker/number, then optionally /epoch and /unit in ms (41/10/12)'
+  const about =
+    'snowflake layout: bits of time/worker/sequence, optionally followed by /epoch and /unit in ms (default: 41/10/12)'
   return new Option('--layout <layout>', about).argParser((text) => {
-    if (!/^\d+(\/\d+){2,4}$/.test(text)) throw new InvalidArgumentError('Write for example 41/6/6.')
+    if (!/^\d+(\/\d+){2,4}$/.test(text)) throw new InvalidArgumentError('Expected a layout such as 41/6/6.')
     const [timeBits, workerBits, sequenceBits, epochMs, unitMs] = text.split('/').map(Number)
     return { timeBits, workerBits, sequenceBits, epochMs, unitMs }
   })

@@ -66,8 +66,8 @@ async function republish(
 ): Promise<void> {
   let settle = (_problem?: string): void => {}
   const channel = await client.channel({
-    returned: () => settle('the queue is gone'),
-    confirmed: (_tag, _multiple, isAck) => settle(isAck ? undefined : 'the broker refused the copy'),
+    returned: () => settle('the queue no longer exists'),
+    confirmed: (_tag, _multiple, isAck) => settle(isAck ? undefined : 'the broker nacked the copy'),
     closed: (reason) => settle(shownError(reason)),
   })
   await channel.call('confirm.select')

@@ -3,7 +3,7 @@ import { listOf, MANAGEMENT_URL_DEFAULT } from '../management.ts'
 import { wholeNumber } from '../numbers.ts'
 import { printJson, printTable } from '../output.ts'
 
-/** What both fenbu and RabbitMQ say, as far as it is shown. */
+/** An item of a management API list, from fenbu or RabbitMQ. */
 interface Item {
   readonly vhost: string
   readonly [name: string]: unknown
@@ -19,14 +19,14 @@ interface ListFlags {
 interface List {
   readonly name: string
   readonly about: string
-  /** Headings, and the field that is below each. */
+  /** Maps each column heading to the field that it shows. */
   readonly columns: Readonly<Record<string, string>>
 }
 
 const LISTS: readonly List[] = [
   {
     name: 'queues',
-    about: 'List queues with their messages and consumers.',
+    about: 'List queues with their message and consumer counts.',
     columns: {
       QUEUE: 'name',
       READY: 'messages_ready',
@@ -38,7 +38,7 @@ const LISTS: readonly List[] = [
   },
   {
     name: 'bindings',
-    about: 'List what leads from exchanges to queues and other exchanges.',
+    about: 'List the bindings from exchanges to queues and other exchanges.',
     columns: {
       EXCHANGE: 'source',
       KEY: 'routing_key',
@@ -49,7 +49,7 @@ const LISTS: readonly List[] = [
   },
   {
     name: 'connections',
-    about: 'List who is connected.',
+    about: 'List client connections.',
     columns: { CLIENT: 'name', USER: 'user', CHANNELS: 'channels', STATE: 'state', VHOST: 'vhost' },
   },
 ]
@@ -59,10 +59,10 @@ export function mqListCommands(): readonly Command[] {
   return LISTS.map(({ name, about, columns }) =>
     new Command(name)
       .description(about)
-      .option('--management <url>', 'management API of fenbu or RabbitMQ', MANAGEMENT_URL_DEFAULT)
-      .option('--vhost <name>', 'only of this virtual host')
-      .option('--json', 'one JSON document')
-      .option('--timeout-ms <ms>', 'time for the broker to answer', wholeNumber(1, 600_000), 5_000)
+      .option('--management <url>', 'URL of the management API of fenbu or RabbitMQ', MANAGEMENT_URL_DEFAULT)
+      .option('--vhost <name>', 'list only this virtual host')
+      .option('--json', 'print JSON')
+      .option('--timeout-ms <ms>', 'timeout for the broker', wholeNumber(1, 600_000), 5_000)
       .action((flags: ListFlags) => show(name, columns, flags)),
   )
 }

@@ -16,21 +16,21 @@ interface MessageFlags {
 export function mqMessageCommands(): readonly Command[] {
   return [
     ofMessages('publish')
-      .description('Publish a text, and wait until the broker has it safe.')
-      .argument('<key>', 'the queue, or the routing key if an exchange is given')
-      .argument('<body>', 'the text')
-      .option('--exchange <name>', 'publish there', '')
+      .description('Publish a persistent text message and wait for the publisher confirm.')
+      .argument('<key>', 'queue name, or routing key if --exchange is given')
+      .argument('<body>', 'message body')
+      .option('--exchange <name>', 'exchange to publish to', '')
       .action(publish),
     ofMessages('get')
       .description(
         'Print the next messages of a queue, one per line, and put them back. Near the delivery limit of a quorum queue they move to its tail.',
       )
       .argument('<queue>')
-      .option('--count <n>', 'how many at most', wholeNumber(1, 10_000), 1)
-      .option('--remove', 'take them out of the queue')
+      .option('--count <n>', 'maximum number of messages', wholeNumber(1, 10_000), 1)
+      .option('--remove', 'remove the messages from the queue')
       .action(get),
     ofMessages('purge')
-      .description('Remove all messages that wait in a queue, and say how many there were.')
+      .description('Remove all ready messages from a queue, and print their number.')
       .argument('<queue>')
       .action(purge),
   ]
@@ -38,8 +38,8 @@ export function mqMessageCommands(): readonly Command[] {
 
 function ofMessages(name: string): Command {
   return new Command(name)
-    .option('--url <url>', 'broker: amqp://user:password@host/vhost or fenbu://host', 'fenbu://localhost')
-    .option('--timeout-ms <ms>', 'time for the broker to answer', wholeNumber(1, 600_000), 5_000)
+    .option('--url <url>', 'broker URL: amqp://user:password@host/vhost or fenbu://host', 'fenbu://localhost')
+    .option('--timeout-ms <ms>', 'timeout for the broker', wholeNumber(1, 600_000), 5_000)
 }
 
 async function publish(
@@ -50,11 +50,11 @@ async function publish(
   await withClient(flags, async (client) => {
     await new Promise<void>((resolve, reject) => {
       let isReturned = false
-      const confirmed = (_tag: number, _multiple: boolean, isTaken: boolean): void => {
+      const confirmed = (_tag: number, _multiple: boolean, isAck: boolean): void => {
         const to = `${exchange === '' ? 'queue' : `exchange ${exchange}, key`} ${routingKey}`
-        if (isReturned) reject(mqError('MQ_NO_ROUTE', `${to}: it reached no queue`))
-        else if (isTaken) resolve()
-        else reject(mqError('MQ_RESOURCE_ERROR', `${to}: the broker did not take it`))
+        if (isReturned) reject(mqError('MQ_NO_ROUTE', `${to}: the message was not routed to any queue`))
+        else if (isAck) resolve()
+        else reject(mqError('MQ_RESOURCE_ERROR', `${to}: the broker nacked the message`))
       }
       const returned = (): void => {
         isReturned = true

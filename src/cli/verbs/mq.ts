@@ -4,16 +4,16 @@ import { mqMessageCommands } from './mq-messages.ts'
 
 const EXAMPLES = `
 Examples:
-  fenbu server --management 15672                       a server that can be looked at
-  fenbu mq queues                                       its queues: messages, consumers
-  fenbu mq queues --management http://me:secret@rabbit:15672   those of a RabbitMQ with its management plugin
+  fenbu server --management 15672                               start a server with the management API
+  fenbu mq queues                                               list its queues
+  fenbu mq queues --management http://me:secret@rabbit:15672    list the queues of a RabbitMQ
   fenbu mq publish orders 'HHKB键盘' --url amqp://rabbit
-  fenbu mq get orders --count 10                        print the next messages and put them back
+  fenbu mq get orders --count 10                                print the next messages and put them back
   fenbu mq purge orders`
 
 export function mqCommand(): Command {
   const verb = new Command('mq')
-    .description('Look at the message queue of fenbu or RabbitMQ, and at its messages.')
+    .description('Inspect queues and messages on a fenbu server or RabbitMQ.')
     .addHelpText('after', EXAMPLES)
   for (const inner of [...mqListCommands(), ...mqMessageCommands()]) verb.addCommand(inner)
   return verb

@@ -9,10 +9,12 @@ interface DiffFlags extends RulesFlags {
 
 export function rulesDiffCommand(): Command {
   const verb = new Command('diff')
-    .description('Say in words what would change: from the rules in force, or from one to another.')
-    .argument('<rules>', 'a file (- for stdin) or the number of a version')
-    .argument('[others]', 'compare the first with these instead of the rules in force with the first')
-    .option('--force', 'take rules that reject every call that they apply to, as fenbu rules set --force')
+    .description(
+      'Describe the differences between the active rules and other rules, or between two sets of rules.',
+    )
+    .argument('<rules>', 'file (- for stdin) or version number')
+    .argument('[others]', 'file or version number; if given, show the changes from <rules> to these')
+    .option('--force', 'accept rules that reject every matching call, as fenbu rules set --force does')
   return withRulesFlags(verb).action(diff)
 }
 
@@ -30,7 +32,7 @@ async function diff(one: string, other: string | undefined, flags: DiffFlags): P
 async function say(before: RuleDocument, after: RuleDocument): Promise<void> {
   const { diffRules } = await import('../../governance/index.ts')
   const sentences = diffRules(before, after)
-  if (sentences.length === 0) printMessage('they say the same')
+  if (sentences.length === 0) printMessage('no differences')
   for (const sentence of sentences) print(sentence)
 }
 

@@ -12,9 +12,9 @@ const COLUMNS = ['VERSION', 'SET', 'RULES'] as const
 
 export function rulesGetCommand(): Command {
   const verb = new Command('get')
-    .description('Print the rules in force, or those of an earlier version, as JSON.')
-    .argument('[version]', 'an earlier version', wholeNumber(1, Number.MAX_SAFE_INTEGER))
-    .option('--list', 'a table of the versions that are kept instead')
+    .description('Print the active rules, or an earlier version, as JSON.')
+    .argument('[version]', 'version number', wholeNumber(1, Number.MAX_SAFE_INTEGER))
+    .option('--list', 'list the stored versions instead')
   return withRulesFlags(verb).action(get)
 }
 

@@ -10,10 +10,14 @@ interface SetFlags extends RulesFlags {
 
 export function rulesSetCommand(): Command {
   const verb = new Command('set')
-    .description('Put the rules of a file in force everywhere, within a second.')
-    .argument('<file>', 'a document of rules, JSON; - for stdin')
-    .option('--force', 'take rules that reject every call that they apply to')
-    .option('--expect <version>', 'only if this version is in force', wholeNumber(0, Number.MAX_SAFE_INTEGER))
+    .description('Activate the rules in a file. Running processes apply them within a second.')
+    .argument('<file>', 'JSON rule document (- for stdin)')
+    .option('--force', 'accept rules that reject every matching call')
+    .option(
+      '--expect <version>',
+      'fail unless this version is the active one',
+      wholeNumber(0, Number.MAX_SAFE_INTEGER),
+    )
   return withRulesFlags(verb).action(set)
 }
 
@@ -21,16 +25,16 @@ async function set(file: string, flags: SetFlags): Promise<void> {
   const document = await readRules(file, flags.force === true)
   const { diffRules } = await import('../../governance/index.ts')
   await withRules(flags, async (store) => {
-    // What is there may be damaged, and is to be replaced all the same.
+    // The stored rules may be corrupt, and it must still be possible to replace them.
     const before = await rulesInForce(store).catch(() => undefined)
     const version = await store.set(
       document,
       flags.expect === undefined ? {} : { expectedVersion: flags.expect },
     )
-    print(`version ${version} is in force`)
+    print(`version ${version} is active`)
     if (before === undefined) return
     const sentences = diffRules(before, document)
-    if (sentences.length === 0) print('  it says the same as the version before')
+    if (sentences.length === 0) print('  no differences from the previous version')
     for (const sentence of sentences) print(`  ${sentence}`)
   })
 }

@@ -11,7 +11,7 @@ Examples:
   fenbu rules set rules.json --coordination fenbu://localhost
   fenbu rules rollback 3 --coordination fenbu://localhost
 
-A document of rules, with a limit on one method for all, and a breaker on a service:
+A rule document with a rate limit on one method and a circuit breaker on a service:
   {
     "format": 1,
     "rules": [
@@ -22,7 +22,7 @@ A document of rules, with a limit on one method for all, and a breaker on a serv
 
 export function rulesCommand(): Command {
   const verb = new Command('rules')
-    .description('Look at and change the rules that govern calls.')
+    .description('Show and change governance rules: rate limits, circuit breakers, timeouts.')
     .addHelpText('after', EXAMPLES)
   for (const inner of [rulesGetCommand(), rulesSetCommand(), rulesDiffCommand(), rulesRollbackCommand()])
     verb.addCommand(inner)

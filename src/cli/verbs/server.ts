@@ -40,81 +40,84 @@ interface ServerFlags extends TlsFlags {
 
 const EXAMPLES = `
 Examples:
-  fenbu server                          127.0.0.1:7430, data in ./fenbu-data
-  fenbu server --port 0 --data /tmp/f   a free port; the line it prints says which
+  fenbu server                              listen on 127.0.0.1:7430, with data in ./fenbu-data
+  fenbu server --port 0 --data /tmp/f       pick a free port and print it
+  fenbu server --zookeeper 2181             also listen on ZooKeeper's standard port
+  fenbu server --amqp 5672                  also listen on the standard AMQP port
+  fenbu server --config server.json         read the options from a file
+  fenbu server --host 0.0.0.0 --insecure    accept clients from the network without authentication
   fenbu server --host 0.0.0.0 --tls-ca ca.crt --tls-cert server.crt --tls-key server.key
-                                        reachable by those with a certificate of that authority
-  fenbu server --zookeeper 2181         in the place of a ZooKeeper
-  fenbu server --amqp 5672              AMQP also where its clients look for it
-  fenbu server --config server.json     all of these from a file; variables such as FENBU_SERVER_PORT count before it
-  fenbu server --host 0.0.0.0 --insecure   reachable by everyone in the network, without authentication
+                                            accept only clients with a certificate signed by that CA
 
-Three servers that keep the same data, each with a folder of its own; any one may fail. Clients of ZooKeeper and of
-fenbu/kv may connect to all of them:
+A cluster of three servers tolerates the failure of any one. Each needs its own data directory. ZooKeeper and
+fenbu/kv clients can connect to any member:
   fenbu server --port 7431 --data a --cluster 127.0.0.1:7431,127.0.0.1:7432,127.0.0.1:7433
   fenbu server --port 7432 --data b --cluster 127.0.0.1:7431,127.0.0.1:7432,127.0.0.1:7433
   fenbu server --port 7433 --data c --cluster 127.0.0.1:7431,127.0.0.1:7432,127.0.0.1:7433
 
-It prints one line when it is ready. Ctrl-C or SIGTERM lets connections finish and ends it; a second one ends it at once.`
+The server prints one line when it is ready. Ctrl-C or SIGTERM drains the connections and stops it; a second
+signal stops it immediately.`
 
 export function serverCommand(): Command {
   const verb = new Command('server')
     .description('Start a fenbu server: coordination, registry and message queue on one port.')
-    .option('--port <port>', 'where to listen; 0 chooses a free port', wholeNumber(0, 65_535), 7430)
+    .option('--port <port>', 'port to listen on; 0 picks a free port', wholeNumber(0, 65_535), 7430)
     .option('--host <host>', 'address to listen on', '127.0.0.1')
-    .option('--data <folder>', 'folder that everything is kept in', './fenbu-data')
-    .option('--insecure', 'listen beyond this machine although nothing authenticates the peers')
+    .option('--data <folder>', 'data directory', './fenbu-data')
+    .option('--insecure', 'allow a non-loopback address without authentication')
     .option(
       '--max-connections <count>',
-      'further ones are closed at once, at each port',
+      'connection limit per port; further connections are closed immediately',
       wholeNumber(1, 2 ** 31 - 1),
       10_000,
     )
     .option(
       '--max-connections-per-address <count>',
-      'likewise for those of one address (default: a quarter)',
+      'connection limit per client address (default: a quarter of --max-connections)',
       wholeNumber(1, 2 ** 31 - 1),
     )
     .option(
       '--tick-ms <ms>',
-      'tick of the coordinator: sessions live for 2 to 20 of them',
+      "ZooKeeper's tickTime: session timeouts range from 2 to 20 ticks",
       wholeNumber(10, 60_000),
       2_000,
     )
-    .option('--cluster <addresses>', 'host:port of all servers that keep the same data, separated by commas')
-    .option('--address <host:port>', 'where the others reach this one (default: host and port it listens on)')
-    .option('--cluster-secret-file <file>', 'what all members know; needed beyond one machine')
-    .option('--cluster-certificate-name <name>', 'name that the certificates of members carry, and no other')
+    .option('--cluster <addresses>', 'comma-separated host:port of all cluster members')
     .option(
-      '--zookeeper <port>',
-      'a port for clients of ZooKeeper alone, beside the common one',
-      wholeNumber(0, 65_535),
+      '--address <host:port>',
+      'address at which other members reach this server (default: the listen address)',
     )
     .option(
-      '--words <words>',
-      'four-letter words of ZooKeeper that are answered, separated by commas; * for all',
+      '--cluster-secret-file <file>',
+      'file with the shared secret of the cluster; required for a cluster on several machines',
     )
+    .option(
+      '--cluster-certificate-name <name>',
+      'name that a TLS certificate must contain to be accepted as a member; issue it to members only',
+    )
+    .option('--zookeeper <port>', 'additional port for ZooKeeper clients only', wholeNumber(0, 65_535))
+    .option('--words <words>', 'comma-separated ZooKeeper four-letter commands to enable; * for all')
     .option(
       '--max-tree-bytes <bytes>',
-      'memory for the nodes of the coordinator; above, writes are refused (default: 1 GiB)',
+      'memory limit for znodes, above which writes are rejected (default: 1 GiB)',
       wholeNumber(1, Number.MAX_SAFE_INTEGER),
     )
     .option(
       '--super-digest <user:hash>',
-      'who may do everything with any node; the hash is Base64 of the SHA-1 of user:password',
+      'superuser that bypasses all ACLs; the hash is the Base64 SHA-1 of user:password',
     )
     .option(
       '--require-auth <user:hash,…>',
-      'only these users are served by the coordinator; hashes as for --super-digest',
+      'accept only these users as coordination clients; hashes as for --super-digest',
     )
-    .option('--amqp <port>', 'a port for AMQP alone, beside the common one', wholeNumber(0, 65_535))
+    .option('--amqp <port>', 'additional port for AMQP clients only', wholeNumber(0, 65_535))
     .option(
       '--amqp-users <file>',
-      'who may use AMQP: JSON, [{"name", "password", "permissions": {"/": {"configure", "write", "read"}}}]; each virtual host named there is made',
+      'JSON file of AMQP users: [{"name", "password", "permissions": {"/": {"configure", "write", "read"}}}]; the virtual hosts in it are created',
     )
     .option(
       '--amqp-memory-bytes <bytes>',
-      'memory for messages; the rest is read from disk (default: 32 MiB)',
+      'memory limit for queued messages; the rest is paged to disk (default: 32 MiB)',
       wholeNumber(2 ** 16, Number.MAX_SAFE_INTEGER),
     )
     .option(
@@ -123,12 +126,10 @@ export function serverCommand(): Command {
     )
     .option(
       '--management <port>',
-      "a port on 127.0.0.1 for `fenbu mq` and others who know RabbitMQ's management API",
+      'port on 127.0.0.1 for the RabbitMQ-compatible management API, which fenbu mq uses',
       wholeNumber(0, 65_535),
     )
-  return withSettings(
-    withTlsFlags(verb, 'authority of the clients: whoever has no certificate of it is refused'),
-  )
+  return withSettings(withTlsFlags(verb, 'requires clients to present a certificate signed by it'))
     .addHelpText('after', EXAMPLES)
     .action((_: object, command: Command) => serve(settledOptions<ServerFlags>(command)))
 }
@@ -159,7 +160,7 @@ async function serve(flags: ServerFlags): Promise<void> {
     ...(mq && { mq }),
   })
   const died = new Promise<never>((_, reject) => server.onDeath(reject))
-  // Before the line that says it is ready: whoever reads that may ask for the end at once.
+  // Install the signal handlers first: a supervisor may send a signal as soon as it reads the ready line.
   const stop = stopRequested()
   const tookMs = Math.round(performance.now() - startedMs)
   const also = [
@@ -167,7 +168,7 @@ async function serve(flags: ServerFlags): Promise<void> {
     ...(amqp === undefined ? [] : [` and amqp://${server.host}:${server.amqpPort}`]),
   ].join('')
   print(`fenbu server ready at ${server.url}${also} (data in ${server.data}, ${tookMs} ms)`)
-  // Not before: with another flag, Node compiles anew what it has compiled of itself.
+  // Only after start-up: changing a V8 flag invalidates Node's code cache for its built-in modules.
   giveCollectorRoom()
   await Promise.race([stop, died])
   printMessage('fenbu server is draining')
@@ -197,9 +198,9 @@ async function mqOptions(flags: ServerFlags): Promise<MqServerOptions | undefine
 function clusterOptions(flags: ServerFlags): ClusterOptions | undefined {
   const { cluster, address, clusterSecretFile: file, clusterCertificateName: certificateName } = flags
   if (cluster === undefined) {
-    // Its folder would be that of a server that stands alone, which no cluster takes in.
+    // Without `--cluster` the server would initialise a standalone data directory, which no cluster can add later.
     if ((address ?? file ?? certificateName) === undefined) return undefined
-    throw cliError('CLI_ARGUMENT_INVALID', '--address and --cluster-… are for a member: add --cluster')
+    throw cliError('CLI_ARGUMENT_INVALID', '--address and the --cluster-… options require --cluster')
   }
   return {
     members: cluster.split(','),
@@ -210,7 +211,7 @@ function clusterOptions(flags: ServerFlags): ClusterOptions | undefined {
   }
 }
 
-/** What is wrong with them the server says. */
+/** Only parses the file; the server validates the definitions. */
 async function readUsers(file: string): Promise<UserDefinition[]> {
   try {
     return JSON.parse(await readFile(file, 'utf8')) as UserDefinition[]
@@ -219,7 +220,7 @@ async function readUsers(file: string): Promise<UserDefinition[]> {
   }
 }
 
-/** An authority is named for one reason: to let in only those that it vouches for. */
+/** Reads the TLS files. `--tls-ca` also makes client certificates mandatory. */
 function serverTls(flags: ServerFlags): TlsOptions | undefined {
   const tls = readTls(flags)
   if (tls === undefined) return undefined
@@ -228,7 +229,7 @@ function serverTls(flags: ServerFlags): TlsOptions | undefined {
   return { ...tls, requireClientCertificate: tls.ca !== undefined }
 }
 
-/** The first request drains; a second one is of someone who will not wait. */
+/** Resolves on the first SIGINT or SIGTERM. A second signal exits immediately. */
 function stopRequested(): Promise<void> {
   return new Promise((resolve) => {
     let askedMs: number | undefined
@@ -242,5 +243,5 @@ function stopRequested(): Promise<void> {
   })
 }
 
-/** One Ctrl-C may arrive twice: from the terminal, and from npx, which passes on its own. */
+/** Signals within this many ms count as one: a Ctrl-C can arrive both from the terminal and from npx. */
 const SAME_REQUEST_MS = 300

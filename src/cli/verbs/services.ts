@@ -26,21 +26,21 @@ const COLUMNS = [
 
 const EXAMPLES = `
 Examples:
-  fenbu services --registry fenbu://localhost          all instances of all services
-  fenbu services order --registry fenbu://localhost    those of one; exit code 1 if there are none
+  fenbu services --registry fenbu://localhost          list all instances of all services
+  fenbu services order --registry fenbu://localhost    list one service; exit code 1 if it has no instance
   fenbu services --registry zookeeper://zk1:2181/shop --json
   fenbu services --registry fenbu://prod --tls-ca ca.crt --tls-cert me.crt --tls-key me.key
 
-Where the output is not a terminal, columns are separated by tabs.`
+If the output is not a terminal, the columns are separated by tabs.`
 
 export function servicesCommand(): Command {
   const verb = new Command('services')
-    .description('List the instances of services.')
-    .argument('[service]', 'only this service')
-    .requiredOption('--registry <url>', 'where the instances are found, such as fenbu://localhost')
-    .option('--json', 'one JSON document')
-    .option('--timeout-ms <ms>', 'time for the registry to answer', wholeNumber(1, 600_000), 5_000)
-  return withTlsFlags(verb, 'authority that signed the certificate of the registry; makes the connection TLS')
+    .description('List the registered instances of services.')
+    .argument('[service]', 'list only this service')
+    .requiredOption('--registry <url>', 'registry URL, such as fenbu://localhost')
+    .option('--json', 'print JSON')
+    .option('--timeout-ms <ms>', 'timeout for the registry', wholeNumber(1, 600_000), 5_000)
+  return withTlsFlags(verb, 'verifies the registry and enables TLS')
     .addHelpText('after', EXAMPLES)
     .action(list)
 }

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs'
-import { Command } from 'commander'
-import { normalizeUrl } from '../../base/index.ts'
+import { Command, Option } from 'commander'
+import { normalizeUrl, sleep } from '../../base/index.ts'
 import type { CoordinationClient } from '../../engines/index.ts'
 import type { DatabaseHandle, InDoubt, Transactions } from '../../transaction/index.ts'
 import { cliError } from '../errors.ts'
@@ -18,11 +18,18 @@ interface ResolveFlags extends Flags {
   readonly timeoutMs: number
   readonly rollBackUnknown?: true | string
   readonly commitUnknown?: string
-  readonly commitPart?: string
-  readonly rollBackPart?: string
+  readonly commitBranch?: string
+  readonly rollBackBranch?: string
   readonly replaced?: string
   readonly repaired?: string
-  readonly stepsDone?: string
+  readonly stepsResolved?: string
+}
+
+/** Hidden aliases: the released spellings of three flags. */
+interface AliasFlags {
+readonly commitPart?: string
+readonly rollBackPart?: string
+readonly stepsDone?: string
 }
 
 interface Targets {
@@ -33,88 +40,117 @@ interface Targets {
 const COLUMNS = ['TRANSACTION', 'WAITING', 'SINCE', 'STATE'] as const
 
 const STATES: Readonly<Record<InDoubt['state'], string>> = {
-  'under-way': 'its process lives and has not decided yet',
-  committed: 'it is committed, and these have not heard of it yet',
-  aborted: 'it was rolled back, and these steps are not cancelled yet',
-  abandoned: 'its process ended before it decided: it will be rolled back',
-  unknown: 'this log does not know who began it: nobody will end it',
-  called: 'it waits for another service, which has called this one, to decide',
+  'under-way': 'in progress: its coordinator is alive and has not decided yet',
+  committed: 'committed, but not yet applied by these participants',
+  aborted: 'rolled back, but these steps are not compensated yet',
+  abandoned: 'abandoned: its coordinator died before deciding, so it will be rolled back',
+  unknown: 'unknown: its coordinator is not in this log, so it will not be recovered automatically',
+  called: 'prepared, waiting for the decision on the calling transaction',
 }
 
-/** Only the application has their functions. */
+/** Only the application can confirm or compensate steps, because it has their code. */
 const STEPS_TO_DO =
-  'Any process tells its steps again and again that has defined them. If that cannot succeed, do it by hand, and then: ' +
-  'fenbu tx resolve --steps-done TRANSACTION'
+  'Run a process that defines these steps; it retries them until they succeed. If they cannot succeed, complete them manually, then run: ' +
+  'fenbu tx resolve --steps-resolved TRANSACTION'
 
 const FORGOTTEN_TO_DO =
-  'Make by hand the changes that are missing there, and then: fenbu tx resolve --repaired TRANSACTION'
+  'Apply the missing changes manually, then run: fenbu tx resolve --repaired TRANSACTION'
 
 const WHAT_TO_DO: Readonly<Record<InDoubt['state'], string>> = {
-  'under-way': 'Nothing: its process ends it, or others do once that is gone.',
-  committed: 'Any process that is connected to the log tells them; if there is none, fenbu tx resolve does.',
+  'under-way':
+    'No action is needed. Its coordinator finishes it, or another process recovers it if the coordinator dies.',
+  committed: 'Any process connected to the log commits it. If none is running, run: fenbu tx resolve',
   aborted: STEPS_TO_DO,
-  abandoned: 'Any process that is connected to the log ends it; if there is none, fenbu tx resolve does.',
+  abandoned: 'Any process connected to the log rolls it back. If none is running, run: fenbu tx resolve',
   unknown:
-    'Look for another log that these databases have had. If there is none: fenbu tx resolve --roll-back-unknown; ' +
-    'but if another database shows its changes: fenbu tx resolve --commit-unknown TRANSACTION',
+    'Check whether these databases were used with another log. If not, run: fenbu tx resolve --roll-back-unknown. ' +
+    'But if another database has committed its changes, run: fenbu tx resolve --commit-unknown TRANSACTION',
   called:
-    'Keep both services running: the caller tells this one, and fenbu tx show with its log says why it has not. ' +
-    'Only if it never will: fenbu tx resolve --commit-part TRANSACTION, or --roll-back-part TRANSACTION',
+    "Keep both services running, and the caller delivers its decision; fenbu tx show with the caller's log explains a delay. " +
+    'Only if the caller never will, run: fenbu tx resolve --commit-branch TRANSACTION, or --roll-back-branch TRANSACTION',
 }
 
 const EXAMPLES = `
 Examples:
   fenbu tx list --log postgres://localhost/orders --database orders=postgres://localhost/orders \\
     --database stock=postgres://localhost/stock
-  fenbu tx show 5f0c…/3/17 ...   the same options: what it keeps from others, and what to do
-  fenbu tx resolve ...           finishes what ended processes have left
+  fenbu tx show 5f0c…/3/17 ...    with the same options: show the locked tables and what to do
+  fenbu tx resolve ...            recover the transactions of dead coordinators
 
-Databases have the names that connect() of fenbu/transaction gives them.`
+Give each database the name that the application uses in connect() of fenbu/transaction.`
 
 export function txCommand(): Command {
   return new Command('tx')
-    .description('See transactions over several databases that are in doubt, and finish them.')
+    .description('Inspect and resolve in-doubt distributed transactions.')
     .addHelpText('after', EXAMPLES)
     .addCommand(
       withTargets(new Command('list'))
-        .description('List what databases have promised to commit, and what the log says to that.')
-        .option('--json', 'one JSON document')
+        .description('List in-doubt transactions with their state in the decision log.')
+        .option('--json', 'print JSON')
         .action((flags: Flags) => withPools(flags, (targets) => list(targets, flags))),
     )
     .addCommand(
       withTargets(new Command('show'))
-        .description('Show one of them: the tables in which it holds rows, and what to do about it.')
-        .argument('<transaction>', 'as list names it, or a database')
+        .description(
+          'Show one in-doubt transaction, the tables in which it locks rows, and how to resolve it.',
+        )
+        .argument('<transaction>', 'transaction id, as shown by fenbu tx list or by the database')
         .action((gid: string, flags: Flags) => withPools(flags, (targets) => show(targets, gid))),
     )
     .addCommand(
       withTargets(new Command('resolve'))
-        .description('Finish what ended processes have left, as it was decided. What lives is left alone.')
-        .option('--timeout-ms <ms>', 'how long to try', wholeNumber(1, 600_000), 30_000)
+        .description(
+          'Commit or roll back the in-doubt transactions of dead coordinators, according to the decision log. Transactions of live coordinators are skipped.',
+        )
+        .option('--timeout-ms <ms>', 'time limit for recovery', wholeNumber(1, 600_000), 30_000)
         .option(
           '--roll-back-unknown [transaction]',
-          'also roll back what this log has never heard of, or only that transaction: only if there is no other log',
+          'also roll back the transactions that are unknown to this log, or only the given one; safe only if there is no other log',
         )
         .option(
           '--commit-unknown <transaction>',
-          'commit one that this log has never heard of: only if another database has',
+          'commit a transaction that is unknown to this log; safe only if another database has committed it',
         )
         .option(
           '--replaced <name>',
-          'the database that had this name is gone for good, with its promises; :log for the original of a copied log',
+          'declare that the former database of this name and its prepared branches are permanently lost; use :log for the original of a copied log',
         )
-        .option('--commit-part <transaction>', 'commit what a caller has committed and will never tell')
-        .option('--roll-back-part <transaction>', 'roll back what a caller has not committed and never will')
-        .option('--repaired <transaction>', 'you have made by hand the changes that a database had forgotten')
-        .option('--steps-done <transaction>', 'forget its steps: you have done by hand what they could not')
-        .action((flags: ResolveFlags) => withPools(flags, (targets) => resolve(targets, flags))),
+        .option(
+          '--commit-branch <transaction>',
+          'commit a remote branch whose caller has committed but will never deliver the decision',
+        )
+        .option(
+          '--roll-back-branch <transaction>',
+          'roll back a remote branch whose caller has not committed and never will',
+        )
+        .option(
+          '--repaired <transaction>',
+          'record that you have manually applied the changes of a lost branch',
+        )
+        .option(
+          '--steps-resolved <transaction>',
+          'record that you have manually confirmed or compensated the pending saga or TCC steps',
+        )
+        .addOption(new Option('--commit-part <transaction>').hideHelp())
+.addOption(new Option('--roll-back-part <transaction>').hideHelp())
+.addOption(new Option('--steps-done <transaction>').hideHelp())
+.action((flags: ResolveFlags) => withPools(flags, (targets) => resolve(targets, withAliases(flags)))),
     )
+}
+
+function withAliases({ commitPart, rollBackPart, stepsDone, ...flags }: ResolveFlags & AliasFlags): ResolveFlags {
+return {
+...(commitPart !== undefined && { commitBranch: commitPart }),
+...(rollBackPart !== undefined && { rollBackBranch: rollBackPart }),
+...(stepsDone !== undefined && { stepsResolved: stepsDone }),
+...flags,
+}
 }
 
 function withTargets(verb: Command): Command {
   verb
-    .requiredOption('--log <url>', 'where decisions are kept: a database, fenbu:// or zookeeper://')
-    .requiredOption('--database <name=url>', 'one that takes part; may be given several times', collect)
+    .requiredOption('--log <url>', 'decision log: a database URL, fenbu:// or zookeeper://')
+    .requiredOption('--database <name=url>', 'a participating database; repeat for each one', collect)
   return withAccessFlags(verb)
 }
 
@@ -129,7 +165,9 @@ async function list(targets: Targets, { json }: Flags): Promise<void> {
   else printTable(COLUMNS, found.map(row))
   const others = await databasesLeftOut(targets)
   if (others.length > 0)
-    printMessage(`the log also knows ${others.join()}: give each with --database to see what waits there`)
+    printMessage(
+      `the log also refers to ${others.join()}: add each with --database to see its in-doubt branches`,
+    )
 }
 
 function row(found: InDoubt): readonly string[] {
@@ -137,23 +175,22 @@ function row(found: InDoubt): readonly string[] {
   return [gid, [...databases, ...forgotten, ...steps].join(), sinceOf(found), stateOf(found)]
 }
 
-/** Not every database says when it gave its promise. */
+/** Some databases do not report when a branch was prepared. */
 function sinceOf({ sinceMs }: InDoubt): string {
   return sinceMs === undefined ? '-' : new Date(sinceMs).toISOString()
 }
 
 function stateOf({ state, missing, problem, caller, forgotten }: InDoubt): string {
   if (caller !== undefined) return `${STATES[state]} ${caller}`
-  if (forgotten.length > 0)
-    return `it is committed, but its part in ${forgotten.join()} was lost or rolled back`
+  if (forgotten.length > 0) return `committed, but its branch in ${forgotten.join()} was lost or rolled back`
   const others = state === 'committed' || state === 'abandoned' ? missing : []
   const why = problem === undefined ? '' : ` (${problem})`
   return others.length === 0
     ? `${STATES[state]}${why}`
-    : `${STATES[state]}, by a process that also has the databases ${others.join()}`
+    : `${STATES[state]}; recovery also needs the databases ${others.join()}`
 }
 
-/** Databases can be told from here; steps only by the application. */
+/** True if only steps are pending. This command can complete database branches, but not steps. */
 function waitsForSteps({ state, databases }: InDoubt): boolean {
   return state === 'aborted' || (state === 'committed' && databases.length === 0)
 }
@@ -163,7 +200,7 @@ function whatToDo(found: InDoubt): string {
   return waitsForSteps(found) ? STEPS_TO_DO : WHAT_TO_DO[found.state]
 }
 
-/** Databases name it with their own name behind it. */
+/** The XID of a branch: `fenbu:<transaction id>:<database name>`. */
 const IN_A_DATABASE = /^fenbu:(.+):[\w-]+$/
 
 async function show(targets: Targets, name: string): Promise<void> {
@@ -172,7 +209,7 @@ async function show(targets: Targets, name: string): Promise<void> {
   const all = await listInDoubt(targets, gid)
   const found = all.find((each) => each.gid === gid) ?? all.find(({ caller }) => caller === gid)
   if (found === undefined) {
-    print(`${gid} is not in doubt: these databases have ended it, or never heard of it`)
+    print(`${gid} is not in doubt: it is finished in these databases, or unknown to them`)
     return
   }
   const held = Object.entries(await heldBy(found, targets.databases))
@@ -180,38 +217,44 @@ async function show(targets: Targets, name: string): Promise<void> {
     ['transaction', found.gid],
     ['since', sinceOf(found)],
     ['state', stateOf(found)],
-    ...held.map(([database, { tables, owner }]) => [database, `holds rows of ${tables.join()} for ${owner}`]),
+    ...held.map(([database, { tables, owner }]) => [
+      database,
+      `locks rows of ${tables.join()} as user ${owner}`,
+    ]),
     ...(found.steps.length > 0 ? [['steps', found.steps.join()]] : []),
-    ['do', whatToDo(found)],
+    ['action', whatToDo(found)],
   ]
   print(...lines.map(([what, text]) => `${what!.padEnd(11)}  ${text}`))
 }
 
 async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
-  const { timeoutMs, rollBackUnknown, commitUnknown, stepsDone, repaired } = flags
-  const byHand = [rollBackUnknown, commitUnknown, stepsDone, repaired, flags.commitPart, flags.rollBackPart]
+  const { timeoutMs, rollBackUnknown, commitUnknown, stepsResolved, repaired } = flags
+  const byHand = [rollBackUnknown, commitUnknown, stepsResolved, repaired, flags.commitBranch, flags.rollBackBranch]
   if (byHand.filter((flag) => flag !== undefined).length > 1)
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      'give --commit-…, --roll-back-…, --repaired and --steps-done one at a time',
+      'give only one of --commit-…, --roll-back-…, --repaired and --steps-resolved',
     )
   const transaction = await import('../../transaction/index.ts')
   if (flags.replaced !== undefined) await transaction.forgetDatabase(targets.log, flags.replaced)
-  if (stepsDone !== undefined) {
-    const isForgotten = await transaction.forgetSteps(targets.log, stepsDone)
-    print(isForgotten ? '1 finished' : `no step of ${stepsDone} waits for a decision`)
+  if (stepsResolved !== undefined) {
+    const isForgotten = await transaction.forgetSteps(targets.log, stepsResolved)
+    print(isForgotten ? '1 finished' : `${stepsResolved} has no pending steps`)
     return
   }
-  const part = flags.commitPart ?? flags.rollBackPart
-  if (part !== undefined) {
-    if (!(await transaction.endRemoteBranch(targets, part, flags.commitPart ? 'commit' : 'abort')))
-      throw cliError('CLI_ARGUMENT_INVALID', `${part} waits for no caller: name it as fenbu tx list does`)
+  const branch = flags.commitBranch ?? flags.rollBackBranch
+  if (branch !== undefined) {
+    if (!(await transaction.endRemoteBranch(targets, branch, flags.commitBranch ? 'commit' : 'abort')))
+      throw cliError(
+        'CLI_ARGUMENT_INVALID',
+        `${branch} is not a branch that waits for a caller; use the id shown by fenbu tx list`,
+      )
     print('1 finished')
     return
   }
   if (repaired !== undefined) {
     if (!(await transaction.markRepaired(targets, repaired)))
-      throw cliError('CLI_ARGUMENT_INVALID', `none of these databases has forgotten a part of ${repaired}`)
+      throw cliError('CLI_ARGUMENT_INVALID', `none of these databases has lost a branch of ${repaired}`)
     print('1 finished')
     return
   }
@@ -219,7 +262,10 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
   if (named !== undefined) {
     const end = named === commitUnknown ? transaction.commitUnknown : transaction.rollBackUnknown
     if (!(await end(targets, named)))
-      throw cliError('CLI_ARGUMENT_INVALID', `${named} is not in doubt, or this log knows who began it`)
+      throw cliError(
+        'CLI_ARGUMENT_INVALID',
+        `${named} is not in doubt, or its coordinator is known to this log`,
+      )
     print('1 finished')
     return
   }
@@ -229,12 +275,12 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
     )
   const untilMs = performance.now() + timeoutMs
   const before = await left()
-  // Connected to the log, this process does what every other one does for those that are gone.
+  // Once connected to the log, this process recovers dead coordinators as any application process does.
   const transactions = await transaction.connect({ ...targets, leaseMs: LEASE_MS })
   try {
     for (let now = before; now.length > 0; now = await left()) {
       if (performance.now() > untilMs) throw notResolved(now, transactions)
-      await new Promise((done) => setTimeout(done, LOOK_MS))
+      await sleep(LOOK_MS)
     }
     const unknown = rollBackUnknown ? await transaction.rollBackUnknown(targets) : 0
     const after = await transaction.listInDoubt(targets)
@@ -261,7 +307,7 @@ function notResolved(left: readonly InDoubt[], { problems }: Transactions): Erro
 function notProved(unproved: readonly InDoubt[]): Error {
   const text =
     `not rolled back, because they may belong to another deployment: ${unproved.map(({ gid }) => gid).join(', ')}. ` +
-    'Check each with fenbu tx show, and then: fenbu tx resolve --roll-back-unknown TRANSACTION'
+    'Check each with fenbu tx show, then run: fenbu tx resolve --roll-back-unknown TRANSACTION'
   return cliError('CLI_TRANSACTIONS_LEFT', text)
 }
 
@@ -270,7 +316,7 @@ function notRepaired(broken: readonly InDoubt[]): Error {
   return cliError('CLI_TRANSACTIONS_LEFT', `${each.join('')}${FORGOTTEN_TO_DO}`)
 }
 
-/** In what is no URL, nobody knows where the password stands. */
+/** The part of `--database` that is safe to quote. In an invalid URL, the password could be anywhere after it. */
 const BEFORE_CREDENTIALS = /^[\w-]*(=\w+:)?/
 
 async function withPools(flags: Flags, action: (targets: Targets) => Promise<void>): Promise<void> {
@@ -283,7 +329,7 @@ async function withPools(flags: Flags, action: (targets: Targets) => Promise<voi
       if (name === undefined || url === undefined || Object.hasOwn(databases, name))
         throw cliError(
           'CLI_ARGUMENT_INVALID',
-          `--database ${BEFORE_CREDENTIALS.exec(each)![0]}…: write NAME=postgres://HOST/DATABASE, NAME=mysql://HOST/DATABASE or NAME=sqlite:FILE, each name once`,
+          `--database ${BEFORE_CREDENTIALS.exec(each)![0]}…: expected NAME=postgres://HOST/DATABASE, NAME=mysql://HOST/DATABASE or NAME=sqlite:FILE, with each name used once`,
         )
       const { handle, close } = await openDatabase(normalizeUrl(url))
       databases[name] = handle
@@ -295,7 +341,7 @@ async function withPools(flags: Flags, action: (targets: Targets) => Promise<voi
   }
 }
 
-/** For the servers of a replicated log to answer. */
+/** Timeout for the servers of a replicated log, in ms. */
 const LOG_TIMEOUT_MS = 10_000
 
 async function withLog(flags: Flags, use: (log: Targets['log']) => Promise<void>): Promise<void> {
@@ -306,13 +352,13 @@ async function withLog(flags: Flags, use: (log: Targets['log']) => Promise<void>
   if ((tlsCa ?? tlsCert ?? tlsKey ?? credentialsFile) !== undefined)
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      '--tls-… and --credentials-file are for a log at fenbu:// or zookeeper://; a database takes both in its URL',
+      '--tls-… and --credentials-file apply only to a log at fenbu:// or zookeeper://; for a database, put these settings in its URL',
     )
-  // The driver of PostgreSQL would take any text, and speak to a host of its own choice.
+  // The PostgreSQL driver accepts any string and would connect to its default host.
   if (!/^(postgres|postgresql|sqlite):/.test(log))
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      '--log: write postgres://HOST/DATABASE, sqlite:FILE, fenbu://HOSTS/PATH or zookeeper://HOSTS/PATH',
+      '--log: expected postgres://HOST/DATABASE, sqlite:FILE, fenbu://HOSTS/PATH or zookeeper://HOSTS/PATH',
     )
   if (log.startsWith('sqlite:')) await checkLogFile(log)
   await use(log)
@@ -332,14 +378,17 @@ async function openDatabase(
   return { handle: pool, close: () => pool.end() }
 }
 
-/** An application makes its files; a misspelled one must not look like one in which all is well. */
+/** Opening a misspelled path would create an empty database, in which nothing seems to be in doubt. */
 async function checkFile(url: string): Promise<void> {
   const { sqlitePathOf } = await import('../../engines/index.ts')
   const path = sqlitePathOf(url)
-  if (!existsSync(path)) throw cliError('CLI_ARGUMENT_INVALID', `there is no file ${path}`)
+  if (!existsSync(path)) throw cliError('CLI_ARGUMENT_INVALID', `the file ${path} does not exist`)
 }
 
-/** Nor must a database that was named for the log, which would know of no decision. An empty file stands for a log that is lost. */
+/**
+ * Rejects an application database that was given as the log, since it would show no decisions. An empty file is
+ * accepted: it replaces a lost log.
+ */
 async function checkLogFile(url: string): Promise<void> {
   await checkFile(url)
   const { openSqlite } = await import('../../transaction/index.ts')
@@ -351,6 +400,6 @@ async function checkLogFile(url: string): Promise<void> {
   if (other && !rows.some(({ name }) => name === 'fenbu_coordinator'))
     throw cliError(
       'CLI_ARGUMENT_INVALID',
-      `--log: ${file.path} has the table ${other.name} and no decisions; name the file that connect() has as its log`,
+      `--log: ${file.path} is not a decision log (it has the table ${other.name} and no decisions); use the file that is passed to connect() as log`,
     )
 }

@@ -12,23 +12,23 @@ interface CreateFlags extends CoordinationFlags {
   readonly private?: true
 }
 
-/** An ephemeral node would end with this command. */
+/** Ephemeral modes are left out: the znode would be deleted when the command exits. */
 const MODES: readonly CreateMode[] = ['persistent', 'persistent-sequential', 'container']
 
 export function zkCreateCommand(): Command {
   const verb = new Command('create')
-    .description('Create a node, and print its path.')
-    .argument('<path>', 'the node')
-    .argument('[data]', 'text; - for what standard input holds', '')
-    .addOption(new Option('--mode <mode>', 'what kind of node').choices(MODES).default('persistent'))
+    .description('Create a znode and print its path.')
+    .argument('<path>', 'path of the znode')
+    .argument('[data]', 'data as text; - reads standard input', '')
+    .addOption(new Option('--mode <mode>', 'create mode').choices(MODES).default('persistent'))
     .option(
       '--ttl-ms <ms>',
-      'it goes once it is without children and unchanged for so long',
+      'delete the znode once it has no children and has not been modified for this long',
       wholeNumber(1, 2 ** 40 - 1),
     )
-    .option('--parents', 'create the parents that are missing, too')
-    .option('--private', 'only for whoever the credentials name')
-  return withCoordinationFlags(verb, 'the nodes are').action(create)
+    .option('--parents', 'create missing parents')
+    .option('--private', 'grant access only to the authenticated user')
+  return withCoordinationFlags(verb, 'the znodes').action(create)
 }
 
 async function create(path: string, text: string, flags: CreateFlags): Promise<void> {

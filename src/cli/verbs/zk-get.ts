@@ -9,10 +9,10 @@ interface GetFlags extends CoordinationFlags {
 
 export function zkGetCommand(): Command {
   const verb = new Command('get')
-    .description('Print the data of a node, byte for byte.')
-    .argument('<path>', 'the node')
-    .option('--json', 'one JSON document: the data as text, or as base64 where it is none, and its figures')
-  return withCoordinationFlags(verb, 'the nodes are').action(get)
+    .description('Print the data of a znode.')
+    .argument('<path>', 'path of the znode')
+    .option('--json', 'print JSON with the stat and the data (as text, or as base64 if it is not UTF-8)')
+  return withCoordinationFlags(verb, 'the znodes').action(get)
 }
 
 async function get(path: string, flags: GetFlags): Promise<void> {

@@ -11,17 +11,17 @@ interface LsFlags extends CoordinationFlags {
 
 export function zkLsCommand(): Command {
   const verb = new Command('ls')
-    .description('List the children of a node, one a line.')
-    .argument('[path]', 'the node', '/')
-    .option('-r, --recursive', 'everything below it, by its whole path')
-    .option('--json', 'one JSON document')
-  return withCoordinationFlags(verb, 'the nodes are').action(ls)
+    .description('List the children of a znode, one per line.')
+    .argument('[path]', 'path of the znode', '/')
+    .option('-r, --recursive', 'list all descendants, with full paths')
+    .option('--json', 'print JSON')
+  return withCoordinationFlags(verb, 'the znodes').action(ls)
 }
 
 async function ls(path: string, flags: LsFlags): Promise<void> {
   await withCoordination(flags, async (client) => {
     const found: string[] = []
-    const progress = new Progress(`nodes below ${path}`)
+    const progress = new Progress(`znodes below ${path}`)
     const nodes = flags.recursive
       ? nodesBelow(client, path)
       : (await client.children(path)).children.toSorted()

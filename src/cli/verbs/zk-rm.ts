@@ -12,37 +12,37 @@ interface RmFlags extends CoordinationFlags {
   readonly yes?: true
 }
 
-/** Deletions under way at once. */
+/** Number of pipelined delete requests. */
 const DELETIONS_AT_ONCE = 100
-/** Times that a tree is gone through in which others create nodes meanwhile. */
+/** Maximum passes over a subtree in which other clients keep creating znodes. */
 const ROUNDS_MAX = 5
 
 export function zkRmCommand(): Command {
   const verb = new Command('rm')
-    .description('Delete a node.')
-    .argument('<path>', 'the node')
-    .option('-r, --recursive', 'everything below it, too; says how much that is, and does it only with --yes')
-    .option('--yes', 'yes, all of it')
-  return withCoordinationFlags(verb, 'the nodes are').action(rm)
+    .description('Delete a znode.')
+    .argument('<path>', 'path of the znode')
+    .option('-r, --recursive', 'also delete all descendants; without --yes, only count them')
+    .option('--yes', 'confirm a recursive delete')
+  return withCoordinationFlags(verb, 'the znodes').action(rm)
 }
 
 async function rm(path: string, flags: RmFlags): Promise<void> {
-  if (path === '/') throw cliError('CLI_ARGUMENT_INVALID', '/ cannot be deleted; name the nodes below it')
+  if (path === '/') throw cliError('CLI_ARGUMENT_INVALID', '/ cannot be deleted; delete its children instead')
   await withCoordination(flags, async (client) => {
     const below = flags.recursive ? await client.allChildrenNumber(path) : 0
     if (below > 0 && !flags.yes)
       throw cliError(
         'CLI_ARGUMENT_INVALID',
-        `${path} has ${below} nodes below it, and nothing was deleted; add --yes to delete all of them`,
+        `${path} has ${below} descendants, so nothing was deleted; add --yes to delete them all`,
       )
     if (below === 0) await client.delete(path)
-    else printMessage(`${await deleteTree(client, path)} nodes deleted`)
+    else printMessage(`${await deleteTree(client, path)} znodes deleted`)
   })
 }
 
-/** Children before their parents; returns how many nodes went. */
+/** Deletes a subtree, children first, and returns the number of deleted znodes. */
 async function deleteTree(client: CoordinationClient, top: string): Promise<number> {
-  const [found, deleted] = [new Progress('nodes found'), new Progress('nodes deleted')]
+  const [found, deleted] = [new Progress('znodes found'), new Progress('znodes deleted')]
   try {
     for (let round = 1; ; round++) {
       const nodes = [top]
@@ -59,7 +59,10 @@ async function deleteTree(client: CoordinationClient, top: string): Promise<numb
   }
 }
 
-/** In the opposite order. False if somebody has created nodes among them meanwhile, which is an error the `last` time. */
+/**
+ * Deletes `nodes` in reverse order. If another client has added children meanwhile, returns false, or throws on the
+ * `last` pass.
+ */
 async function deleteAll(
   client: CoordinationClient,
   nodes: readonly string[],
@@ -68,7 +71,7 @@ async function deleteAll(
 ): Promise<boolean> {
   let isEmpty = true
   for (let end = nodes.length; end > 0; end -= DELETIONS_AT_ONCE) {
-    // Answered in the order in which they are sent: a parent may follow its children at once.
+    // Requests run in FIFO order, so a parent's delete can be pipelined after those of its children.
     const some = nodes.slice(Math.max(0, end - DELETIONS_AT_ONCE), end).toReversed()
     const deletions = some.map(async (node) => {
       try {

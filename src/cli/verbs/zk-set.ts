@@ -10,11 +10,11 @@ interface SetFlags extends CoordinationFlags {
 
 export function zkSetCommand(): Command {
   const verb = new Command('set')
-    .description('Replace the data of a node that is there.')
-    .argument('<path>', 'the node')
-    .argument('[data]', 'text; without it, what standard input holds')
-    .option('--expect <version>', 'only if its data has this version', wholeNumber(0, 2 ** 31 - 1))
-  return withCoordinationFlags(verb, 'the nodes are').action(set)
+    .description('Replace the data of an existing znode.')
+    .argument('<path>', 'path of the znode')
+    .argument('[data]', 'data as text (default: standard input)')
+    .option('--expect <version>', 'fail unless the data has this version', wholeNumber(0, 2 ** 31 - 1))
+  return withCoordinationFlags(verb, 'the znodes').action(set)
 }
 
 async function set(path: string, text: string | undefined, flags: SetFlags): Promise<void> {

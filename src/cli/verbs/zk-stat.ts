@@ -11,10 +11,10 @@ interface StatFlags extends CoordinationFlags {
 
 export function zkStatCommand(): Command {
   const verb = new Command('stat')
-    .description('Show the figures of a node, and who may use it.')
-    .argument('<path>', 'the node')
-    .option('--json', 'one JSON document')
-  return withCoordinationFlags(verb, 'the nodes are').action(stat)
+    .description('Show the stat and ACL of a znode.')
+    .argument('<path>', 'path of the znode')
+    .option('--json', 'print JSON')
+  return withCoordinationFlags(verb, 'the znodes').action(stat)
 }
 
 async function stat(path: string, flags: StatFlags): Promise<void> {
@@ -25,7 +25,7 @@ async function stat(path: string, flags: StatFlags): Promise<void> {
   })
 }
 
-/** The figures are for everybody, the ACL only for those whom it lets read. */
+/** Any client can read the stat, but the ACL needs permission. */
 async function look(
   client: CoordinationClient,
   path: string,
@@ -41,7 +41,7 @@ async function look(
 
 function lines(stat: Stat, acl: readonly Acl[] | undefined): readonly string[] {
   const { czxid, mzxid, pzxid, ctimeMs, mtimeMs, version, cversion, aversion, childCount, dataLength } = stat
-  const owner = stat.ephemeralOwner === 0n ? 'none, it stays' : hexadecimal(stat.ephemeralOwner)
+  const owner = stat.ephemeralOwner === 0n ? 'none (not ephemeral)' : hexadecimal(stat.ephemeralOwner)
   return [
     `created   ${new Date(ctimeMs).toISOString()}  by transaction ${hexadecimal(czxid)}`,
     `changed   ${new Date(mtimeMs).toISOString()}  by transaction ${hexadecimal(mzxid)}`,
@@ -49,6 +49,6 @@ function lines(stat: Stat, acl: readonly Acl[] | undefined): readonly string[] {
     `children  ${childCount}, version ${cversion}, by transaction ${hexadecimal(pzxid)}`,
     `session   ${owner}`,
     ...(acl ?? []).map((entry) => `acl       ${aclEntry(entry)}, version ${aversion}`),
-    ...(acl === undefined ? ['acl       not shown to you'] : []),
+    ...(acl === undefined ? ['acl       no permission to read it'] : []),
   ]
 }

@@ -9,17 +9,17 @@ interface WatchFlags extends CoordinationFlags {
 
 export function zkWatchCommand(): Command {
   const verb = new Command('watch')
-    .description('Print each change of a node on a line of its own, until Ctrl-C.')
-    .argument('<path>', 'the node; it need not be there yet')
-    .option('-r, --recursive', 'of everything below it, too')
-    .option('--json', 'each change as one JSON document')
+    .description('Print the changes of a znode, one per line, until Ctrl-C.')
+    .argument('<path>', 'path of the znode, which need not exist yet')
+    .option('-r, --recursive', 'also watch all descendants')
+    .option('--json', 'print each change as one line of JSON')
     .addHelpText(
       'after',
       `
-created, deleted, data-changed, children-changed; and missed, where the connection was away and something may have
-changed that is not told: look again.`,
+Event types: created, deleted, data-changed, children-changed and missed. "missed" means that changes may have
+occurred while the connection was down: read the znode again.`,
     )
-  return withCoordinationFlags(verb, 'the nodes are').action(watch)
+  return withCoordinationFlags(verb, 'the znodes').action(watch)
 }
 
 async function watch(path: string, flags: WatchFlags): Promise<void> {
@@ -27,9 +27,9 @@ async function watch(path: string, flags: WatchFlags): Promise<void> {
     const changes = await client.watch(path, { recursive: flags.recursive === true })
     const stop = (): void => void changes.close()
     process.once('SIGINT', stop)
-    // Whoever read the output is gone.
+    // The reader of stdout has exited.
     process.stdout.once('error', stop)
-    printMessage(`watching ${path}; Ctrl-C ends it`)
+    printMessage(`watching ${path}; press Ctrl-C to stop`)
     try {
       for await (const change of changes)
         if (flags.json) printJson(change, 0)

@@ -9,18 +9,18 @@ import { zkWatchCommand } from './zk-watch.ts'
 
 const EXAMPLES = `
 Examples:
-  fenbu zk ls --coordination fenbu://localhost                      what is at the top
-  fenbu zk ls /shop --recursive --coordination zookeeper://zk1,zk2  everything below a node, on a ZooKeeper
+  fenbu zk ls --coordination fenbu://localhost                        list the children of /
+  fenbu zk ls /shop --recursive --coordination zookeeper://zk1,zk2    list a subtree on ZooKeeper
   fenbu zk create /shop/prices 12 --parents --coordination fenbu://localhost
   fenbu zk set /shop/prices --coordination fenbu://localhost < prices.json
   fenbu zk watch /shop --recursive --coordination fenbu://localhost
   fenbu zk rm /shop --recursive --yes --coordination fenbu://localhost
 
-Nodes with an ACL: put user:password into a file for --credentials-file, or into FENBU_CREDENTIALS.`
+For znodes with an ACL, put user:password in the file of --credentials-file, or in FENBU_CREDENTIALS.`
 
 export function zkCommand(): Command {
   const verb = new Command('zk')
-    .description('Look at and change the tree of nodes of a fenbu server or a ZooKeeper.')
+    .description('Read and change znodes on a fenbu server or ZooKeeper.')
     .addHelpText('after', EXAMPLES)
   for (const inner of [
     zkLsCommand(),
