@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Command, Option } from 'commander'
-import { normalizeUrl, sleep } from '../../base/index.ts'
+import { normalizeUrl } from '../../base/index.ts'
 import type { CoordinationClient } from '../../engines/index.ts'
 import type { DatabaseHandle, InDoubt, Transactions } from '../../transaction/index.ts'
 import { cliError } from '../errors.ts'

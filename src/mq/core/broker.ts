@@ -20,14 +20,14 @@ import { route } from './topology/router.ts'
 import { TopologyChanges } from './topology/topology-changes.ts'
 import { UserTable } from './users.ts'
 
-/** What a broker needs around it. */
+/** The broker's environment: log, page store, randomness and scheduling. */
 export interface BrokerWorld {
   readonly log: LogDoor
   readonly pages: PageStore
   readonly random: Random
-  /** Calls `turn` once, when the input that is here by now was handled. */
+  /** Schedules one call of `tick`, after the pending input has been handled. */
   soon(): void
-  /** Calls `turn` at that time of the wall clock or a little later. */
+  /** Schedules a call of `tick` at or shortly after this wall-clock time. */
   wakeAt(ms: number): void
   /** Reports an accepted request that RabbitMQ would refuse. Default: not reported. */
   warn?(message: string): void
@@ -38,36 +38,41 @@ export interface ConsumerGroup {
   readonly consumers: ReadonlyMap<string, { readonly queue: Queue; readonly lastDelivery: number }>
 }
 
-/** Each may reach many queues that let go of it at once: one message could keep the broker busy for hours. */
+/**
+ * Each dead letter can reach many queues that dead-letter it again, so without this limit one message could block the
+ * broker for hours.
+ */
 const DEAD_LETTERS_PER_TURN = 1_000
 
-/** So many of the largest messages may be on their way to the broker at once. */
+/** The quota for partially received messages, as a multiple of `maxMessageBytes`. */
 const PARTIAL_MESSAGES = 16
 
-/** Who has something to do at a time of the wall clock. */
+/** An object that can be woken at a wall-clock time with `Broker.setTimer`. */
 export interface Alarmed {
   alarm(): void
 }
 
-/** Who has something to do at the end of a turn. */
+/** An object with work to do at the end of a tick. */
 export interface TurnEnd {
   turnEnd(): void
 }
 
-/** A connection that publishes more than there is room for. */
+/** A connection that is paused by back-pressure. */
 export interface HeldPublisher {
-  /** It is to be told why it waits: that may take long. */
+  /** Reports a resource alarm, which may last long. Short pauses are not reported. */
   blocked(reason: string): void
   released(): void
 }
 
 /**
- * What all connections share. Input changes queues at once or through the log; at the end of a turn messages are handed
- * to consumers, confirms are sent, and what goes through the log is proposed as one entry.
+ * The state that all connections share, and the broker's main loop.
+ *
+ * Client input changes transient queues immediately, and durable ones through the log. Once per event-loop iteration,
+ * `tick` dispatches messages to consumers, sends confirms, and proposes the pending changes as one log entry.
  */
 export class Broker implements QueueKeeper {
   readonly options: BrokerOptions
-  /** Of this software, for clients. */
+  /** The fenbu version that is reported to clients. */
   readonly version: string
   readonly memory: PageMemory
   readonly journal: Journal
@@ -75,15 +80,15 @@ export class Broker implements QueueKeeper {
   readonly strictness: Strictness
   readonly changes: TopologyChanges
   readonly replies: DirectReplies
-  /** Bytes of messages and transactions that clients have begun and not ended. */
+  /** Quota for the bytes of incomplete messages and uncommitted transactions. */
   readonly partial: Holdings
   readonly keptBuffers: KeptBuffers = new KeptBuffers()
-  /** Channels and consumers. */
+  /** Quota for channels and consumers. */
   readonly opened: Holdings
-  /** Places for deliveries that wait for an acknowledgement. */
+  /** Quota for slots of unacknowledged deliveries. */
   readonly unacked: Holdings
   state: BrokerState = new BrokerState()
-  /** The wall clock, as of the present turn. */
+  /** Wall-clock time of the current tick. */
   nowMs = 0
   /** Number of deliveries so far, which orders consumers by when they were last served. */
   deliveries = 0
@@ -93,11 +98,11 @@ export class Broker implements QueueKeeper {
   readonly #resumed = new Set<ConsumerGroup>()
   #ending: TurnEnd[] = []
   #isScheduled = false
-  /** Of this turn. */
+  /** Number of messages dead-lettered in this tick. */
   #deadLetters = 0
-  /** False while what is on disk is read back: then nobody is served. */
+  /** False during recovery, when ticks do nothing. */
   #isServing = false
-  /** Publishers that wait until there is less to do. */
+  /** Publishers that are paused until the broker is no longer overloaded. */
   #held: HeldPublisher[] = []
   #alarm: string | undefined
 
@@ -114,18 +119,18 @@ export class Broker implements QueueKeeper {
     this.strictness = new Strictness(options.strict, (message) => world.warn?.(message))
     this.replies = new DirectReplies(world.random)
     this.partial = new Holdings(
-      'bytes of messages and transactions that are not whole',
+      'bytes of incomplete messages and uncommitted transactions',
       PARTIAL_MESSAGES * options.maxMessageBytes,
     )
     this.opened = new Holdings('channels and consumers (maxClientObjects)', options.maxClientObjects)
     this.unacked = new Holdings(
-      'places for deliveries that are not acknowledged (maxUnacknowledged)',
+      'slots for unacknowledged deliveries (maxUnacknowledged)',
       options.maxUnacknowledged,
     )
     this.changes = new TopologyChanges(this)
   }
 
-  /** All that was kept is here: messages that may have been delivered before are marked. */
+  /** Starts serving after recovery. Messages that may have been delivered before are marked as redelivered. */
   serve(nowMs: number): void {
     this.nowMs = nowMs
     this.#isServing = true
@@ -136,8 +141,8 @@ export class Broker implements QueueKeeper {
   }
 
   /**
-   * The last word before an orderly stop, when all clients are gone: which messages nobody was handed. The next broker
-   * need not mark them.
+   * Logs which messages were never delivered, so that the next start need not mark them as redelivered. Call it at a
+   * clean shutdown, after all clients have disconnected.
    */
   rest(nowMs: number): void {
     if (!this.#isServing) return
@@ -146,21 +151,19 @@ export class Broker implements QueueKeeper {
     this.turn(nowMs)
   }
 
-  /** A name that nobody else has. */
+  /** Returns a random, unique name. */
   uniqueName(prefix: string): string {
     return `${prefix}${this.replies.newToken()}`
   }
 
-  /**
-   * The end of a turn: hands out messages, confirms what is safe, and sends off what goes through the log.
-   */
+  /** Fires due timers, dispatches messages, sends confirms, and proposes the pending log entry. */
   turn(nowMs: number): void {
     this.nowMs = nowMs
     this.#isScheduled = false
     this.#deadLetters = 0
     if (!this.#isServing) return
     for (let due = this.#deadlines.take(nowMs); due; due = this.#deadlines.take(nowMs)) due.alarm()
-    // Those that are woken meanwhile, such as by dead letters, have the next turn.
+    // Queues that are woken during this loop, for example by dead letters, dispatch in the next tick.
     for (const queue of this.#queuesToDispatch()) if (!queue.isDeleted) queue.dispatch()
     const ending = this.#ending
     this.#ending = []
@@ -176,7 +179,7 @@ export class Broker implements QueueKeeper {
     this.schedule()
   }
 
-  /** Offers messages to consumers whose shared limit has capacity again, in the next turn. */
+  /** Offers messages in the next tick to consumers whose shared limit has capacity again. */
   resume(group: ConsumerGroup): void {
     this.#resumed.add(group)
     this.schedule()
@@ -202,20 +205,20 @@ export class Broker implements QueueKeeper {
     return this.#alarm !== undefined
   }
 
-  /** More is published than the disk takes: publishers have to wait. */
+  /** True if publishers must be paused because the disk or memory cannot keep up. */
   get isOverloaded(): boolean {
     if (this.#alarm !== undefined || this.memory.isExhausted) return true
     return this.journal.waitingBytes > this.options.publishBufferBytes
   }
 
-  /** Takes nothing of this publisher until there is less to do. */
+  /** Registers a paused publisher, to be released when the broker is no longer overloaded. */
   holdPublisher(publisher: HeldPublisher): void {
     this.#held.push(publisher)
     const reason = this.#alarm ?? (this.memory.isExhausted ? 'low on memory' : undefined)
     if (reason !== undefined) publisher.blocked(reason)
   }
 
-  /** Something is short that publishers should hear of; undefined: no longer. */
+  /** Raises a resource alarm, or clears it if `reason` is undefined. */
   setAlarm(reason: string | undefined): void {
     if (this.#alarm === reason) return
     this.#alarm = reason
@@ -223,7 +226,7 @@ export class Broker implements QueueKeeper {
     else for (const publisher of this.#held) publisher.blocked(reason)
   }
 
-  /** Puts the message at `start` into the queues, each at once or through the log. Returns whether any is logged. */
+  /** Adds the message at `start` to the queues. Returns true if it goes through the log for any of them. */
   enqueue(queues: readonly Queue[], bytes: Uint8Array, start: number): boolean {
     const length = messageBytes(bytes, start)
     const sharing = sharingFor(length, queues.length)
@@ -242,7 +245,7 @@ export class Broker implements QueueKeeper {
     return true
   }
 
-  // What queues ask for.
+  // QueueContext
 
   wake(queue: Queue): void {
     if (queue.isAwake) return
@@ -288,7 +291,10 @@ export class Broker implements QueueKeeper {
     this.changes.deleteQueue(queue, () => undefined)
   }
 
-  /** Only once the log says that this one serves: whoever comes after a crash must not trust the last but one. */
+  /**
+   * Clears the redelivered flags that a clean shutdown recorded, but only once `STARTED` is logged. Otherwise a start
+   * after a crash of this process would trust the same, now stale, record.
+   */
   #trustLastBroker(): void {
     const { undelivered } = this.state
     if (undelivered.length === 0) return

@@ -4,7 +4,7 @@ import type { Removal } from './queue/queue-keeper.ts'
 import { routesIn } from './topology/extra-routes.ts'
 import type { FieldTable, FieldValue } from './wire/field-table.ts'
 
-/** The reasons as consumers of dead letters see them. */
+/** The values of `reason` in the `x-death` header. */
 const REASONS: Partial<Record<Removal, string>> = {
   rejected: 'rejected',
   expired: 'expired',
@@ -12,20 +12,17 @@ const REASONS: Partial<Record<Removal, string>> = {
   deliveryLimit: 'delivery_limit',
 }
 
-/** A message on its way to where the dead letters of its queue go. */
+/** A message that is republished to a dead-letter exchange. */
 export interface DeadLetter {
   readonly message: Uint8Array
   readonly exchange: string
   readonly routingKey: string
   readonly headers: FieldTable
-  /**
-   * Queues that it may not enter: it was there before, and nobody has rejected it since, so that it would go round for
-   * ever.
-   */
+  /** Queues that it has passed through since its last rejection. Routing it there again would form an endless cycle. */
   readonly cycle: ReadonlySet<string>
 }
 
-/** Makes the dead letter of the message at `start`: it says in its headers where it died, why and how often. */
+/** Builds the dead letter for the message at `start`, with RabbitMQ's `x-death` headers. */
 export function deadLetterOf(
   queue: Queue,
   why: Removal,
@@ -69,7 +66,7 @@ export function deadLetterOf(
   }
 }
 
-/** The newest death first; one of the same queue and reason is counted, not repeated. */
+/** Puts the newest `x-death` entry first. An entry with the same queue and reason has its count incremented instead. */
 function deathsWith(death: Map<string, FieldValue>, known: FieldValue | undefined): readonly FieldValue[] {
   const deaths = Array.isArray(known) ? (known as readonly FieldValue[]) : []
   const same = deaths.find(
@@ -83,7 +80,7 @@ function deathsWith(death: Map<string, FieldValue>, known: FieldValue | undefine
   return [counted, ...deaths.filter((one) => one !== same)]
 }
 
-/** The queues since the last rejection. */
+/** Returns the queues in `x-death` since the last rejection. */
 function cycleOf(deaths: FieldValue | undefined): ReadonlySet<string> {
   const queues = new Set<string>()
   for (const death of deaths as readonly FieldValue[]) {

@@ -1,15 +1,15 @@
-/** What is due when: a heap, whose earliest is at the top. Each subject is there once, with its latest time. */
+/** A min-heap of deadlines, with at most one per subject. */
 export class Deadlines<Subject> {
   readonly #heap: { ms: number; readonly subject: Subject }[] = []
-  /** Where each subject is in the heap. */
+  /** The heap index of each subject. */
   readonly #places = new Map<Subject, number>()
 
-  /** The earliest; infinite if there is none. */
+  /** The earliest deadline, or Infinity if there is none. */
   get next(): number {
     return this.#heap[0]?.ms ?? Number.POSITIVE_INFINITY
   }
 
-  /** Takes the place of the time that the subject had; infinite: it has none any more, and is forgotten. */
+  /** Sets or replaces the subject's deadline. Infinity removes it. */
   set(subject: Subject, ms: number): void {
     const place = this.#places.get(subject)
     if (ms === Number.POSITIVE_INFINITY) {
@@ -24,7 +24,7 @@ export class Deadlines<Subject> {
     }
   }
 
-  /** Removes and returns one that is due; undefined if none is. */
+  /** Removes and returns a subject that is due, if any. */
   take(nowMs: number): Subject | undefined {
     const first = this.#heap[0]
     if (first === undefined || first.ms > nowMs) return undefined

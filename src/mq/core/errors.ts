@@ -1,6 +1,6 @@
 import { type ErrorDetails, type ErrorTable, errorFactory, type FenbuError } from '../../base/index.ts'
 
-/** What AMQP has a number for; `reply-codes.ts` says which. */
+/** Errors that have an AMQP reply code (see `reply-codes.ts`). */
 export type ReplyErrorCode =
   | 'MQ_CONTENT_TOO_LARGE'
   | 'MQ_NO_ROUTE'
@@ -23,108 +23,110 @@ export type ReplyErrorCode =
 
 export type MqErrorCode = ReplyErrorCode | 'MQ_SNAPSHOT_INVALID' | 'MQ_DATA_DAMAGED'
 
-/** Errors of the message queue: those that AMQP knows by a number, and those of a broker's own data. */
+/** Errors of the broker: AMQP reply codes, and errors in its stored data. */
 export const MQ_ERRORS: ErrorTable<MqErrorCode> = {
   MQ_CONTENT_TOO_LARGE: {
     outcome: 'not-executed',
-    meaning: 'A message is larger than the broker takes (311).',
+    meaning: "A message exceeds the broker's size limit (311).",
     remedy: 'Send a reference to the data, or raise `maxMessageBytes` of the broker.',
   },
   MQ_NO_ROUTE: {
     outcome: 'not-executed',
-    meaning: 'A mandatory message reached no queue and was returned (312).',
+    meaning: 'A mandatory message was not routed to any queue and was returned (312).',
     remedy: 'Declare the queue and bind it before publishing.',
   },
   MQ_NO_CONSUMERS: {
     outcome: 'not-executed',
-    meaning: 'A message for a direct reply found nobody waiting for it (313).',
-    remedy: 'The requester has gone; there is nobody to answer.',
+    meaning: 'A direct reply has no consumer (313).',
+    remedy: 'The requester has disconnected. Discard the reply.',
   },
   MQ_CONNECTION_FORCED: {
     outcome: 'unknown',
-    meaning: 'The broker closed the connection because it stops, or an operator asked for it (320).',
-    remedy: 'Connect again; unconfirmed messages may have to be sent again.',
+    meaning:
+      "The broker closed the connection, because it is shutting down or at an operator's request (320).",
+    remedy: 'Reconnect, and republish the unconfirmed messages.',
   },
   MQ_INVALID_PATH: {
     outcome: 'not-executed',
     meaning: 'The client asked for a virtual host that does not exist (402).',
-    remedy: 'Look at the path of the URL; the default virtual host is `/`, written `%2F` there.',
+    remedy: 'Check the path of the URL. The default virtual host is `/`, which is written `%2F` in a URL.',
   },
   MQ_ACCESS_REFUSED: {
     outcome: 'not-executed',
-    meaning: 'The name or password is wrong, or the user may not do this (403).',
-    remedy: 'Look at the users and permissions of the broker. `guest` may connect from its own machine only.',
+    meaning: 'The user name or password is wrong, or the user lacks a permission (403).',
+    remedy: "Check the broker's users and permissions. `guest` can connect only from localhost.",
   },
   MQ_NOT_FOUND: {
     outcome: 'not-executed',
-    meaning: 'There is no queue, exchange or virtual host of that name (404).',
-    remedy: 'Declare it first, or look for a spelling mistake.',
+    meaning: 'The queue, exchange or virtual host does not exist (404).',
+    remedy: 'Declare it first, or check the name.',
   },
   MQ_RESOURCE_LOCKED: {
     outcome: 'not-executed',
     meaning: 'The queue is exclusive to another connection (405).',
-    remedy: 'Use a queue of your own, or declare it without `exclusive`.',
+    remedy: 'Use another queue, or declare this one without `exclusive`.',
   },
   MQ_PRECONDITION_FAILED: {
     outcome: 'not-executed',
     meaning:
-      'What is there differs from what the client says of it, such as other arguments of a queue (406).',
-    remedy: 'The message names the difference; declare it as it is, or delete it first.',
+      "A request conflicts with the broker's state or limits, such as a redeclaration with other arguments (406).",
+    remedy:
+      'The message names the conflict. Declare the queue or exchange with its existing settings, or delete it first.',
   },
   MQ_FRAME_ERROR: {
     outcome: 'not-executed',
-    meaning: 'Bytes that are no frame of AMQP 0-9-1 (501).',
-    remedy: 'The client speaks another protocol, is broken, or is hostile.',
+    meaning: 'The peer sent bytes that are not a valid AMQP 0-9-1 frame (501).',
+    remedy: 'Check that both sides use AMQP 0-9-1, and that the port and TLS settings match.',
   },
   MQ_SYNTAX_ERROR: {
     outcome: 'not-executed',
-    meaning: 'A frame holds fields that cannot be read (502).',
-    remedy: 'The client is broken or hostile.',
+    meaning: 'A frame contains malformed fields (502).',
+    remedy: 'The message names the problem. Correct the value, or the client that encoded it.',
   },
   MQ_COMMAND_INVALID: {
     outcome: 'not-executed',
-    meaning: 'A method came at a moment at which it makes no sense (503).',
-    remedy: 'The client is broken: look at the order of its methods.',
+    meaning: 'A method was sent in a state that does not allow it (503).',
+    remedy: 'Check the order in which the client sends its methods.',
   },
   MQ_CHANNEL_ERROR: {
     outcome: 'not-executed',
-    meaning: 'A channel that is not open, or one that is open already (504).',
-    remedy: 'The client is broken, or more channels were opened than negotiated.',
+    meaning: 'The client used a channel that is not open, or opened one twice (504).',
+    remedy: 'Do not use a channel after it is closed, and stay within the negotiated number of channels.',
   },
   MQ_UNEXPECTED_FRAME: {
     outcome: 'not-executed',
-    meaning: 'A frame that cannot follow the one before it, such as a body without a header (505).',
-    remedy: 'The client is broken: two threads may share one channel.',
+    meaning: 'A frame arrived out of sequence, such as a body without a content header (505).',
+    remedy: 'Check that the client does not share one channel between threads.',
   },
   MQ_RESOURCE_ERROR: {
     outcome: 'not-executed',
-    meaning: 'The broker has no room for this: a bound was reached (506).',
-    remedy: 'The message names the bound.',
+    meaning: 'The broker reached a resource limit (506).',
+    remedy: 'The message names the limit. Reduce the load or raise the limit.',
   },
   MQ_NOT_ALLOWED: {
     outcome: 'not-executed',
-    meaning: 'Something that is never allowed, such as a consumer tag used twice (530).',
-    remedy: 'The message says what; change the program.',
+    meaning: 'The request is not allowed, such as reusing a consumer tag (530).',
+    remedy: 'Correct the request that the message names.',
   },
   MQ_NOT_IMPLEMENTED: {
     outcome: 'not-executed',
-    meaning: 'A method or flag that this broker does not have (540).',
-    remedy: 'docs/reference/compatibility.md lists them, with what to use instead.',
+    meaning: 'The broker does not implement this method or flag (540).',
+    remedy: 'docs/reference/compatibility.md lists the unsupported features and their alternatives.',
   },
   MQ_INTERNAL_ERROR: {
     outcome: 'unknown',
-    meaning: 'The broker failed inside, or its disk did not take a change (541).',
-    remedy: 'Look at the log of the broker. Whether the change took effect must be checked.',
+    meaning: 'The broker had an internal error, or could not write a change to disk (541).',
+    remedy: "Check the broker's log, and check whether the change took effect.",
   },
   MQ_SNAPSHOT_INVALID: {
     outcome: 'not-executed',
     meaning: 'A snapshot of the broker cannot be read by this version.',
-    remedy: 'Start the version that wrote it, or restore the data folder from a backup.',
+    remedy: 'Run the version that wrote it, or restore the data directory from a backup.',
   },
   MQ_DATA_DAMAGED: {
     outcome: 'unknown',
     meaning: 'A page file with queued messages is missing, truncated or corrupt.',
-    remedy: 'Check the disk and restore the data folder from a backup.',
+    remedy: 'Check the disk and restore the data directory from a backup.',
   },
 }
 

@@ -3,7 +3,7 @@ import { Queue } from './queue/queue.ts'
 import type { VirtualHost } from './topology/virtual-host.ts'
 import type { FieldTable } from './wire/field-table.ts'
 
-/** A queue as those see it who look after a broker. */
+/** A queue as the management API lists it. */
 export interface QueueListing {
   readonly name: string
   readonly vhost: string
@@ -12,15 +12,16 @@ export interface QueueListing {
   readonly exclusive: boolean
   readonly type: 'classic' | 'quorum'
   readonly arguments: FieldTable
-  /** That are here: those that wait, and those that were delivered and are not acknowledged. */
+  /** Number of ready and unacknowledged messages. */
   readonly messages: number
   readonly messagesReady: number
   readonly messagesUnacknowledged: number
   readonly consumers: number
 }
 
+/** A binding as the management API lists it. */
 export interface BindingListing {
-  /** The exchange; empty for the one that leads to every queue by its name. */
+  /** The source exchange; empty for the default exchange. */
   readonly source: string
   readonly vhost: string
   readonly destination: string
@@ -56,7 +57,7 @@ export function listBindings(hosts: readonly VirtualHost[]): BindingListing[] {
   ])
 }
 
-/** Those that there are of the virtual hosts that `mayEnter` lets through. */
+/** Returns the virtual hosts that `mayEnter` accepts. */
 export function hostsOf(state: BrokerState, mayEnter: (host: string) => boolean): VirtualHost[] {
   return [...state.hosts.values()].filter(({ name }) => mayEnter(name))
 }

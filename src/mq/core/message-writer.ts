@@ -23,13 +23,13 @@ export function headersOf(bytes: Uint8Array, start: number): FieldTable {
   return at < 0 ? EMPTY_TABLE : readTable(new ByteReader(bytes, at))
 }
 
-/** The `expiration` that the publisher of the message at `start` gave it. */
+/** The `expiration` property of the message at `start`. */
 export function expirationOf(bytes: Uint8Array, start: number): string | undefined {
   const at = propertyOf(bytes, start, 'expiration')
   return at < 0 ? undefined : textAt(bytes, at)
 }
 
-/** A message like the one at `start`, published elsewhere or with other properties. */
+/** Returns a copy of the message at `start` with another exchange, routing key or properties. */
 export function rewrittenMessage(
   bytes: Uint8Array,
   start: number,
@@ -44,7 +44,7 @@ export function rewrittenMessage(
   const header = writer.length
   const properties = propertiesAt(bytes, start)
   const headerEnd = headerFrameEnd(bytes, start)
-  // Up to the properties: class, weight, size of the body.
+  // Copy the content header up to the properties: class id, weight and body size.
   writer.range(bytes, headerFrameAt(bytes, start), properties)
   writeChangedProperties(writer, bytes, properties, headerEnd - 1, changes)
   writer.setUint32At(header + 3, writer.length - header - FRAME_HEAD_BYTES)
@@ -56,7 +56,7 @@ export function rewrittenMessage(
   return message
 }
 
-/** Where a message was published, and with which key. */
+/** The exchange and routing key that a message was published with. */
 export interface Envelope {
   readonly exchange: string
   readonly routingKey: string

@@ -1,19 +1,19 @@
 import { FRAME_HEAD_BYTES } from './wire/frame.ts'
 
-// A message as it lies in memory, in the log and on disk. From the envelope on it is what a client is sent after the
-// delivery tag, so that a delivery is one copy. Big-endian:
+// The record format of a message in memory, in the log and in page files. From offset 12 it equals the wire format after the
+// delivery tag, so a delivery is a single copy. Big-endian:
 //
-//   0  4  bytes of the whole record
+//   0  4  length of the record
 //   4  1  flags
 //   5  1  priority
-//   6  6  milliseconds: how long it may live, while it is on its way; when it expires, once it is in a queue. 0: for ever
+//   6  6  time in ms: the TTL plus one before it is enqueued, the expiry time afterwards; 0 for no expiry
 //  12  .  exchange and routing key, as short strings
 //   .  1  end of the method frame
 //   .  .  header frame, channel 0
 //   .  .  body frame, channel 0, however many frames the publisher sent; none for an empty body
 
 export const MESSAGE_HEAD_BYTES = 12
-/** Class, weight and body size, before the flags of the properties. */
+/** Size of class id, weight and body size, which precede the property flags. */
 const HEADER_FIELDS_BYTES = 12
 const FLAGS_AT = 4
 const PRIORITY_AT = 5
@@ -29,7 +29,7 @@ export function priorityOf(bytes: Uint8Array, at: number): number {
   return bytes[at + PRIORITY_AT]!
 }
 
-/** The 48 bits of the time field. */
+/** Reads the 48-bit time field. */
 export function timeOf(bytes: Uint8Array, at: number): number {
   const time = at + TIME_AT
   return ((bytes[time]! << 8) | bytes[time + 1]!) * 0x1_0000_0000 + uint32(bytes, time + 2)
@@ -57,18 +57,18 @@ export function setMessageHead(
   setTime(bytes, at, liveMs)
 }
 
-/** Where the end of the method frame is, behind exchange and routing key. */
+/** Offset of the method frame's end octet, after exchange and routing key. */
 export function envelopeEnd(bytes: Uint8Array, at: number): number {
   const key = at + MESSAGE_HEAD_BYTES + 1 + bytes[at + MESSAGE_HEAD_BYTES]!
   return key + 1 + bytes[key]!
 }
 
-/** Where the header frame starts. */
+/** Offset of the content header frame. */
 export function headerFrameAt(bytes: Uint8Array, at: number): number {
   return envelopeEnd(bytes, at) + 1
 }
 
-/** Where the flags of the properties are; the properties end one before `headerFrameEnd`. */
+/** Offset of the property flags. The properties end one byte before `headerFrameEnd`. */
 export function propertiesAt(bytes: Uint8Array, at: number): number {
   return headerFrameAt(bytes, at) + FRAME_HEAD_BYTES + HEADER_FIELDS_BYTES
 }
@@ -78,7 +78,7 @@ export function headerFrameEnd(bytes: Uint8Array, at: number): number {
   return frame + FRAME_HEAD_BYTES + uint32(bytes, frame + 3) + 1
 }
 
-/** Bytes of the body. */
+/** Size of the body. */
 export function bodyBytes(bytes: Uint8Array, at: number): number {
   const frame = headerFrameEnd(bytes, at)
   return frame === at + messageBytes(bytes, at) ? 0 : uint32(bytes, frame + 3)
@@ -95,7 +95,7 @@ export function setUint32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at + 3] = value
 }
 
-/** Below this a loop is faster than the view that a native copy needs. */
+/** Up to this size a loop is faster than creating the view that a native copy needs. */
 const LOOP_BYTES_MAX = 96
 
 export function copyBytes(from: Uint8Array, start: number, end: number, to: Uint8Array, at: number): void {

@@ -1,43 +1,46 @@
 import { booleanOption, checkKnownOptions, invalidOption, wholeNumberOption } from '../../base/index.ts'
 import { GUEST, type UserDefinition } from './users.ts'
 
-/** All optional; sizes in bytes. */
+/** Options of the message broker. Sizes are in bytes. */
 export interface BrokerOptionsInput {
-  /** Who may connect. Default: `guest` with the password `guest`, from this machine only. */
+  /** The users that may connect. Default: `guest` with the password `guest`, from localhost only. */
   readonly users?: readonly UserDefinition[]
-  /** Virtual hosts that are there from the start. Default `/`. */
+  /** Virtual hosts to create at start-up. Default: `/`. */
   readonly virtualHosts?: readonly string[]
-  /** The largest body. Default 16 MiB. A publisher of a larger one loses its channel. */
+  /** Maximum body size. A larger message closes the publisher's channel. Default: 16 MiB. */
   readonly maxMessageBytes?: number
-  /** Memory for messages; what there is no room for goes to disk. Default 32 MiB. Smaller: more reading from disk. */
+  /**
+   * Memory for queued messages; the rest is paged to disk, so a smaller value means more disk reads. Default: 32 MiB.
+   */
   readonly memoryBytes?: number
-  /** Published bytes that may wait for the disk before publishers are not read from. Default 8 MiB. */
+  /** Published bytes that may wait for the disk before the broker stops reading from publishers. Default: 8 MiB. */
   readonly publishBufferBytes?: number
   /**
-   * Queues, exchanges and bindings of a virtual host together, those of topics once for each word of their pattern, all of
-   * them once more for each KiB of their arguments; declaring more is refused. Default 500 000, some hundred megabytes.
+   * Maximum number of queues, exchanges and bindings per virtual host; further declarations fail. A topic binding
+   * counts once per word of its pattern, and each KiB of arguments counts as one more object. Default: 500 000, a few
+   * hundred MB.
    */
   readonly maxObjects?: number
   /**
-   * Channels and consumers of all connections together. With one more the connection that has the most of them is closed.
-   * Default 250 000, some hundred megabytes.
+   * Maximum number of channels and consumers across all connections. Above it, the connection with the most is closed.
+   * Default: 250 000, a few hundred MB.
    */
   readonly maxClientObjects?: number
   /**
-   * Deliveries of all connections together that may wait for an acknowledgement, about 35 bytes each, with the empty places
-   * between them. A channel that has many gets no more until it acknowledges some; with more than that the connection is
-   * closed that has the most. Default 8 000 000.
+   * Maximum number of slots for unacknowledged deliveries across all connections, at about 35 bytes each, including
+   * spare slots. A channel with many gets no more deliveries until it acknowledges some. Above the limit, the
+   * connection with the most is closed. Default: 8 000 000.
    */
   readonly maxUnacknowledged?: number
-  /** Channels of one connection. Default 2 047. */
+  /** Maximum number of channels per connection. Default: 2 047. */
   readonly maxChannels?: number
   /**
-   * How long a delivery may wait for its acknowledgement, ms; then the channel is closed, and others get the message. It may
-   * take twice as long. 0: for ever. Default 1 800 000, half an hour. Smaller than what a consumer does takes: it never
-   * ends.
+   * Time limit for acknowledging a delivery, in ms; 0 disables it. When it passes, the channel is closed and its
+   * messages are requeued. Detection can take up to twice as long. A handler that needs longer never completes its
+   * message. Default: 1 800 000 (30 minutes).
    */
   readonly consumerTimeoutMs?: number
-  /** Interval of heartbeats that is offered, in seconds; 0 for none. Default 60. */
+  /** Heartbeat interval proposed to clients, in seconds; 0 for none. Default: 60. */
   readonly heartbeatSeconds?: number
   /**
    * Refuses the requests that RabbitMQ 4.2 refuses and this broker could serve, such as `x-max-priority` on a quorum queue.
@@ -97,18 +100,28 @@ function checkUser(user: Partial<UserDefinition> | null): void {
   const { name, password, permissions } = user ?? {}
   if (typeof name !== 'string' || name === '') throw invalidOption(WHERE, 'users: name', name, 'a name')
   if (password !== undefined && (typeof password !== 'string' || password === ''))
-    throw invalidOption(WHERE, `users: password of ${name}`, typeof password, 'a password, or none')
+    throw invalidOption(
+      WHERE,
+      `users: password of ${name}`,
+      typeof password,
+      'a non-empty string, or no password',
+    )
   for (const [host, rights] of Object.entries(permissions ?? {}))
     for (const access of ['configure', 'write', 'read'] as const)
       if (!isPattern(rights?.[access]))
         throw invalidOption(
           WHERE,
-          `users: what ${name} may ${access} in ${host}`,
+          `users: ${access} permission of ${name} in ${host}`,
           rights?.[access],
           'a regular expression for names, such as ".*"',
         )
   if (permissions === undefined)
-    throw invalidOption(WHERE, `users: permissions of ${name}`, permissions, 'those for each virtual host')
+    throw invalidOption(
+      WHERE,
+      `users: permissions of ${name}`,
+      permissions,
+      'an object with the permissions for each virtual host',
+    )
 }
 
 function isPattern(pattern: unknown): boolean {

@@ -1,23 +1,24 @@
-/** What a user may do in a virtual host: regular expressions for the names of queues and exchanges. */
+/** A user's permissions in one virtual host, as in RabbitMQ: regular expressions for queue and exchange names. */
 export interface Permissions {
   readonly configure: string
   readonly write: string
   readonly read: string
 }
 
+/** A user of the message broker. */
 export interface UserDefinition {
   readonly name: string
-  /** Without one the user can only come with a certificate of that name. */
+  /** Without a password, the user can log in only with a client certificate of the same name. */
   readonly password?: string
-  /** By virtual host. */
+  /** The permissions by virtual host. The user cannot access other virtual hosts. */
   readonly permissions: Readonly<Record<string, Permissions>>
-  /** Only from this machine. */
+  /** Allows password logins only from localhost. */
   readonly isLocal?: boolean
 }
 
 export type Access = keyof Permissions
 
-/** The one user of a broker that nobody configured. */
+/** The only user if none is configured. */
 export const GUEST: UserDefinition = {
   name: 'guest',
   password: 'guest',
@@ -25,7 +26,7 @@ export const GUEST: UserDefinition = {
   isLocal: true,
 }
 
-/** A user who proved who it is. */
+/** An authenticated user. */
 export class User {
   readonly name: string
   readonly #permissions: ReadonlyMap<string, Readonly<Record<Access, RegExp>>>
@@ -49,6 +50,7 @@ export class User {
   }
 }
 
+/** The configured users, looked up by password or certificate. */
 export class UserTable {
   readonly #users: ReadonlyMap<string, { readonly definition: UserDefinition; readonly user: User }>
 
@@ -58,10 +60,10 @@ export class UserTable {
     )
   }
 
-  /** Undefined if name or password is wrong, or if the user may not come from there. */
+  /** Returns undefined if the name or password is wrong, or if a local user connects from another host. */
   byPassword(name: string, password: string, isLoopback: boolean): User | undefined {
     const found = this.#users.get(name)
-    // The same work whether or not there is such a user.
+    // Compare even for an unknown user, so that timing does not reveal which users exist.
     const isRight = isSame(password, found?.definition.password ?? `${password}.`)
     if (found === undefined || !isRight || (found.definition.isLocal && !isLoopback)) return undefined
     return found.user
@@ -72,12 +74,12 @@ export class UserTable {
   }
 }
 
-/** RabbitMQ's patterns are not anchored either, except that an empty one matches nothing but the empty name. */
+/** As in RabbitMQ, patterns are not anchored, and an empty pattern matches only the empty name. */
 function whole(pattern: string): RegExp {
   return new RegExp(pattern === '' ? '^$' : pattern, 'u')
 }
 
-/** Takes as long for a wrong first letter as for a wrong last one. */
+/** Constant-time comparison. */
 function isSame(given: string, wanted: string): boolean {
   let difference = given.length ^ wanted.length
   for (let i = 0; i < given.length; i++)

@@ -3,12 +3,15 @@ import type { ByteWriter } from '../../bytes/index.ts'
 import { type Connection, type ConnectionHandler, isLoopback } from '../../host/index.ts'
 import { AmqpConnection, type Broker, type ClientLink, type Peer } from '../core/index.ts'
 
-/** Deliveries that the client has not taken; less than what would stop the host from reading its acknowledgements. */
+/**
+ * Deliveries pause at this many unsent bytes. It is below the limit at which the host would stop reading
+ * acknowledgements.
+ */
 const UNSENT_BYTES_MAX = 512 * 1024
-/** So much is handed to the operating system at once. */
+/** The write buffer is flushed early at this size. */
 const FLUSH_BYTES = 64 * 1024
 
-/** A client as those see it who look after a broker. */
+/** A connection as the management API lists it. */
 export interface ConnectionListing {
   readonly name: string
   readonly user: string
@@ -19,7 +22,7 @@ export interface ConnectionListing {
   readonly connectedAt: number
 }
 
-/** Puts a connection of the host in front of one of the broker. */
+/** Adapts a host `Connection` to the core's `AmqpConnection`, and sends its heartbeats. */
 export class ClientConnection implements ConnectionHandler, ClientLink {
   readonly peer: Peer
   readonly #connection: Connection
@@ -50,7 +53,7 @@ export class ClientConnection implements ConnectionHandler, ClientLink {
     this.#client = new AmqpConnection(broker, this)
   }
 
-  /** Undefined before it is let in. */
+  /** Undefined until the handshake is complete. */
   get listing(): ConnectionListing | undefined {
     const client = this.#client
     if (!client.isOpen) return undefined
@@ -65,7 +68,7 @@ export class ClientConnection implements ConnectionHandler, ClientLink {
     }
   }
 
-  // What the host says.
+  // ConnectionHandler
 
   frame(bytes: Uint8Array, start: number, end: number): void {
     if (!this.#isInBatch) {
@@ -101,7 +104,7 @@ export class ClientConnection implements ConnectionHandler, ClientLink {
     this.#gone(this)
   }
 
-  // What the broker asks for.
+  // ClientLink
 
   get writer(): ByteWriter {
     return this.#connection.writer
@@ -131,12 +134,12 @@ export class ClientConnection implements ConnectionHandler, ClientLink {
     this.#connection.end()
   }
 
-  /** The broker's last turn may be long ago, and what ends here begins the time after which a queue expires. */
+  /** Updates the broker's clock. Its last tick may be long ago, and this event can start a queue's expiry timer. */
   #tellTime(): void {
     this.#broker.nowMs = this.#world.clock.wallMs()
   }
 
-  /** Also where other frames are sent: eight bytes are cheaper than a client that gives up too early. */
+  /** Sends heartbeats even while other frames flow: eight bytes cost less than a client that times out. */
   #beat(everyMs: number): void {
     this.#heartbeat = this.#world.timers.after(everyMs, () => {
       this.#client.heartbeat()

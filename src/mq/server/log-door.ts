@@ -2,9 +2,9 @@ import { type FenbuError, isFenbuError, type Timer, type Timers } from '../../ba
 import type { Replica } from '../../cluster/index.ts'
 import { type LogDoor, mqError } from '../core/index.ts'
 
-/** How long a log without room is left alone. */
+/** Retry interval while the log is overloaded or full, in ms. */
 const RETRY_MS = 20
-/** What a proposal is refused with that the log takes later: when the disk has caught up, and when it has room. */
+/** Errors after which a proposal is retried: the disk is behind (`BUSY`), or out of space (`FULL`). */
 const BUSY: ReadonlySet<string> = new Set(['CLUSTER_OVERLOADED', 'STORAGE_OVERLOADED'])
 const FULL: ReadonlySet<string> = new Set(['STORAGE_DISK_FULL', 'STORAGE_LOG_FULL'])
 
@@ -14,12 +14,12 @@ interface Proposal {
 }
 
 /**
- * The broker's way to its replica. What the log has no room for waits, and all behind it: a message is not lost, and
- * nothing that was settled comes back, because a disk was full for a while.
+ * Adapts a `Replica` to the broker's log interface. A proposal that the log cannot accept yet is retried, and later
+ * ones queue behind it. A temporarily full disk therefore loses neither messages nor acknowledgements.
  */
 export class ReplicaDoor implements LogDoor {
   replica: Pick<Replica<void>, 'maxEntryBytes' | 'submit'> | undefined
-  /** Told when the log has no room, and when it has again. */
+  /** Called when the log runs out of space, and when it has space again. */
   onShortage: (isShort: boolean) => void = () => undefined
   /** Called with the size of each proposed entry. */
   onProposed: (bytes: number) => void = () => undefined
@@ -47,7 +47,7 @@ export class ReplicaDoor implements LogDoor {
     this.#submit({ entry, ended })
   }
 
-  /** Nothing is proposed any more; what waits for room never happened. */
+  /** Stops proposing, and fails the queued proposals as not executed. */
   close(): void {
     this.#retry?.cancel()
     this.#closed = mqError('MQ_CONNECTION_FORCED', 'the broker has stopped', { outcome: 'not-executed' })
@@ -59,7 +59,7 @@ export class ReplicaDoor implements LogDoor {
       this.#end(proposal, this.#closed)
       return
     }
-    // Also one that would fit: it must not pass those that did not.
+    // Queue it even if it would fit, to preserve the order.
     if (this.#held.length > 0) {
       this.#held.push(proposal)
       return

@@ -9,7 +9,7 @@ import {
 } from '../core/index.ts'
 import type { ClientConnection, ConnectionListing } from './client-connection.ts'
 
-/** What a user may see of a broker: the virtual hosts that he may enter, and what is in them. */
+/** The management API's view of the broker, limited to the virtual hosts that one user may access. */
 export class ManagedLists {
   readonly #broker: Broker
   readonly #user: User

@@ -17,13 +17,13 @@ const STREAM = 'mq'
 
 export interface MqServerSetup {
   readonly world: World
-  /** Below the root of the world's files: snapshots, and messages that there is no room for in memory. */
+  /** Directory for snapshots and page files, relative to the root of `world.files`. */
   readonly folder: string
-  /** Shared with others; it stays open when the server closes. */
+  /** The shared write-ahead log, which stays open when this server closes. */
   readonly wal: WriteAheadLog
-  /** This server's name in its own log. Default `local`. */
+  /** This server's node id in its log. Default: `local`. */
   readonly nodeId?: string
-  /** Told once if the disk failed: the process must stop, since nothing can be confirmed any more. */
+  /** Called if the disk fails. The process must then stop, because no message can be confirmed any more. */
   readonly onFailure?: (error: FenbuError) => void
   /** Reports low disk space, and accepted requests that RabbitMQ refuses. Default: a `FenbuBrokerWarning` of the process. */
   readonly onWarning?: (message: string) => void
@@ -32,8 +32,8 @@ export interface MqServerSetup {
 }
 
 /**
- * A message broker on one node: the core, its log and pages on disk, and AMQP 0-9-1 in front. It listens nowhere by itself:
- * put `service()` on a `Listener`, and close that first.
+ * A single-node message broker: connects the pure core to the log, page files, timers and sockets. It does not listen
+ * by itself. Add `service()` to a `Listener`, and close the listener first.
  */
 export class MqServer {
   readonly #setup: MqServerSetup
@@ -72,7 +72,8 @@ export class MqServer {
       pendingBytes: () => this.#broker.memory.heldBytes + this.#broker.journal.waitingBytes,
       measured: (shortage) => {
         this.#setShortage(this.#disk, shortage)
-        // Without publishers the log does not grow to its next snapshot, and would keep the consumed messages for ever.
+        // Without publishers the log never reaches its snapshot threshold, and would keep the consumed messages for
+        // ever.
         if (shortage !== undefined && this.#isRecovered) this.#replica!.compact()
       },
       failed: (error) => setup.onFailure?.(error),
@@ -84,7 +85,10 @@ export class MqServer {
       writer.onShortage = (isShort) => this.#setShortage(writer, isShort ? shortage : undefined)
   }
 
-  /** Recovers what was confirmed. Rejects with `OPTION_…`, and with `STORAGE_…`, `CLUSTER_…`, `MQ_…` or `FILE_…` if the data cannot be used. */
+  /**
+   * Opens the broker and recovers its durable state. Rejects with `OPTION_…`, or with `STORAGE_…`, `CLUSTER_…`, `MQ_…`
+   * or `FILE_…` if the data is unusable.
+   */
   static async open(setup: MqServerSetup): Promise<MqServer> {
     const { world, folder } = setup
     const failed = (error: FenbuError): void => setup.onFailure?.(error)
@@ -99,7 +103,7 @@ export class MqServer {
     }
   }
 
-  /** The AMQP protocol, for a listener of its own or one that serves other protocols too. */
+  /** Returns the AMQP service, for a dedicated or a shared listener. */
   service(): Service {
     return {
       protocol: amqpProtocol,
@@ -114,13 +118,13 @@ export class MqServer {
     }
   }
 
-  /** What a user on this machine may see of it; undefined if name or password is wrong. */
+  /** Authenticates a local user for the management API. Returns undefined if the name or password is wrong. */
   login(name: string, password: string): ManagedLists | undefined {
     const user = this.#broker.users.byPassword(name, password, true)
     return user && new ManagedLists(this.#broker, user, this.#connections)
   }
 
-  /** Stops taking changes and writes what is under way. Closing twice is fine. */
+  /** Stops accepting changes and writes the pending ones. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -172,7 +176,7 @@ export class MqServer {
     else process.emitWarning(message, 'FenbuBrokerWarning')
   }
 
-  /** The log that is read back waits for the disk as its publishers did. */
+  /** Applies back-pressure to log replay, so that recovery stays within the memory budget. */
   async #makeRoom(): Promise<void> {
     const { memory } = this.#broker
     memory.trim()
@@ -180,7 +184,7 @@ export class MqServer {
   }
 
   async #close(): Promise<void> {
-    // What was decided in this turn still goes to the log.
+    // Flush the changes of the current tick to the log.
     if (this.#replica) this.#broker.rest(this.#setup.world.clock.wallMs())
     if (this.#turn) clearImmediate(this.#turn)
     this.#alarm?.timer.cancel()
@@ -195,12 +199,12 @@ export class MqServer {
     this.#broker.turn(this.#setup.world.clock.wallMs())
   }
 
-  /** One timer, for the earliest. */
+  /** Keeps a single timer, for the earliest deadline. */
   #wakeAt(ms: number): void {
     if (this.#alarm !== undefined && this.#alarm.ms <= ms) return
     this.#alarm?.timer.cancel()
     const { clock, timers } = this.#setup.world
-    // A TTL can exceed the longest timer. A turn that comes too early sets the timer again.
+    // A TTL can exceed the longest timer. A tick that comes too early sets the timer again.
     const timer = timers.after(Math.min(Math.max(1, ms - clock.wallMs()), TIMER_MS_MAX), () => {
       this.#alarm = undefined
       this.#takeTurn()

@@ -3,19 +3,19 @@ import { type FenbuError, type Files, isFenbuError, type OpenFile, type World } 
 import { mqError, type PageOwner, type PagePlace, type PageStore } from '../core/index.ts'
 import type { DiskMonitor } from './disk-monitor.ts'
 
-/** A queue goes on to its next file from here: space comes back in pieces of this size. */
+/** A queue starts a new file at this size, so disk space is reclaimed in units of it. */
 const FILE_BYTES_MAX = 64 * 2 ** 20
-/** How long a full disk is left alone. */
+/** Retry interval while the disk is full, in ms. */
 const RETRY_MS = 500
 const NAME = /^(\d{16})\.pages$/
 
 interface PageFile {
   readonly number: number
-  /** Whose it is; undefined for one that was there before this process, to which nothing is added. */
+  /** The queue's id. Undefined for a file of an earlier process, which is never appended to. */
   readonly owner: number | undefined
-  /** Where the next page goes. */
+  /** Offset of the next page. */
   end: number
-  /** Pages that are needed; the file goes with the last one. */
+  /** Number of live pages. The file is deleted with the last one. */
   pages: number
   isSynced: boolean
   isMade: boolean
@@ -23,11 +23,11 @@ interface PageFile {
 }
 
 /**
- * The pages that queues have no room for in memory, in files of each queue, of which one is open at a time. What snapshots
- * name is synced before they count.
+ * Stores evicted pages in append-only files, separately for each queue. Only one file handle is open at a time. Files
+ * that a snapshot refers to are synced before the snapshot is committed.
  */
 export class PageFiles implements PageStore {
-  /** Told when the disk is full, and when a page was written after all. */
+  /** Called when the disk is full, and when a write succeeds again. */
   onShortage: (isShort: boolean) => void = () => undefined
   /** Consulted before each write: pages stay in memory instead of using the disk's reserve. */
   disk: Pick<DiskMonitor, 'isAtReserve' | 'wrote'> | undefined
@@ -36,15 +36,15 @@ export class PageFiles implements PageStore {
   readonly #folder: string
   readonly #failed: (error: FenbuError) => void
   readonly #byNumber = new Map<number, PageFile>()
-  /** The file that each owner adds to. */
+  /** The file that each queue currently appends to. */
   readonly #open = new Map<number, PageFile>()
   #recent: { readonly file: PageFile; readonly handle: OpenFile } | undefined
   #next = 1
   #work: Promise<void> = Promise.resolve()
-  /** Writes join the work one at a time: consumers do not wait behind all of them, nor for a disk that is full. */
+  /** Writes enter `#work` one at a time, so that reads wait neither behind all writes nor for a full disk. */
   #writes: Promise<void> = Promise.resolve()
   #isFull = false
-  /** Ends the wait of `caughtUp`. */
+  /** Resolves the promise of `caughtUp`. */
   #foundFull: () => void = () => undefined
   #isClosed = false
 
@@ -92,7 +92,7 @@ export class PageFiles implements PageStore {
       file = { number, owner: undefined, end: 0, pages: 0, isSynced: true, isMade: true, isDurable: true }
       this.#byNumber.set(number, file)
     }
-    // Its file may have gone with its messages, which the log is yet to say: no new one must get that number.
+    // The file may already be deleted by a log entry that is not replayed yet. Its number must still not be reused.
     this.#next = Math.max(this.#next, number + 1)
     file.end = Math.max(file.end, at + bytes)
     file.pages++
@@ -116,7 +116,10 @@ export class PageFiles implements PageStore {
     if (file.pages === 0) this.#remove(file)
   }
 
-  /** Resolves once all pages are written, or the disk is full: a broker has to start for its consumers to make room. */
+  /**
+   * Resolves once all pages are written or the disk is full. The broker must start even then, so that consumers can
+   * free space.
+   */
   caughtUp(): Promise<void> {
     return new Promise((resolve) => {
       this.#foundFull = resolve
@@ -125,7 +128,7 @@ export class PageFiles implements PageStore {
     })
   }
 
-  /** Resolves once all that a snapshot may name survives a power cut. */
+  /** Syncs all files that a snapshot can refer to. */
   async sync(): Promise<void> {
     const written = [...this.#byNumber.values()].filter((file) => file.isDurable && !file.isSynced)
     for (const file of written) {
@@ -159,7 +162,7 @@ export class PageFiles implements PageStore {
     })
   }
 
-  /** Removes the files that no page is in: they were left by a process that was killed. */
+  /** Deletes files without live pages, which a crashed process left behind. */
   removeStrangers(): Promise<void> {
     return this.#after(async () => {
       for (const name of await this.#files.list(this.#folder))
@@ -174,7 +177,7 @@ export class PageFiles implements PageStore {
     await this.#recent?.handle.close()
   }
 
-  /** The file that was used last stays open: mostly it is the next one, too. */
+  /** Opens a file. The last one used stays open, since it is usually the next one too. */
   async #opened(file: PageFile): Promise<OpenFile> {
     if (this.#recent?.file === file) return this.#recent.handle
     await this.#letGo()
@@ -190,7 +193,7 @@ export class PageFiles implements PageStore {
     await recent?.handle.close()
   }
 
-  /** On a full disk again and again: until then the page stays in memory, and publishers wait. */
+  /** Retries a write while the disk is full. Meanwhile the page stays in memory and publishers are blocked. */
   async #insist(write: () => Promise<void>): Promise<void> {
     while (!this.#isClosed) {
       if (await this.#tryWrite(write)) {
@@ -234,7 +237,7 @@ export class PageFiles implements PageStore {
       try {
         await this.#files.remove(this.#path(file.number))
       } catch (error) {
-        // A snapshot named it, and the process before this one had removed it.
+        // The snapshot refers to a file that the previous process had already deleted.
         if (!isFenbuError(error, 'FILE_NOT_FOUND')) throw error
       }
     })
@@ -244,7 +247,7 @@ export class PageFiles implements PageStore {
     return `${this.#folder}/${String(number).padStart(16, '0')}.pages`
   }
 
-  /** One after the other. A disk that fails ends the broker: what is in its files is not known any more. */
+  /** Runs file operations serially. A failure stops the broker, because the content of its files is then unknown. */
   #do(work: () => Promise<void>): void {
     this.#after(work).catch(this.#fail)
   }

@@ -3,7 +3,7 @@ import { frameBytes, PROTOCOL_HEADER } from '../core/index.ts'
 
 export const amqpProtocol: Protocol = { name: 'amqp', frameLength: frameBytes }
 
-/** `AMQP`: which version it is comes after that, and is answered. */
+/** Only `AMQP` is matched. The broker replies to an unsupported version itself. */
 const NAME_BYTES = 4
 
 export function recognisesAmqp(bytes: Uint8Array): boolean | undefined {

@@ -7,91 +7,91 @@ import type { PageOwner } from './page-store.ts'
 import { ReturnedMessages } from './returned-messages.ts'
 import type { Sharing } from './sharing.ts'
 
-/** What a snapshot holds of a backlog. */
+/** The state of a backlog in a snapshot. */
 export interface BacklogImage {
-  /** Number of the next message. */
+  /** Sequence number of the next message. */
   readonly end: number
   readonly pages: readonly PageImage[]
-  /** How often those messages came back that did: number, count, … */
+  /** Delivery counts of requeued messages, as flat pairs: sequence, count. */
   readonly returns: readonly number[]
-  /** Of the bodies, where their sum is limited: number, bytes, … */
+  /** Body sizes as flat pairs: sequence, bytes. Empty unless the queue has a byte limit. */
   readonly sizes: readonly number[]
 }
 
 /**
- * Messages in their order, numbered from 1: appended at one end, taken from the other, settled anywhere. What was taken
- * may be returned, and then stands in its old place. Messages that wait cost nothing each: they are bytes in pages, and
- * pages go to disk.
+ * The messages of one priority of a queue, in FIFO order, with sequence numbers from 1. Messages are appended at the
+ * tail, taken from the head, and settled in any order. A requeued message keeps its original position. Ready messages
+ * need no object each: they are bytes in pages, which can be written to disk.
  *
- * `peek` finds the next message and shows it in `bytes`, `start`, `sequence` and `isRedelivered`; `take` goes past it.
- * `glance` does the same without asking the disk.
+ * `peek` finds the next message and exposes it in `bytes`, `start`, `sequence` and `isRedelivered`; `take` advances
+ * past it.
  */
 export class Backlog {
   bytes: Uint8Array = NOTHING
   start = 0
   sequence = 0
   isRedelivered = false
-  /** When the message expires that is shown; after a `glance` at one on disk, the earliest that it may. 0: never. */
+  /** Expiry time of the peeked message; 0 for never. If the message is on disk, a lower bound. */
   expiresMs = 0
-  /** Told when a page is here that `peek` had to wait for. */
+  /** Called when a page that `peek` had to wait for is in memory. */
   readonly #loaded: () => void
   readonly #pages: PageList
-  /** The next message that was never taken: its page, its place there, its number. */
+  /** Page index, byte offset and sequence number of the first message that was never taken. */
   #pageIndex = 0
   #offset = 0
   #cursor = 1
   #end = 1
-  /** All of them are before the cursor. */
+  /** Requeued messages, all of which precede the cursor. */
   readonly #returned = new ReturnedMessages()
-  /** Bytes of each body that is here, where their sum is limited. */
+  /** Body size of each unsettled message; tracked only if the queue has a byte limit. */
   readonly #sizes: Map<number, number> | undefined
   #ready = 0
   #readyBytes = 0
   #unsettled = 0
   #isPeeked = false
-  /** Those below this were offered to the consumers that there were. */
+  /** Messages below this sequence number have been offered to consumers. */
   #offeredUpTo = 1
-  /** Those below this were here before the process: nobody knows whether they were delivered. */
+  /** Messages below this sequence number were recovered at start-up and may have been delivered before. */
   #recoveredUpTo = 0
 
-  /** `isMeasured`: `readyBytes` is needed, which costs memory for each message. */
+  /** `isMeasured` enables `readyBytes`, which costs memory per message. */
   constructor(memory: PageMemory, owner: PageOwner, isMeasured: boolean, loaded: () => void) {
     this.#pages = new PageList(memory, owner)
     this.#sizes = isMeasured ? new Map() : undefined
     this.#loaded = loaded
   }
 
-  /** Whether nobody was offered the message that is shown. */
+  /** True if the peeked message has never been offered to a consumer. */
   get isNew(): boolean {
     return this.sequence >= this.#offeredUpTo
   }
 
-  /** Messages that wait to be taken. */
+  /** Number of messages that are ready for delivery. */
   get ready(): number {
     return this.#ready
   }
 
-  /** Bytes of their bodies. */
+  /** Total body size of the ready messages. */
   get readyBytes(): number {
     return this.#readyBytes
   }
 
-  /** Messages that are here, also those that were taken. */
+  /** Number of ready and unacknowledged messages. */
   get unsettled(): number {
     return this.#unsettled
   }
 
-  /** Number of the first message that nobody was handed, nor a later one. */
+  /** Sequence number from which no message was ever delivered. */
   get undeliveredFrom(): number {
     return Math.max(this.#cursor, this.#recoveredUpTo)
   }
 
-  /** Number that the next message gets. */
+  /** Sequence number of the next appended message. */
   get end(): number {
     return this.#end
   }
 
-  /** Appends the message in [start, end); it expires at `expiresMs`, or never if that is 0. */
+  /** Appends the message in [start, end). `expiresMs` is its expiry time, or 0 for never. */
   append(message: Uint8Array, start: number, end: number, expiresMs: number, sharing?: Sharing): void {
     if (sharing) this.#pages.share(sharing, message.subarray(start, end), this.#end, expiresMs)
     else this.#pages.pageFor(end - start, this.#end, this.#pageIndex).append(message, start, end, expiresMs)
@@ -102,18 +102,21 @@ export class Backlog {
     this.#end++
     this.#ready++
     this.#unsettled++
-    // The page may have moved.
+    // The page's buffer may have been reallocated.
     this.#isPeeked = false
   }
 
-  /** False if there is none, or if it is still on disk: then `loaded` is called once it is here. */
+  /**
+   * Exposes the next message. Returns false if there is none, or if it is on disk; `loaded` is then called once it is
+   * in memory.
+   */
   peek(): boolean {
     if (this.glance()) return true
     if (this.#ready > 0) this.whenLoaded(this.#loaded)
     return false
   }
 
-  /** As `peek`, but what is on disk stays there. */
+  /** Like `peek`, but never reads from disk. */
   glance(): boolean {
     this.#isPeeked = false
     for (;;) {
@@ -126,22 +129,22 @@ export class Backlog {
     }
   }
 
-  /** Nothing is shown any more: that would keep the buffer of a page that has left memory. */
+  /** Drops the reference to the peeked message, which would keep the buffer of an evicted page alive. */
   lookAway(): void {
     this.bytes = NOTHING
     this.#isPeeked = false
   }
 
-  /** All that is here was offered to consumers. Returns whether some of it was new and is still here. */
+  /** Marks all messages as offered to consumers. Returns true if new messages are still ready. */
   offered(): boolean {
     const hadNew = this.#ready > 0 && this.#offeredUpTo < this.#end
     this.#offeredUpTo = this.#end
     return hadNew
   }
 
-  /** Goes past the message that `peek` found, which is still shown. */
+  /** Advances past the peeked message, which stays exposed. */
   take(): void {
-    assert(this.#isPeeked, 'a message is taken that peek found')
+    assert(this.#isPeeked, 'take() follows a successful peek()')
     this.#ready--
     this.#readyBytes -= this.#sizeOf(this.sequence)
     this.#isPeeked = false
@@ -152,7 +155,7 @@ export class Backlog {
     }
   }
 
-  /** Takes all that wait, without reading them, and tells their ranges. */
+  /** Takes all ready messages without reading them, and reports their sequence ranges. */
   takeAll(taken: (first: number, count: number) => void): void {
     for (const sequence of this.#returned.takeAll()) taken(sequence, 1)
     for (const page of this.#pages.from(this.#pageIndex)) {
@@ -171,7 +174,7 @@ export class Backlog {
     this.#isPeeked = false
   }
 
-  /** Puts a message that was taken back into its place, unless it is settled. */
+  /** Puts a taken message back at its original position, unless it is settled. */
   return(sequence: number): void {
     if (this.#pages.of(sequence)?.isSettled(sequence) !== false) return
     this.#returned.add(sequence)
@@ -180,7 +183,9 @@ export class Backlog {
     this.#isPeeked = false
   }
 
-  /** A message came back so often. The log may say so later than it happened: then it was more often since. */
+  /**
+   * Sets a message's delivery count. It never decreases, because a log entry can be applied after further redeliveries.
+   */
   setReturns(sequence: number, times: number): void {
     if (this.#pages.of(sequence)?.isSettled(sequence) === false)
       this.#returned.setTimes(sequence, Math.max(times, this.returnsOf(sequence)))
@@ -190,7 +195,7 @@ export class Backlog {
     return this.#returned.timesOf(sequence)
   }
 
-  /** The message is done with. False if it was before. */
+  /** Removes a message for good. Returns false if it was already settled. */
   settle(sequence: number): boolean {
     const index = this.#pages.indexOf(sequence)
     const page = this.#pages.at(index)
@@ -198,7 +203,7 @@ export class Backlog {
     this.#unsettled--
     this.#returned.forget(sequence)
     if (sequence >= this.#cursor) {
-      // Nobody took it here: another node did, or a process before this one.
+      // The message was delivered by another node or an earlier process, so it still counts as ready here.
       this.#ready--
       this.#readyBytes -= this.#sizeOf(sequence)
       this.#isPeeked = false
@@ -208,14 +213,14 @@ export class Backlog {
     return true
   }
 
-  /** Calls `use` with a message that is not settled, at once or when it is in memory. */
+  /** Calls `use` with an unsettled message, as soon as its page is in memory. */
   read(sequence: number, use: (bytes: Uint8Array, start: number) => void): void {
     const page = this.#pages.of(sequence)
     assert(page, `message ${sequence} is not settled`)
     page.content.load(() => use(page.content.bytes!, page.offsetOf(sequence)))
   }
 
-  /** Calls `ready` when the page is in memory that `peek` looks at first. */
+  /** Calls `ready` once the page of the next message is in memory. */
   whenLoaded(ready: () => void): void {
     const { lowest } = this.#returned
     const page = lowest === undefined ? this.#pages.at(this.#pageIndex) : this.#pages.of(lowest)
@@ -223,7 +228,7 @@ export class Backlog {
     else ready()
   }
 
-  /** All of it is gone. */
+  /** Discards all messages and frees their pages. */
   free(): void {
     this.#pages.free()
     this.#returned.clear()
@@ -247,7 +252,7 @@ export class Backlog {
     }
   }
 
-  /** Takes over what an image holds; of that, nothing was taken yet. */
+  /** Loads a snapshot. All its unsettled messages become ready. */
   restore({ end, pages, returns, sizes }: BacklogImage): void {
     for (const image of pages) this.#unsettled += this.#pages.restore(image).unsettled
     this.#ready = this.#unsettled
@@ -260,14 +265,14 @@ export class Backlog {
     }
   }
 
-  /** All that is here counts as delivered before. */
+  /** Marks all current messages as redelivered. */
   markRecovered(): void {
     this.#recoveredUpTo = this.#end
     this.#offeredUpTo = this.#end
     this.#isPeeked = false
   }
 
-  /** The process before this one says where those begin that it handed to nobody. */
+  /** Clears the redelivered flag from `first` on, as recorded by the previous process at a clean shutdown. */
   markUndelivered(first: number): void {
     this.#recoveredUpTo = Math.min(this.#recoveredUpTo, Math.max(first, this.#cursor))
     this.#isPeeked = false
@@ -298,7 +303,7 @@ export class Backlog {
   #peekAt(page: Page, sequence: number): boolean {
     const { bytes } = page.content
     if (bytes === undefined) {
-      // Of the one that was shown last the very time is known.
+      // If this message was the last one peeked, its exact expiry time is still known.
       if (sequence !== this.sequence) this.#miss(page.expiresMs)
       return false
     }
@@ -313,13 +318,13 @@ export class Backlog {
     return true
   }
 
-  /** The next message is on disk, and does not expire before that time. */
+  /** Records that the next message is on disk and does not expire before `expiresMs`. */
   #miss(expiresMs: number): void {
     this.sequence = 0
     this.expiresMs = expiresMs
   }
 
-  /** Past the message at the cursor, which is shown. */
+  /** Moves the cursor past the exposed message. */
   #advance(): void {
     this.#offset += messageBytes(this.bytes, this.start)
     this.#cursor++
@@ -328,17 +333,17 @@ export class Backlog {
   #leave(page: Page): void {
     this.#pageIndex++
     this.#enter()
-    // It is here for what was taken and may come back.
+    // The page is now needed only if one of its messages is requeued.
     this.#pages.spare(page)
   }
 
-  /** To the start of a page. */
+  /** Moves the cursor to the start of the current page. */
   #enter(): void {
     this.#offset = 0
     this.#cursor = this.#pages.at(this.#pageIndex)?.first ?? this.#end
   }
 
-  /** A page of which nothing is needed any more; the last one starts over. */
+  /** Frees a fully settled page. An open last page is reused instead. */
   #letGo(index: number, page: Page): void {
     if (index === this.#pages.lastIndex && page.content.isOpen) page.restart(this.#end)
     else this.#pages.remove(index)

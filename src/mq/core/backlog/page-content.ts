@@ -3,17 +3,17 @@ import { copyBytes, messageBytes, setTime } from '../message.ts'
 import type { PageMemory, Resident } from './page-memory.ts'
 import type { PageOwner, PagePlace } from './page-store.ts'
 
-/** Larger buffers are given back by a page that is empty. */
+/** An empty page releases its buffer if it is larger than this. */
 const EMPTY_BYTES_MAX = 4 * 1024
 
-/** The bytes of a page: in memory, on disk, or both. They go when the last one lets go who holds them. */
+/** The bytes of a page: in memory, on disk, or both. Reference-counted, because several queues can share them. */
 export class PageContent implements Resident {
-  /** One message, for pages of several queues. */
+  /** True for a single large message that pages of several queues share. */
   readonly isShared: boolean
   isUsed = true
   readonly #memory: PageMemory
   readonly #owner: PageOwner
-  /** Pages, and a read or a write that is under way. */
+  /** One reference per page, and one for a read or write in flight. */
   #holders = 0
   #length = 0
   #bytes: Uint8Array | undefined
@@ -21,11 +21,11 @@ export class PageContent implements Resident {
   #isWriting = false
   /** A snapshot may still read the buffer. */
   #isInImage = false
-  /** Where each message starts; made when one is looked up out of its order. */
+  /** Start offset of each message, built on the first random access. */
   #offsets: Uint32Array | undefined
   #readers: Set<() => void> | undefined
 
-  /** Empty, or with `present`, which is its own from now on. */
+  /** Starts empty, or takes ownership of `present`. */
   constructor(memory: PageMemory, owner: PageOwner, isShared = false, present?: Uint8Array | PagePlace) {
     this.#memory = memory
     this.#owner = owner
@@ -44,12 +44,12 @@ export class PageContent implements Resident {
     return this.#length
   }
 
-  /** Undefined while they are only on disk. */
+  /** Undefined while the bytes are only on disk. */
   get bytes(): Uint8Array | undefined {
     return this.#bytes
   }
 
-  /** Whether it may change: it belongs to one page, and is neither on disk nor on its way there. */
+  /** True if the content may change: it is not shared, not on disk, and not being written. */
   get isOpen(): boolean {
     return this.#place === undefined && !this.#isWriting && !this.isShared
   }
@@ -75,20 +75,20 @@ export class PageContent implements Resident {
   }
 
   clear(): void {
-    assert(this.isOpen, 'what is on disk or shared does not change')
+    assert(this.isOpen, 'content that is shared or on disk is immutable')
     if (this.#bytes && (this.#isInImage || this.#bytes.length > EMPTY_BYTES_MAX)) this.#drop()
     this.#offsets = undefined
     this.#length = 0
   }
 
-  /** Where one of its `count` messages starts; they must be in memory. */
+  /** Returns the start offset of message `index` of `count`. The bytes must be in memory. */
   offsetOf(index: number, count: number): number {
     if (this.#offsets === undefined || index >= this.#offsets.length)
       this.#offsets = offsetsIn(this.#bytes!, count)
     return this.#offsets[index]!
   }
 
-  /** Calls `ready` when the bytes are in memory: at once or later, also if their page has gone by then. */
+  /** Calls `ready` once the bytes are in memory, possibly synchronously, and even if the page is freed meanwhile. */
   load(ready?: () => void): void {
     this.isUsed = true
     if (this.#bytes !== undefined || this.#length === 0) {
@@ -114,7 +114,7 @@ export class PageContent implements Resident {
     }
   }
 
-  /** What it holds now, which does not change; the same object for all pages that share it. */
+  /** Returns an immutable view for a snapshot. All pages that share the content get the same object. */
   image(): Uint8Array | PagePlace {
     if (this.#place) return this.#place
     this.#isInImage = true
@@ -125,7 +125,7 @@ export class PageContent implements Resident {
     const readers = this.#readers!
     this.#readers = undefined
     this.#keep(bytes)
-    // Each asks anew: the one before may have gone past the page, and sent it out of memory.
+    // Load again for each reader: an earlier one may have consumed the page and evicted it.
     for (const reader of readers) this.load(reader)
     this.letGo()
   }

@@ -4,10 +4,10 @@ import type { PageMemory } from './page-memory.ts'
 import type { PageOwner, PagePlace } from './page-store.ts'
 import type { Sharing } from './sharing.ts'
 
-/** Pages that are read from disk before they are needed. */
+/** Number of pages to read ahead. */
 const PAGES_AHEAD = 2
 
-/** The pages of a backlog, in the order of their messages. Those between them are settled, and gone. */
+/** The pages of a backlog, ordered by sequence number. A gap between two pages holds only settled messages. */
 export class PageList {
   readonly #memory: PageMemory
   readonly #owner: PageOwner
@@ -30,12 +30,12 @@ export class PageList {
     return this.#pages[index]
   }
 
-  /** The page of a message; undefined if all of it is settled. */
+  /** Returns the page of a message, or undefined if that page is fully settled. */
   of(sequence: number): Page | undefined {
     return this.#pages[this.indexOf(sequence)]
   }
 
-  /** -1 if all of the message's page is settled. */
+  /** Returns the index of a message's page, or -1 if that page is fully settled. */
   indexOf(sequence: number): number {
     let low = 0
     let high = this.#pages.length - 1
@@ -53,26 +53,26 @@ export class PageList {
     return this.#pages.slice(index)
   }
 
-  /** The last page, or a new one, for a message of this length and number; messages are taken from the page at `reading`. */
+  /** Returns the page to append a message to: the last one, or a new one. `reading` is the index of the head page. */
   pageFor(bytes: number, sequence: number, reading: number): Page {
     const last = this.#pages[this.#pages.length - 1]
     if (last?.takes(bytes, sequence)) return last
     const page = new Page(new PageContent(this.#memory, this.#owner), sequence)
     this.#pages.push(page)
-    // What was filled last is needed last. The page that is read from and the one after it are needed soon.
+    // Evict the page just filled, since it is needed last, unless it is the head page or the one after it.
     const isFar = this.#pages.length - 2 > reading + 1
     if (last !== undefined && isFar) this.spare(last)
     return page
   }
 
-  /** Adds a page for one message that other queues hold too; it takes the place of an empty one. */
+  /** Adds a page for a single message that is shared with other queues. It replaces an empty last page. */
   share(sharing: Sharing, message: Uint8Array, sequence: number, expiresMs: number): void {
     if (this.last?.unsettled === 0) this.remove(this.lastIndex)
     const content = sharing.content ?? this.#contentOf(new Uint8Array(message), sharing)
     this.#pages.push(new Page(content, sequence, 1, expiresMs))
   }
 
-  /** Adds the page of an image behind the others. */
+  /** Appends a page from a snapshot. */
   restore(image: PageImage): Page {
     const { sharing, content } = image
     const page = Page.of(sharing?.content ?? this.#contentOf(content, sharing), image)
@@ -81,8 +81,8 @@ export class PageList {
   }
 
   /**
-   * The pages after this one will be needed soon. Only for whoever takes messages: while the log is read back, pages are
-   * named whose files went with their messages.
+   * Reads ahead of the page at `index`. Must not be called during log replay, when pages can refer to files that were
+   * already deleted with their messages.
    */
   loadAfter(index: number): void {
     for (let ahead = 1; ahead <= PAGES_AHEAD; ahead++) {
@@ -91,7 +91,7 @@ export class PageList {
     }
   }
 
-  /** This backlog does not need the page soon: it leaves memory if there is too little, unless others may need it. */
+  /** Evicts a page that this backlog will not need soon, if memory is tight and no other queue shares it. */
   spare({ content }: Page): void {
     if (!content.isShared && this.#memory.isTight(this.#owner)) content.unload()
   }

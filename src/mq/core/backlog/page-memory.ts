@@ -1,35 +1,35 @@
 import type { PageOwner, PagePlace, PageStore } from './page-store.ts'
 
-/** The largest page; a larger message has one of its own. */
+/** Maximum page size. A larger message gets a page of its own. */
 export const PAGE_BYTES_MAX: number = 128 * 1024
-/** A page grows through these: a queue with one short message must not cost much, one with many must not copy often. */
+/** Buffer sizes through which a page grows: a nearly empty queue stays small, and a busy one rarely copies. */
 const SIZES: readonly number[] = [512, 4 * 1024, 32 * 1024, PAGE_BYTES_MAX]
-/** Buffers of each size that are kept for the next page: making one costs more than filling it. */
+/** Number of pooled buffers per size. Allocating a buffer costs more than filling it. */
 const SPARE_MAX = 32
-/** The share of the budget that stays when pages have to leave: queues that are busy get room to grow. */
+/** Eviction stops at this fraction of the budget, which leaves busy queues space to grow. */
 const TRIMMED_SHARE = 3 / 4
 
-/** The bytes of a page, while they are in memory. */
+/** A page's content while it is in memory. */
 export interface Resident {
-  /** Set with each use; `trim` takes it back, and passes over it this once. */
+  /** Reference bit of the CLOCK algorithm: set on each use; `trim` clears it and skips the page once. */
   isUsed: boolean
-  /** Calls `release`, or `write` if the disk does not have it yet. */
+  /** Evicts the page: calls `release`, or `write` if it is not on disk yet. */
   unload(): void
 }
 
-/** The memory that the messages of all queues may take, and the disk for the rest. */
+/** The page cache: one memory budget for the messages of all queues, with the excess paged to disk. */
 export class PageMemory {
   readonly store: PageStore
   readonly #budgetBytes: number
-  /** Told when `trim` has something to do, and when it is exhausted no longer. */
+  /** Called when `trim` has work to do, and when memory is no longer exhausted. */
   readonly #changed: () => void
   readonly #spare: readonly Uint8Array[][] = SIZES.map(() => [])
-  /** The next to leave first; without those that are being written. */
+  /** Resident pages in eviction order, without those being written. */
   readonly #residents = new Set<Resident>()
-  /** Reads that wait for room, in their order: one for a page at most. */
+  /** FIFO queue of reads that wait for memory, at most one per page. */
   readonly #reads: { readonly place: PagePlace; readonly done: (bytes: Uint8Array) => void }[] = []
   #heldBytes = 0
-  /** Of those that are held. */
+  /** The portion of `#heldBytes` that is being written. */
   #writingBytes = 0
   #readingBytes = 0
 
@@ -43,25 +43,25 @@ export class PageMemory {
     return this.#heldBytes
   }
 
-  /** Twice the budget: publishers send more than the disk takes. */
+  /** True above twice the budget, which means that publishers are faster than the disk. */
   get isExhausted(): boolean {
     return this.#heldBytes > 2 * this.#budgetBytes
   }
 
   /**
-   * Whether a backlog should send pages to disk: when it holds more than is left for all others. One alone may take
-   * half of the budget, and there is always room for the next one.
+   * True if a backlog holds more memory than remains free, and so should evict pages. A single backlog can therefore
+   * use half of the budget, and there is always space for another.
    */
   isTight(owner: PageOwner): boolean {
     return owner.heldBytes > this.#budgetBytes - this.#heldBytes
   }
 
-  /** Whether a page of this length may be read before it is needed: it must not push out what is needed now. */
+  /** True if a page of this size can be read ahead without evicting pages that are needed now. */
   mayReadAhead(bytes: number): boolean {
     return this.#reads.length === 0 && this.#hasRoom && bytes <= this.#budgetBytes * (1 - TRIMMED_SHARE)
   }
 
-  /** A buffer of at least `bytes`, with anything in it. */
+  /** Returns a buffer of at least `bytes`, not necessarily zeroed. */
   allocate(bytes: number): Uint8Array {
     const size = SIZES.findIndex((one) => one >= bytes)
     return this.#spare[size]?.pop() ?? new Uint8Array(SIZES[size] ?? bytes)
@@ -72,7 +72,7 @@ export class PageMemory {
     this.#count(owner, buffer.length)
   }
 
-  /** `reusable`: nobody else looks at it any more. */
+  /** `reusable` means that nothing else refers to the buffer, so it can be pooled. */
   release(resident: Resident, owner: PageOwner, buffer: Uint8Array, reusable: boolean): void {
     this.#residents.delete(resident)
     this.#count(owner, -buffer.length)
@@ -80,7 +80,7 @@ export class PageMemory {
     if (reusable && spare !== undefined && spare.length < SPARE_MAX) spare.push(buffer)
   }
 
-  /** Writes the first `length` bytes of a buffer that is held, and must be until `done`. */
+  /** Writes the first `length` bytes of a resident buffer, which must stay resident until `done`. */
   write(
     resident: Resident,
     owner: PageOwner,
@@ -98,15 +98,15 @@ export class PageMemory {
     })
   }
 
-  /** Reads a page once there is room: a thousand queues may ask at the same time. */
+  /** Reads a page once memory is available. Thousands of queues may request a page at the same time. */
   read(place: PagePlace, done: (bytes: Uint8Array) => void): void {
     this.#reads.push({ place, done })
     this.#beginReads()
   }
 
   /**
-   * Above the budget, sends those pages out of memory that were not used for longest, of whatever queue. For the end of
-   * a turn: nobody looks at a page then, and whoever waited for one has had it.
+   * Evicts the least recently used pages of all queues if memory exceeds the budget. Call it at the end of a tick, when
+   * no page is in use and every pending reader has been served.
    */
   trim(): void {
     if (this.#isOverBudget)
@@ -126,7 +126,7 @@ export class PageMemory {
     return this.#stayingBytes > this.#budgetBytes
   }
 
-  /** What is being written does not count: on a full disk it is the consumers that make room. */
+  /** Pages being written do not count: on a full disk, consumers must still be able to read in order to free space. */
   get #hasRoom(): boolean {
     return this.#stayingBytes + this.#readingBytes <= this.#budgetBytes
   }

@@ -1,4 +1,4 @@
-/** Where the bytes of a page are on disk. */
+/** The location and checksum of a page on disk. */
 export interface PagePlace {
   readonly file: number
   readonly at: number
@@ -6,23 +6,23 @@ export interface PagePlace {
   readonly crc: number
 }
 
-/** Whose pages they are: each backlog has files of its own, which go with its messages. */
+/** The backlog that pages belong to. Each queue has its own files, which are deleted with its messages. */
 export interface PageOwner {
   readonly id: number
-  /** Whether a snapshot may name what was written: then it must survive a restart. */
+  /** True if snapshots can refer to its pages, which must then survive a restart. */
   readonly durable: boolean
-  /** Memory that its pages take; `PageMemory` counts. */
+  /** Memory used by its pages, maintained by `PageMemory`. */
   heldBytes: number
 }
 
 /**
- * Keeps the pages that there is no room for in memory. `done` is called later, never before the call returns. A disk
- * that fails ends the broker: then nobody is called.
+ * Storage for evicted pages. `done` is always called asynchronously. A disk failure stops the broker, and `done` is
+ * then never called.
  */
 export interface PageStore {
   /** `bytes` must not change until `done`. */
   write(owner: PageOwner, bytes: Uint8Array, done: (place: PagePlace) => void): void
-  /** A snapshot names a page that was written before this process. */
+  /** Registers a page that an earlier process wrote and that a snapshot refers to. */
   adopt(place: PagePlace): void
   read(place: PagePlace, done: (bytes: Uint8Array) => void): void
   free(place: PagePlace): void

@@ -6,26 +6,26 @@ import type { PagePlace } from './page-store.ts'
 import { SettledSet } from './settled-set.ts'
 import type { Sharing } from './sharing.ts'
 
-/** Long ago: whoever wants to know has to read the page. */
+/** An expiry time in the past, which forces the page to be read to find the real one. */
 export const UNKNOWN_EXPIRY_MS = 1
 
-/** What a snapshot holds of a page. */
+/** The state of a page in a snapshot. */
 export interface PageImage {
   readonly first: number
   readonly count: number
-  /** Ranges of settled messages: index, count, … */
+  /** Ranges of settled messages, as flat pairs: index, count. */
   readonly settled: readonly number[]
-  /** None of its messages expires earlier; 0: none ever does. */
+  /** Earliest expiry time of its messages; 0 if none expires. */
   readonly expiresMs: number
-  /** In memory or on disk. */
+  /** The bytes, or their location on disk. */
   readonly content: Uint8Array | PagePlace
-  /** If pages of other queues may have the same content: those that are restored with the same one share it. */
+  /** Set if other queues can share the content. Pages restored with the same object share it. */
   readonly sharing: Sharing | undefined
 }
 
 /**
- * Messages of a queue that stand next to each other, some thousand of them: what is known of them wherever their bytes
- * are. It goes as a whole once all of them are settled.
+ * A run of consecutive messages of a backlog, typically about a thousand. This metadata stays in memory even while the
+ * content is on disk. The page is freed once all its messages are settled.
  */
 export class Page {
   readonly content: PageContent
@@ -51,12 +51,12 @@ export class Page {
     return page
   }
 
-  /** Number of its first message. */
+  /** Sequence number of the first message. */
   get first(): number {
     return this.#first
   }
 
-  /** Number after its last message. */
+  /** Sequence number after the last message. */
   get end(): number {
     return this.#first + this.#count
   }
@@ -65,12 +65,12 @@ export class Page {
     return this.#unsettled
   }
 
-  /** None of its messages expires earlier; 0: none ever does. */
+  /** Earliest expiry time of its messages; 0 if none expires. */
   get expiresMs(): number {
     return Math.floor(this.#expiresMs)
   }
 
-  /** Whether a message of this length and number is to be appended here: pages behind this one may have gone. */
+  /** True if the message can be appended here. Its sequence number may not be consecutive if later pages were freed. */
   takes(bytes: number, sequence: number): boolean {
     if (this.#count === 0) return true
     return this.content.isOpen && sequence === this.end && this.content.length + bytes <= PAGE_BYTES_MAX
@@ -87,7 +87,7 @@ export class Page {
     return this.#settled.has(sequence - this.#first)
   }
 
-  /** False if it was settled before. */
+  /** Returns false if the message was already settled. */
   settle(sequence: number): boolean {
     assert(sequence >= this.#first && sequence < this.end, 'a message is settled in its page')
     if (!this.#settled.add(sequence - this.#first)) return false
@@ -95,17 +95,17 @@ export class Page {
     return true
   }
 
-  /** Where a message starts; the page must be in memory. */
+  /** Returns the start offset of a message. The page must be in memory. */
   offsetOf(sequence: number): number {
     return this.content.offsetOf(sequence - this.#first, this.#count)
   }
 
-  /** When the message expires that starts there. One that is shared may have another time in each queue. */
+  /** Returns the expiry time of the message at `offset`. A shared message has its own expiry time in each queue. */
   expiryAt(offset: number): number {
     return this.content.isShared ? this.expiresMs : timeOf(this.content.bytes!, offset)
   }
 
-  /** All of its messages are settled: it starts over as an empty one. Its content must be open. */
+  /** Resets a fully settled page for reuse. Its content must be open. */
   restart(first: number): void {
     this.content.clear()
     this.#settled.clear()
@@ -115,7 +115,7 @@ export class Page {
     this.#expiresMs = 0
   }
 
-  /** What it holds now; the page goes on changing, its image does not. */
+  /** Returns an immutable copy of the state for a snapshot. */
   image(): PageImage {
     return {
       first: this.#first,

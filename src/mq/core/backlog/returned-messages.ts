@@ -1,11 +1,11 @@
-/** Messages of a backlog that came back: the numbers of those that wait again, and how often each came back. */
+/** The requeued messages of a backlog: the sequence numbers that are ready again, and the delivery counts. */
 export class ReturnedMessages {
-  /** The lowest number last, once they are sorted. */
+  /** In descending order when `#isSorted`. */
   readonly #waiting: number[] = []
   #isSorted = true
   readonly #times = new Map<number, number>()
 
-  /** The lowest of those that wait; undefined if none does. */
+  /** The lowest ready sequence number, if any. */
   get lowest(): number | undefined {
     if (!this.#isSorted) this.#waiting.sort((a, b) => b - a)
     this.#isSorted = true
@@ -34,7 +34,7 @@ export class ReturnedMessages {
     this.#times.set(sequence, times)
   }
 
-  /** The message is done with. */
+  /** Drops the delivery count of a settled message. */
   forget(sequence: number): void {
     if (this.#times.size > 0) this.#times.delete(sequence)
   }
@@ -44,7 +44,7 @@ export class ReturnedMessages {
     this.#times.clear()
   }
 
-  /** Number, times, … */
+  /** Returns the delivery counts as flat pairs: sequence, count. */
   times(): readonly number[] {
     return [...this.#times].flat()
   }

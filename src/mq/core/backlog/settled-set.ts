@@ -1,11 +1,9 @@
 const WORD_BITS = 32
 const WORDS_MIN = 8
 
-/**
- * Which messages of a page are settled. Most are in their order, and then a number says it; the others have a bit.
- */
+/** The settled messages of a page. Most are settled in order and need only a counter; the rest use a bitmap. */
 export class SettledSet {
-  /** All below this are settled. */
+  /** All indexes below this are settled. */
   #upTo = 0
   #bits: Uint32Array | undefined
 
@@ -13,7 +11,7 @@ export class SettledSet {
     return index < this.#upTo || this.#hasBit(index)
   }
 
-  /** False if it was settled before. */
+  /** Returns false if the index was already settled. */
   add(index: number): boolean {
     if (this.has(index)) return false
     if (index !== this.#upTo) {
@@ -30,9 +28,9 @@ export class SettledSet {
     this.#bits = undefined
   }
 
-  /** The ranges `[first, first + count)` below `end`, for a snapshot. */
+  /** Returns the settled ranges below `end` as flat pairs (first, count), for a snapshot. */
   ranges(end: number): number[] {
-    // Mostly, and a long backlog has millions.
+    // Fast path for the common case, since a long backlog has millions of messages.
     if (this.#bits === undefined) return this.#upTo === 0 ? [] : [0, this.#upTo]
     const ranges: number[] = []
     for (let index = 0; index < end; index++) {

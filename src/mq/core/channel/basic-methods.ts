@@ -9,9 +9,10 @@ import { findQueue } from './queue-methods.ts'
 import { checkConsumer, checkGet } from './rabbitmq-rules.ts'
 import type { SettleDelivery } from './unacked.ts'
 
-/** Channels and consumers of one connection: each takes some hundred bytes. */
+/** Limit on the channels and consumers of one connection. Each takes a few hundred bytes. */
 const OPENED_MAX = 50_000
 
+/** Handlers of the `basic` class, except `basic.publish` (see `Publisher`). */
 export const basicMethods: MethodHandlers = {
   'basic.qos'(channel, { prefetchSize, prefetchCount, global }) {
     if (prefetchSize !== 0)
@@ -87,7 +88,7 @@ export const basicMethods: MethodHandlers = {
               if (noAck) queue.settle(level, sequence, 'acknowledged')
               else channel.patience.delivered()
             }
-            // It ended while the message was read from disk.
+            // The channel closed while the message was being read from disk.
             if (backlog && !channel.isOpen) queue.return(level, backlog.sequence)
             found()
           }),
@@ -141,7 +142,7 @@ function recover(channel: Channel, requeue: boolean): void {
   channel.requeueAll()
 }
 
-/** Replies to what this channel asks others come straight to it, under a name that only they know. */
+/** Starts a direct reply-to consumer. Replies reach this channel under an unguessable name, without a queue. */
 function consumeReplies(channel: Channel, tag: string, noAck: boolean): void {
   if (!noAck) throw mqError('MQ_PRECONDITION_FAILED', 'reply consumer cannot acknowledge')
   if (channel.replyConsumer) throw mqError('MQ_PRECONDITION_FAILED', 'reply consumer already set')

@@ -6,7 +6,7 @@ import type { Channel } from './channel.ts'
 
 export interface ConsumerSettings {
   readonly tag: string
-  /** Deliveries are settled as they leave. */
+  /** No-ack mode: messages are settled when they are sent. */
   readonly isAutomatic: boolean
   readonly isExclusive: boolean
   readonly priority: number
@@ -14,7 +14,7 @@ export interface ConsumerSettings {
 
 const utf8 = new TextEncoder()
 
-/** What `basic.consume` began on a channel. */
+/** A consumer created by `basic.consume`. */
 export class ChannelConsumer implements Consumer {
   readonly tag: string
   readonly queue: Queue
@@ -24,7 +24,7 @@ export class ChannelConsumer implements Consumer {
   lastDelivery = 0
   readonly #isAutomatic: boolean
   readonly #channel: Channel
-  /** How many deliveries may wait for an acknowledgement; 0: any number. */
+  /** Maximum number of unacknowledged deliveries; 0 for no limit. */
   readonly #prefetch: number
   readonly #head: Uint8Array
   #unacked = 0
@@ -59,7 +59,7 @@ export class ChannelConsumer implements Consumer {
     }
   }
 
-  /** One of its deliveries was settled: it may take another one. */
+  /** Frees prefetch capacity after the client has settled a delivery. */
   settled(): void {
     this.#unacked--
     this.#channel.prefetched--

@@ -2,7 +2,7 @@ import { mqError } from '../errors.ts'
 import type { MethodHandlers } from './method-handlers.ts'
 import { Transaction } from './transaction.ts'
 
-/** The channel itself: its end, its flow, confirms and transactions. */
+/** Handlers of the `channel`, `confirm`, `tx` and `access` classes. */
 export const channelMethods: MethodHandlers = {
   'channel.open'() {
     throw mqError('MQ_CHANNEL_ERROR', "second 'channel.open' seen")

@@ -17,17 +17,17 @@ import { Publisher } from './publisher.ts'
 import type { Transaction } from './transaction.ts'
 import { Unacked } from './unacked.ts'
 
-/** So many deliveries may wait for an acknowledgement on each channel, whatever the others have. */
+/** Number of unacknowledged deliveries that every channel may have, regardless of other channels. */
 const UNACKED_SURE = 1_000
-/** Beyond that a channel may have such a share of the room that all others leave. */
+/** Beyond that, a channel may use this fraction of the remaining `maxUnacknowledged` quota. */
 const UNACKED_SHARE = 1 / 8
 const PUBLISH = (60 << 16) | 40
 const CLOSE = (20 << 16) | 40
 const CLOSE_OK = (20 << 16) | 41
 
 /**
- * One channel of a connection: methods and messages in their order, and what was delivered on it and is not settled. An
- * error that ends it leaves the others of the connection alone.
+ * An AMQP channel. It handles methods and content frames in order, and tracks its unacknowledged deliveries. A channel
+ * error closes only this channel.
  */
 export class Channel {
   readonly number: number
@@ -35,23 +35,23 @@ export class Channel {
   readonly broker: Broker
   readonly unacked: Unacked
   readonly publisher: Publisher
-  /** For deliveries that have to be acknowledged. */
+  /** Enforces `consumerTimeoutMs`. */
   readonly patience: Patience
   transaction: Transaction | undefined
-  /** The prefetch of consumers that come from now on. */
+  /** Per-consumer prefetch count for consumers created from now on. */
   prefetch = 0
-  /** Of all consumers together; 0: no limit. */
+  /** Global prefetch count, shared by all consumers of the channel; 0 for no limit. */
   sharedPrefetch = 0
   /** Unacknowledged deliveries to its consumers. Those of `basic.get` do not count towards a prefetch. */
   prefetched = 0
-  /** The queue that was declared last: methods without a name mean it. */
+  /** The most recently declared queue, which an empty queue name refers to. */
   lastQueue = ''
-  /** Where direct replies come to, if the client consumes them. */
+  /** The direct reply-to consumer, if there is one. */
   replyConsumer: { readonly tag: string; readonly name: string } | undefined
   readonly #consumers = new Map<string, ChannelConsumer>()
-  /** `closing`: an error ended it, and the client has not said that it knows. */
+  /** `closing`: the broker has sent `channel.close` and waits for `channel.close-ok`. */
   #state: 'open' | 'closing' | 'closed' = 'open'
-  /** Class and method of what is being done, which an error names. */
+  /** Class and method id of the current method, for `channel.close`. */
   #method = 0
 
   constructor(connection: AmqpConnection, number: number) {
@@ -63,7 +63,7 @@ export class Channel {
     this.patience = new Patience(this.broker, this.unacked, () => this.#failedLater(this.#timedOut()))
   }
 
-  /** By tag. */
+  /** The consumers by consumer tag. */
   get consumers(): ReadonlyMap<string, ChannelConsumer> {
     return this.#consumers
   }
@@ -84,7 +84,7 @@ export class Channel {
     return this.connection.frameBytesMax
   }
 
-  /** Whether a consumer may be handed a message now, for all that the channel knows. */
+  /** True if the channel's limits allow another delivery. */
   takesDeliveries(isAutomatic: boolean): boolean {
     if (this.#state !== 'open' || this.link.isFull) return false
     const { size } = this.unacked
@@ -95,7 +95,7 @@ export class Channel {
     return size < UNACKED_SURE || size < this.broker.unacked.left * UNACKED_SHARE
   }
 
-  /** Takes one frame. An error that ends the connection is thrown; one that ends the channel is dealt with here. */
+  /** Handles one frame. A channel error closes the channel; a connection error is thrown. */
   frame(type: number, bytes: Uint8Array, start: number, end: number): void {
     const method = type === FRAME_TYPE.METHOD ? methodKeyAt(bytes, start) : 0
     if (this.#state === 'closing') {
@@ -120,7 +120,7 @@ export class Channel {
     writeMethod(this.link.writer, this.number, name, fields)
   }
 
-  /** Runs `step` once all that the broker took before can be seen; the client is not read from until then. */
+  /** Runs `step` once all earlier publishes and topology changes are applied. The connection is paused until then. */
   afterLog(step: () => void): void {
     this.#wait((passed) => this.broker.journal.barrier(passed), step)
   }
@@ -141,7 +141,7 @@ export class Channel {
     })
   }
 
-  /** Runs `step` once the change is made, which `begin` begins. */
+  /** Starts a change with `begin`, and runs `step` once it is applied. */
   change(begin: (changed: Changed) => void, step: () => void): void {
     this.#wait(begin, step)
   }
@@ -151,7 +151,7 @@ export class Channel {
     this.broker.opened.change(this.connection, 1)
   }
 
-  /** Its queue is not told. */
+  /** Removes a consumer from the channel, but not from its queue. */
   removeConsumer(tag: string): void {
     if (this.#consumers.delete(tag)) this.broker.opened.change(this.connection, -1)
     if (this.replyConsumer?.tag !== tag) return
@@ -159,13 +159,13 @@ export class Channel {
     this.replyConsumer = undefined
   }
 
-  /** One delivery was settled by the client. */
+  /** Frees prefetch capacity after the client has settled a delivery. */
   settled(consumer: ChannelConsumer | undefined): void {
     consumer?.settled()
     if (this.sharedPrefetch > 0 || this.unacked.size >= UNACKED_SURE - 1) this.mayDispatch()
   }
 
-  /** Its consumers may take messages again. */
+  /** Offers messages to the channel's consumers in the next tick. */
   mayDispatch(): void {
     if (this.#consumers.size > 0) this.broker.resume(this)
   }
@@ -189,20 +189,20 @@ export class Channel {
     this.settled(consumer)
   }
 
-  /** The queue of a consumer is gone. */
+  /** Cancels a consumer whose queue was deleted, and notifies the client if it supports that. */
   consumerCancelled({ tag }: ChannelConsumer): void {
     this.removeConsumer(tag)
     if (this.#state === 'open' && this.connection.knowsConsumerCancel)
       this.reply('basic.cancel', { consumerTag: tag, noWait: true })
   }
 
-  /** The channel ends, with all that belongs to it. */
+  /** Closes the channel: cancels its consumers, rolls back its transaction, and requeues its deliveries. */
   close(): void {
     if (this.#state === 'open') this.#end()
     this.#state = 'closed'
   }
 
-  /** Throws `MQ_PRECONDITION_FAILED` if the virtual host may not have another queue, exchange or binding. */
+  /** Throws `MQ_PRECONDITION_FAILED` if the virtual host has reached `maxObjects`. */
   checkRoom(): void {
     const { maxObjects } = this.broker.options
     if (this.host.size >= maxObjects)
@@ -229,7 +229,7 @@ export class Channel {
     })
   }
 
-  /** Not while a frame is taken: nobody else would hear of it. */
+  /** Handles an error outside `frame`, where no caller would catch a connection error. */
   #failedLater(error: unknown): void {
     try {
       this.#failed(error)
@@ -270,7 +270,7 @@ export class Channel {
     this.publisher.close()
   }
 
-  /** What the client sent before it knew is dropped. */
+  /** Discards all frames except `channel.close` and `channel.close-ok`, as AMQP requires. */
   #whileClosing(method: number): void {
     if (method === CLOSE) this.reply('channel.close-ok', {})
     if (method === CLOSE || method === CLOSE_OK) this.connection.channelClosed(this, method === CLOSE)

@@ -1,25 +1,25 @@
 import type { Journal } from '../log/journal.ts'
 
-/** Messages of the channel that are in one batch of the log, from `first` on. */
+/** The channel's messages in one log batch, starting at sequence number `first`. */
 interface LoggedRange {
   readonly batch: number
   readonly first: number
-  /** Undefined while the batch is under way. */
+  /** Undefined while the batch is in flight. */
   isTaken: boolean | undefined
 }
 
-/** Says that messages up to a number are safe, or that they were refused. */
+/** Sends `basic.ack` or `basic.nack` for the messages up to a sequence number. */
 export type Confirm = (upTo: number, isMultiple: boolean, isTaken: boolean) => void
 
 /**
- * Publisher confirms of one channel: messages are numbered from 1, and confirmed in their order, those that went into
- * durable queues once the entry of the log is durable and applied.
+ * The publisher confirms of one channel. Messages are numbered from 1 and confirmed in order. A message for a durable
+ * queue is confirmed once its log entry is durable and applied.
  */
 export class Confirms {
   readonly #journal: Journal
   readonly #confirm: Confirm
   readonly #logged: LoggedRange[] = []
-  /** Messages that a full queue refused. */
+  /** Sequence numbers of messages that a full queue rejected. */
   readonly #refused: number[] = []
   #published = 0
   #confirmed = 0
@@ -30,12 +30,12 @@ export class Confirms {
     this.#confirm = confirm
   }
 
-  /** A message came. */
+  /** Assigns the next sequence number to a message. */
   published(): void {
     this.#published++
   }
 
-  /** The last one went into the present batch of the log. */
+  /** Records that the last message is in the current log batch. */
   logged(): void {
     const { batch } = this.#journal
     if (this.#logged.at(-1)?.batch === batch) return
@@ -43,17 +43,17 @@ export class Confirms {
     this.#journal.listen(this.#ended)
   }
 
-  /** The last one was refused. */
+  /** Records that a full queue rejected the last message. */
   refused(): void {
     this.#refused.push(this.#published)
   }
 
-  /** Nobody is told any more. */
+  /** Stops sending confirms. */
   close(): void {
     this.#isClosed = true
   }
 
-  /** Confirms what can be by now; called at the end of each turn, and when a batch ends. */
+  /** Sends all confirms that are due. Called at the end of a tick and when a batch completes. */
   flush(): void {
     while (this.#logged[0] !== undefined) {
       const { first, isTaken } = this.#logged[0]

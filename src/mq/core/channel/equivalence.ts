@@ -1,7 +1,7 @@
 import { mqError } from '../errors.ts'
 import { type FieldTable, type FieldValue, isSameValue } from '../wire/field-table.ts'
 
-/** Throws `MQ_PRECONDITION_FAILED` if something is declared again as something else. */
+/** Throws `MQ_PRECONDITION_FAILED` if a redeclaration differs in a property. */
 export function checkSame(
   name: string,
   what: string,
@@ -11,7 +11,7 @@ export function checkSame(
   if (wanted !== present) throw differs(name, what, `'${wanted}'`, `'${present}'`)
 }
 
-/** Compares those arguments that change what a thing does. */
+/** Throws `MQ_PRECONDITION_FAILED` if a redeclaration differs in one of the named arguments. */
 export function checkSameArguments(
   names: readonly string[],
   what: string,

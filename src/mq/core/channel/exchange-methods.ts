@@ -8,6 +8,7 @@ import type { MethodHandlers } from './method-handlers.ts'
 
 const ALTERNATE = 'alternate-exchange'
 
+/** Handlers of the `exchange` class. */
 export const exchangeMethods: MethodHandlers = {
   'exchange.declare'(channel, fields) {
     const { passive, noWait, arguments: args } = fields
@@ -104,7 +105,7 @@ export function exchangeName({ broker, host }: Channel, given: string): string {
   return broker.strictness.resolveName(given, host.exchanges)
 }
 
-/** Throws `MQ_NOT_FOUND` if there is none. */
+/** Returns the exchange, or throws `MQ_NOT_FOUND`. */
 export function findExchange(channel: Channel, name: string): Exchange {
   const exchange = channel.host.exchanges.get(name)
   if (exchange === undefined)
@@ -112,7 +113,7 @@ export function findExchange(channel: Channel, name: string): Exchange {
   return exchange
 }
 
-/** The nameless exchange leads to every queue by its name, and nothing can be changed about that. */
+/** Throws `MQ_ACCESS_REFUSED` for the default exchange, which cannot be declared, deleted or bound. */
 export function checkNotDefault(name: string): void {
   if (name === '') throw mqError('MQ_ACCESS_REFUSED', 'operation not permitted on the default exchange')
 }

@@ -7,20 +7,20 @@ import { FRAME_END, FRAME_HEAD_BYTES, FRAME_TYPE } from '../wire/frame.ts'
 import { checkProperties, PROPERTY_FLAG, propertyAt } from '../wire/properties.ts'
 import type { BufferKeeper, KeptBuffers } from './kept-buffers.ts'
 
-/** Class, method and ticket, before the name of the exchange. */
+/** Offset of the exchange name in `basic.publish`, after class id, method id and ticket. */
 const PUBLISH_NAMES_AT = FRAME_HEAD_BYTES + 6
 const MANDATORY = 1
 const IMMEDIATE = 2
-/** Class, weight and body size, before the flags of the properties. */
+/** Offset of the property flags in a content header frame, after class id, weight and body size. */
 const PROPERTIES_AT = FRAME_HEAD_BYTES + 12
 const BASIC_CLASS = 60
 const PERSISTENT = 2
 const LETTER_C = 0x43
-/** So much is part of what a channel costs, and not counted. */
+/** A buffer of this size is part of a channel's fixed cost and counts against no quota. */
 const BUFFER_BYTES_MIN = 512
-/** A buffer that one large message needed is not kept. */
+/** A larger buffer is released after its message. */
 const BUFFER_BYTES_KEPT = 128 * 1024
-/** What a header frame may say that decides where and how long a message lives. */
+/** The properties that affect a message's routing, order or lifetime. */
 const DECIDING =
   PROPERTY_FLAG.deliveryMode |
   PROPERTY_FLAG.priority |
@@ -30,25 +30,25 @@ const DECIDING =
   PROPERTY_FLAG.userId
 
 /**
- * A message that a client publishes on a channel: method, header and body frames become one record, as `message.ts` has
- * it. The buffer is used again for the next one.
+ * Assembles the method, header and body frames of a published message into one record (see `message.ts`). Each channel
+ * has one instance, whose buffer is reused for the next message.
  */
 export class IncomingMessage implements BufferKeeper {
   bytes: Uint8Array = NOTHING
   exchange = ''
   routingKey = ''
   isMandatory = false
-  /** The flags of its properties. */
+  /** The property flags. */
   properties = 0
   #length = 0
-  /** `idle`: no message is under way. */
+  /** The next expected frame; `idle` between messages. */
   #awaits: 'idle' | 'header' | 'body' = 'idle'
   #missingBytes = 0
   #envelopeBytes = 0
-  /** Of a buffer that is not kept, and goes with its message. */
+  /** Size of a buffer that is not retained. It counts against the quota for incomplete messages. */
   #heldBytes = 0
   readonly #kept: KeptBuffers
-  /** Told by how much `#heldBytes` changes. */
+  /** Called with each change of `#heldBytes`. */
   readonly #held: (byBytes: number) => void
 
   constructor(kept: KeptBuffers, held: (byBytes: number) => void) {
@@ -60,12 +60,15 @@ export class IncomingMessage implements BufferKeeper {
     return this.#awaits === 'idle'
   }
 
-  /** Takes the frame of `basic.publish` in [start, end). Returns whether exchange and key are those of the last message. */
+  /**
+   * Reads the `basic.publish` frame in [start, end). Returns true if exchange and routing key equal those of the last
+   * message.
+   */
   begin(bytes: Uint8Array, start: number, end: number): boolean {
     const at = start + PUBLISH_NAMES_AT
     const keyAt = at + 1 + bytes[at]!
     const flagsAt = keyAt + 1 + (bytes[keyAt] ?? 0)
-    if (flagsAt + 1 >= end) throw mqError('MQ_SYNTAX_ERROR', 'basic.publish ends before its fields do')
+    if (flagsAt + 1 >= end) throw mqError('MQ_SYNTAX_ERROR', 'basic.publish is truncated')
     const flags = bytes[flagsAt]!
     if (flags & IMMEDIATE) throw mqError('MQ_NOT_IMPLEMENTED', 'immediate=true')
     this.isMandatory = (flags & MANDATORY) !== 0
@@ -83,13 +86,13 @@ export class IncomingMessage implements BufferKeeper {
     return isRepeated
   }
 
-  /** Takes a header frame. Returns whether the message is complete, because its body is empty. */
+  /** Reads a content header frame. Returns true if the body is empty, which completes the message. */
   header(bytes: Uint8Array, start: number, end: number, maxBodyBytes: number): boolean {
     if (this.#awaits !== 'header')
-      throw mqError('MQ_UNEXPECTED_FRAME', 'a header frame that no method came before')
-    // Class and weight. What is wrong here would reach consumers.
+      throw mqError('MQ_UNEXPECTED_FRAME', 'a content header frame without a preceding basic.publish')
+    // Check class id and weight, because the frame is forwarded to consumers unchanged.
     if (uint32(bytes, start + FRAME_HEAD_BYTES) !== BASIC_CLASS << 16)
-      throw mqError('MQ_UNEXPECTED_FRAME', 'a header frame of another class than basic')
+      throw mqError('MQ_UNEXPECTED_FRAME', "a content header frame whose class is not 'basic'")
     checkProperties(bytes, start + PROPERTIES_AT, end - 1)
     const size =
       uint32(bytes, start + FRAME_HEAD_BYTES + 4) * 0x1_0000_0000 +
@@ -112,15 +115,15 @@ export class IncomingMessage implements BufferKeeper {
     return false
   }
 
-  /** Takes a body frame. Returns whether it was the last one. */
+  /** Reads a body frame. Returns true if it completes the message. */
   body(bytes: Uint8Array, start: number, end: number): boolean {
     const from = start + FRAME_HEAD_BYTES
     const length = end - 1 - from
     if (this.#awaits !== 'body')
-      throw mqError('MQ_UNEXPECTED_FRAME', 'a body frame that no header came before')
+      throw mqError('MQ_UNEXPECTED_FRAME', 'a body frame without a preceding content header')
     if (length > this.#missingBytes)
-      throw mqError('MQ_UNEXPECTED_FRAME', 'more bytes of a body than its header announced')
-    // The memory grows with what arrives, never with what was announced.
+      throw mqError('MQ_UNEXPECTED_FRAME', 'the body is longer than the size in its content header')
+    // Allocate for the bytes received, never for the declared size.
     this.#reserve(this.#length + length + 1)
     copyBytes(bytes, from, from + length, this.bytes, this.#length)
     this.#length += length
@@ -130,7 +133,7 @@ export class IncomingMessage implements BufferKeeper {
     return this.#complete()
   }
 
-  /** Whether a header is named CC or BCC; sure only if it says no. */
+  /** A quick scan for CC and BCC headers. It can give false positives, but no false negatives. */
   get hasExtraRoutes(): boolean {
     const at = this.#propertyAt('headers')
     if (at < 0) return false
@@ -140,19 +143,19 @@ export class IncomingMessage implements BufferKeeper {
     return false
   }
 
-  /** The headers of a message that is complete. */
+  /** Decodes the headers of a complete message. */
   headers(): FieldTable {
     const at = this.#propertyAt('headers')
     return at < 0 ? EMPTY_TABLE : readTable(new ByteReader(this.bytes, at, this.#length))
   }
 
-  /** A property that is a short string. */
+  /** Returns a short-string property. */
   text(name: 'replyTo' | 'userId' | 'expiration'): string | undefined {
     const at = this.#propertyAt(name)
     return at < 0 ? undefined : readText(this.bytes, at + 1, at + 1 + this.bytes[at]!)
   }
 
-  /** Gives back a buffer that is not kept. */
+  /** Finishes the message and releases a buffer that is not retained. */
   done(): void {
     this.#awaits = 'idle'
     if (this.#heldBytes > 0) this.clear()
@@ -203,7 +206,7 @@ export class IncomingMessage implements BufferKeeper {
     this.#awaits = 'body'
   }
 
-  /** Most messages go where the one before went, whose names are still in the buffer. */
+  /** Most messages have the exchange and routing key of the previous one, which are still in the buffer. */
   #isSameEnvelope(bytes: Uint8Array, at: number, length: number): boolean {
     if (length !== this.#envelopeBytes) return false
     for (let i = 0; i < length; i++) if (bytes[at + i] !== this.bytes[MESSAGE_HEAD_BYTES + i]) return false
@@ -232,7 +235,7 @@ export class IncomingMessage implements BufferKeeper {
   }
 }
 
-/** Milliseconds in digits: that is how AMQP has it. */
+/** Parses the `expiration` property: milliseconds as a decimal string. */
 function ttlOf(text: string): number {
   const ms = /^\d+$/.test(text) ? Number(text) : Number.NaN
   if (!(ms <= DURATION_MS_MAX)) throw mqError('MQ_PRECONDITION_FAILED', `invalid expiration '${text}'`)

@@ -1,13 +1,13 @@
-/** Of all channels together: 64 of the largest buffers, or thousands for messages of a KiB. */
+/** Limit for all channels together: 64 of the largest buffers, or thousands for 1 KiB messages. */
 const KEPT_BYTES_MAX = 8 * 2 ** 20
 
-/** Who keeps a buffer from one message to the next. */
+/** An object that retains a buffer between messages. */
 export interface BufferKeeper {
-  /** Others need the room: it may keep its buffer no longer. */
+  /** Called when the buffer may no longer be retained. */
   displaced(): void
 }
 
-/** Bounds the buffers that channels keep for their next message. The oldest make room for a new one. */
+/** Limits the total size of the buffers that channels retain for their next message. The oldest are evicted first. */
 export class KeptBuffers {
   readonly #kept = new Map<BufferKeeper, number>()
   #totalBytes = 0

@@ -6,7 +6,7 @@ import { channelMethods } from './channel-methods.ts'
 import { exchangeMethods } from './exchange-methods.ts'
 import { queueMethods } from './queue-methods.ts'
 
-/** What the broker does with the methods that a client may send on a channel. */
+/** Handlers for the methods that a client may send on a channel. */
 export type MethodHandlers = {
   readonly [Name in MethodName]?: (channel: Channel, fields: MethodFields<Name>) => void
 }
@@ -16,6 +16,6 @@ const HANDLERS: MethodHandlers = { ...channelMethods, ...exchangeMethods, ...que
 export function handleMethod(channel: Channel, { name, fields }: AnyMethod): void {
   const handler = HANDLERS[name] as ((channel: Channel, fields: unknown) => void) | undefined
   if (handler === undefined)
-    throw mqError('MQ_COMMAND_INVALID', `${name} is not for a client to send on a channel`)
+    throw mqError('MQ_COMMAND_INVALID', `a client must not send ${name} on a channel`)
   handler(channel, fields)
 }

@@ -2,14 +2,14 @@ import type { Alarmed, Broker } from '../broker.ts'
 import type { Unacked } from './unacked.ts'
 
 /**
- * Notices when a delivery of a channel is not acknowledged for too long, without a time for each: one tag is
- * remembered, and looked for when the time is over. So it takes between once and twice the time.
+ * Detects deliveries that stay unacknowledged for `consumerTimeoutMs`. To avoid a timestamp per delivery, it remembers
+ * one delivery tag and checks it when the timer fires. Detection therefore takes between one and two timeouts.
  */
 export class Patience implements Alarmed {
   readonly #broker: Broker
   readonly #unacked: Unacked
   readonly #lost: () => void
-  /** The newest delivery when the time began; 0 while nobody is waited for. */
+  /** The newest delivery tag when the timer was started; 0 if no timer is running. */
   #upTo = 0
 
   constructor(broker: Broker, unacked: Unacked, lost: () => void) {
@@ -18,7 +18,7 @@ export class Patience implements Alarmed {
     this.#lost = lost
   }
 
-  /** Something was delivered that has to be acknowledged. */
+  /** Starts the timer, unless it is running. Called for each delivery that needs an acknowledgement. */
   delivered(): void {
     const { consumerTimeoutMs } = this.#broker.options
     if (this.#upTo > 0 || consumerTimeoutMs === 0) return

@@ -24,13 +24,16 @@ export interface Destination {
   readonly isMandatory: boolean
 }
 
-/** Messages that a client publishes on a channel: takes them in, finds their queues, says when they are safe. */
+/** The publishing side of a channel: assembles messages, routes them to queues, and confirms them. */
 export class Publisher {
   readonly #channel: Channel
   readonly #message: IncomingMessage
   #confirms: Confirms | undefined
   #isEndingTurn = false
-  /** The exchange of the last message, checked; and its queues, if they were found by the key alone. */
+  /**
+   * Cache of the last message's exchange, with permissions checked, and of its queues if only the routing key chose
+   * them.
+   */
   #exchange: Exchange | undefined
   #queues: readonly Queue[] | undefined
   #version = 0
@@ -47,7 +50,7 @@ export class Publisher {
     return this.#confirms !== undefined
   }
 
-  /** Messages are confirmed from now on. */
+  /** Enables publisher confirms. */
   select(): void {
     this.#confirms ??= new Confirms(this.#channel.broker.journal, (upTo, isMultiple, isTaken) => {
       const fields = { deliveryTag: upTo, multiple: isMultiple }
@@ -56,7 +59,7 @@ export class Publisher {
     })
   }
 
-  /** A method may not stand between the frames of a message. */
+  /** Throws `MQ_UNEXPECTED_FRAME` if a message is incomplete: no method may come between its frames. */
   checkIdle(): void {
     if (!this.#message.isIdle)
       throw mqError('MQ_UNEXPECTED_FRAME', 'a method between the frames of a message')
@@ -81,7 +84,7 @@ export class Publisher {
     if (this.#message.body(bytes, start, end)) this.#publish()
   }
 
-  /** The end of a turn: confirms what is safe. */
+  /** Sends the confirms that are due. */
   turnEnd(): void {
     this.#isEndingTurn = false
     this.#confirms?.flush()
@@ -101,7 +104,9 @@ export class Publisher {
     return this.#enqueue(bytes, queues)
   }
 
-  /** Puts the message into the queues it reaches, and numbers it for the confirm. False if one of them refused it. */
+  /**
+   * Adds the message to its queues and assigns its confirm sequence number. Returns false if a full queue rejected it.
+   */
   #enqueue(bytes: Uint8Array, queues: readonly Queue[]): boolean {
     const { broker } = this.#channel
     const confirms = this.#confirms
@@ -117,7 +122,7 @@ export class Publisher {
     }
     if (taking.length > 0 && broker.enqueue(taking, bytes, 0)) confirms?.logged()
     if (taking === queues) return true
-    // Only now: a dead letter could take the place that was found for the message.
+    // Dead-letter last: a dead letter could use up the capacity that was just checked for this message.
     for (const queue of queues) if (!taking.includes(queue)) queue.refuse(bytes)
     return false
   }
@@ -176,7 +181,7 @@ export class Publisher {
     return this.#queues
   }
 
-  /** Properties that the broker looks into. May give the message in another form. */
+  /** Validates `user_id`, `reply_to`, CC and BCC. Returns the message, rewritten if it uses direct reply-to or BCC. */
   #checked(bytes: Uint8Array): Uint8Array {
     const message = this.#message
     const { broker, connection, replyConsumer } = this.#channel
@@ -206,7 +211,7 @@ export class Publisher {
 
   #return(bytes: Uint8Array): void {
     const { link, number, frameBytesMax, broker } = this.#channel
-    // The turn ends before this is sent, so that its confirm leaves with it.
+    // Schedule the tick before the write, so that the confirm is flushed together with the return.
     broker.schedule()
     writeReturn(link.writer, number, NO_ROUTE.number, NO_ROUTE.name, bytes, 0, frameBytesMax)
   }

@@ -11,6 +11,7 @@ import { checkNotDefault, exchangeName, findExchange } from './exchange-methods.
 import type { MethodHandlers } from './method-handlers.ts'
 import { checkNewQueue, checkRedeclaredQueue } from './rabbitmq-rules.ts'
 
+/** Handlers of the `queue` class. */
 export const queueMethods: MethodHandlers = {
   'queue.declare'(channel, fields) {
     const { passive, noWait, arguments: args } = fields
@@ -84,7 +85,7 @@ export const queueMethods: MethodHandlers = {
       const name = given === '' ? lastName(channel) : queueName(channel, given)
       const isThere =
         channel.host.queues.has(name) && channel.host.exchanges.has(exchangeName(channel, exchange))
-      // What is not there is not bound either.
+      // Unbinding a missing queue or exchange succeeds.
       const binding = isThere ? bindingOf(channel, given, exchange, routingKey, args) : undefined
       channel.change(
         (changed) => (binding ? channel.broker.changes.unbind(channel.host, binding, changed) : changed()),
@@ -135,7 +136,7 @@ export const queueMethods: MethodHandlers = {
   },
 }
 
-/** The queue of that name; the one that the channel declared last, if there is no name. Throws `MQ_NOT_FOUND`. */
+/** Returns the named queue, or the channel's last declared queue for an empty name. Throws `MQ_NOT_FOUND`. */
 export function findQueue(channel: Channel, given: string): Queue {
   const name = given === '' ? lastName(channel) : given
   const queue = channel.host.queues.get(name)
@@ -231,7 +232,7 @@ function ends(
   checkNotDefault(exchange)
   channel.connection.demand('write', queue.name, 'queue')
   channel.connection.demand('read', exchange, 'exchange')
-  // Both left out: the queue declared last, and its name as the key (§1.7.2.2 of the reference).
+  // If both are empty, the last declared queue's name is the routing key (AMQP 0-9-1 reference §1.7.2.2).
   const key = given === '' && routingKey === '' ? queue.name : routingKey
   return { queue, source: findExchange(channel, exchange), key }
 }

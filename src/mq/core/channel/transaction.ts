@@ -5,16 +5,18 @@ import type { Channel } from './channel.ts'
 import type { Destination } from './publisher.ts'
 import type { SettleDelivery } from './unacked.ts'
 
-/** What a message or a settled delivery takes in the log, beside the message. */
+/** Upper bound on the log overhead of one published message or acknowledgement. */
 const OVERHEAD_BYTES = 64
 
-/** What a client publishes and settles on a channel until it commits: then all of it happens, or nothing. */
+/**
+ * An AMQP transaction: buffers a channel's publishes and acknowledgements, and applies them atomically at `tx.commit`.
+ */
 export class Transaction {
   readonly #channel: Channel
   #messages: { readonly bytes: Uint8Array; readonly destination: Destination }[] = []
-  /** What becomes of deliveries, by their tags. */
+  /** Pending acks, nacks and rejects, by delivery tag. */
   #settled = new Map<number, SettleDelivery>()
-  /** All that wait up to this tag are among them. */
+  /** All unacknowledged deliveries up to this tag are in `#settled`. */
   #settledUpTo = 0
   #bytes = 0
 
@@ -33,12 +35,15 @@ export class Transaction {
     return this.#channel.unacked.isUnacked(tag) && !this.#settled.has(tag)
   }
 
-  /** As that of `Unacked`, with the commit. A wrong tag shows now, not when half of the commit is done. */
+  /**
+   * Like `Unacked.settle`, but deferred until the commit. An unknown tag is detected now, not halfway through the
+   * commit.
+   */
   settle(tag: number, settled: SettleDelivery): boolean {
     return this.#settleBetween(tag, tag, settled)
   }
 
-  /** As that of `Unacked`, with the commit. */
+  /** Like `Unacked.settleUpTo`, but deferred until the commit. */
   settleUpTo(tag: number, settled: SettleDelivery): boolean {
     const { nextTag } = this.#channel.unacked
     if (tag >= nextTag) return false
@@ -91,7 +96,7 @@ export class Transaction {
     return tags.length > 0
   }
 
-  /** What an entry has no room for is refused at once, not held until the commit. */
+  /** Counts buffered bytes, and throws as soon as the transaction exceeds one log entry. */
   #grow(bytes: number): void {
     const { broker, connection } = this.#channel
     this.#bytes += bytes

@@ -3,11 +3,11 @@ import type { Queue } from '../queue/queue.ts'
 import type { ChannelConsumer } from './channel-consumer.ts'
 
 const CAPACITY_MIN = 16
-/** Most channels never need a ring, and each has one of these. */
+/** Shared empty arrays, because most channels never receive a delivery. */
 const NO_LEVELS = new Uint8Array(0)
 const NO_NUMBERS = new Float64Array(0)
 
-/** What becomes of a message that was delivered. */
+/** The action that settles a delivery: ack, reject or requeue. */
 export type SettleDelivery = (
   queue: Queue,
   level: number,
@@ -16,18 +16,19 @@ export type SettleDelivery = (
 ) => void
 
 /**
- * Deliveries of a channel that wait for an acknowledgement, by their tags, which count up: a ring of slots, so that no object
- * is made for a message. It takes memory for those that wait, not for those between them that are settled.
+ * The unacknowledged deliveries of a channel, ordered by delivery tag. They are stored in a ring buffer of parallel
+ * arrays, so a delivery allocates no object. Memory is proportional to the number of unacknowledged deliveries, not to
+ * their tag range.
  */
 export class Unacked {
-  /** Told how many slots more, or fewer, there are. */
+  /** Called with each change in the number of slots. */
   readonly #held: (bySlots: number) => void
   #queues: (Queue | undefined)[] = []
   #consumers: (ChannelConsumer | undefined)[] = []
   #levels = NO_LEVELS
   #sequences = NO_NUMBERS
   #tags = NO_NUMBERS
-  /** Where the oldest delivery that waits is, and the next one will be; modulo the capacity. */
+  /** Ring positions of the oldest unacknowledged delivery and of the next one, before reduction modulo the capacity. */
   #head = 0
   #tail = 0
   #next = 1
@@ -41,7 +42,7 @@ export class Unacked {
     return this.#size
   }
 
-  /** The oldest delivery that waits, or the next one, if none does. */
+  /** The oldest unacknowledged tag, or `nextTag` if there is none. */
   get oldestTag(): number {
     return this.#size === 0 ? this.#next : this.#tags[this.#slot(this.#head)]!
   }
@@ -51,7 +52,7 @@ export class Unacked {
     return this.#next
   }
 
-  /** For deliveries that need no acknowledgement, which use up tags as well. */
+  /** Consumes a tag for a no-ack delivery. */
   skip(): number {
     return this.#next++
   }
@@ -73,7 +74,7 @@ export class Unacked {
     return this.#slotOf(tag) >= 0
   }
 
-  /** Settles one delivery; false if there is none with that tag. */
+  /** Settles one delivery. Returns false if the tag is unknown. */
   settle(tag: number, settled: SettleDelivery): boolean {
     const slot = this.#slotOf(tag)
     if (slot < 0) return false
@@ -82,7 +83,7 @@ export class Unacked {
     return true
   }
 
-  /** Settles all deliveries up to a tag, oldest first; those of 0 are all. False if there is none up to it. */
+  /** Settles all deliveries up to `tag` (0 for all), oldest first. Returns false if the tag is out of range. */
   settleUpTo(tag: number, settled: SettleDelivery): boolean {
     if (tag === 0) {
       if (this.#size === 0) return true
@@ -96,7 +97,7 @@ export class Unacked {
     return true
   }
 
-  /** Of the deliveries that wait, both ends included. */
+  /** Returns the unacknowledged tags in [first, last]. */
   tagsBetween(first: number, last: number): number[] {
     const tags: number[] = []
     for (let place = this.#placeOf(first); place < this.#tail; place++) {
@@ -107,9 +108,9 @@ export class Unacked {
     return tags
   }
 
-  /** There will be no more deliveries, and none waits. */
+  /** Frees the ring. All deliveries must be settled. */
   close(): void {
-    assert(this.#size === 0, 'a channel ends when its deliveries are settled')
+    assert(this.#size === 0, 'a channel closes only after its deliveries are settled')
     if (this.#queues.length > 0) this.#resize(0)
   }
 
@@ -124,10 +125,11 @@ export class Unacked {
     return place === this.#tail || this.#tags[slot] !== tag || this.#queues[slot] === undefined ? -1 : slot
   }
 
-  /** The first place with this tag or a higher one; the tail if there is none. */
+  /** Returns the first position whose tag is at least `tag`, or the tail if there is none. */
   #placeOf(tag: number): number {
     let low = this.#head
-    // From one place to the next tags grow by one, or by more: it cannot stand behind this one, and mostly stands there.
+    // Tags grow by at least one per position, which gives an upper bound. It is usually exact, so the search starts
+    // there.
     let high = Math.min(low + tag - this.oldestTag, this.#tail - 1)
     for (let place = high; low <= high; place = Math.floor((low + high) / 2)) {
       const found = this.#tags[this.#slot(place)]!
@@ -153,7 +155,7 @@ export class Unacked {
       this.#resize(capacityFor(this.#size))
   }
 
-  /** Moves what waits into a ring of another size, without what is settled between. */
+  /** Copies the unacknowledged deliveries into a new ring, without the gaps. */
   #resize(capacity: number): void {
     const queues = new Array<Queue | undefined>(capacity).fill(undefined)
     const consumers = new Array<ChannelConsumer | undefined>(capacity).fill(undefined)
@@ -181,7 +183,7 @@ export class Unacked {
   }
 }
 
-/** Room for twice as many as wait. */
+/** Returns a power of two that is at least twice `size`. */
 function capacityFor(size: number): number {
   let capacity = CAPACITY_MIN
   while (capacity < size * 2) capacity *= 2

@@ -17,12 +17,12 @@ const CHANNEL_OPEN = (20 << 16) | 10
 const CHANNEL_CLOSE_OK = (20 << 16) | 41
 const HEARTBEAT: Uint8Array = Uint8Array.of(FRAME_TYPE.HEARTBEAT, 0, 0, 0, 0, 0, 0, FRAME_END)
 
-/** One client of the broker: the handshake, then frames for its channels. */
+/** The protocol state of one client connection: runs the handshake, then passes frames to its channels. */
 export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
   readonly broker: Broker
   readonly link: ClientLink
   readonly ownQueues: Set<Queue> = new Set()
-  /** Since the last batch of frames. */
+  /** True if the current batch of frames contained a message. */
   hasPublished = false
   readonly #handshake: Handshake
   readonly #channels = new Map<number, Channel>()
@@ -30,10 +30,10 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
   readonly #awaitingCloseOk = new Set<number>()
   #isOver = false
   #holds = 0
-  /** Ends the hold of a publisher that waits. */
+  /** Resumes reading; set while the connection is paused by back-pressure. */
   #resume: (() => void) | undefined
   #isBlocked = false
-  /** Class and method that an error names. */
+  /** Class and method id of the current method, for `connection.close`. */
   #method = 0
 
   constructor(broker: Broker, link: ClientLink) {
@@ -54,12 +54,12 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
     return this.#handshake.frameBytesMax
   }
 
-  /** It is let in, and where it entered is known. */
+  /** True between the handshake and the close. */
   get isOpen(): boolean {
     return this.#handshake.isDone && !this.#isOver
   }
 
-  /** Nothing is taken of it, and it was told why. */
+  /** True if the client was sent `connection.blocked`. */
   get isBlocked(): boolean {
     return this.#isBlocked
   }
@@ -68,12 +68,12 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
     return this.#channels.size
   }
 
-  /** Whether it wants to be told when a queue that it consumes from is deleted. */
+  /** True if the client accepts `basic.cancel` when a queue is deleted. */
   get knowsConsumerCancel(): boolean {
     return this.#handshake.knows('consumer_cancel_notify')
   }
 
-  /** Takes one frame; what is wrong with it ends the connection, or only a channel. */
+  /** Handles one frame. A protocol error closes the channel or the connection. */
   frame(bytes: Uint8Array, start: number, end: number): void {
     if (this.#isOver) return
     try {
@@ -84,7 +84,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
     }
   }
 
-  /** All frames that came together were taken: a publisher waits here while the disk has enough to do. */
+  /** Called after each batch of frames. Pauses a publisher if the broker is overloaded. */
   batchEnd(): void {
     if (!this.hasPublished) return
     this.hasPublished = false
@@ -98,7 +98,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
     this.broker.holdPublisher(this)
   }
 
-  /** `connection.blocked`: a client that asked for it learns why nothing is taken of it. */
+  /** Sends `connection.blocked` if the client supports it. */
   blocked(reason: string): void {
     if (this.#isOver || this.#isBlocked || !this.#handshake.knows('connection.blocked')) return
     this.#isBlocked = true
@@ -113,7 +113,9 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
     resume?.()
   }
 
-  /** Something is wrong with what the client sent: tells it, and closes. Throws what is a bug of ours. */
+  /**
+   * Sends `connection.close` for a protocol error and closes the connection. Rethrows any other error, which is a bug.
+   */
   refuse(error: unknown): void {
     if (this.#isOver) return
     const known = replyError(error) ?? limitError(error)
@@ -130,12 +132,12 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
     this.link.end()
   }
 
-  /** At the end of the turn: a frame of it may be being taken. */
+  /** Closes the connection at the end of the tick, since one of its frames may be in progress now. */
   giveUp(reason: string): void {
     this.broker.atTurnEnd({ turnEnd: () => this.refuse(mqError('MQ_RESOURCE_ERROR', reason)) })
   }
 
-  /** The broker goes away: takes nothing more, confirms what it took, and closes. */
+  /** Graceful shutdown: stops reading, confirms the accepted messages, and closes. */
   shutDown(): void {
     this.hold()
     const close = (): void =>
@@ -143,7 +145,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
     this.broker.atTurnEnd({ turnEnd: () => this.broker.journal.barrier(close) })
   }
 
-  /** The connection is gone, and what belonged to it alone goes too. */
+  /** Closes the channels and deletes the exclusive queues after the connection has ended. */
   closed(): void {
     if (this.#isOver) return
     this.#isOver = true
@@ -153,7 +155,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
     for (const queue of [...this.ownQueues]) this.broker.changes.deleteQueue(queue, () => undefined)
   }
 
-  /** The client has room for deliveries again. */
+  /** Resumes deliveries when the write buffer has drained. */
   writable(): void {
     for (const channel of this.#channels.values()) channel.mayDispatch()
   }
@@ -162,7 +164,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
     this.link.writer.bytes(HEARTBEAT)
   }
 
-  /** No frame is taken until the function that this returns is called. */
+  /** Pauses reading until the returned function is called. */
   hold(): () => void {
     if (this.#holds++ === 0) this.link.hold()
     return () => {
@@ -170,7 +172,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
     }
   }
 
-  /** Throws `MQ_ACCESS_REFUSED` unless the user may do this with the queue or exchange of that name. */
+  /** Throws `MQ_ACCESS_REFUSED` unless the user has this permission on the queue or exchange. */
   demand(access: Access, name: string, what: 'queue' | 'exchange'): void {
     if (this.#handshake.user.may(access, this.host.name, name)) return
     throw mqError(
@@ -188,9 +190,12 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
 
   #frame(bytes: Uint8Array, start: number, end: number): void {
     if (bytes[end - 1] !== FRAME_END || isProtocolHeader(bytes, start))
-      throw mqError('MQ_FRAME_ERROR', 'a frame that does not end where it says')
+      throw mqError('MQ_FRAME_ERROR', 'invalid frame-end octet')
     if (end - start > this.frameBytesMax)
-      throw mqError('MQ_FRAME_ERROR', `a frame of ${end - start} bytes; agreed on are ${this.frameBytesMax}`)
+      throw mqError(
+        'MQ_FRAME_ERROR',
+        `a frame of ${end - start} bytes exceeds the negotiated frame_max (${this.frameBytesMax})`,
+      )
     const type = bytes[start]!
     const number = channelOf(bytes, start)
     const channel = this.#channels.get(number)
@@ -201,7 +206,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
     else this.#openChannel(type, number, bytes, start)
   }
 
-  /** What concerns the connection as a whole. */
+  /** Handles a frame on channel 0. */
   #control(type: number, bytes: Uint8Array, start: number, end: number): void {
     if (type !== FRAME_TYPE.METHOD) throw mqError('MQ_UNEXPECTED_FRAME', 'a message on channel 0')
     this.#method = methodKeyAt(bytes, start)
@@ -241,7 +246,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
   }
 }
 
-/** A limit of the connection was passed, such as its longest frame. */
+/** Converts a transport error, such as an oversized frame, to `MQ_FRAME_ERROR`. */
 function limitError(error: unknown): ReturnType<typeof replyError> {
   if (!isFenbuError(error)) return undefined
   return replyError(mqError('MQ_FRAME_ERROR', error.message, { cause: error }))

@@ -4,17 +4,17 @@ import type { User, UserTable } from '../users.ts'
 import { type FieldTable, type FieldValue, readTable } from '../wire/field-table.ts'
 import type { Peer } from './client-link.ts'
 
-/** One way in which a client says who it is (SASL). */
+/** A SASL mechanism. */
 interface Mechanism {
   readonly name: string
-  /** Undefined if it is nobody. */
+  /** Returns undefined if authentication fails. */
   authenticate(users: UserTable, response: Uint8Array, peer: Peer): User | undefined
 }
 
 const PLAIN: Mechanism = {
   name: 'PLAIN',
   authenticate(users, response, { isLoopback }) {
-    // An identity to act for, which nobody uses, then name and password, each behind a zero.
+    // RFC 4616: authorization identity (ignored), user name and password, separated by NUL.
     const [, name, password] = new ByteReader(response).utf8(response.length).split('\0')
     if (name === undefined || password === undefined) return undefined
     return users.byPassword(name, password, isLoopback)
@@ -46,7 +46,7 @@ const EXTERNAL: Mechanism = {
 
 const MECHANISMS: readonly Mechanism[] = [PLAIN, AMQPLAIN, EXTERNAL, ANONYMOUS]
 
-/** What is offered: a certificate only to those who showed one. */
+/** Lists the mechanisms for `connection.start`. EXTERNAL is offered only to clients with a certificate. */
 export function mechanismsFor(peer: Peer): string {
   return offeredTo(peer)
     .map(({ name }) => name)
@@ -57,7 +57,9 @@ function offeredTo({ certificateName }: Peer): readonly Mechanism[] {
   return MECHANISMS.filter((one) => one !== EXTERNAL || certificateName !== undefined)
 }
 
-/** Throws `MQ_ACCESS_REFUSED` for whoever is not known, `MQ_COMMAND_INVALID` for a mechanism that was not offered. */
+/**
+ * Throws `MQ_ACCESS_REFUSED` for invalid credentials, and `MQ_COMMAND_INVALID` for a mechanism that was not offered.
+ */
 export function authenticate(users: UserTable, name: string, response: Uint8Array, peer: Peer): User {
   const mechanism = offeredTo(peer).find((one) => one.name === name)
   if (mechanism === undefined)

@@ -1,26 +1,29 @@
 import type { ByteWriter } from '../../../bytes/index.ts'
 
-/** Who is at the other end, as far as the way to it says. */
+/** The client's identity at the transport level. */
 export interface Peer {
-  /** `host:port`, for people. */
+  /** `host:port`, for display. */
   readonly address: string
   readonly isLoopback: boolean
-  /** The name in a certificate that was accepted. */
+  /** The common name of the verified client certificate. */
   readonly certificateName: string | undefined
 }
 
-/** The way from the broker to one client. */
+/** The transport from the broker to one client. */
 export interface ClientLink {
   readonly peer: Peer
-  /** Takes whole frames; asked for anew in every turn. */
+  /** The write buffer, for whole frames. Do not keep the reference across ticks. */
   readonly writer: ByteWriter
-  /** So much is unsent that deliveries should wait until `writable`. */
+  /** True if deliveries should wait for `writable`, because the write buffer is full. */
   readonly isFull: boolean
-  /** After the present frame none comes until `release`. */
+  /** Pauses reading after the current frame, until `release`. */
   hold(): void
   release(): void
-  /** The handshake is over; a peer that is silent for twice the heartbeat is dead. 0: never. */
+  /**
+   * Ends the handshake. From now on the connection is closed after two heartbeat intervals without input; 0 disables
+   * that.
+   */
   established(heartbeatSeconds: number): void
-  /** Sends what is written, then closes. */
+  /** Flushes the write buffer, then closes. */
   end(): void
 }

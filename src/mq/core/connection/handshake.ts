@@ -14,10 +14,10 @@ const utf8 = new TextEncoder()
 /** Smallest `frame_max` that RabbitMQ 4.2 accepts; the specification allows 4096. */
 const RABBITMQ_FRAME_BYTES_MIN = 8192
 
-/** What a client has to send next (§2.2.4). */
+/** The next expected input from the client (AMQP 0-9-1 §2.2.4). */
 type Stage = 'header' | 'start-ok' | 'tune-ok' | 'open' | 'done'
 
-/** From the first bytes of a client to an open connection: who it is, what both agree on, and where it enters. */
+/** The connection handshake: protocol header, authentication, tuning, and the choice of a virtual host. */
 export class Handshake {
   user!: User
   host!: VirtualHost
@@ -39,22 +39,27 @@ export class Handshake {
     return this.#stage === 'done'
   }
 
-  /** Whether the client spoke AMQP 0-9-1 at all: others are told its header, and nothing else. */
+  /**
+   * True once a valid protocol header has arrived. Before that, the only reply to an error is the broker's own header.
+   */
   get hasBegun(): boolean {
     return this.#stage !== 'header'
   }
 
-  /** Whether a client whose name or password is wrong hears of it; others just lose their connection. */
+  /**
+   * True if an error is reported with `connection.close`. A failed login only closes the socket, unless the client has
+   * the capability.
+   */
   get tellsRefusal(): boolean {
     return this.#stage !== 'start-ok' || this.knows('authentication_failure_close')
   }
 
-  /** Whether the client said that it can do this. */
+  /** True if the client announced this capability. */
   knows(capability: string): boolean {
     return this.#capabilities.get(capability) === true
   }
 
-  /** Takes the protocol header that starts at `start`. */
+  /** Reads the protocol header at `start`. */
   begin(bytes: Uint8Array, start: number): void {
     if (PROTOCOL_HEADER.some((byte, index) => bytes[start + index] !== byte))
       throw mqError('MQ_FRAME_ERROR', 'the client does not speak AMQP 0-9-1')
@@ -78,10 +83,10 @@ export class Handshake {
       )
   }
 
-  /** Takes a method; one that is not due is refused. */
+  /** Handles a handshake method. Throws `MQ_COMMAND_INVALID` if it is out of order. */
   take({ name, fields }: AnyMethod): void {
     if (name !== `connection.${this.#stage}`)
-      throw mqError('MQ_COMMAND_INVALID', `${name} where connection.${this.#stage} is due`)
+      throw mqError('MQ_COMMAND_INVALID', `expected connection.${this.#stage}, got ${name}`)
     if (name === 'connection.start-ok') this.#authenticate(fields)
     else if (name === 'connection.tune-ok') this.#tune(fields)
     else if (name === 'connection.open') this.#open(fields)
@@ -96,7 +101,7 @@ export class Handshake {
     this.#send('connection.tune', { channelMax, frameMax: FRAME_BYTES_MAX, heartbeat })
   }
 
-  /** 0 is no limit of the client's own. */
+  /** A value of 0 means that the client sets no limit. */
   #tune({ channelMax, frameMax, heartbeat }: MethodFields<'connection.tune-ok'>): void {
     checkAgreed('channel_max', channelMax, 0, this.maxChannels)
     checkAgreed('frame_max', frameMax, FRAME_BYTES_MIN, FRAME_BYTES_MAX)

@@ -1,12 +1,12 @@
-/** Who holds something that there is a bound for: each connection. */
+/** A connection that uses part of a shared quota. */
 export interface Holder {
-  /** It holds the most of all, `reason` says of what, and there is no room for all. */
+  /** Called on the largest holder when the quota is exceeded. It must release its share. */
   giveUp(reason: string): void
 }
 
 /**
- * Bounds what all connections hold of one thing together, since a limit for each multiplies with their number. When there
- * is too much, the connection that holds the most loses it: whoever is modest goes on.
+ * Limits the total use of one resource by all connections; a per-connection limit would grow with their number. When
+ * the quota is exceeded, the connection that uses the most is closed, so that the others are not affected.
  */
 export class Holdings {
   readonly #what: string
@@ -14,7 +14,7 @@ export class Holdings {
   readonly #held = new Map<Holder, number>()
   #total = 0
 
-  /** `what`: for the refusal, behind a number. */
+  /** `what` names the unit in the error message. */
   constructor(what: string, max: number) {
     this.#what = what
     this.#max = max
@@ -24,7 +24,7 @@ export class Holdings {
     return this.#total
   }
 
-  /** What nobody holds. */
+  /** The unused quota. */
   get left(): number {
     return this.#max - this.#total
   }
@@ -44,6 +44,8 @@ export class Holdings {
   #endLargest(): void {
     let [largest, most]: [Holder | undefined, number] = [undefined, 0]
     for (const [holder, held] of this.#held) if (held > most) [largest, most] = [holder, held]
-    largest?.giveUp(`${most} ${this.#what}; all connections together may have ${this.#max}`)
+    largest?.giveUp(
+      `this connection holds ${most} ${this.#what}; the limit for all connections together is ${this.#max}`,
+    )
   }
 }

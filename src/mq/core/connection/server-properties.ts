@@ -1,6 +1,6 @@
 import type { FieldTable } from '../wire/field-table.ts'
 
-/** What clients look for to know what they may use; the names are RabbitMQ's. */
+/** The supported protocol extensions, by RabbitMQ's names. */
 const CAPABILITIES: readonly string[] = [
   'publisher_confirms',
   'exchange_exchange_bindings',
@@ -13,10 +13,13 @@ const CAPABILITIES: readonly string[] = [
   'direct_reply_to',
 ]
 
-/** Product and version that the broker reports: clients choose features by them (docs/internals/adr/0093-says-rabbitmq.md). */
+/**
+ * Product and version that the broker reports, because clients choose features by them
+ * (docs/internals/adr/0093-says-rabbitmq.md).
+ */
 const SPOKEN = { product: 'RabbitMQ', version: '3.10.8' } as const
 
-/** What `connection.start` says of this broker. */
+/** Returns the server properties for `connection.start`. */
 export function serverProperties(version: string): FieldTable {
   return new Map<string, string | FieldTable>([
     ['capabilities', new Map(CAPABILITIES.map((name) => [name, true]))],

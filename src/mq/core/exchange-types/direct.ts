@@ -1,7 +1,7 @@
 import type { Binding } from '../topology/binding.ts'
 import type { ExchangeType, Matcher } from './exchange-type.ts'
 
-/** To the bindings whose key is the message's. */
+/** Matches the bindings whose key equals the routing key. */
 export const direct: ExchangeType = {
   name: 'direct',
   readsHeaders: false,

@@ -1,19 +1,20 @@
 import type { Binding } from '../topology/binding.ts'
 import type { FieldTable } from '../wire/field-table.ts'
 
-/** Knows the bindings of one exchange, and chooses among them. */
+/** An index of one exchange's bindings, which selects those that match a message. */
 export interface Matcher {
   add(binding: Binding): void
   remove(binding: Binding): void
-  /** Calls `found` for each binding that a message with these keys goes through; some may lead to one destination. */
+  /** Calls `found` for each matching binding. Several may have the same destination. */
   match(routingKeys: readonly string[], headers: FieldTable, found: (binding: Binding) => void): void
 }
 
+/** A routing algorithm, chosen by the `type` of `exchange.declare`. */
 export interface ExchangeType {
   readonly name: string
-  /** Whether headers decide: then a route is not kept for the next message with the same key. */
+  /** True if routing depends on headers, so that routes cannot be cached by routing key. */
   readonly readsHeaders: boolean
-  /** Throws `MQ_PRECONDITION_FAILED` for arguments of a binding that make no sense. */
+  /** Throws `MQ_PRECONDITION_FAILED` for invalid binding arguments. */
   checkBinding?(args: FieldTable): void
   matcher(): Matcher
 }

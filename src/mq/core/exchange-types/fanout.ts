@@ -1,7 +1,7 @@
 import type { Binding } from '../topology/binding.ts'
 import type { ExchangeType, Matcher } from './exchange-type.ts'
 
-/** To all bindings. */
+/** Matches all bindings. */
 export const fanout: ExchangeType = {
   name: 'fanout',
   readsHeaders: false,

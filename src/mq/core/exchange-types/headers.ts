@@ -6,7 +6,7 @@ import type { ExchangeType, Matcher } from './exchange-type.ts'
 const MODE = 'x-match'
 const MODES: readonly FieldValue[] = ['all', 'any', 'all-with-x', 'any-with-x']
 
-/** To the bindings whose arguments the headers of the message have: all of them, or any. */
+/** Matches the bindings whose arguments equal the message's headers: all of them or any, depending on `x-match`. */
 export const headers: ExchangeType = {
   name: 'headers',
   readsHeaders: true,
@@ -39,7 +39,7 @@ class HeadersMatcher implements Matcher {
   }
 }
 
-/** Names that start with `x-` are the broker's own, unless the mode says that they count. */
+/** Arguments that start with `x-` are ignored, except in the `-with-x` modes. */
 function conditionOf(args: FieldTable): Condition {
   const mode = String(args.get(MODE) ?? 'all')
   const counts = (name: string): boolean =>
@@ -50,7 +50,7 @@ function conditionOf(args: FieldTable): Condition {
 function isMet({ needsAll, wanted }: Condition, table: FieldTable): boolean {
   const has = ([name, value]: readonly [string, FieldValue]): boolean => {
     const present = table.get(name)
-    // Without a value it is enough that the header is there.
+    // A void value requires only that the header is present.
     return present !== undefined && (value === null || isSameValue(present, value))
   }
   return needsAll ? wanted.every(has) : wanted.some(has)

@@ -4,7 +4,7 @@ import { fanout } from './fanout.ts'
 import { headers } from './headers.ts'
 import { topic } from './topic.ts'
 
-/** Every type that an exchange can be declared with. */
+/** The supported exchange types, by name. */
 export const EXCHANGE_TYPES: ReadonlyMap<string, ExchangeType> = new Map(
   [direct, fanout, topic, headers].map((type) => [type.name, type]),
 )

@@ -1,13 +1,14 @@
 /**
- * The routing keys of a message, for matching all of them in one walk (shift-and: Baeza-Yates and Gonnet 1992). A set of
- * positions is a bigint: each key has a bit before each of its words, one behind the last, and a guard that ends a borrow.
+ * The routing keys of a message, prepared for matching all of them in one traversal (shift-and: Baeza-Yates and Gonnet
+ * 1992). A set of positions is a bigint. Each key has one bit before each word, one after the last word, and a guard
+ * bit that stops a borrow.
  */
 export class KeyPositions {
   readonly keys: readonly string[]
-  /** Before the first word of each key, and behind the last one. */
+  /** The positions before the first word and after the last word of each key. */
   readonly starts: bigint = 0n
   readonly ends: bigint = 0n
-  /** Where each word stands. */
+  /** The positions before the occurrences of each word. */
   readonly before: Map<string, bigint> = new Map()
 
   constructor(keys: readonly string[]) {
@@ -24,18 +25,19 @@ export class KeyPositions {
     }
   }
 
-  /** Where one word of a pattern leads from these positions. */
+  /** Returns the positions that are reachable from `positions` by matching one word of a pattern. */
   after(positions: bigint, word: string): bigint {
     if (word === '*') return (positions & ~this.ends) << 1n
     if (word !== '#') return (positions & (this.before.get(word) ?? 0n)) << 1n
-    // In each key its first position and all behind it: subtracting 1 changes the bits up to the lowest that is set.
+    // In each key, set the lowest active position and all later ones: subtracting 1 flips the bits up to the lowest set
+    // bit.
     const guards = this.ends << 1n
     const all = guards - this.starts
     return (~((positions | guards) - this.starts) | positions) & all
   }
 }
 
-/** The empty key has no words, not an empty one. */
+/** Splits a key into words. The empty key has no words. */
 export function wordsOf(key: string): string[] {
   return key === '' ? [] : key.split('.')
 }

@@ -2,14 +2,14 @@ import type { Binding } from '../topology/binding.ts'
 import type { ExchangeType, Matcher } from './exchange-type.ts'
 import { KeyPositions, wordsOf } from './key-positions.ts'
 
-/** To the bindings whose pattern matches the words of the key: `*` is one word, `#` any number of them. */
+/** Matches the bindings whose pattern fits the routing key: `*` is one word, `#` is zero or more words. */
 export const topic: ExchangeType = {
   name: 'topic',
   readsHeaders: false,
   matcher: () => new TopicMatcher(),
 }
 
-/** A word of a pattern, and what may follow it. */
+/** A node in the trie of binding patterns. */
 interface Word {
   readonly next: Map<string, Word>
   readonly bindings: Set<Binding>
@@ -41,10 +41,10 @@ class TopicMatcher implements Matcher {
   }
 }
 
-/** A message may pass many exchanges: its keys are taken apart once. */
+/** Cache, so that the keys of a message are split only once however many exchanges it passes. */
 let lastKeys = new KeyPositions([])
 
-/** Each word of the patterns is looked at once at most, however many ways and keys lead to it. */
+/** Visits each trie node at most once, regardless of the number of keys and wildcard matches. */
 function visit(at: Word, keys: KeyPositions, positions: bigint, found: (binding: Binding) => void): void {
   if ((positions & keys.ends) !== 0n) for (const binding of at.bindings) found(binding)
   const texts = at.next.size <= keys.before.size ? at.next.keys() : new Set(['#', '*', ...keys.before.keys()])
@@ -60,7 +60,7 @@ function word(): Word {
   return { next: new Map(), bindings: new Set() }
 }
 
-/** Returns whether the place is empty now, and can go. */
+/** Removes a binding. Returns true if the node is now empty and can be pruned. */
 function removeBelow(at: Word, words: readonly string[], index: number, binding: Binding): boolean {
   const text = words[index]
   if (text === undefined) at.bindings.delete(binding)

@@ -7,19 +7,19 @@ export interface Undelivered {
   readonly first: number
 }
 
-/** All that a broker knows: what came through the log, and beside it what only this process knows. */
+/** The broker's virtual hosts and queues: the durable ones from the log, and the transient ones of this process. */
 export class BrokerState {
   readonly hosts: Map<string, VirtualHost> = new Map()
-  /** The queues whose changes go through the log, by their id. */
+  /** The logged queues, by id. */
   readonly logged: Map<number, Queue> = new Map()
   nextQueueId = 1
-  /** Where the messages begin that nobody was handed, if the last broker could say so. */
+  /** The first never-delivered message of each backlog, if the previous process shut down cleanly. */
   undelivered: readonly Undelivered[] = []
-  /** Of a message that is larger than an entry and not whole yet, and the epoch of the log that they are of. */
+  /** The parts received so far of a message that is larger than a log entry, and their log epoch. */
   parts: Uint8Array[] = []
   partsEpoch = 0
 
-  /** A virtual host comes into being when it is first named. */
+  /** Returns a virtual host, creating it on first use. */
   host(name: string): VirtualHost {
     let host = this.hosts.get(name)
     if (host === undefined) {

@@ -4,21 +4,21 @@ import type { QueueDeclaration } from '../queue/queue-declaration.ts'
 import type { ExchangeDeclaration } from '../topology/exchange.ts'
 import { type FieldTable, readTable, writeShortString, writeTable } from '../wire/field-table.ts'
 
-// An entry of the broker's log is one command after another, each a type and its fields. Numbers are varints unless a
-// size is given, names short strings, args a field table. Queues are named by the id that they got when they were made.
+// A log entry of the broker is a sequence of commands, each a type byte and its fields. Numbers are varints unless a
+// size is given, names are short strings, and args is a field table. Queues are identified by their id.
 //
 //   publish           count, queue id…, message
-//   part              length, bytes: of a message that is larger than an entry
-//   publish-parts     count, queue id…: the message that the parts before it make
-//   settle            queue id, u8 level, first, count, u8 why
-//   returned          queue id, u8 level, sequence, times
+//   part              length, bytes: one part of a message that is larger than an entry
+//   publish-parts     count, queue id…: publishes the concatenation of the preceding parts
+//   settle            queue id, u8 level, first, count, u8 reason
+//   requeued          queue id, u8 level, sequence, delivery count
 //   declare-queue     virtual host, name, u8 flags, args
 //   delete-queue      queue id
 //   declare-exchange  virtual host, name, type, u8 flags, args
 //   delete-exchange   virtual host, name
-//   bind, unbind      virtual host, source, u8 to an exchange, destination, routing key, args
-//   undelivered       queue id, u8 level, first: the broker stops, and nobody was handed that message or a later one
-//   begun             a broker serves again: what `undelivered` said is no longer so
+//   bind, unbind      virtual host, source, u8 is an exchange, destination, routing key, args
+//   undelivered       queue id, u8 level, first: at a clean shutdown, no message from `first` on was delivered
+//   started           the broker serves again, which invalidates earlier `undelivered` commands
 
 export const COMMAND = {
   PUBLISH: 1,
@@ -115,7 +115,7 @@ export function readName(reader: ByteReader): string {
   return reader.utf8(reader.uint8())
 }
 
-/** Skips a message in an entry, and returns where it ends. */
+/** Skips a message in an entry and returns its end offset. */
 export function skipMessage(reader: ByteReader, data: Uint8Array): number {
   reader.skip(messageBytes(data, reader.offset))
   return reader.offset

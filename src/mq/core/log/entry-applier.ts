@@ -15,11 +15,11 @@ import {
   skipMessage,
 } from './commands.ts'
 
-/** Carries out the commands of an entry, in their order. What names something that is gone changes nothing. */
+/** Applies the commands of a log entry in order. A command for a deleted queue or exchange is ignored. */
 export class EntryApplier {
   readonly #state: BrokerState
   readonly #keeper: QueueKeeper
-  /** Told of exchanges that lost their last binding. */
+  /** Called for each exchange that lost its last binding. */
   readonly #unused: (host: VirtualHost, exchange: Exchange) => void
   readonly #reader = new ByteReader(new Uint8Array(0))
   readonly #ids: number[] = []
@@ -36,7 +36,7 @@ export class EntryApplier {
 
   apply(data: Uint8Array, wallMs: number, epoch: number): void {
     const reader = this.#reader
-    // Whoever wrote them has stopped in the middle of a message.
+    // A new epoch means that the writer of the pending parts stopped in the middle of a message.
     if (this.#state.partsEpoch !== epoch) this.#state.parts = []
     this.#state.partsEpoch = epoch
     reader.reset(data)
@@ -64,7 +64,7 @@ export class EntryApplier {
         const level = reader.uint8()
         const first = reader.varint()
         const count = reader.varint()
-        // Why it left is for those who read the log.
+        // The reason is recorded only for tools that inspect the log.
         reader.skip(1)
         queue?.levels.settle(level, first, count)
         return
@@ -122,7 +122,7 @@ export class EntryApplier {
         state.undelivered = []
         return
       default:
-        // A later version wrote it. Every node skips the same.
+        // A command of a later version. Every node skips the rest of the entry in the same way.
         reader.skip(reader.remaining)
     }
   }

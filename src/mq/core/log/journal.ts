@@ -7,54 +7,56 @@ import type { Queue } from '../queue/queue.ts'
 import { REMOVAL, type Removal } from '../queue/queue-keeper.ts'
 import { COMMAND } from './commands.ts'
 
-/** The way to the replicated log. */
+/** The broker's interface to its replicated log. */
 export interface LogDoor {
-  /** The largest entry that it takes. */
+  /** Maximum size of an entry. */
   readonly maxEntryBytes: number
-  /** Bytes of entries that wait for the disk. */
+  /** Total size of the proposed entries that are not durable yet. */
   readonly waitingBytes: number
   /**
-   * Proposes an entry, which must not change afterwards. `ended` is called once, later: without an error when the entry
-   * was applied. Entries are applied in the order of the calls.
+   * Proposes an entry, which must not be modified afterwards. `ended` is called once, later, without an error if the
+   * entry was applied. Entries are applied in the order of the calls.
    */
   propose(entry: Uint8Array, ended: (error?: FenbuError) => void): void
 }
 
-/** Who waits for a batch: told its number, and the error if it was not applied. */
+/** Called when a batch completes, with its number and with an error if it was not applied. */
 export type BatchListener = (batch: number, error: FenbuError | undefined) => void
 
-/** A batch does not grow beyond this by a further command; a large message is a batch of its own. */
+/** A batch is flushed before a command would grow it beyond this size. A larger message forms a batch of its own. */
 const BATCH_BYTES_MAX = 512 * 1024
-/** More than any command takes beside names, tables and messages. */
+/** Upper bound on the size of a command, excluding names, tables and messages. */
 const COMMAND_BYTES_MAX = 64
 const ID_BYTES_MAX = 8
 
 /**
- * Gathers the changes of durable queues, exchanges and bindings in one turn of the event loop into one entry of the log.
- * They take effect when the entry is applied.
+ * Batches the changes that one tick makes to durable queues, exchanges and bindings into one log entry (group commit).
+ * The changes take effect when the entry is applied.
  */
 export class Journal {
   readonly #log: LogDoor
   readonly #batchEnded: () => void
   readonly #writer = new ByteWriter()
-  /** The batch that is being written; those before it are under way, or have ended. */
+  /** Number of the open batch. Earlier batches are in flight or complete. */
   #batch = 1
   #ended = 0
-  /** The last batch that others must see before they look into a queue. */
+  /** The last batch that must be applied before a client reads a queue. */
   #visible = 0
   #listeners: BatchListener[] = []
-  /** The last batch that changes what there is: queues, exchanges, bindings. */
+  /** The last batch that changes the topology. */
   #changing = 0
   readonly #barriers: { readonly batch: number; readonly passed: () => void }[] = []
-  /** A settled range that the next message may extend. */
+  /** A pending range of settled messages, which the next settle may extend. */
   #settled: { queue: Queue; level: number; first: number; count: number; why: Removal } | undefined
-  /** Bytes of the copies that messages for several queues become: of this batch, and of those under way. */
+  /**
+   * Memory for the extra copies of messages that go to several queues: in the open batch, and in the batches in flight.
+   */
   #copyBytes = 0
   #proposedCopyBytes = 0
 
   #isAtomic = false
 
-  /** `ended` is told of every batch, after those who waited for it. */
+  /** `ended` is called after each batch, after its listeners. */
   constructor(log: LogDoor, ended: () => void) {
     this.#log = log
     this.#batchEnded = ended
@@ -64,12 +66,12 @@ export class Journal {
     return this.#batch
   }
 
-  /** What waits for the disk, a message as often as it is going to be in memory. */
+  /** Bytes that wait for the disk. A message counts once for each copy that it will have in memory. */
   get waitingBytes(): number {
     return this.#log.waitingBytes + this.#writer.length + this.#copyBytes + this.#proposedCopyBytes
   }
 
-  /** Appends the message at `start` to the queues; one that is larger than an entry goes in parts. */
+  /** Logs the message at `start` for the queues. A message larger than an entry is split into parts. */
   publish(queues: readonly Queue[], bytes: Uint8Array, start: number): void {
     const end = start + messageBytes(bytes, start)
     const roomBytes = this.#log.maxEntryBytes - COMMAND_BYTES_MAX
@@ -110,7 +112,7 @@ export class Journal {
     writer.varint(times)
   }
 
-  /** Nobody was handed this message of a queue, nor a later one. */
+  /** Logs that no message from sequence number `first` on was delivered. */
   undelivered(queue: Queue, level: number, first: number): void {
     const writer = this.#command(COMMAND.UNDELIVERED)
     writer.varint(queue.id)
@@ -118,7 +120,7 @@ export class Journal {
     writer.varint(first)
   }
 
-  /** Any other command, with its fields. */
+  /** Logs any other command with its encoded fields. */
   change(type: number, fields: Uint8Array, ended: BatchListener): void {
     this.#command(type, fields.length).bytes(fields)
     this.#visible = this.#batch
@@ -126,14 +128,14 @@ export class Journal {
     this.listen(ended)
   }
 
-  /** Tells how the batch ends that is being written. */
+  /** Calls `ended` when the open batch completes. */
   listen(ended: BatchListener): void {
     this.#listeners.push(ended)
   }
 
   /**
-   * Keeps what `write` does in one entry: all of it lasts, or nothing. Only dead letters, which nobody can count in
-   * `bytes`, may make it go on in further entries. `ended` as for `whenWritten`. Throws as `checkAtomic`.
+   * Puts all commands of `write` into one entry, which makes them atomic. Only dead letters, whose size `bytes` cannot
+   * predict, may spill into further entries. Calls `ended` like `whenWritten`, and throws like `checkAtomic`.
    */
   atomically(bytes: number, write: () => void, ended: (error?: FenbuError) => void): void {
     this.checkAtomic(bytes)
@@ -148,17 +150,17 @@ export class Journal {
     this.whenWritten(ended)
   }
 
-  /** Throws `MQ_PRECONDITION_FAILED` if an entry has no room for so many bytes. */
+  /** Throws `MQ_PRECONDITION_FAILED` if `bytes` do not fit into one entry. */
   checkAtomic(bytes: number): void {
     const roomBytes = this.#log.maxEntryBytes - COMMAND_BYTES_MAX
     if (bytes > roomBytes)
       throw mqError(
         'MQ_PRECONDITION_FAILED',
-        `a transaction of ${bytes} bytes; an entry of the log takes ${roomBytes}`,
+        `a transaction of ${bytes} bytes exceeds the limit of ${roomBytes}; commit more often`,
       )
   }
 
-  /** Tells how all that was written until now ends: at once, if it was nothing. */
+  /** Calls `ended` when the open batch completes, or immediately if it is empty. */
   whenWritten(ended: (error?: FenbuError) => void): void {
     this.#closeSettled()
     if (this.#writer.length === 0) ended()
@@ -166,15 +168,15 @@ export class Journal {
   }
 
   /**
-   * Calls `passed` when all that was published until now can be seen, and no change is under way: two clients that declare
-   * the same name must not both find it free. At once, if it can.
+   * Calls `passed`, possibly synchronously, once all earlier publishes are applied and no topology change is in flight.
+   * This keeps two clients that declare the same name from both finding it free.
    */
   barrier(passed: () => void): void {
     this.#barriers.push({ batch: this.#visible, passed })
     this.#passBarriers()
   }
 
-  /** Proposes what was written since the last time. */
+  /** Proposes the open batch. */
   flush(): void {
     this.#closeSettled()
     if (this.#writer.length === 0) return
@@ -194,7 +196,7 @@ export class Journal {
     })
   }
 
-  /** In their order. Whoever passes may begin a change, and those behind it wait again. */
+  /** Releases barriers in FIFO order. A released caller may start a topology change, which blocks the rest again. */
   #passBarriers(): void {
     while (
       this.#changing <= this.#ended &&

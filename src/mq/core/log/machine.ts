@@ -9,8 +9,8 @@ import { EntryApplier } from './entry-applier.ts'
 import { SnapshotReader, SnapshotWriter } from './snapshot.ts'
 
 /**
- * What lasts of a broker, as a function of the entries of its log: durable exchanges, queues and bindings, and the messages
- * in those queues. Consumers, and what was delivered to them, are this process's own.
+ * The broker's replicated state machine: durable exchanges, queues and bindings, and the messages in those queues.
+ * Consumers and unacknowledged deliveries are local to the process.
  */
 export class BrokerMachine implements ReplicatedStateMachine<void> {
   readonly level = 1
@@ -37,10 +37,10 @@ export class BrokerMachine implements ReplicatedStateMachine<void> {
     })
   }
 
-  /** Of names and numbers, not of the messages themselves: their pages have checksums of their own. */
+  /** Hashes queue ids and message counts. Message contents are covered by the checksums of their pages. */
   digest(): number {
     let digest = this.#broker.state.nextQueueId
-    // A sum, since a snapshot may bring the queues in another order.
+    // A sum is independent of the order of the queues, which a snapshot can change.
     for (const queue of this.#broker.state.logged.values())
       for (const [level, { end, unsettled }] of queue.levels.counts())
         digest = (digest + mix(mix(mix(mix(SEED, queue.id), level), end), unsettled)) | 0

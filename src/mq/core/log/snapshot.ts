@@ -18,24 +18,24 @@ import {
   writeQueueDeclaration,
 } from './commands.ts'
 
-// A snapshot is one record after another, each a type and its fields, written as in `commands.ts`:
+// A snapshot is a sequence of records, each a type byte and its fields, encoded as in `commands.ts`:
 //
 //   start     u8 version, next queue id, epoch of the parts
 //   part      length, bytes
 //   exchange  virtual host, declaration
 //   queue     virtual host, id, declaration
 //   binding   virtual host, binding
-//   backlog   queue id, u8 level, end, returns: count, (sequence, times)…, sizes: count, (sequence, bytes)…
-//   page      queue id, u8 level, first, count, settled: count, (index, count)…, expires, share; then, unless a page
-//             before it had that share: u8 in memory, and bytes: length, bytes · on disk: file, at, bytes, u32 crc
+//   backlog   queue id, u8 level, end, delivery counts: count, (sequence, count)…, sizes: count, (sequence, bytes)…
+//   page      queue id, u8 level, first, count, settled: count, (index, count)…, expires, share; then, unless an
+//             earlier page had that share: u8 in memory, and bytes: length, bytes · on disk: file, at, bytes, u32 crc
 //   end       number of records before it
 //
-// Pages with the same content have the same share, counted from 1; 0 for all others. Version 1 has no expires and no share.
+// Pages that share their content have the same share number, from 1; other pages have 0. Version 1 lacks expires and share.
 
 const RECORD = { START: 1, EXCHANGE: 2, QUEUE: 3, BINDING: 4, BACKLOG: 5, PAGE: 6, END: 7, PART: 8 } as const
 const VERSION = 2
 
-/** What lasts, as it is when this is made: pages that are in memory by value, those on disk by their place. */
+/** Serialises the durable state as of construction. Pages in memory are written by value, pages on disk by location. */
 export class SnapshotWriter implements SnapshotCursor {
   readonly #writer = new ByteWriter()
   readonly #pages: { readonly queue: number; readonly level: number; readonly image: PageImage }[] = []
@@ -156,7 +156,7 @@ interface LoadedBacklog {
   readonly pages: PageImage[]
 }
 
-/** Builds the state of a snapshot aside, and hands it over when it is whole. */
+/** Builds a new state from a snapshot, and passes it to `finished` once it is complete. */
 export class SnapshotReader implements SnapshotLoader {
   readonly #keeper: QueueKeeper
   readonly #finished: (state: BrokerState) => void
@@ -178,8 +178,7 @@ export class SnapshotReader implements SnapshotLoader {
   }
 
   finish(): void {
-    if (!this.#isWhole)
-      throw mqError('MQ_SNAPSHOT_INVALID', 'a snapshot of the message queue ends before its end')
+    if (!this.#isWhole) throw mqError('MQ_SNAPSHOT_INVALID', 'the broker snapshot is truncated')
     for (const { queue, level, ...image } of this.#backlogs.values()) queue.levels.restore(level, image)
     this.#finished(this.#state)
   }
@@ -192,7 +191,7 @@ export class SnapshotReader implements SnapshotLoader {
       if (version < 1 || version > VERSION)
         throw mqError(
           'MQ_SNAPSHOT_INVALID',
-          `a snapshot of format ${version}; this version reads 1 to ${VERSION}`,
+          `the broker snapshot has format ${version}; this version reads 1 to ${VERSION}`,
         )
       this.#version = version
       state.nextQueueId = reader.varint()
@@ -205,7 +204,7 @@ export class SnapshotReader implements SnapshotLoader {
     else if (type === RECORD.BACKLOG) this.#backlog(reader)
     else if (type === RECORD.PAGE) this.#page(reader)
     else if (type === RECORD.END) this.#isWhole = reader.varint() === this.#records - 1
-    else throw mqError('MQ_SNAPSHOT_INVALID', `a snapshot with a record of the unknown type ${type}`)
+    else throw mqError('MQ_SNAPSHOT_INVALID', `the broker snapshot has a record of the unknown type ${type}`)
   }
 
   #queue(reader: ByteReader): void {
@@ -221,7 +220,10 @@ export class SnapshotReader implements SnapshotLoader {
     const from = host.exchanges.get(source)
     const to = isToExchange ? host.exchanges.get(destination) : host.queues.get(destination)
     if (from === undefined || to === undefined || !isLasting(to))
-      throw mqError('MQ_SNAPSHOT_INVALID', `a binding from ${source} to ${destination}, which are not there`)
+      throw mqError(
+        'MQ_SNAPSHOT_INVALID',
+        `the broker snapshot has a binding from ${source} to ${destination}, one of which is missing`,
+      )
     host.addBinding(from, to, routingKey, args)
   }
 
@@ -230,7 +232,7 @@ export class SnapshotReader implements SnapshotLoader {
     const level = reader.uint8()
     const queue = this.#state.logged.get(id)
     if (queue === undefined)
-      throw mqError('MQ_SNAPSHOT_INVALID', `messages of queue ${id}, which is not there`)
+      throw mqError('MQ_SNAPSHOT_INVALID', `the broker snapshot has messages of the unknown queue ${id}`)
     const end = reader.varint()
     const returns = readNumbers(reader)
     const sizes = readNumbers(reader)
@@ -240,7 +242,7 @@ export class SnapshotReader implements SnapshotLoader {
   #page(reader: ByteReader): void {
     const backlog = this.#backlogs.get(`${reader.varint()} ${reader.uint8()}`)
     if (backlog === undefined)
-      throw mqError('MQ_SNAPSHOT_INVALID', 'a page of messages that belongs to no queue')
+      throw mqError('MQ_SNAPSHOT_INVALID', 'the broker snapshot has a page that belongs to no queue')
     const first = reader.varint()
     const count = reader.varint()
     const settled = readNumbers(reader)

@@ -2,7 +2,7 @@ import { mqError } from '../errors.ts'
 import { deadLetterExchange } from './dead-letter-exchange.ts'
 import { type QueueArgument, shortText } from './queue-argument.ts'
 
-/** The key that dead letters get instead of their own. */
+/** The routing key for dead letters, instead of their original one. */
 export const deadLetterRoutingKey: QueueArgument = {
   name: 'x-dead-letter-routing-key',
   read(value, settings, { args }) {

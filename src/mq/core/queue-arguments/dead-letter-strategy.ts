@@ -1,6 +1,6 @@
 import { invalidArgument, type QueueArgument } from './queue-argument.ts'
 
-/** Whether a dead letter is lost where the queue that it goes to is full and refuses messages. */
+/** With `at-least-once`, a dead letter enters its target queue even if that is full and rejects publishes. */
 export const deadLetterStrategy: QueueArgument = {
   name: 'x-dead-letter-strategy',
   read(value, settings) {

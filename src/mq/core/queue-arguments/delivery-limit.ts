@@ -1,6 +1,8 @@
 import { type QueueArgument, wholeNumber } from './queue-argument.ts'
 
-/** How often a message may come back; after that it is dead-lettered as `delivery_limit`. Negative: no limit. */
+/**
+ * Maximum number of requeues per message, after which it is dead-lettered as `delivery_limit`. Negative for no limit.
+ */
 export const deliveryLimit: QueueArgument = {
   name: 'x-delivery-limit',
   read(value, settings) {

@@ -1,6 +1,6 @@
 import { DURATION_MS_MAX, type QueueArgument, wholeNumber } from './queue-argument.ts'
 
-/** How long the queue lives without consumers, gets and declarations, ms. */
+/** Queue TTL: the queue is deleted after this many ms without consumers, `basic.get` or redeclaration. */
 export const expires: QueueArgument = {
   name: 'x-expires',
   read(value, settings) {

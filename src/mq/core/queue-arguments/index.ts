@@ -14,7 +14,7 @@ import { queueMode } from './queue-mode.ts'
 import { queueType } from './queue-type.ts'
 import { singleActiveConsumer } from './single-active-consumer.ts'
 
-/** Every argument that a queue understands; others are stored and have no effect. */
+/** The supported queue arguments. Others are stored but have no effect. */
 export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   messageTtl,
   expires,
@@ -31,7 +31,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
   queueMode,
 ]
 
-/** Throws `MQ_PRECONDITION_FAILED` for arguments that are not allowed. */
+/** Converts a declaration's arguments to settings. Throws `MQ_PRECONDITION_FAILED` for invalid ones. */
 export function readQueueSettings(queue: QueueDeclaration): Readonly<QueueSettings> {
   const settings = { ...QUEUE_SETTINGS_DEFAULTS }
   for (const argument of QUEUE_ARGUMENTS) {

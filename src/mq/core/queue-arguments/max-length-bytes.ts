@@ -1,6 +1,6 @@
 import { type QueueArgument, wholeNumber } from './queue-argument.ts'
 
-/** How many bytes the bodies of waiting messages may have together. */
+/** Maximum total body size of the ready messages. */
 export const maxLengthBytes: QueueArgument = {
   name: 'x-max-length-bytes',
   read(value, settings) {

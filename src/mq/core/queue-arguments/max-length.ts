@@ -1,6 +1,6 @@
 import { type QueueArgument, wholeNumber } from './queue-argument.ts'
 
-/** How many messages may wait; `x-overflow` says what becomes of the others. */
+/** Maximum number of ready messages. `x-overflow` determines what happens beyond it. */
 export const maxLength: QueueArgument = {
   name: 'x-max-length',
   read(value, settings) {

@@ -1,6 +1,6 @@
 import { type QueueArgument, wholeNumber } from './queue-argument.ts'
 
-/** The highest priority that counts: those of a higher one are delivered first, strictly. */
+/** The highest priority level. Messages are delivered in strict priority order. */
 export const maxPriority: QueueArgument = {
   name: 'x-max-priority',
   read(value, settings) {

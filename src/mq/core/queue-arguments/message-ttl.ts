@@ -1,6 +1,6 @@
 import { DURATION_MS_MAX, type QueueArgument, wholeNumber } from './queue-argument.ts'
 
-/** How long a message waits at most, ms; at its end it is dropped, or dead-lettered as `expired`. */
+/** Message TTL, in ms. An expired message is dropped, or dead-lettered as `expired`. */
 export const messageTtl: QueueArgument = {
   name: 'x-message-ttl',
   read(value, settings) {

@@ -1,6 +1,6 @@
 import { invalidArgument, type QueueArgument } from './queue-argument.ts'
 
-/** What a full queue does: drop its oldest messages, refuse new ones, or refuse and dead-letter them. */
+/** The behaviour of a full queue: drop its oldest messages, reject new ones, or reject and dead-letter them. */
 export const overflow: QueueArgument = {
   name: 'x-overflow',
   read(value, settings) {

@@ -4,40 +4,40 @@ import { mqError } from '../errors.ts'
 import type { QueueDeclaration } from '../queue/queue-declaration.ts'
 import type { FieldValue } from '../wire/field-table.ts'
 
-/** Whether so many messages, with so many bytes in their bodies, are more than may wait. */
+/** Returns true if this number of ready messages, with this total body size, exceeds a length limit. */
 export type Limit = (messages: number, bodyBytes: number) => boolean
 
 /**
- * What the arguments of a queue come to. A queue follows these and knows no argument: one that limits, shortens, refuses or
- * changes something needs a file of its own and nothing else.
+ * The combined effect of a queue's arguments. `Queue` reads only these settings and knows no argument names, so most
+ * new arguments need only their own file.
  */
 export interface QueueSettings {
-  /** How long a message waits at most, ms. */
+  /** Message TTL, in ms. */
   messageTtlMs: number
-  /** How long the queue lives while nobody uses it, ms. */
+  /** Time after which an unused queue is deleted, in ms. */
   expiresMs: number
-  /** Each for itself. */
+  /** The length limits, each of which applies independently. */
   limits: readonly Limit[]
-  /** A limit asks for the bytes of bodies, which takes memory for each message. */
+  /** True if a limit needs the body sizes, which costs memory per message. */
   countsBytes: boolean
-  /** What there is no room for is refused, and its publisher told. Otherwise the oldest messages make room. */
+  /** True if a full queue nacks new messages. Otherwise it drops its oldest ones. */
   refusesExcess: boolean
-  /** What is refused goes where dead letters go. */
+  /** True if messages that a full queue rejects are dead-lettered. */
   buriesRefused: boolean
   deadLetterExchange: string | undefined
   deadLetterRoutingKey: string | undefined
-  /** Its dead letters enter also a queue that is full and refuses others. */
+  /** True if its dead letters also enter a queue that is full and rejects publishes. */
   insistsOnDeadLetters: boolean
-  /** The highest priority that counts; 0 for a queue without. */
+  /** The highest priority level; 0 for a queue without priorities. */
   maxPriority: number
   isSingleActiveConsumer: boolean
-  /** It is kept how often messages came back. */
+  /** True if delivery counts are tracked. */
   countsReturns: boolean
-  /** How often a message may come back before it counts as poison. */
+  /** Maximum number of requeues before a message is treated as poison. */
   deliveryLimit: number
-  /** May change the message that the backlog shows, before it is handed out. */
+  /** A hook that can replace the backlog's peeked message before it is delivered. */
   beforeDelivery: ((backlog: Backlog) => void) | undefined
-  /** What lists say of the queue. */
+  /** The declared queue type. */
   type: 'classic' | 'quorum'
 }
 
@@ -63,8 +63,7 @@ export const QUEUE_SETTINGS_DEFAULTS: Readonly<QueueSettings> = {
 export interface QueueArgument {
   readonly name: string
   /**
-   * Puts into the settings what a value changes. Throws `MQ_PRECONDITION_FAILED` for a value that is not allowed, or not for
-   * such a queue.
+   * Applies the value to the settings. Throws `MQ_PRECONDITION_FAILED` if it is invalid, in general or for this queue.
    */
   read(value: FieldValue, settings: QueueSettings, queue: QueueDeclaration): void
 }
@@ -76,11 +75,11 @@ export function invalidArgument(name: string, value: FieldValue, allowed: string
 
 export function wholeNumber(name: string, value: FieldValue, min: number, max: number): number {
   if (typeof value !== 'number' || !Number.isInteger(value) || value < min || value > max)
-    throw invalidArgument(name, value, `a whole number from ${min} to ${max}`)
+    throw invalidArgument(name, value, `an integer from ${min} to ${max}`)
   return value
 }
 
-/** The name of an exchange, or a routing key: later it stands in messages, which have room for a short string. */
+/** Validates an exchange name or routing key, which must fit the short string of a message. */
 export function shortText(name: string, value: FieldValue): string {
   if (typeof value !== 'string' || new TextEncoder().encode(value).length > SHORT_STRING_BYTES_MAX)
     throw invalidArgument(name, value, `a string of up to ${SHORT_STRING_BYTES_MAX} bytes`)

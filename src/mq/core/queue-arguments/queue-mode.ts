@@ -1,6 +1,6 @@
 import { invalidArgument, type QueueArgument } from './queue-argument.ts'
 
-/** Accepted, without a difference: every queue keeps on disk what there is no room for. */
+/** Accepted but without effect: every queue pages to disk when memory is short. */
 export const queueMode: QueueArgument = {
   name: 'x-queue-mode',
   read(value) {

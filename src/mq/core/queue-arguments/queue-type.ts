@@ -4,25 +4,25 @@ import { envelopeOf, rewrittenMessage } from '../message-writer.ts'
 import { invalidArgument, type QueueArgument } from './queue-argument.ts'
 
 /**
- * What is durable is safe with either type. Messages of a `quorum` queue that came back say so in a header. Streams do not
- * exist yet.
+ * Durable queues are equally safe with either type. A `quorum` queue adds `x-delivery-count` to requeued messages.
+ * Streams are not supported.
  */
 export const queueType: QueueArgument = {
   name: 'x-queue-type',
   read(value, settings, { name, isDurable, isExclusive }) {
     if (value === 'classic') return
     if (value === 'stream')
-      throw mqError('MQ_NOT_IMPLEMENTED', 'x-queue-type stream: there are no streams here')
+      throw mqError('MQ_NOT_IMPLEMENTED', 'x-queue-type stream is not supported; use classic or quorum')
     if (value !== 'quorum') throw invalidArgument(this.name, value, 'classic, quorum')
     if (!isDurable || isExclusive)
-      throw mqError('MQ_PRECONDITION_FAILED', `a quorum queue is durable and not exclusive, unlike '${name}'`)
+      throw mqError('MQ_PRECONDITION_FAILED', `quorum queue '${name}' must be durable and not exclusive`)
     settings.type = 'quorum'
     settings.countsReturns = true
     settings.beforeDelivery = tellReturns
   },
 }
 
-/** Puts in the place of a message that came back one whose headers say how often. */
+/** Replaces a requeued message with a copy that has the `x-delivery-count` header. */
 function tellReturns(backlog: Backlog): void {
   const times = backlog.returnsOf(backlog.sequence)
   if (times === 0) return

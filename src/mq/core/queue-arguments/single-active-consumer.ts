@@ -1,6 +1,6 @@
 import { invalidArgument, type QueueArgument } from './queue-argument.ts'
 
-/** One consumer gets all messages, in their order; the next one takes over when it goes. */
+/** One consumer receives all messages in order. The next one takes over when it is cancelled. */
 export const singleActiveConsumer: QueueArgument = {
   name: 'x-single-active-consumer',
   read(value, settings) {

@@ -2,21 +2,21 @@ import type { Consumer } from './consumer.ts'
 
 interface Rank {
   readonly priority: number
-  /** In the order in which they came, with gaps where one went: until half are gaps, closing one costs more than they do. */
+  /** In subscription order. Removal leaves a gap; gaps are compacted once they make up half of the array. */
   consumers: (Consumer | undefined)[]
   size: number
-  /** Whose turn it is. */
+  /** The round-robin cursor. */
   next: number
 }
 
-/** The consumers of a queue: higher priorities first, those of one priority in turns. */
+/** The consumers of a queue. Higher priorities are served first, and equal priorities round-robin. */
 export class ConsumerList {
   readonly #isSingle: boolean
   /** Highest priority first. */
   readonly #ranks: Rank[] = []
-  /** Where each stands in its rank. */
+  /** The index of each consumer within its rank. */
   readonly #places = new Map<Consumer, number>()
-  /** The one that gets all messages, where there is one; undefined after it went until there is a message. */
+  /** The single active consumer. After it is removed, the next one is chosen lazily. */
   #active: Consumer | undefined
 
   constructor(isSingle: boolean) {
@@ -31,7 +31,7 @@ export class ConsumerList {
     return this.size === 1 && firstOf(this.#ranks[0])!.isExclusive
   }
 
-  /** Whether `next` would find one; nobody loses a turn by it. */
+  /** True if `next` would find a consumer. Does not advance the round-robin cursor. */
   get isAnyReady(): boolean {
     if (this.#isSingle) return this.next() !== undefined
     return this.#ranks.some(({ consumers }) => consumers.some((consumer) => consumer?.isReady))
@@ -64,7 +64,7 @@ export class ConsumerList {
     if (this.#active === consumer) this.#active = undefined
   }
 
-  /** Who gets the next message; undefined while nobody takes one. */
+  /** Returns the consumer for the next message, or undefined if none is ready. */
   next(): Consumer | undefined {
     if (this.#isSingle) {
       this.#active ??= firstOf(this.#ranks[0])
@@ -81,7 +81,7 @@ export class ConsumerList {
     return undefined
   }
 
-  /** Removes all of them, and returns who they were. */
+  /** Removes and returns all consumers. */
   clear(): Consumer[] {
     const all = this.#ranks.flatMap(({ consumers }) => consumers.filter((consumer) => consumer !== undefined))
     this.#places.clear()

@@ -1,16 +1,16 @@
 import type { Backlog } from '../backlog/backlog.ts'
 import type { Queue } from './queue.ts'
 
-/** Who takes messages of a queue, as the queue sees it. */
+/** A queue's view of a consumer. */
 export interface Consumer {
-  /** Higher ones are served first, as long as they take messages. */
+  /** Ready consumers with a higher priority are served first. */
   readonly priority: number
-  /** Nobody else may consume from the queue. */
+  /** True if the queue may have no other consumer. */
   readonly isExclusive: boolean
-  /** Whether it takes a message now: its prefetch and its connection have room. */
+  /** True if its prefetch and write buffer allow another delivery. */
   readonly isReady: boolean
-  /** Takes the message that `backlog` shows. */
+  /** Sends the message that `backlog` has peeked. */
   deliver(queue: Queue, level: number, backlog: Backlog): void
-  /** The queue is gone. */
+  /** Called when the queue is deleted. */
   queueDeleted(): void
 }

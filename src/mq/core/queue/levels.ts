@@ -1,8 +1,8 @@
 import type { Backlog, BacklogImage } from '../backlog/backlog.ts'
 
-/** The messages of a queue: a backlog for each priority that one had. Queues without priorities have level 0 only. */
+/** The messages of a queue, with one backlog per priority level in use. A queue without priorities has only level 0. */
 export class Levels {
-  /** By priority; made when the first message of one comes. */
+  /** Indexed by priority, and created on first use. */
   readonly backlogs: (Backlog | undefined)[] = []
   readonly #newBacklog: () => Backlog
 
@@ -10,21 +10,21 @@ export class Levels {
     this.#newBacklog = newBacklog
   }
 
-  /** Messages that wait to be delivered. */
+  /** Number of ready messages. */
   get ready(): number {
     let count = 0
     for (const backlog of this.backlogs) count += backlog?.ready ?? 0
     return count
   }
 
-  /** Of the bodies that wait; only where their sum is limited. */
+  /** Total body size of the ready messages; 0 unless the queue has a byte limit. */
   get readyBytes(): number {
     let bytes = 0
     for (const backlog of this.backlogs) bytes += backlog?.readyBytes ?? 0
     return bytes
   }
 
-  /** The highest level at which a message waits; -1 if none does. */
+  /** The highest level with a ready message, or -1. */
   get highest(): number {
     return this.backlogs.findLastIndex((backlog) => backlog !== undefined && backlog.ready > 0)
   }
@@ -38,7 +38,7 @@ export class Levels {
     return backlog
   }
 
-  /** All that is here was offered to consumers. Returns whether some of it was new and is still here. */
+  /** Marks all messages as offered to consumers. Returns true if new messages are still ready. */
   offered(): boolean {
     let hadNew = false
     for (const backlog of this.backlogs) if (backlog?.offered()) hadNew = true
@@ -53,7 +53,7 @@ export class Levels {
     for (const backlog of this.backlogs) backlog?.free()
   }
 
-  // What the log says, or what a queue that is not logged does at once.
+  // Called when a log entry is applied, or directly for a transient queue.
 
   settle(level: number, first: number, count: number): void {
     const backlog = this.backlogs[level]
@@ -64,9 +64,9 @@ export class Levels {
     this.backlogs[level]?.setReturns(sequence, times)
   }
 
-  // What a snapshot holds, and what one process tells the next.
+  // Snapshots and recovery.
 
-  /** Number of the next message and of those that are here, by level; levels that never had one are left out. */
+  /** Yields the next sequence number and the unsettled count of each level in use. */
   *counts(): Iterable<readonly [level: number, { readonly end: number; readonly unsettled: number }]> {
     for (const [level, backlog] of this.backlogs.entries()) if (backlog) yield [level, backlog]
   }
@@ -81,12 +81,12 @@ export class Levels {
     this.open(level).restore(image)
   }
 
-  /** All that is here was there before this process, and may have been delivered. */
+  /** Marks all current messages as redelivered. */
   markRecovered(): void {
     for (const backlog of this.backlogs) backlog?.markRecovered()
   }
 
-  /** Where the messages begin, by level, that nobody was handed. */
+  /** Yields the first never-delivered sequence number of each level that has one. */
   *undelivered(): Iterable<readonly [level: number, first: number]> {
     for (const [level, backlog] of this.backlogs.entries())
       if (backlog !== undefined && backlog.undeliveredFrom < backlog.end)

@@ -1,11 +1,11 @@
 import type { FieldTable } from '../wire/field-table.ts'
 
-/** What a queue is declared as. */
+/** The properties of `queue.declare`. */
 export interface QueueDeclaration {
   readonly name: string
   readonly isDurable: boolean
   readonly isExclusive: boolean
-  /** It goes with its last consumer. */
+  /** True if the queue is deleted with its last consumer. */
   readonly isAutoDelete: boolean
   readonly args: FieldTable
 }

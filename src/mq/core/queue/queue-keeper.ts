@@ -1,7 +1,7 @@
 import type { PageMemory } from '../backlog/page-memory.ts'
 import type { Queue } from './queue.ts'
 
-/** Why a message left a queue; the numbers stand in the log. */
+/** Reasons for removing a message from a queue. The numbers are stored in the log. */
 export const REMOVAL = {
   acknowledged: 1,
   rejected: 2,
@@ -13,23 +13,23 @@ export const REMOVAL = {
 
 export type Removal = keyof typeof REMOVAL
 
-/** What a queue asks of the broker that keeps it. */
+/** The services that a queue needs from its broker. */
 export interface QueueKeeper {
   readonly memory: PageMemory
-  /** The wall clock of this turn. */
+  /** Wall-clock time of the current tick. */
   readonly nowMs: number
-  /** Calls `dispatch` at the end of the turn. */
+  /** Schedules `dispatch` for the next tick. */
   wake(queue: Queue): void
-  /** Calls `alarm` then, or a little later, and not at the time that was asked for before; infinite: never. */
+  /** Schedules `onTimer` at or shortly after `ms`, replacing the previous timer. Infinity cancels it. */
   alarmAt(queue: Queue, ms: number): void
-  /** Settles messages of a queue whose changes go through the log. */
+  /** Logs that messages of a logged queue are settled. */
   logSettled(queue: Queue, level: number, first: number, count: number, why: Removal): void
-  /** Says how often a message of such a queue came back. */
+  /** Logs the delivery count of a requeued message. */
   logReturned(queue: Queue, level: number, sequence: number, times: number): void
-  /** Sends the message that is shown to where the queue's dead letters go. */
+  /** Publishes the message at `start` to the queue's dead-letter exchange. */
   deadLetter(queue: Queue, why: Removal, bytes: Uint8Array, start: number): void
-  /** There were so many dead letters in this turn that further ones wait for the next. */
+  /** True if this tick has reached its limit of dead letters, so that further ones must wait. */
   readonly hasBuriedEnough: boolean
-  /** Nobody uses the queue any more, and it is not to outlive that. */
+  /** Deletes an auto-delete queue without consumers, or an expired queue. */
   abandoned(queue: Queue): void
 }

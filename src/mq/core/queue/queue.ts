@@ -12,20 +12,22 @@ import type { QueueDeclaration } from './queue-declaration.ts'
 import type { QueueKeeper, Removal } from './queue-keeper.ts'
 import { Room } from './room.ts'
 
-/** Messages of one queue; then the sockets and the other queues have their turn. */
+/** Number of messages that one queue may process per tick, so that sockets and other queues are not starved. */
 const WORK_PER_TURN = 2000
 
-/** The queues that end with a connection. */
+/** A connection, which owns its exclusive queues. */
 export interface QueueOwner {
   readonly ownQueues: Set<Queue>
 }
 
 /**
- * Messages that wait for consumers. Those of a durable queue come and go through the log (`isLogged`); who consumes, and
- * what was delivered and not yet settled, is known to this process only.
+ * An AMQP queue: dispatches messages to consumers, and applies TTLs and length limits.
+ *
+ * A durable queue adds and removes messages through the log (`isLogged`). Its consumers and unacknowledged deliveries
+ * are local to this process.
  */
 export class Queue implements QueueDeclaration {
-  /** Unique among the queues of this process; for one that is logged, on every node and for ever. */
+  /** Unique within the process. The id of a logged queue is the same on all nodes and is never reused. */
   readonly id: number
   readonly virtualHost: string
   readonly name: string
@@ -37,17 +39,17 @@ export class Queue implements QueueDeclaration {
   readonly levels: Levels
   readonly room: Room
   readonly consumers: ConsumerList
-  /** Bindings that lead here. */
+  /** The bindings to this queue. */
   readonly incoming: IncomingBindings = new Map()
-  /** The connection that may use an exclusive queue. */
+  /** The connection that owns an exclusive queue. */
   owner: QueueOwner | undefined
   isDeleted = false
-  /** The broker's: it is among those to dispatch in this turn. */
+  /** Set by the broker while the queue is scheduled for dispatch. */
   isAwake = false
   readonly #keeper: QueueKeeper
-  /** Messages that may be handed out or dropped before others have their turn. */
+  /** Number of messages that may still be delivered or dropped in this tick. */
   #work = 0
-  /** When it goes, if nobody uses it until then. */
+  /** The time at which the queue expires unless it is used. */
   #endsMs = Number.POSITIVE_INFINITY
   #alarmMs = Number.POSITIVE_INFINITY
 
@@ -67,12 +69,12 @@ export class Queue implements QueueDeclaration {
     this.used()
   }
 
-  /** Whether its changes go through the log: an exclusive queue ends with its connection, and needs none. */
+  /** True if changes go through the log. An exclusive queue ends with its connection, so it is never logged. */
   get isLogged(): boolean {
     return this.isDurable && !this.isExclusive
   }
 
-  /** Messages that wait to be delivered. */
+  /** Number of ready messages. */
   get messageCount(): number {
     return this.levels.ready
   }
@@ -87,25 +89,25 @@ export class Queue implements QueueDeclaration {
     this.levels.backlogs[this.levels.highest]!.whenLoaded(ready)
   }
 
-  /** Whether it has no room for the message at `start`, and those that publish are to notice. */
+  /** True if the queue is full and its overflow mode rejects the message at `start`. */
   refuses(message: Uint8Array, start: number): boolean {
     return this.settings.refusesExcess && !this.room.hasPlaceFor(message, start)
   }
 
-  /** It is full, and the message is not taken; it may be wanted elsewhere. */
+  /** Dead-letters a rejected message if the overflow mode is `reject-publish-dlx`. */
   refuse(message: Uint8Array): void {
     const { buriesRefused, deadLetterExchange } = this.settings
     if (buriesRefused && deadLetterExchange !== undefined)
       this.#keeper.deadLetter(this, 'overflow', message, 0)
   }
 
-  /** A message came through the log. */
+  /** Appends a message from an applied log entry. */
   arrived(message: Uint8Array, start: number, end: number, nowMs: number, sharing?: Sharing): void {
     this.room.arrived(message, start)
     this.append(message, start, end, nowMs, sharing)
   }
 
-  /** Appends the message in [start, end), which came at `nowMs`. */
+  /** Appends the message in [start, end). Its TTL counts from `nowMs`. */
   append(message: Uint8Array, start: number, end: number, nowMs: number, sharing?: Sharing): void {
     const { maxPriority } = this.settings
     const expiresMs = this.#expiry(timeOf(message, start), nowMs)
@@ -114,7 +116,7 @@ export class Queue implements QueueDeclaration {
     this.#keeper.wake(this)
   }
 
-  /** Hands messages to consumers, as long as there are both; lets go of what expired or is too much. */
+  /** Delivers messages to ready consumers, and drops messages that have expired or exceed the length limit. */
   dispatch(): void {
     this.#work = WORK_PER_TURN
     for (let level = this.#nextLevel(true); level >= 0 && this.#work > 0; level = this.#nextLevel(true)) {
@@ -134,8 +136,8 @@ export class Queue implements QueueDeclaration {
   }
 
   /**
-   * Takes the next message, for `basic.get`: calls `use` with it, or without one if there is none; later, if it is still
-   * on disk.
+   * Takes the next message for `basic.get`. Calls `use` with its backlog, or with undefined if the queue is empty. The
+   * call is asynchronous if the message is on disk.
    */
   get(use: (level: number, backlog: Backlog | undefined) => void): void {
     this.used()
@@ -146,21 +148,21 @@ export class Queue implements QueueDeclaration {
       backlog.take()
       this.settings.beforeDelivery?.(backlog)
       use(level, backlog)
-      // Nobody else may come for the message behind it.
+      // The next message must expire even if the queue is not dispatched again.
       this.#setAlarm()
     } else if (this.messageCount === 0 || this.isDeleted) use(0, undefined)
     else this.whenHeadLoaded(() => this.get(use))
     this.levels.lookAway()
   }
 
-  /** A message is done with. */
+  /** Removes a message for good. */
   settle(level: number, sequence: number, why: Removal): void {
     if (this.isDeleted) return
     if (this.isLogged) this.#keeper.logSettled(this, level, sequence, 1, why)
     else this.levels.settle(level, sequence, 1)
   }
 
-  /** A message is done with, and goes where dead letters go. */
+  /** Removes a message, and dead-letters it if the queue has a dead-letter exchange. */
   discard(level: number, sequence: number, why: Removal): void {
     if (this.isDeleted) return
     if (this.settings.deadLetterExchange === undefined) this.settle(level, sequence, why)
@@ -171,7 +173,7 @@ export class Queue implements QueueDeclaration {
       })
   }
 
-  /** Puts a message that was delivered back into its place, unless it came back too often. */
+  /** Requeues a delivered message at its original position, or discards it at the delivery limit. */
   return(level: number, sequence: number): void {
     if (this.isDeleted) return
     const backlog = this.levels.backlogs[level]!
@@ -189,12 +191,12 @@ export class Queue implements QueueDeclaration {
     this.#keeper.wake(this)
   }
 
-  /** A consumer may take a message again. */
+  /** Schedules a dispatch after a consumer has become ready. */
   mayDispatch(): void {
     if (this.messageCount > 0) this.#keeper.wake(this)
   }
 
-  /** Removes all messages that wait, and says how many there were. */
+  /** Removes all ready messages and returns their number. */
   purge(): number {
     const purged = this.messageCount
     for (const [level, backlog] of this.levels.backlogs.entries())
@@ -218,13 +220,13 @@ export class Queue implements QueueDeclaration {
     else this.#keeper.wake(this)
   }
 
-  /** It was asked for just now: it need not expire yet. */
+  /** Restarts the queue's `x-expires` timer. */
   used(): void {
     this.#endsMs = this.#keeper.nowMs + this.settings.expiresMs
     this.#alarmBy(this.#endsMs)
   }
 
-  /** The time has come that was asked for. */
+  /** Deletes the queue if it has expired, and otherwise checks for expired messages. */
   alarm(): void {
     this.#alarmMs = Number.POSITIVE_INFINITY
     if (this.isDeleted) return
@@ -236,7 +238,7 @@ export class Queue implements QueueDeclaration {
     this.#keeper.wake(this)
   }
 
-  /** The queue is gone, and all that was in it. */
+  /** Frees all messages and cancels all consumers. */
   delete(): void {
     this.isDeleted = true
     this.#keeper.alarmAt(this, Number.POSITIVE_INFINITY)
@@ -245,14 +247,17 @@ export class Queue implements QueueDeclaration {
     for (const consumer of this.consumers.clear()) consumer.queueDeleted()
   }
 
-  /** All that is here was there before this process, and may have been delivered. */
+  /** Starts the queue after recovery, with all its messages marked as redelivered. */
   recovered(): void {
     this.levels.markRecovered()
     this.used()
     this.#keeper.wake(this)
   }
 
-  /** When a message expires that may live so long, by what it says (one more than it says: 0 is for ever) and by the queue. */
+  /**
+   * Returns a message's expiry time from its own TTL and the queue's, or 0 for never. `liveMs` is its TTL plus one, or
+   * 0 for none.
+   */
   #expiry(liveMs: number, nowMs: number): number {
     const { messageTtlMs } = this.settings
     if (liveMs === 0) return messageTtlMs === Number.POSITIVE_INFINITY ? 0 : nowMs + messageTtlMs
@@ -265,9 +270,9 @@ export class Queue implements QueueDeclaration {
   }
 
   /**
-   * The level whose next message is due, past those that expired; -1 if none is, if it is not in memory yet, or if that is
-   * enough for this turn. `isOffer`: a consumer that waits gets also what expired on its way here, such as a message that
-   * may not wait at all.
+   * Drops expired messages and returns the level of the next deliverable one. Returns -1 if there is none, if it is on
+   * disk, or if this tick's work is used up. With `isOffer`, a new message is offered once even if it has expired, so
+   * that a TTL of 0 reaches a waiting consumer.
    */
   #nextLevel(isOffer = false): number {
     const { backlogs } = this.levels
@@ -284,14 +289,17 @@ export class Queue implements QueueDeclaration {
     return -1
   }
 
-  /** Whether the next message is in memory. It is fetched only if it is needed: queues that just wait take no room. */
+  /**
+   * Peeks the next message. It is read from disk only for a ready consumer or a possible expiry, so idle queues use no
+   * memory.
+   */
   #shows(backlog: Backlog): boolean {
     if (backlog.glance()) return true
     const mayHaveExpired = backlog.expiresMs > 0 && backlog.expiresMs <= this.#keeper.nowMs
     return (mayHaveExpired || this.consumers.isAnyReady) && backlog.peek()
   }
 
-  /** What expired on its way, and nobody took at once. */
+  /** Drops new messages that have expired and that no consumer took immediately. */
   #dropUnwanted(): void {
     if (this.levels.offered()) this.#nextLevel()
   }
@@ -305,9 +313,9 @@ export class Queue implements QueueDeclaration {
     this.settle(level, backlog.sequence, why)
   }
 
-  /** From the head: whoever limits a queue with priorities loses the highest one first, as with RabbitMQ. */
+  /** Drops from the head. As in RabbitMQ, a priority queue loses its highest priority first. */
   #dropExcess(): void {
-    // It has promised to keep what it took, also when messages come back and it has too many for a while.
+    // In `reject-publish` mode accepted messages are never dropped, even if requeues exceed the limit for a while.
     if (this.settings.refusesExcess) return
     while (this.room.isExceeded && this.#work > 0) {
       const level = this.levels.highest
@@ -317,13 +325,15 @@ export class Queue implements QueueDeclaration {
     }
   }
 
-  /** When the message expires that is next. As with RabbitMQ those of lower priorities stay until it is their turn. */
+  /**
+   * Sets the timer for the head message's expiry. As in RabbitMQ, other messages expire only when they reach the head.
+   */
   #setAlarm(): void {
     const backlog = this.levels.backlogs[this.levels.highest]
     if (backlog === undefined) return
     const isShown = this.#shows(backlog)
     const { expiresMs } = backlog
-    // One on disk whose time has come is being fetched, which wakes the queue.
+    // A message on disk that may have expired is being loaded, and the load wakes the queue.
     if (isShown ? expiresMs > 0 : expiresMs > this.#keeper.nowMs) this.#alarmBy(expiresMs)
   }
 

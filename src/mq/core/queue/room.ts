@@ -2,9 +2,9 @@ import { bodyBytes } from '../message.ts'
 import type { QueueSettings } from '../queue-arguments/queue-argument.ts'
 import type { Levels } from './levels.ts'
 
-/** What a queue has room for: its limits, against what waits and what is on its way through the log. */
+/** Checks a queue's length limits against its ready messages and those still in flight through the log. */
 export class Room {
-  /** Messages on their way, and bytes of their bodies where these are limited. */
+  /** Number of messages in flight, and their body size if the queue has a byte limit. */
   underWay = 0
   #underWayBytes = 0
   readonly #settings: Readonly<QueueSettings>
@@ -15,23 +15,23 @@ export class Room {
     this.#levels = levels
   }
 
-  /** More waits than may. */
+  /** True if the ready messages exceed a limit. */
   get isExceeded(): boolean {
     return this.#settings.limits.length > 0 && this.#isTooLittleFor(0, 0)
   }
 
-  /** Whether the message at `start` fits, with all that are on their way. */
+  /** True if the message at `start` fits, in addition to those in flight. */
   hasPlaceFor(message: Uint8Array, start: number): boolean {
     return !this.#isTooLittleFor(this.underWay + 1, this.#underWayBytes + this.#bytesOf(message, start))
   }
 
-  /** The message at `start` is on its way. */
+  /** Counts the message at `start` as in flight. */
   awaits(message: Uint8Array, start: number): void {
     this.underWay++
     this.#underWayBytes += this.#bytesOf(message, start)
   }
 
-  /** It came; perhaps another process had sent it off. */
+  /** Stops counting an applied message. It was never counted if another process proposed it. */
   arrived(message: Uint8Array, start: number): void {
     if (this.underWay === 0) return
     this.underWay--

@@ -3,7 +3,7 @@ import type { Queue } from '../queue/queue.ts'
 import { type FieldTable, writeTable } from '../wire/field-table.ts'
 import type { Exchange } from './exchange.ts'
 
-/** From an exchange to a queue or to another exchange. */
+/** A binding from an exchange to a queue or another exchange. */
 export interface Binding {
   /** See `bindingName`. */
   readonly name: string
@@ -11,14 +11,14 @@ export interface Binding {
   readonly destination: Queue | Exchange
   readonly routingKey: string
   readonly args: FieldTable
-  /** Both ends are durable, and so is what is between them. */
+  /** True if both ends are durable. */
   readonly isDurable: boolean
 }
 
-/** What leads to a queue or an exchange, by name: there can be hundreds of thousands. */
+/** The bindings to one destination, indexed by name because there can be hundreds of thousands. */
 export type IncomingBindings = Map<string, Binding>
 
-/** Tells the bindings of one destination apart; the order of the arguments does not count. */
+/** Returns a key that is unique among the bindings of one destination, regardless of the order of the arguments. */
 export function bindingName(source: Exchange, routingKey: string, args: FieldTable): string {
   const name = String.fromCharCode(source.name.length, routingKey.length) + source.name + routingKey
   if (args.size === 0) return name

@@ -1,14 +1,14 @@
 import type { Random } from '../../../base/index.ts'
 
-/** What a client consumes from, and names as `replyTo`, to get replies without a queue. */
+/** The pseudo-queue of RabbitMQ's direct reply-to. A requester consumes from it and sets it as `replyTo`. */
 export const DIRECT_REPLY_TO = 'amq.rabbitmq.reply-to'
 const PREFIX = `${DIRECT_REPLY_TO}.`
 const TOKEN_WORDS = 4
 
-/** Takes a reply that was published to its name; it is gone if this is. */
+/** Sends a reply to the requester. Replies are not stored. */
 export type TakeReply = (bytes: Uint8Array, start: number) => void
 
-/** Replies that go straight from one channel to another, by a name that cannot be guessed. */
+/** Direct reply-to: passes replies from one channel to another without a queue, addressed by an unguessable name. */
 export class DirectReplies {
   readonly #random: Random
   readonly #takers = new Map<string, TakeReply>()
@@ -24,7 +24,7 @@ export class DirectReplies {
     ).join('')
   }
 
-  /** Returns the name that the replies are to be sent to. */
+  /** Registers a requester and returns its reply address. */
   add(take: TakeReply): string {
     const name = `${PREFIX}${this.newToken()}`
     this.#takers.set(name, take)

@@ -4,26 +4,26 @@ import type { Queue } from '../queue/queue.ts'
 import type { FieldTable } from '../wire/field-table.ts'
 import type { Binding, IncomingBindings } from './binding.ts'
 
-/** What an exchange is declared as. */
+/** The properties of `exchange.declare`. */
 export interface ExchangeDeclaration {
   readonly name: string
   readonly type: string
   readonly isDurable: boolean
-  /** It goes with its last binding. */
+  /** True if the exchange is deleted with its last binding. */
   readonly isAutoDelete: boolean
-  /** Only other exchanges publish to it. */
+  /** True if only other exchanges may route to it. */
   readonly isInternal: boolean
   readonly args: FieldTable
 }
 
 /**
- * Keys whose route is kept, and queues on these routes; above, all are forgotten: keys may be anything, such as an id of an
- * order, and each may lead to every queue.
+ * Limits of the route cache, in keys and in queue references. The cache is cleared at either limit, because keys can be
+ * unbounded (such as order ids) and each can reach every queue.
  */
 const ROUTES_MAX = 10_000
 const ROUTED_QUEUES_MAX = 100_000
 
-/** Where messages are published, and from where bindings lead on. */
+/** An AMQP exchange, with its bindings and a cache of routes. */
 export class Exchange implements ExchangeDeclaration {
   readonly name: string
   readonly type: string
@@ -31,12 +31,12 @@ export class Exchange implements ExchangeDeclaration {
   readonly isAutoDelete: boolean
   readonly isInternal: boolean
   readonly args: FieldTable
-  /** Those that lead from here, and those of other exchanges that lead here. */
+  /** The outgoing bindings, and the incoming ones from other exchanges. */
   readonly bindings: Set<Binding> = new Set()
   readonly incoming: IncomingBindings = new Map()
   readonly kind: ExchangeType
   readonly matcher: Matcher
-  /** Where the messages of a key go, while the topology has this version. */
+  /** Cached queues by routing key, valid for the topology version `#routesVersion`. */
   readonly #routes = new Map<string, readonly Queue[]>()
   #routesVersion = 0
   #routedQueues = 0

@@ -1,15 +1,15 @@
 import { mqError } from '../errors.ts'
 import type { FieldTable } from '../wire/field-table.ts'
 
-/** Of all further keys of a message together: each exchange on its way looks at all of them. */
+/** Limit on the words in all CC and BCC keys of a message, since every exchange on its route matches all of them. */
 const WORDS_MAX = 1_024
 
-/** Further routing keys that a publisher names in the headers: openly in CC, and in BCC, which consumers do not see. */
+/** Returns the extra routing keys in the CC and BCC headers (sender-selected distribution). */
 export function routesIn(headers: FieldTable): string[] {
   return [...keysIn(headers, 'CC'), ...keysIn(headers, 'BCC')]
 }
 
-/** Throws `MQ_PRECONDITION_FAILED` if they are more than a message may have. */
+/** Throws `MQ_PRECONDITION_FAILED` if the keys have too many words. */
 export function checkRoutes(keys: readonly string[]): void {
   let words = 0
   for (const key of keys) words += key.split('.').length

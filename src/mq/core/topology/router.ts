@@ -4,8 +4,8 @@ import type { Exchange } from './exchange.ts'
 import type { VirtualHost } from './virtual-host.ts'
 
 /**
- * The queues that a message reaches, each once. `readHeaders` is called only if an exchange on the way asks for them.
- * `more`: it has further keys, and each exchange on its way looks at all of them.
+ * Returns the distinct queues that a message is routed to. `readHeaders` is called only if a headers exchange needs it.
+ * `more` holds the CC and BCC keys.
  */
 export function route(
   host: VirtualHost,
@@ -23,16 +23,16 @@ export function route(
   return queues
 }
 
-/** From exchange to exchange until there are only queues. */
+/** A traversal of the exchange graph for one message. */
 class Way {
   readonly queues = new Set<Queue>()
-  /** Whether the headers of the message decided somewhere. */
+  /** True if the route depends on the headers and so cannot be cached. */
   readHeaders = false
   readonly #host: VirtualHost
   readonly #keys: readonly string[]
   readonly #headers: () => FieldTable
   readonly #seen = new Set<Exchange>()
-  /** Exchanges may lead to each other in a chain of any length, which no call stack has room for. */
+  /** An explicit stack, because a chain of exchanges can be deeper than the call stack. */
   readonly #ahead: Exchange[] = []
 
   constructor(host: VirtualHost, keys: readonly string[], headers: () => FieldTable) {

@@ -10,13 +10,13 @@ import type { Binding } from './binding.ts'
 import type { Exchange, ExchangeDeclaration } from './exchange.ts'
 import { isLasting, type VirtualHost } from './virtual-host.ts'
 
-/** Called once: at once for what only this process knows, for the rest when it is durable, or with what went wrong. */
+/** Called once: synchronously for a transient change, or when a durable change is applied or has failed. */
 export type Changed = (error?: FenbuError) => void
 
-/** Exchanges, queues and bindings come and go through here: those that last through the log, the others at once. */
+/** Creates and deletes exchanges, queues and bindings: durable ones through the log, transient ones immediately. */
 export class TopologyChanges {
   readonly #broker: Broker
-  /** Queues that only this process knows count down: they must not meet an id of the log. */
+  /** Transient queues get negative ids, which cannot collide with those from the log. */
   #nextLocalId = -1
 
   constructor(broker: Broker) {
@@ -97,12 +97,12 @@ export class TopologyChanges {
     }
   }
 
-  /** An exchange has lost its last binding. */
+  /** Deletes an auto-delete exchange that has lost its last binding. */
   unused(host: VirtualHost, exchange: Exchange): void {
     this.#deleteUnused(host, [exchange])
   }
 
-  /** With each that goes others may lose their last binding, in a chain of any length. */
+  /** Iterates, because each deletion can remove the last binding of another exchange, in a chain of any length. */
   #deleteUnused(host: VirtualHost, exchanges: readonly Exchange[]): void {
     const unused = [...exchanges]
     for (let next = unused.pop(); next; next = unused.pop()) {
@@ -136,7 +136,8 @@ export class TopologyChanges {
     write(fields)
     this.#broker.journal.change(type, fields.view(), (_batch, error) =>
       changed(
-        error && mqError('MQ_INTERNAL_ERROR', `the log did not take it: ${error.message}`, { cause: error }),
+        error &&
+          mqError('MQ_INTERNAL_ERROR', `the change could not be logged: ${error.message}`, { cause: error }),
       ),
     )
     this.#broker.schedule()

@@ -4,7 +4,7 @@ import { EMPTY_TABLE, type FieldTable, writeTable } from '../wire/field-table.ts
 import { type Binding, bindingName } from './binding.ts'
 import { Exchange, type ExchangeDeclaration } from './exchange.ts'
 
-/** Exchanges that are there from the start and cannot be deleted; the nameless one leads to every queue by its name. */
+/** Exchanges that always exist. The default exchange ('') routes to the queue named by the routing key. */
 const PREDECLARED: Readonly<Record<string, string>> = {
   '': 'direct',
   'amq.direct': 'direct',
@@ -14,15 +14,15 @@ const PREDECLARED: Readonly<Record<string, string>> = {
   'amq.match': 'headers',
 }
 
-/** A world of its own: exchanges, queues and what is between them. Only names of one virtual host meet. */
+/** A virtual host: an isolated namespace of exchanges, queues and bindings. */
 export class VirtualHost {
   readonly name: string
   readonly exchanges: Map<string, Exchange> = new Map()
   readonly queues: Map<string, Queue> = new Map()
-  /** Raised by every change that may lead messages elsewhere. */
+  /** Incremented by every topology change, which invalidates cached routes. */
   version = 1
   #bindings = 0
-  /** What the arguments of queues and exchanges count. */
+  /** Size of the arguments of all queues and exchanges, in whole KiB each. */
   #arguments = 0
 
   constructor(name: string) {
@@ -38,10 +38,7 @@ export class VirtualHost {
       })
   }
 
-  /**
-   * Queues, exchanges and bindings together, those of topics once for each word of their pattern, and all of them once
-   * more for each KiB of their arguments.
-   */
+  /** The number of objects as counted for `maxObjects`. */
   get size(): number {
     return this.queues.size + this.exchanges.size + this.#bindings + this.#arguments
   }
@@ -104,7 +101,7 @@ export class VirtualHost {
     this.version++
   }
 
-  /** Returns whether that was the last one of its exchange. */
+  /** Returns true if that was the last binding of its source exchange. */
   removeBinding(binding: Binding): boolean {
     const { name, source, destination } = binding
     if (source.bindings.delete(binding)) this.#bindings -= placesOf(binding)
@@ -119,12 +116,12 @@ export class VirtualHost {
   }
 }
 
-/** What it counts against `maxObjects`: a topic keeps each word in a place of its own. */
+/** Returns a binding's weight for `maxObjects`. A topic binding needs one trie node per word. */
 function placesOf({ source, routingKey, args }: Binding): number {
   return (source.type === 'topic' ? routingKey.split('.').length : 1) + kibibytesOf(args)
 }
 
-/** Whole ones. */
+/** Returns the encoded size in KiB, rounded down. */
 function kibibytesOf(args: FieldTable): number {
   if (args.size === 0) return 0
   const writer = new ByteWriter()
@@ -132,7 +129,7 @@ function kibibytesOf(args: FieldTable): number {
   return Math.floor(writer.length / 1024)
 }
 
-/** Whether it is there after a restart. */
+/** True if the queue or exchange survives a restart. */
 export function isLasting(destination: Queue | Exchange): boolean {
   return 'isLogged' in destination ? destination.isLogged : destination.isDurable
 }

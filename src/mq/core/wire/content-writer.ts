@@ -9,12 +9,12 @@ import {
 } from '../message.ts'
 import { FRAME_END, FRAME_HEAD_BYTES, FRAME_OVERHEAD_BYTES, FRAME_TYPE } from './frame.ts'
 
-/** `basic.deliver` up to the delivery tag: the same for all messages of a consumer. */
+/** Encodes `basic.deliver` up to the delivery tag, which is the same for all messages of a consumer. */
 export function deliverHead(consumerTag: Uint8Array): Uint8Array {
   return Uint8Array.of(0, 60, 0, 60, consumerTag.length, ...consumerTag)
 }
 
-/** Sends a message to a consumer. */
+/** Writes `basic.deliver` with its content. */
 export function writeDelivery(
   writer: ByteWriter,
   channel: number,
@@ -33,7 +33,7 @@ export function writeDelivery(
   writeRecord(writer, at, channel, bytes, start, frameBytesMax)
 }
 
-/** Answers `basic.get`. */
+/** Writes `basic.get-ok` with its content. */
 export function writeGetOk(
   writer: ByteWriter,
   channel: number,
@@ -55,7 +55,7 @@ export function writeGetOk(
   writeContent(writer, channel, bytes, start, frameBytesMax)
 }
 
-/** Gives a mandatory message back to its publisher. */
+/** Writes `basic.return` with its content. */
 export function writeReturn(
   writer: ByteWriter,
   channel: number,
@@ -84,7 +84,9 @@ function beginMethod(writer: ByteWriter, channel: number): number {
   return at
 }
 
-/** The rest of a method that ends with exchange and routing key, and the content: one copy, if the body fits a frame. */
+/**
+ * Writes exchange, routing key and content to finish a method. This is a single copy if the body fits into one frame.
+ */
 function writeRecord(
   writer: ByteWriter,
   methodAt: number,
@@ -109,7 +111,7 @@ function writeRecord(
   if (body < end) setChannel(writer, to + body - from, channel)
 }
 
-/** Header frame and body, the body in as many frames as the peer needs. */
+/** Writes the content header and the body, split by the negotiated frame size. */
 function writeContent(
   writer: ByteWriter,
   channel: number,

@@ -3,14 +3,14 @@ import { invalidOption } from '../../../base/index.ts'
 import { ByteReader, type ByteWriter } from '../../../bytes/index.ts'
 import { mqError } from '../errors.ts'
 
-/** Seconds since 1970: a type of its own on the wire. */
+/** An AMQP timestamp, in seconds since 1970. */
 export interface Timestamp {
   readonly timestamp: number
 }
 
 /**
- * A value in a table. Whole numbers are read from all of AMQP's integer types and written as 64 bits; those that a
- * `number` cannot hold are `bigint`.
+ * A value in a field table. Integers are read from any AMQP integer type and written as 64 bits. Those beyond the safe
+ * range of `number` are `bigint`.
  */
 export type FieldValue =
   | string
@@ -23,10 +23,10 @@ export type FieldValue =
   | FieldTable
   | readonly FieldValue[]
 
-/** Names and values; a Map, since names are the peer's. */
+/** An AMQP field table. It is a Map because the peer chooses the names, such as `__proto__`. */
 export type FieldTable = ReadonlyMap<string, FieldValue>
 
-/** Tables within tables: what no application needs, and what a hostile peer would end our stack with. */
+/** Nesting limit, which keeps a malicious peer from overflowing the stack. */
 const DEPTH_MAX = 16
 
 export const EMPTY_TABLE: FieldTable = new Map()
@@ -72,11 +72,11 @@ export function writeShortString(writer: ByteWriter, text: string): void {
   const at = writer.length
   writer.uint8(0)
   const length = writer.utf8(text)
-  if (length > 0xff) throw mqError('MQ_SYNTAX_ERROR', `a short string of ${length} bytes; at most 255 fit`)
+  if (length > 0xff) throw mqError('MQ_SYNTAX_ERROR', `a short string has ${length} bytes; the limit is 255`)
   writer.setUint8At(at, length)
 }
 
-/** Whether two values are the same, whatever types of numbers they were sent as. */
+/** Compares two values deeply, ignoring their numeric wire types. */
 export function isSameValue(a: FieldValue | undefined, b: FieldValue | undefined): boolean {
   if (a === b) return true
   if (typeof a !== 'object' || typeof b !== 'object' || a === null || b === null) return false
@@ -92,7 +92,7 @@ function isSameTable(a: FieldTable, b: FieldTable): boolean {
   return a.size === b.size && [...a].every(([name, value]) => isSameValue(value, b.get(name)))
 }
 
-/** The letters are those of RabbitMQ, which all clients use; the specification's own differ for a few. */
+/** Uses RabbitMQ's type tags, as all clients do. A few of them differ from the specification. */
 function readValue(reader: ByteReader, type: string, depth: number): FieldValue {
   switch (type) {
     case 'S':
@@ -145,7 +145,7 @@ function readText(reader: ByteReader): string | Uint8Array {
   try {
     return new ByteReader(bytes).utf8(length)
   } catch {
-    // Clients put any bytes into a long string.
+    // A long string need not be UTF-8.
     return bytes.slice()
   }
 }
@@ -185,7 +185,7 @@ function writeValue(writer: ByteWriter, value: FieldValue): void {
         'headers',
         'a value',
         value,
-        'a text, number, boolean, null, bytes, list, Map or { timestamp }',
+        'a string, number, boolean, null, Uint8Array, array, Map or { timestamp }',
       )
     letter(writer, 'T')
     writer.uint64(BigInt(timestamp))
@@ -204,10 +204,9 @@ function writeLong(writer: ByteWriter, type: string, write: () => void): void {
   writer.setUint32At(at, writer.length - at - 4)
 }
 
-/** Throws `MQ_SYNTAX_ERROR` for a table or list that lies too deep within others. */
+/** Throws `MQ_SYNTAX_ERROR` if a table or array is nested too deeply. */
 export function checkDepth(depth: number): void {
-  if (depth >= DEPTH_MAX)
-    throw mqError('MQ_SYNTAX_ERROR', `tables within tables, more than ${DEPTH_MAX} deep`)
+  if (depth >= DEPTH_MAX) throw mqError('MQ_SYNTAX_ERROR', `tables are nested more than ${DEPTH_MAX} deep`)
 }
 
 function narrowed(value: bigint): number | bigint {

@@ -5,30 +5,30 @@ export const FRAME_TYPE = { METHOD: 1, HEADER: 2, BODY: 3, HEARTBEAT: 8 } as con
 export const FRAME_END = 0xce
 /** Type, channel and length. */
 export const FRAME_HEAD_BYTES = 7
-/** What a frame has around its payload. */
+/** Size of a frame's header and end octet. */
 export const FRAME_OVERHEAD_BYTES = 8
-/** Every peer takes frames of this size, whatever was negotiated (§4.2.3). */
+/** Every peer accepts frames of this size, regardless of negotiation (§4.2.3). */
 export const FRAME_BYTES_MIN = 4096
-/** The largest frame that this implementation offers and takes. */
+/** The largest frame size that this implementation offers and accepts. */
 export const FRAME_BYTES_MAX: number = 128 * 1024
 
-/** What a client sends first, and a server that does not speak the client's version answers. */
+/** The first bytes from a client. A server replies with them if it does not support the client's version. */
 export const PROTOCOL_HEADER: Uint8Array = Uint8Array.of(0x41, 0x4d, 0x51, 0x50, 0, 0, 9, 1)
 const LETTER_A = 0x41
 
 /**
- * Length of the frame that starts at `start`, 0 while it is not known. The protocol header counts as one: whoever is
- * sent it in another place refuses it. Throws `MQ_FRAME_ERROR` for what can be no frame.
+ * Returns the length of the frame at `start`, or 0 if more bytes are needed. The protocol header counts as a frame; the
+ * receiver rejects it later if it is misplaced. Throws `MQ_FRAME_ERROR` for an invalid type or length.
  */
 export function frameBytes(bytes: Uint8Array, start: number, end: number): number {
   const type = bytes[start]!
   if (type === LETTER_A) return PROTOCOL_HEADER.length
   if ((type < FRAME_TYPE.METHOD || type > FRAME_TYPE.BODY) && type !== FRAME_TYPE.HEARTBEAT)
-    throw mqError('MQ_FRAME_ERROR', `there is no frame of type ${type}`)
+    throw mqError('MQ_FRAME_ERROR', `unknown frame type ${type}`)
   if (end - start < FRAME_HEAD_BYTES) return 0
   const length = payloadBytes(bytes, start) + FRAME_OVERHEAD_BYTES
   if (length > FRAME_BYTES_MAX)
-    throw mqError('MQ_FRAME_ERROR', `a frame of ${length} bytes; at most ${FRAME_BYTES_MAX} are taken`)
+    throw mqError('MQ_FRAME_ERROR', `a frame of ${length} bytes exceeds the limit of ${FRAME_BYTES_MAX}`)
   return length
 }
 

@@ -27,7 +27,7 @@ const COMPILED: readonly CompiledMethod[] = Object.entries<MethodSpec>(METHODS).
 const BY_KEY: ReadonlyMap<number, CompiledMethod> = new Map(COMPILED.map((method) => [method.key, method]))
 const BY_NAME: ReadonlyMap<string, CompiledMethod> = new Map(COMPILED.map((method) => [method.name, method]))
 
-/** Class and method as one number, as they stand next to each other on the wire. */
+/** Combines class id and method id into one number, in wire order. */
 function methodKey(classId: number, methodId: number): number {
   return classId * 0x1_0000 + methodId
 }
@@ -39,15 +39,15 @@ export function methodKeyAt(bytes: Uint8Array, start: number): number {
 }
 
 /**
- * Reads the method frame in [start, end). Throws `MQ_NOT_IMPLEMENTED` for a method that does not exist, and
- * `MQ_SYNTAX_ERROR` or a `BYTES_…` for fields that cannot be read.
+ * Reads the method frame in [start, end). Throws `MQ_NOT_IMPLEMENTED` for an unknown method, and `MQ_SYNTAX_ERROR` or
+ * `BYTES_…` for malformed fields.
  */
 export function readMethod(bytes: Uint8Array, start: number, end: number): AnyMethod {
   const reader = new ByteReader(bytes, start + FRAME_HEAD_BYTES, end - 1)
   const key = reader.uint32()
   const method = BY_KEY.get(key)
   if (method === undefined)
-    throw mqError('MQ_NOT_IMPLEMENTED', `there is no method ${key >>> 16}.${key & 0xffff}`)
+    throw mqError('MQ_NOT_IMPLEMENTED', `unknown method ${key >>> 16}.${key & 0xffff}`)
   const fields: Record<string, unknown> = {}
   let bits = 0
   let bit = 0

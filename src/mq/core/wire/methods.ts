@@ -1,13 +1,13 @@
 import type { FieldTable } from './field-table.ts'
 
-/** How a field lies in a method; integers are big-endian (AMQP 0-9-1 §4.2.5). */
+/** The wire type of a method field. Integers are big-endian (AMQP 0-9-1 §4.2.5). */
 export type FieldType =
   | 'octet'
   | 'short'
   | 'long'
-  /** 64 bits; a counter here: delivery tags. */
+  /** 64 bits. Used only for delivery tags, and so read as a `number`. */
   | 'longlong'
-  /** Bits next to each other share an octet, the first one lowest. */
+  /** Consecutive bits share an octet, lowest bit first. */
   | 'bit'
   /** u8 length, then that many bytes of UTF-8. */
   | 'shortstr'
@@ -19,7 +19,7 @@ export type FieldType =
 export interface MethodSpec {
   readonly classId: number
   readonly methodId: number
-  /** In the order of the wire. */
+  /** In wire order. */
   readonly fields: Readonly<Record<string, FieldType>>
   /** A header frame and the body follow. */
   readonly content?: true

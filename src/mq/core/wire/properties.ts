@@ -5,7 +5,7 @@ import { skipTable, type TableChanges, writeChangedTable } from './raw-table.ts'
 
 type PropertyType = 'shortstr' | 'octet' | 'timestamp' | 'table'
 
-/** The properties of a message in the order of the wire; the first one has the highest bit of the flags (§4.2.6.1). */
+/** The message properties in wire order. The first has the highest flag bit (§4.2.6.1). */
 export const PROPERTIES = {
   contentType: 'shortstr',
   contentEncoding: 'shortstr',
@@ -15,7 +15,7 @@ export const PROPERTIES = {
   priority: 'octet',
   correlationId: 'shortstr',
   replyTo: 'shortstr',
-  /** Milliseconds, in digits. */
+  /** Milliseconds, as a decimal string. */
   expiration: 'shortstr',
   messageId: 'shortstr',
   /** Seconds since 1970. */
@@ -37,10 +37,10 @@ export type MessageProperties = {
 const ENTRIES = Object.entries(PROPERTIES) as [PropertyName, PropertyType][]
 const TYPES: readonly PropertyType[] = ENTRIES.map(([, type]) => type)
 const FIRST_BIT = 15
-/** Bits of no property; the lowest one says that more flags follow, of which there are none in this version. */
+/** Flag bits without a property. The lowest is the continuation bit, which AMQP 0-9-1 never needs. */
 const UNKNOWN = 2 ** (FIRST_BIT + 1 - ENTRIES.length) - 1
 
-/** The bit that says that a property is there. */
+/** The flag bit of each property. */
 export const PROPERTY_FLAG: Readonly<Record<PropertyName, number>> = Object.fromEntries(
   ENTRIES.map(([name], index) => [name, 1 << (FIRST_BIT - index)]),
 ) as Record<PropertyName, number>
@@ -57,7 +57,7 @@ export function readProperties(bytes: Uint8Array, start: number, end: number): M
 }
 
 export function writeProperties(writer: ByteWriter, properties: MessageProperties): void {
-  // Few are there, and to look for one that is not costs more than to write one that is.
+  // Iterate over the keys that are present: few are set, and looking up a missing one is slower than writing one.
   let flags = 0
   for (const name of Object.keys(properties) as PropertyName[])
     if (properties[name] !== undefined) flags |= PROPERTY_FLAG[name]
@@ -67,39 +67,39 @@ export function writeProperties(writer: ByteWriter, properties: MessagePropertie
 }
 
 /**
- * Where the value of a property starts in `[start, end)`, which holds `u16 flags | values`; -1 if it is not there. Walks
- * over the others without reading them. Throws as `readProperties`.
+ * Returns the offset of a property's value in [start, end), which holds `u16 flags | values`, or -1 if it is absent.
+ * Skips other properties without decoding them. Throws like `readProperties`.
  */
 export function propertyAt(bytes: Uint8Array, start: number, end: number, wanted: PropertyName): number {
   const flags = (bytes[start]! << 8) | bytes[start + 1]!
   const flag = PROPERTY_FLAG[wanted]
   if ((flags & flag) === 0) return -1
-  // Those before it have higher bits.
+  // Earlier properties have higher bits.
   return walk(bytes, start + 2, end, flags & ~(flag * 2 - 1))
 }
 
 /**
- * Checks that the values fill the range, and that the headers can be read: they may be needed when their publisher is
- * gone.
+ * Checks that the properties fill the range exactly and that the headers are well-formed. Dead-lettering may decode
+ * them later, when the error could no longer be reported to the publisher.
  */
 export function checkProperties(bytes: Uint8Array, start: number, end: number): void {
-  if (end - start < 2) throw mqError('MQ_SYNTAX_ERROR', 'a header frame without flags')
+  if (end - start < 2) throw mqError('MQ_SYNTAX_ERROR', 'a content header frame has no property flags')
   const flags = (bytes[start]! << 8) | bytes[start + 1]!
   checkFlags(flags)
   if (walk(bytes, start + 2, end, flags) !== end)
-    throw mqError('MQ_SYNTAX_ERROR', 'a header frame with more than its properties')
+    throw mqError('MQ_SYNTAX_ERROR', 'a content header frame has bytes after its properties')
   const headers = propertyAt(bytes, start, end, 'headers')
   if (headers >= 0) skipTable(new ByteReader(bytes, headers, end))
 }
 
-/** What becomes of properties that do not stay as they are; undefined leaves one out. */
+/** Changes to message properties. Undefined removes a value. */
 export interface PropertyChanges {
   readonly headers?: TableChanges
   readonly replyTo?: string
   readonly expiration?: undefined
 }
 
-/** Appends the properties in [start, end), byte for byte but for the changes. */
+/** Copies the properties in [start, end) byte for byte, except for the changes. */
 export function writeChangedProperties(
   writer: ByteWriter,
   bytes: Uint8Array,
@@ -129,7 +129,7 @@ export function writeChangedProperties(
   writer.setUint8At(flagsAt + 1, flags & 0xff)
 }
 
-/** Past the properties of these flags. */
+/** Skips the properties in `flags` and returns the offset after them. */
 function walk(bytes: Uint8Array, start: number, end: number, flags: number): number {
   let at = start
   for (let rest = flags; rest !== 0; ) {
@@ -141,7 +141,7 @@ function walk(bytes: Uint8Array, start: number, end: number, flags: number): num
 }
 
 function checkFlags(flags: number): void {
-  if (flags & UNKNOWN) throw mqError('MQ_SYNTAX_ERROR', 'a header frame with properties that do not exist')
+  if (flags & UNKNOWN) throw mqError('MQ_SYNTAX_ERROR', 'a content header frame has unknown property flags')
 }
 
 function skip(bytes: Uint8Array, at: number, end: number, type: PropertyType): number {

@@ -2,10 +2,10 @@ import { ByteReader, type ByteWriter } from '../../../bytes/index.ts'
 import { mqError } from '../errors.ts'
 import { checkDepth, type FieldValue, unknownType, writeEntry } from './field-table.ts'
 
-// A table as it lies in a message: checked without making anything of it, and changed without touching what stays. So
-// a number keeps the type that its publisher gave it, which clients in typed languages rely on.
+// Validates and edits encoded field tables without decoding them. Unchanged numbers so keep the wire type that their
+// publisher chose, which clients in statically typed languages rely on.
 
-/** Bytes of the values whose type alone says how long they are, by its letter. */
+/** Size of each fixed-size value, by type tag. */
 const FIXED_BYTES: Readonly<Record<string, number>> = {
   V: 0,
   t: 1,
@@ -23,10 +23,10 @@ const FIXED_BYTES: Readonly<Record<string, number>> = {
   T: 8,
 }
 
-/** What takes the place of the values of these names; undefined takes one out. */
+/** New values by name. Undefined removes a field. */
 export type TableChanges = ReadonlyMap<string, FieldValue | undefined>
 
-/** Goes past a table. Throws if `readTable` would. */
+/** Skips a table. Throws if `readTable` would. */
 export function skipTable(reader: ByteReader, depth = 0): void {
   const end = endOf(reader)
   if (reader.offset < end) checkDepth(depth)
@@ -37,7 +37,7 @@ export function skipTable(reader: ByteReader, depth = 0): void {
   checkEnd(reader, end)
 }
 
-/** Appends the table at `at` with changes; -1: there was none. */
+/** Copies the table at `at` with changes. `at` is -1 if there is no original table. */
 export function writeChangedTable(
   writer: ByteWriter,
   bytes: Uint8Array,
@@ -80,10 +80,10 @@ function skipArray(reader: ByteReader, depth: number): void {
 function endOf(reader: ByteReader): number {
   const length = reader.uint32()
   if (length > reader.remaining)
-    throw mqError('MQ_SYNTAX_ERROR', `a table of ${length} bytes where ${reader.remaining} are left`)
+    throw mqError('MQ_SYNTAX_ERROR', `a table declares ${length} bytes, but only ${reader.remaining} remain`)
   return reader.offset + length
 }
 
 function checkEnd(reader: ByteReader, end: number): void {
-  if (reader.offset > end) throw mqError('MQ_SYNTAX_ERROR', 'a value is longer than the table that it is in')
+  if (reader.offset > end) throw mqError('MQ_SYNTAX_ERROR', 'a value extends beyond its table')
 }

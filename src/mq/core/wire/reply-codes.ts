@@ -3,13 +3,13 @@ import { mqError, type ReplyErrorCode } from '../errors.ts'
 
 export interface ReplyCode {
   readonly number: number
-  /** What ends because of it: a soft error costs the channel, a hard one the connection. */
+  /** A soft error closes the channel, and a hard error the connection. */
   readonly closes: 'channel' | 'connection'
-  /** In front of the text that clients show. */
+  /** The prefix of the reply text. */
   readonly name: string
 }
 
-/** The reply codes of AMQP 0-9-1 (§1.2 of the reference), by the code of our error. */
+/** The reply codes of AMQP 0-9-1 (§1.2 of the reference), by fenbu error code. */
 export const REPLY_CODES: Readonly<Record<ReplyErrorCode, ReplyCode>> = {
   MQ_CONTENT_TOO_LARGE: { number: 311, closes: 'channel', name: 'CONTENT_TOO_LARGE' },
   MQ_NO_ROUTE: { number: 312, closes: 'channel', name: 'NO_ROUTE' },
@@ -35,12 +35,15 @@ const BY_NUMBER = new Map(
   Object.entries(REPLY_CODES).map(([code, { number }]) => [number, code as ReplyErrorCode]),
 )
 
-/** What a peer means by a number. */
+/** Returns the error code for a reply code from a peer. */
 export function errorCodeOf(number: number): ReplyErrorCode {
   return BY_NUMBER.get(number) ?? 'MQ_INTERNAL_ERROR'
 }
 
-/** The error as one that AMQP has a number for; undefined for a bug of ours. Fields that cannot be read are bad syntax. */
+/**
+ * Converts an error to one with a reply code; malformed bytes become `MQ_SYNTAX_ERROR`. Returns undefined for any other
+ * error.
+ */
 export function replyError(error: unknown): FenbuError<ReplyErrorCode> | undefined {
   if (!isFenbuError(error)) return undefined
   if (error.code in REPLY_CODES) return error as FenbuError<ReplyErrorCode>
@@ -50,7 +53,7 @@ export function replyError(error: unknown): FenbuError<ReplyErrorCode> | undefin
 
 const TEXT_BYTES_MAX = 200
 
-/** What clients show, such as `NOT_FOUND - no queue 'orders' in vhost '/'`. */
+/** Formats the reply text, such as `NOT_FOUND - no queue 'orders' in vhost '/'`. */
 export function replyText({ code, message }: FenbuError<ReplyErrorCode>): string {
   const text = `${REPLY_CODES[code].name} - ${message}`
   const { read } = new TextEncoder().encodeInto(text, new Uint8Array(TEXT_BYTES_MAX))
