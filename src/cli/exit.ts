@@ -6,7 +6,7 @@ export const EXIT = {
   /** The command line is invalid; nothing was run. */
   USAGE: 2,
   /** A second Ctrl-C forced the exit: 128 + SIGINT, as shells report it. */
-  INSISTED: 130,
+  FORCED: 130,
 } as const
 
 export type ExitCode = (typeof EXIT)[keyof typeof EXIT]

@@ -8,7 +8,11 @@ export const MANAGEMENT_URL_DEFAULT = 'http://guest:guest@127.0.0.1:15672'
  * Fetches a list from the management API. The credentials in the URL are sent with basic authentication. Rejects with
  * `CLI_MANAGEMENT_FAILED` or `CLI_ARGUMENT_INVALID`.
  */
-export async function listOf<Item>(given: string, what: string, timeoutMs: number): Promise<readonly Item[]> {
+export async function fetchList<Item>(
+  given: string,
+  what: string,
+  timeoutMs: number,
+): Promise<readonly Item[]> {
   const url = urlOption('--management', given)
   const target = URL.canParse(url) ? new URL(url) : undefined
   if (target === undefined || !/^https?:$/.test(target.protocol))

@@ -16,7 +16,7 @@ export function withSettings(verb: Command): Command {
 }
 
 /** Merges the options of the command line, the environment and the file. Throws `CLI_ARGUMENT_INVALID`. */
-export function settledOptions<Flags extends object>(verb: Command): Flags {
+export function mergedOptions<Flags extends object>(verb: Command): Flags {
   const file =
     (verb.getOptionValue(FILE_FLAG) as string | undefined) ?? process.env[variableOf(verb, FILE_FLAG)]
   const fromFile = file === undefined ? {} : readSettings(file, verb)

@@ -34,7 +34,7 @@ export async function readRules(file: string, force: boolean): Promise<RuleDocum
 }
 
 /** Returns the active rules, or an empty document if none were ever set. */
-export async function rulesInForce(store: RuleStore): Promise<RuleDocument> {
+export async function activeRules(store: RuleStore): Promise<RuleDocument> {
   const { RULE_FORMAT } = await import('../governance/index.ts')
   return (await store.get())?.book.document ?? { format: RULE_FORMAT, rules: [] }
 }

@@ -38,12 +38,12 @@ describe('fenbu', () => {
     [[], 'Usage: fenbu'],
     [['sever'], 'Did you mean server?'],
     [['server', '--prot', '1'], 'Did you mean --port?'],
-    [['server', '--port', 'abc'], 'whole number from 0 to 65535'],
+    [['server', '--port', 'abc'], 'integer from 0 to 65535'],
     [['services'], 'See: fenbu services --help'],
     [['rules', 'gte'], 'See: fenbu rules --help'],
-    [['rules', 'get'], 'Add --coordination URL'],
+    [['rules', 'get'], '--coordination is missing'],
     [['services', '--registry', 'static:', '--tls-ca', '/nowhere'], '--tls-ca /nowhere cannot be read'],
-    [['server', '--tls-cert', 'package.json'], '--tls-cert and --tls-key go together'],
+    [['server', '--tls-cert', 'package.json'], '--tls-cert and --tls-key must be given together'],
     [['server', '--tls-ca', 'package.json'], 'needs --tls-cert and --tls-key'],
     [['call', 'order', '--registry', 'static:'], "missing required argument 'method'"],
     [['call', 'order', 'buy', 'HHKB', '--registry', 'static:'], `write '"HHKB"'`],
@@ -58,7 +58,7 @@ describe('fenbu', () => {
     expect(exitCode).toBe(EXIT.USAGE)
   })
 
-  it('ends quietly when nobody reads its output any more', async () => {
+  it('exits quietly when its stdout is closed', async () => {
     const child = start(['services', '--registry', 'static:order=127.0.0.1:7001'])
     child.stdout?.destroy()
     let stderr = ''
@@ -79,12 +79,12 @@ describe('fenbu', () => {
     expect(exitCode).toBe(EXIT.FAILED)
     expect(stderr).toContain('fenbu: fenbu://127.0.0.1:1 did not answer within 100 ms')
     expect(stderr).toContain('ECONNREFUSED')
-    expect(stderr).toMatch(/ {2}code {5}REGISTRY_UNREACHABLE\n {2}do {7}Check that it runs/)
+    expect(stderr).toMatch(/ {2}code {5}REGISTRY_UNREACHABLE\n {2}fix {6}Check that it runs/)
   })
 })
 
 describe('fenbu server', () => {
-  it('says where it is in one line, serves, drains on SIGTERM and keeps its data', async () => {
+  it('prints its address in one line, serves, drains on SIGTERM and keeps its data', async () => {
     const data = await temporaryFolder()
     const first = await startedServer('--data', data)
     expect(first.line).toMatch(/^fenbu server ready at fenbu:\/\/127\.0\.0\.1:\d+ \(data in \/.*, \d+ ms\)$/)
@@ -139,7 +139,7 @@ describe('fenbu server', () => {
     expect(stderr).toContain('SERVER_DATA_UNUSABLE')
   })
 
-  it('listens on loopback unless it is told otherwise', async () => {
+  it('listens on loopback by default', async () => {
     const args = ['server', '--host', '0.0.0.0', '--port', '0', '--data', await temporaryFolder()]
     expect(await fenbu(...args)).toMatchObject({
       exitCode: EXIT.FAILED,
@@ -147,7 +147,7 @@ describe('fenbu server', () => {
     })
   })
 
-  it('lets in those with a certificate of its authority, and nobody else', async () => {
+  it('accepts only clients with a certificate of its CA', async () => {
     const files = (who: string, ca = 'ca'): string[] =>
       Object.entries({ ca: `${ca}.crt`, cert: `${who}.crt`, key: `${who}.key` }).flatMap(([name, file]) => [
         `--tls-${name}`,
@@ -190,7 +190,7 @@ describe('fenbu server', () => {
     })
   })
 
-  it('goes on over a kill -9 with everything that was acknowledged', async () => {
+  it('keeps every acknowledged write across kill -9', async () => {
     const data = await temporaryFolder()
     const first = await startedServer('--data', data)
     const app = await connect(first.url)
@@ -296,7 +296,7 @@ describe('fenbu call and services', () => {
     await watchEnded.opened
   })
 
-  it('leaves a stream quietly once nobody reads what it prints', async () => {
+  it('cancels a stream quietly when its stdout is closed', async () => {
     const child = start(['call', 'order', 'endless', '--registry', server.url])
     let stderr = ''
     child.stderr!.on('data', (text: string) => {
@@ -309,7 +309,7 @@ describe('fenbu call and services', () => {
     expect(stderr).toBe('')
   })
 
-  it('tells the provider of Ctrl-C while it waits for an answer', async () => {
+  it('cancels the call at the provider on Ctrl-C', async () => {
     const child = start(['call', 'order', 'wait', '--timeout-ms', '60000', '--registry', server.url])
     let stderr = ''
     child.stderr!.on('data', (text: string) => {
@@ -345,11 +345,11 @@ describe('fenbu call and services', () => {
     expect(await closed).toEqual([EXIT.FAILED, null])
   })
 
-  it('describes the methods of a service, for people and for programs', async () => {
+  it('describes the methods of a service as a table and as JSON', async () => {
     const registry = ['--registry', server.url]
     const shown = await fenbu('describe', 'order', ...registry)
     expect(shown).toMatchObject({ exitCode: EXIT.OK, stderr: '' })
-    expect(shown.stdout).toMatch(/^order 1\.2\.0 \(group default\)\nMETHOD\tANSWERS\tIDEMPOTENT/)
+    expect(shown.stdout).toMatch(/^order 1\.2\.0 \(group default\)\nMETHOD\tRETURNS\tIDEMPOTENT/)
     expect(shown.stdout).toContain('\nbuy\t-\tno\t-\t-\t-\n')
     expect(shown.stdout).toContain('\ncount\ta stream\tno\t')
     const json = JSON.parse((await fenbu('describe', 'order', '--json', ...registry)).stdout)
@@ -379,7 +379,7 @@ describe('fenbu call and services', () => {
     expect(exitCode).toBe(EXIT.FAILED)
   })
 
-  it('lists who provides what, for people and for programs', async () => {
+  it('lists the instances as a table and as JSON', async () => {
     const lines = (await fenbu('services', '--registry', server.url)).stdout.trimEnd().split('\n')
     expect(lines).toHaveLength(2)
     expect(lines[1]!.split('\t')).toEqual(expect.arrayContaining(['order', '1.2.0', 'default', '100', 'up']))
@@ -409,7 +409,7 @@ describe('a table', () => {
   })
 })
 
-/** The same as users start it. */
+/** Runs the command in a child process, as users do. */
 async function fenbuProcess(...args: string[]): Promise<Ended> {
   const child = start(args)
   const output = { stdout: '', stderr: '' }
@@ -423,7 +423,7 @@ async function fenbuProcess(...args: string[]): Promise<Ended> {
   return { exitCode, ...output }
 }
 
-/** A server on a free port, once it has said that it is ready. */
+/** Starts a server on a free port and waits for its ready line. */
 async function startedServer(...args: string[]) {
   const child = start(['server', '--port', '0', ...args])
   const [line] = (await once(createInterface({ input: child.stdout! }), 'line')) as [string]

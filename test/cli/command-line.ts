@@ -3,7 +3,7 @@ import { run } from '../../src/cli/run.ts'
 
 export const EXIT = { OK: 0, FAILED: 1, USAGE: 2 }
 
-/** What a command line printed, and how it ended. */
+/** The output and exit code of a command. */
 export interface Ended {
   readonly exitCode: number
   readonly stdout: string

@@ -18,11 +18,11 @@ describe('fenbu doctor', () => {
 
   afterAll(() => server.close())
 
-  it('says of each engine what it is, and whether it is well', async () => {
+  it('prints the version and the result for each engine', async () => {
     const { exitCode, stdout } = await fenbu('doctor', server.url, server.amqpUrl)
     expect(stdout.trimEnd().split('\n')).toEqual([
-      expect.stringMatching(/^fenbu:.* \d.*: well$/),
-      expect.stringMatching(/^amqp:.* \d.*: well$/),
+      expect.stringMatching(/^fenbu:.* \d.*: ok$/),
+      expect.stringMatching(/^amqp:.* \d.*: ok$/),
     ])
     expect(exitCode).toBe(EXIT.OK)
   })
@@ -40,27 +40,27 @@ describe('fenbu doctor', () => {
       },
       { url: expect.stringMatching(/^fenbu:/), version: expect.any(String), findings: [] },
     ])
-    expect(stderr).toContain('1 of 2: redis:')
+    expect(stderr).toContain('1 of 2 engines failed the check: redis:')
     expect(exitCode).toBe(EXIT.FAILED)
     expect(stdout + stderr).not.toContain('secret')
   })
 
-  it('asks MariaDB also by the URL that ids take for it', async () => {
+  it('accepts a mariadb: URL', async () => {
     const { stdout } = await fenbu('doctor', 'mariadb://127.0.0.1:1/shop')
     expect(stdout).toContain('ECONNREFUSED')
   })
 
-  it('looks into SQLite files, and makes none', async () => {
+  it('checks SQLite files without creating any', async () => {
     const { left, right, log } = await openFileBank()
     await right.query('create virtual table words using fts5 (word)')
     const { stdout } = await fenbu('doctor', `sqlite:${left.path}`, `sqlite:${right.path}`, log)
-    expect(stdout).toMatch(/left\.db +SQLite [\d.]+: well\n.*the virtual table words.*there is no file/s)
+    expect(stdout).toMatch(/left\.db +SQLite [\d.]+: ok\n.*the virtual table words.*there is no file/s)
   })
 
-  it('says what it can look at', async () => {
+  it('rejects a missing or unsupported URL', async () => {
     expect(await fenbu('doctor')).toMatchObject({
       exitCode: EXIT.USAGE,
-      stderr: expect.stringContaining('no engine is named'),
+      stderr: expect.stringContaining('no engine was given'),
     })
     expect(await fenbu('doctor', 'http://localhost')).toMatchObject({
       exitCode: EXIT.USAGE,

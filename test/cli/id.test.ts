@@ -25,7 +25,7 @@ describe('fenbu id', () => {
     if (scheme !== 'uuidv4') expect(Math.abs(Date.parse(inspected.time) - Date.now())).toBeLessThan(600_000)
   })
 
-  it('counts for everybody who names the same engine', async () => {
+  it('continues one sequence across commands that use the same engine', async () => {
     const next = ['id', 'next', '--scheme', 'strict', '--name', 'bill', '--engine', server.url]
     expect((await fenbu(...next, '--count', '2')).stdout).toBe('1\n2\n')
     expect((await fenbu(...next)).stdout).toBe('3\n')
@@ -49,7 +49,7 @@ describe('fenbu id', () => {
     expect(Math.abs(timeMs - Date.now())).toBeLessThan(600_000)
   })
 
-  it('gives no UUID to who names an engine and forgets the scheme', async () => {
+  it('rejects --engine without --scheme instead of printing a UUID', async () => {
     expect(await fenbu('id', 'next', '--name', 'order', '--engine', server.url)).toMatchObject({
       exitCode: EXIT.USAGE,
       stdout: '',

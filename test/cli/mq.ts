@@ -2,7 +2,7 @@ import { expect } from 'vitest'
 import { connect } from '../../src/mq/index.ts'
 import { EXIT, fenbu } from './command-line.ts'
 
-/** What `fenbu mq` does with any broker that has a management API. */
+/** Tests `fenbu mq` against any broker with a management API. */
 export async function useMq(broker: {
   readonly port: number
   readonly managementPort: number | undefined
@@ -20,7 +20,7 @@ export async function useMq(broker: {
       expect(await fenbu('mq', 'publish', 'orders', body, ...url)).toMatchObject({ exitCode: EXIT.OK })
     expect((await fenbu('mq', 'get', 'orders', '--count', '5', ...url)).stdout).toBe('HHKB键盘\nmouse\n')
     expect((await fenbu('mq', 'get', 'orders', '--remove', ...url)).stdout).toBe('HHKB键盘\n')
-    // RabbitMQ counts now and then.
+    // RabbitMQ updates its statistics periodically.
     await expect
       .poll(async () => (await fenbu('mq', 'queues', ...management)).stdout)
       .toBe('QUEUE\tREADY\tUNACKED\tCONSUMERS\tDURABLE\tVHOST\norders\t1\t0\t0\ttrue\t/\n')

@@ -7,7 +7,7 @@ afterEach(() => {
   vi.restoreAllMocks()
 })
 
-/** What ten steps print, one every 50 ms. */
+/** Returns the output of ten steps, 50 ms apart. */
 function shownOn(terminal: boolean): string {
   let [nowMs, shown] = [0, '']
   process.stderr.isTTY = terminal
@@ -30,6 +30,6 @@ it('progress is one line of a terminal, rewritten now and then, and gone at the 
   expect(shownOn(true)).toBe('\r4 nodes\r8 nodes\r\u001b[K')
 })
 
-it('progress is nothing where nobody looks', () => {
+it('progress prints nothing if stderr is not a terminal', () => {
   expect(shownOn(false)).toBe('')
 })

@@ -19,7 +19,7 @@ describe('fenbu rules', () => {
     await rm(folder, { recursive: true, force: true })
   })
 
-  /** Rules of a folder of their own in the tree, for one test. */
+  /** Runs `fenbu rules` under a fresh root znode. */
   const freshRoot = (): ((verb: string, ...args: string[]) => Promise<Ended>) => {
     const root = `root${++serial}`
     return (verb, ...args) => fenbu('rules', verb, ...args, '--coordination', server.url, '--root', root)
@@ -30,14 +30,14 @@ describe('fenbu rules', () => {
     return file
   }
 
-  it('sets rules, shows them, says what changes, and goes back', async () => {
+  it('sets, shows, compares and rolls back rules', async () => {
     const rules = freshRoot()
     const first = { service: 'order', timeoutMs: 800 }
     const second = { service: 'order', timeoutMs: 500, balancer: 'random' }
     expect(JSON.parse((await rules('get')).stdout)).toEqual({ format: 1, rules: [] })
     expect(await rules('set', await fileOf(first))).toEqual({
       exitCode: EXIT.OK,
-      stdout: 'version 1 is in force\n  calls to order.*: a new rule (timeoutMs 800)\n',
+      stdout: 'version 1 is active\n  calls to order.*: a new rule (timeoutMs 800)\n',
       stderr: '',
     })
     const file = await fileOf(second)
@@ -46,11 +46,11 @@ describe('fenbu rules', () => {
     expect((await rules('diff', file)).stdout).toBe(difference)
     expect((await rules('set', file, '--expect', '1')).exitCode).toBe(EXIT.OK)
     expect((await rules('diff', '1', '2')).stdout).toBe(difference)
-    expect(await rules('diff', '2')).toEqual({ exitCode: EXIT.OK, stdout: '', stderr: 'they say the same\n' })
+    expect(await rules('diff', '2')).toEqual({ exitCode: EXIT.OK, stdout: '', stderr: 'no differences\n' })
     expect((await rules('set', file)).stdout).toBe(
-      'version 3 is in force\n  it says the same as the version before\n',
+      'version 3 is active\n  no differences from the previous version\n',
     )
-    expect((await rules('rollback', '1')).stdout).toBe('version 4 is in force: the rules of version 1\n')
+    expect((await rules('rollback', '1')).stdout).toBe('version 4 is active, with the rules of version 1\n')
     expect(JSON.parse((await rules('get')).stdout)).toEqual({ format: 1, rules: [first] })
     expect(JSON.parse((await rules('get', '2')).stdout)).toEqual({ format: 1, rules: [second] })
     expect((await rules('get', '--list')).stdout).toMatch(/^VERSION\tSET\tRULES\n1\t\S+Z\t1\n2\t\S+Z\t1\n3\t/)
@@ -63,8 +63,8 @@ describe('fenbu rules', () => {
       file,
       '\ufeff{\r\n  "format": 1,\r\n  "rules": [{ "service": "order", "timeoutMs": 800 }]\r\n}\r\n',
     )
-    expect((await rules('set', file)).stdout).toContain('version 1 is in force')
-    expect((await rules('set', file, '--force')).stdout).toContain('version 2 is in force')
+    expect((await rules('set', file)).stdout).toContain('version 1 is active')
+    expect((await rules('set', file, '--force')).stdout).toContain('version 2 is active')
     await writeFile(file, '{ "format": 1, "rules": [] }', 'utf16le')
     expect((await rules('set', file)).stderr).toContain('save it as UTF-8')
   })
@@ -102,10 +102,10 @@ describe('fenbu rules', () => {
     })
     const alone = await fenbu('rules', 'diff', one)
     expect(alone.exitCode).toBe(EXIT.USAGE)
-    expect(alone.stderr).toContain('Add --coordination URL')
+    expect(alone.stderr).toContain('--coordination is missing')
   })
 
-  it('does not overwrite what somebody else has set meanwhile', async () => {
+  it('does not overwrite a concurrent change with --expect', async () => {
     const rules = freshRoot()
     await rules('set', await fileOf({ timeoutMs: 100 }))
     const late = await rules('set', await fileOf({ timeoutMs: 200 }), '--expect', '0')

@@ -42,7 +42,7 @@ describe('a server takes its options', () => {
     expect(client.session?.timeoutMs).toBe(10_000)
   })
 
-  it('for virtual hosts, memory and the user who may do everything', async () => {
+  it('for virtual hosts, memory and the superuser', async () => {
     const permissions = { shop: { configure: '.*', write: '.*', read: '.*' } }
     const users = await settingsFile([{ name: 'clerk', password: 'secret', permissions }])
     const { folder, file } = await settingsFile({
@@ -62,30 +62,30 @@ describe('a server takes its options', () => {
       .next()
     expect(line).toContain('ready')
     const [url, address] = /fenbu:\/\/(\S+)/.exec(line)!
-    const patient = { timeoutMs: 120_000 }
+    const generous = { timeoutMs: 120_000 }
 
     const mq = connectMq(`amqp://clerk:secret@${address}/shop`)
     onTestFinished(() => mq.close())
-    await mq.ready(patient)
+    await mq.ready(generous)
     const login = { user: 'clerk', password: 'secret', virtualHost: 'shop', channelMax: 0 }
     await expect(Client.open(Number(new URL(url).port), login)).rejects.toMatchObject({ replyCode: 530 })
 
     const client = connect(url, { sessionTimeoutMs: 40_000 })
     onTestFinished(() => client.close())
-    await client.addAuth({ scheme: 'digest', secret: 'root:secret' }, patient)
-    expect(await client.whoAmI(patient)).toContainEqual(expect.objectContaining({ scheme: 'super' }))
-    await client.create('/large', new Uint8Array(200_000), patient)
-    await expect(client.create('/more', new Uint8Array(1), patient)).rejects.toMatchObject({
+    await client.addAuth({ scheme: 'digest', secret: 'root:secret' }, generous)
+    expect(await client.whoAmI(generous)).toContainEqual(expect.objectContaining({ scheme: 'super' }))
+    await client.create('/large', new Uint8Array(200_000), generous)
+    await expect(client.create('/more', new Uint8Array(1), generous)).rejects.toMatchObject({
       code: 'COORDINATION_QUOTA_EXCEEDED',
     })
   })
 
   it.each([
-    [{ prot: 1 }, 'prot is not known; it may have port, host, data'],
-    [['port'], 'no object'],
+    [{ prot: 1 }, 'prot is not a known option; valid options are port, host, data'],
+    [['port'], 'not an object'],
     [{ port: 'many' }, 'port in'],
-    [{ insecure: 'perhaps' }, 'write true or false'],
-    [{ address: '10.0.0.4:7430', host: '0.0.0.0' }, 'add --cluster'],
+    [{ insecure: 'perhaps' }, 'expected true or false'],
+    [{ address: '10.0.0.4:7430', host: '0.0.0.0' }, 'require --cluster'],
   ])('and refuses the file %j with what is wrong', async (settings, text) => {
     const { file } = await settingsFile(settings)
     const { exitCode, stderr } = await fenbu('server', '--config', file)

@@ -14,7 +14,7 @@ beforeAll(async () => {
 afterAll(() => server.stop())
 
 describe('fenbu tx', () => {
-  it('lists what is in doubt with the reason, and finishes what nobody else will', async () => {
+  it('lists in-doubt transactions with their state, and recovers those of dead coordinators', async () => {
     const bank = await server.open()
     const { urls, left } = bank
     await (await connect({ log: urls.left, databases: { left, right: bank.right } })).close()
@@ -22,7 +22,7 @@ describe('fenbu tx', () => {
       `insert into fenbu_coordinator values ('gone', 3, '{left,right}', now() - interval '1 s')`,
     )
     await left.query(`insert into fenbu_decision values ('gone/3/1', 'gone', '{left,right}')`)
-    const gids = ['gone/3/1', 'gone/3/2', 'stranger/1/1']
+    const gids = ['gone/3/1', 'gone/3/2', 'foreign/1/1']
     for (const gid of gids) await prepare(bank, gid)
     const options = optionsOf(urls)
 
@@ -32,14 +32,14 @@ describe('fenbu tx', () => {
       .split('\n')
       .map((line) => line.split('\t'))
     expect(lines.slice(1).map(([gid, waiting, , state]) => [gid, waiting, state])).toEqual([
-      ['gone/3/1', 'left,right', expect.stringContaining('is committed')],
+      ['gone/3/1', 'left,right', expect.stringContaining('committed, but')],
       ['gone/3/2', 'left,right', expect.stringContaining('will be rolled back')],
-      ['stranger/1/1', 'left,right', expect.stringContaining('does not know')],
+      ['foreign/1/1', 'left,right', expect.stringContaining('is not in this log')],
     ])
     const shown = await fenbu('tx', 'show', 'fenbu:gone/3/2:left', ...options)
     expect(shown.stdout).toMatch(/^transaction {2}gone\/3\/2$/m)
-    expect(shown.stdout).toMatch(/^left {9}holds rows of \S*sale\S* for postgres$/m)
-    expect(shown.stdout).toMatch(/^do .*fenbu tx resolve does/m)
+    expect(shown.stdout).toMatch(/^left {9}locks rows of \S*sale\S* as user postgres$/m)
+    expect(shown.stdout).toMatch(/^action .*run: fenbu tx resolve$/m)
 
     expect(await fenbu('tx', 'resolve', ...options)).toMatchObject({
       exitCode: EXIT.OK,
@@ -47,7 +47,7 @@ describe('fenbu tx', () => {
     })
     expect(JSON.parse((await fenbu('tx', 'list', ...options, '--json')).stdout)).toEqual([
       {
-        gid: 'stranger/1/1',
+        gid: 'foreign/1/1',
         state: 'unknown',
         missing: [],
         databases: ['left', 'right'],
@@ -60,12 +60,12 @@ describe('fenbu tx', () => {
       exitCode: EXIT.OK,
       stdout: '1 finished\n',
     })
-    expect((await fenbu('tx', 'show', 'stranger/1/1', ...options)).stdout).toContain('is not in doubt')
+    expect((await fenbu('tx', 'show', 'foreign/1/1', ...options)).stdout).toContain('is not in doubt')
     for (const pool of [left, bank.right])
       expect((await pool.query('select * from sale')).rows).toEqual([{ id: 'gone/3/1' }])
   })
 
-  it('says why a step is not undone, and forgets it once somebody has done that by hand', async () => {
+  it('shows why a compensation fails, and drops the step once it is resolved manually', async () => {
     const { urls, left } = await server.open()
     const transactions = await connect({ log: urls.left, databases: { left } })
     onTestFinished(() => transactions.close())
@@ -83,12 +83,12 @@ describe('fenbu tx', () => {
     })
     await expect(run).rejects.toThrow('sold out')
     const options = ['--log', urls.left, '--database', `left=${urls.left}`]
-    const line = `^${gid}\tcharge\t\\S+\tit was rolled back.*the bank has closed`
+    const line = `^${gid}\tcharge\t\\S+\trolled back.*the bank has closed`
     expect((await fenbu('tx', 'list', ...options)).stdout).toMatch(new RegExp(line, 'm'))
     const shown = await fenbu('tx', 'show', gid, ...options)
     expect(shown.stdout).toMatch(/^steps {8}charge$/m)
-    expect(shown.stdout).toMatch(/^do .*--steps-done/m)
-    // There is nothing that it could do for the application.
+    expect(shown.stdout).toMatch(/^action .*--steps-resolved/m)
+    // The command cannot run the application's steps.
     expect(await fenbu('tx', 'resolve', ...options)).toMatchObject({
       exitCode: EXIT.OK,
       stdout: '0 finished\n',
@@ -98,7 +98,7 @@ describe('fenbu tx', () => {
     expect((await fenbu('tx', 'show', gid, ...options)).stdout).toContain('is not in doubt')
   })
 
-  it('shows a part that a database has forgotten, until somebody has repaired it', async () => {
+  it('shows a lost branch until it is marked as repaired', async () => {
     const { urls, left, right } = await server.open()
     await (await connect({ log: urls.left, databases: { left, right } })).close()
     await left.query(`insert into fenbu_coordinator values ('robbed', 3, '{left,right}', now() - interval '1 s');
@@ -109,12 +109,12 @@ describe('fenbu tx', () => {
       stderr: expect.stringMatching(/robbed\/3\/1.* in right was lost.*--repaired/),
     })
     expect((await tx('list')).stdout).toMatch(/^robbed\/3\/1\tright\t-\t.* in right was lost/m)
-    expect((await tx('show', 'robbed/3/1')).stdout).toMatch(/^do .*--repaired/m)
+    expect((await tx('show', 'robbed/3/1')).stdout).toMatch(/^action .*--repaired/m)
     expect(await tx('resolve', '--repaired', 'robbed/3/1')).toMatchObject({ exitCode: EXIT.OK })
     expect(await tx('resolve', '--repaired', 'robbed/3/1')).toMatchObject({ exitCode: EXIT.USAGE })
   })
 
-  it('says which database is missing to finish what was left', async () => {
+  it('names the database that recovery lacks', async () => {
     const bank = await server.open()
     const { urls, left, right } = bank
     await (await connect({ log: urls.left, databases: { left, right } })).close()
@@ -123,14 +123,14 @@ describe('fenbu tx', () => {
     )
     await prepare(bank, 'lost/3/1')
     const options = optionsOf(urls)
-    expect((await fenbu('tx', 'list', ...options)).stdout).toContain('also has the databases archive')
+    expect((await fenbu('tx', 'list', ...options)).stdout).toContain('also needs the databases archive')
     expect(await fenbu('tx', 'resolve', '--timeout-ms', '1', ...options)).toMatchObject({
       exitCode: EXIT.FAILED,
       stderr: expect.stringContaining('--database is missing for archive'),
     })
   })
 
-  it('finishes what was left in MariaDB, too', async () => {
+  it('recovers branches in MariaDB', async () => {
     const mariadb = await startRealMariaDb()
     onTestFinished(mariadb.stop)
     const { urls, left, right, balances } = await openMixedBank(server, mariadb.url)
@@ -140,7 +140,7 @@ describe('fenbu tx', () => {
     )
     await left.query(`insert into fenbu_decision values ('moved/3/1', 'moved', '{right}')`)
     await right.query('insert into account values (2, 100)')
-    for (const [id, gid] of ['moved/3/1', 'stranger/1/1'].entries())
+    for (const [id, gid] of ['moved/3/1', 'foreign/1/1'].entries())
       await leaveMysqlBranch(
         urls.right,
         gid,
@@ -149,10 +149,10 @@ describe('fenbu tx', () => {
       )
     expect(await fenbu('doctor', mariadb.url)).toMatchObject({
       exitCode: EXIT.OK,
-      stdout: expect.stringMatching(/MariaDB.*: well/),
+      stdout: expect.stringMatching(/MariaDB.*: ok/),
     })
     const options = optionsOf(urls)
-    expect((await fenbu('tx', 'list', ...options)).stdout).toMatch(/^moved\/3\/1\tright\t-\tit is committed/m)
+    expect((await fenbu('tx', 'list', ...options)).stdout).toMatch(/^moved\/3\/1\tright\t-\tcommitted/m)
     expect(await fenbu('tx', 'resolve', '--roll-back-unknown', ...options)).toMatchObject({
       exitCode: EXIT.OK,
       stdout: '2 finished\n',
@@ -161,7 +161,7 @@ describe('fenbu tx', () => {
     expect((await right.query('select balance from account where id = 2'))[0]).toEqual([{ balance: 100 }])
   })
 
-  it('commits what a lost log had decided, when somebody says so', async () => {
+  it('commits a transaction of a lost log with --commit-unknown', async () => {
     const { urls, left, right, balances } = await server.open()
     await (await connect({ log: urls.left, databases: { left, right } })).close()
     await right.query(`begin; update account set balance = 110; prepare transaction 'fenbu:lost/1/1:right'`)
@@ -175,7 +175,7 @@ describe('fenbu tx', () => {
   it('is preceded by fenbu doctor, which says what is not safe with a server', async () => {
     const { exitCode, stdout } = await fenbu('doctor', (await server.open()).urls.left)
     expect(stdout).toMatch(
-      /^postgres:.* PostgreSQL \d+.*\n +UNSAFE +fsync is off.*\n +do +run "alter system set/,
+      /^postgres:.* PostgreSQL \d+.*\n +UNSAFE +fsync is off.*\n +fix +run "alter system set/,
     )
     expect(exitCode).toBe(EXIT.FAILED)
   })
@@ -190,7 +190,7 @@ describe('fenbu tx', () => {
   })
 })
 
-/** What a process has left that is not there any more. */
+/** Prepares the branches that a dead coordinator would leave behind. */
 async function prepare(bank: Bank, gid: string): Promise<void> {
   for (const side of ['left', 'right'] as const) {
     await bank[side].query('create table if not exists sale (id text)')

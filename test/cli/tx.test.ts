@@ -10,7 +10,7 @@ import { EXIT, fenbu } from './command-line.ts'
 describe('fenbu tx', () => {
   const list = ['tx', 'list', '--log', 'postgres://localhost/orders']
 
-  it('does not say that all is well where it has looked at no database', async () => {
+  it('requires --database instead of printing an empty list', async () => {
     expect(await fenbu(...list)).toMatchObject({
       exitCode: EXIT.USAGE,
       stdout: '',
@@ -30,13 +30,13 @@ describe('fenbu tx', () => {
     expect(stderr).not.toContain('secret')
   })
 
-  it('says what a log can be, instead of asking a PostgreSQL that nobody named', async () => {
+  it('rejects an invalid --log instead of connecting to a default PostgreSQL', async () => {
     const { left } = await openFileBank()
     const ended = await fenbu('tx', 'list', '--log', 'decisions.db', '--database', `left=sqlite:${left.path}`)
     expect(ended).toMatchObject({ exitCode: EXIT.USAGE, stderr: expect.stringContaining('sqlite:FILE') })
   })
 
-  it('does not take a database for a log that knows of nothing', async () => {
+  it('rejects an application database as the log', async () => {
     const { left, right } = await openFileBank()
     const where = ['--log', `sqlite:${left.path}`, '--database', `right=sqlite:${right.path}`]
     expect(await fenbu('tx', 'resolve', ...where, '--roll-back-unknown')).toMatchObject({
@@ -45,28 +45,30 @@ describe('fenbu tx', () => {
     })
   })
 
-  it('names the databases that it has not looked at, as when a name is misspelled', async () => {
+  it('warns of databases in the log that were not given', async () => {
     const { left, right, log, start } = await openFileBank()
     await start()
     const given = ['--log', log, '--database', `left=sqlite:${left.path}`, '--database']
-    const told = async (name: string) =>
+    const warning = async (name: string) =>
       (await fenbu('tx', 'list', ...given, `${name}=sqlite:${right.path}`)).stderr
-    expect(await told('rihgt')).toContain('the log also knows right:')
-    expect(await told('right')).toBe('')
+    expect(await warning('rihgt')).toContain('the log also refers to right:')
+    expect(await warning('right')).toBe('')
   })
 
-  it('does not take two repairs and leave one of them out', async () => {
+  it.each(['--steps-resolved', '--steps-done'])('rejects %s together with another repair', async (flag) => {
     const { right, log, start } = await openFileBank()
     await start()
     const where = ['--log', log, '--database', `stock=sqlite:${right.path}`]
-    const { stderr } = await fenbu('tx', 'resolve', ...where, '--steps-done', GID, '--repaired', GID)
-    expect(stderr).toContain('one at a time')
+    const { stderr } = await fenbu('tx', 'resolve', ...where, flag, GID, '--repaired', GID)
+    expect(stderr).toContain('give only one of')
   })
 
   it.each([
+    ['--commit-branch', 90],
+    ['--roll-back-branch', 100],
     ['--commit-part', 90],
     ['--roll-back-part', 100],
-  ])('explains the part of a caller, and ends it only with %s', async (flag, balance) => {
+  ])('shows a remote branch, and ends it only with %s', async (flag, balance) => {
     const { right } = await openFileBank()
     const { part, targets, books } = await openTrade(right)
     await part.take(10)
@@ -74,7 +76,9 @@ describe('fenbu tx', () => {
       fenbu('tx', ...words, '--log', targets.log, '--database', `stock=sqlite:${right.path}`)
     expect((await tx('resolve', '--roll-back-unknown')).stdout).toBe('0 finished\n')
     const { stdout } = await tx('show', GID)
-    expect(stdout).toMatch(new RegExp(`another service.* to decide ${GID}.*rows of account.*${flag}`, 's'))
+    expect(stdout).toMatch(
+      new RegExp(`the calling transaction ${GID}.*rows of account.*${flag.replace('part', 'branch')}`, 's'),
+    )
     expect((await tx('resolve', flag, stdout.split(/\s+/)[1]!)).stdout).toBe('1 finished\n')
     expect(await books()).toEqual([100, balance, 0])
   })
@@ -94,10 +98,12 @@ describe('fenbu tx', () => {
       exitCode: EXIT.OK,
       stdout: '0 finished\n',
     })
-    expect((await fenbu('tx', 'list', '--log', log, ...flags)).stderr).toContain('are for a log at fenbu://')
+    expect((await fenbu('tx', 'list', '--log', log, ...flags)).stderr).toContain(
+      'apply only to a log at fenbu://',
+    )
   })
 
-  it('takes another database under a known name only when it is told to', async () => {
+  it('accepts another database under a known name only with --replaced', async () => {
     const { log, start, left, right } = await openFileBank()
     await (await start({ databases: { left } })).close()
     const file = await openSqlite(log)

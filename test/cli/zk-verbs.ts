@@ -5,7 +5,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { type CoordinationClient, connect } from '../../src/coordination/index.ts'
 import { type Ended, EXIT, fenbu } from './command-line.ts'
 
-/** What the command line does with the tree of any server of the ZooKeeper protocol. */
+/** Tests `fenbu zk` against any server of the ZooKeeper protocol. */
 export function describeZkVerbs(
   engineName: string,
   startEngine: () => Promise<{ readonly url: string; stop(): Promise<void> }>,
@@ -24,7 +24,7 @@ export function describeZkVerbs(
       await engine?.stop()
     })
 
-    /** A node of its own for one test, and the command for the tree that it is the top of. */
+    /** Runs `fenbu zk` with a fresh znode as its chroot. */
     const fresh = async (): Promise<(verb: string, ...args: string[]) => Promise<Ended>> => {
       const root = `/zk-${++serial}`
       await client.create(root, new Uint8Array())
@@ -67,25 +67,25 @@ export function describeZkVerbs(
       const nowhere = await fenbu('zk', 'ls')
       expect(nowhere).toMatchObject({
         exitCode: EXIT.USAGE,
-        stderr: expect.stringContaining('Add --coordination URL'),
+        stderr: expect.stringContaining('--coordination is missing'),
       })
     })
 
-    it('deletes a tree only when it is told that this is meant', async () => {
+    it('deletes a subtree only with --yes', async () => {
       const zk = await fresh()
       for (const path of ['/a/b/c', '/a/d', '/kept']) await zk('create', path, '--parents')
       expect((await zk('rm', '/a')).stderr).toContain('NOT_EMPTY')
       const asked = await zk('rm', '/a', '--recursive')
       expect(asked.exitCode).toBe(EXIT.USAGE)
-      expect(asked.stderr).toContain('/a has 3 nodes below it, and nothing was deleted; add --yes')
+      expect(asked.stderr).toContain('/a has 3 descendants, so nothing was deleted; add --yes')
       expect((await zk('ls', '-r')).stdout).toContain('/a/b/c')
-      expect(await zk('rm', '/a', '-r', '--yes')).toEqual(done('', '4 nodes deleted\n'))
+      expect(await zk('rm', '/a', '-r', '--yes')).toEqual(done('', '4 znodes deleted\n'))
       expect(await zk('ls')).toEqual(done('kept\n'))
       expect(await zk('rm', '/kept', '-r')).toEqual(done(''))
       expect(await zk('rm', '/', '-r', '--yes')).toMatchObject({ exitCode: EXIT.USAGE })
     })
 
-    it('is whoever the credentials say, and shows them to nobody', async () => {
+    it('authenticates with the credentials, and never prints them', async () => {
       const zk = await fresh()
       const folder = await mkdtemp(join(tmpdir(), 'fenbu-cli-zk-'))
       onTestFinished(() => rm(folder, { recursive: true }))
@@ -94,7 +94,7 @@ export function describeZkVerbs(
       const alice = ['--credentials-file', file]
       expect(await zk('create', '/mine', 'x', '--private', ...alice)).toEqual(done('/mine\n'))
       expect((await zk('get', '/mine')).stderr).toContain('COORDINATION_NO_AUTH')
-      expect((await zk('stat', '/mine')).stdout).toContain('not shown to you')
+      expect((await zk('stat', '/mine')).stdout).toContain('no permission to read it')
       expect((await zk('stat', '/mine', ...alice)).stdout).toMatch(
         /digest:alice:\S+ may do everything, version 0\n/,
       )
@@ -108,7 +108,7 @@ export function describeZkVerbs(
       expect(unreachable.stderr).not.toContain('s3cret')
     })
 
-    it('shows the figures of a node, for people and for programs', async () => {
+    it('shows the stat of a znode as text and as JSON', async () => {
       const zk = await fresh()
       await zk('create', '/a', '123')
       const { stdout } = await zk('stat', '/a')
@@ -125,7 +125,7 @@ export function describeZkVerbs(
       const zk = await fresh()
       const path = `/zk-${serial}`
       const watching = zk('watch', '/', '--recursive')
-      await vi.waitFor(() => expect(printed('stderr')).toBe('watching /; Ctrl-C ends it\n'), 30_000)
+      await vi.waitFor(() => expect(printed('stderr')).toBe('watching /; press Ctrl-C to stop\n'), 30_000)
       await client.create(`${path}/a`, new Uint8Array())
       await client.delete(`${path}/a`)
       await vi.waitFor(() => expect(printed('stdout')).toBe('created\t/a\ndeleted\t/a\n'), 30_000)

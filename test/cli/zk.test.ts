@@ -9,7 +9,7 @@ import { describeZkVerbs } from './zk-verbs.ts'
 
 describeZkVerbs('fenbu', () => startEmbedded())
 
-it('fenbu zk watch ends quietly once nobody reads what it prints', async () => {
+it('fenbu zk watch exits quietly when its stdout is closed', async () => {
   const engine = await startEmbedded()
   const client = connect(engine.url)
   const args = ['dist/cli/main.js', 'zk', 'watch', '/', '--recursive', '--coordination', engine.url]
@@ -21,7 +21,7 @@ it('fenbu zk watch ends quietly once nobody reads what it prints', async () => {
   })
   const closed = once(child, 'close')
   const said = createInterface({ input: child.stderr })
-  expect(await once(said, 'line')).toEqual(['watching /; Ctrl-C ends it'])
+  expect(await once(said, 'line')).toEqual(['watching /; press Ctrl-C to stop'])
   child.stdout.destroy()
   await client.create('/a', new Uint8Array())
   expect(await closed).toEqual([EXIT.OK, null])

@@ -47,8 +47,8 @@ describe('a backlog', () => {
       take(backlog, pages, memory),
       take(backlog, pages, memory),
     ]).toEqual([1, 2, 3])
-    backlog.return(1)
-    backlog.return(3)
+    backlog.requeue(1)
+    backlog.requeue(3)
     expect(take(backlog, pages, memory)).toBe(1)
     expect(backlog.isRedelivered).toBe(true)
     expect([take(backlog, pages, memory), take(backlog, pages, memory)]).toEqual([3, 4])
@@ -152,7 +152,7 @@ describe('a backlog', () => {
             const [number] = taken.splice(value % taken.length, 1)
             if (type === 'settle') backlog.settle(number!)
             else if (type === 'return') {
-              backlog.return(number!)
+              backlog.requeue(number!)
               ready = [...ready, number!].sort((a, b) => a - b)
             }
           }

@@ -256,7 +256,7 @@ describe('a queue of many messages', () => {
     await channel.call('queue.declare', { queue: 'q', arguments: table({ 'x-message-ttl': 10 }) })
     for (let i = 0; i < 2500; i++) channel.publish('', 'q', 'x')
     broker.nowMs += 100
-    broker.broker.turn(broker.nowMs)
+    broker.broker.tick(broker.nowMs)
     const [queue] = broker.broker.state.host('/').queues.values()
     expect(queue?.messageCount).toBe(500)
     broker.run()

@@ -7,8 +7,8 @@ import {
   BrokerMachine,
   type BrokerOptionsInput,
   type ClientLink,
+  type EntryLog,
   frameBytes,
-  type LogDoor,
   mqError,
   type Peer,
   resolveBrokerOptions,
@@ -58,7 +58,7 @@ export class MemoryBroker {
     this.log = log
     log.epoch++
     const proposed = (): number => this.#proposed.reduce((bytes, { data }) => bytes + data.length, 0)
-    const door: LogDoor = {
+    const door: EntryLog = {
       maxEntryBytes,
       get waitingBytes() {
         return proposed()
@@ -89,7 +89,7 @@ export class MemoryBroker {
   /** Ends in order: its clients are gone, and it says its last word. */
   stop(): this {
     for (const link of this.#links) if (!link.isOver) link.destroy()
-    this.broker.rest(this.nowMs)
+    this.broker.shutDown(this.nowMs)
     this.run()
     return this
   }
@@ -144,7 +144,7 @@ export class MemoryBroker {
       if (!this.arePagesHeld) this.pages.run()
       if (this.#isDue) {
         this.#isDue = false
-        this.broker.turn(this.nowMs)
+        this.broker.tick(this.nowMs)
       } else if (this.#proposed.length > 0 && !this.isDiskHeld) this.#commit()
       else break
     }

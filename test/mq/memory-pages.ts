@@ -1,4 +1,4 @@
-import type { PageOwner, PagePlace, PageStore } from '../../src/mq/core/index.ts'
+import type { PageLocation, PageOwner, PageStore } from '../../src/mq/core/index.ts'
 
 /** A disk of pages in memory, whose writes and reads end when the test says so. */
 export class MemoryPages implements PageStore {
@@ -10,7 +10,7 @@ export class MemoryPages implements PageStore {
     return this.#waiting.length === 0
   }
 
-  write(_owner: PageOwner, bytes: Uint8Array, done: (place: PagePlace) => void): void {
+  write(_owner: PageOwner, bytes: Uint8Array, done: (location: PageLocation) => void): void {
     this.#waiting.push(() => {
       const file = this.#next++
       this.files.set(file, bytes.slice())
@@ -19,18 +19,18 @@ export class MemoryPages implements PageStore {
   }
 
   /** The copy of a backlog shares the pages of the first one. */
-  adopt(place: PagePlace): void {
-    const file = this.files.get(place.file)
-    if (file === undefined) throw new Error(`file ${place.file} is gone`)
+  adopt(location: PageLocation): void {
+    const file = this.files.get(location.file)
+    if (file === undefined) throw new Error(`file ${location.file} is gone`)
   }
 
-  read(place: PagePlace, done: (bytes: Uint8Array) => void): void {
-    const bytes = this.files.get(place.file)!.slice()
+  read(location: PageLocation, done: (bytes: Uint8Array) => void): void {
+    const bytes = this.files.get(location.file)!.slice()
     this.#waiting.push(() => done(bytes))
   }
 
-  free(place: PagePlace): void {
-    if (!this.files.delete(place.file)) throw new Error(`file ${place.file} is freed twice`)
+  free(location: PageLocation): void {
+    if (!this.files.delete(location.file)) throw new Error(`file ${location.file} is freed twice`)
   }
 
   /** Ends what is under way, and what that begins. */

@@ -1,5 +1,5 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { PageMemory, type PagePlace } from '../../src/mq/core/index.ts'
+import { type PageLocation, PageMemory } from '../../src/mq/core/index.ts'
 import { PageFiles } from '../../src/mq/server/page-files.ts'
 import { seededRandom, VirtualProcess } from '../../src/sim/index.ts'
 import { SimulatedServer } from './simulated-server.ts'
@@ -9,7 +9,7 @@ describe('the files of pages', () => {
     const machine = new SimulatedServer('page files', { capacityBytes: 2 ** 16 })
     const { world } = new VirtualProcess(machine.time, machine.disk, seededRandom('page files'))
     const files = await machine.until(PageFiles.open(world, 'pages', (error) => machine.failures.push(error)))
-    const write = (id: number): Promise<PagePlace> =>
+    const write = (id: number): Promise<PageLocation> =>
       new Promise((done) => files.write({ id, durable: true, heldBytes: 0 }, new Uint8Array(40_000), done))
     return { machine, files, write }
   }

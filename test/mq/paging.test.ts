@@ -96,7 +96,7 @@ describe('a message for many queues', () => {
     await declare(channel, 20)
     broker.isDiskHeld = true
     for (let i = 0; i < 20; i++) channel.publish('amq.fanout', '', 'x'.repeat(1000))
-    expect(broker.broker.state.host('/').queues.get('q0')!.room.underWay).toBe(5)
+    expect(broker.broker.state.host('/').queues.get('q0')!.capacity.inFlight).toBe(5)
     broker.isDiskHeld = false
     broker.run()
     expect([await channel.count('q0'), broker.broker.journal.waitingBytes]).toEqual([20, 0])

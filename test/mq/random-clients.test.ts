@@ -187,7 +187,7 @@ describe('a broker with clients that do anything at any moment', () => {
       broker.run()
       for (const one of broker.broker.state.host('/').queues.values()) {
         const unsettled = [...one.levels.counts()].reduce((sum, [, level]) => sum + level.unsettled, 0)
-        expect([one.name, one.messageCount, one.room.underWay]).toEqual([one.name, unsettled, 0])
+        expect([one.name, one.messageCount, one.capacity.inFlight]).toEqual([one.name, unsettled, 0])
         expect(one.isExclusive).toBe(false)
       }
       const expected = lasting(broker)

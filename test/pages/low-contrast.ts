@@ -1,4 +1,4 @@
-/** Run in the page: each visible text whose contrast to the ground below it is less than 4.5 to 1 (WCAG 2.2, 1.4.3). */
+/** Runs in the page. Returns each visible text whose contrast with its background is below 4.5:1 (WCAG 2.2, 1.4.3). */
 export const LOW_CONTRAST = `(() => {
   const canvas = document.createElement('canvas').getContext('2d', { willReadFrequently: true })
   const rgba = (color) => {

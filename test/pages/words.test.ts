@@ -12,11 +12,11 @@ describe.each(['examples/shop/page', 'web/lab/page'])('%s', async (folder) => {
   const english = WORDS['en'] ?? {}
   const chinese = WORDS['zh-CN'] ?? {}
 
-  test('says the same things in English and in Chinese', () => {
+  test('has the same keys in English and in Chinese', () => {
     expect(shapeOf(chinese)).toEqual(shapeOf(english))
   })
 
-  test('has every word that it uses', () => {
+  test('defines every key that the page uses', () => {
     const texts = readdirSync(folder)
       .filter((name) => /\.(js|html)$/.test(name) && name !== 'dictionary.js')
       .map((name) => readFileSync(`${folder}/${name}`, 'utf8'))
@@ -27,7 +27,7 @@ describe.each(['examples/shop/page', 'web/lab/page'])('%s', async (folder) => {
     expect(used.filter((word) => word !== undefined && !(word in english))).toEqual([])
   })
 
-  test('has the English of its dictionary in its file', () => {
+  test('has the same English text in its HTML and its dictionary', () => {
     const html = readFileSync(`${folder}/index.html`, 'utf8')
     const written = [...html.matchAll(/data-word="(\w+)"[^>]*>([^<]*)</g)].map((match) => [
       match[1],
@@ -38,7 +38,7 @@ describe.each(['examples/shop/page', 'web/lab/page'])('%s', async (folder) => {
   })
 })
 
-/** Keys, and how many values each sentence takes. */
+/** Returns the keys, with the number of parameters of each template. */
 function shapeOf(words: Words): object {
   return Object.fromEntries(
     Object.entries(words).map(([key, value]) => [

@@ -49,7 +49,7 @@ describe('a log on three servers, whose leader is killed with -9 together with t
     const inUse = await ZooKeeperDecisionLog.open(urlOf('any'), await identitiesOf(urlOf('any'), []), 1_000)
     await inUse.acquire()
     await inUse.close()
-    expect((await fenbu('doctor', urlOf('any'))).stdout).toContain(': well')
+    expect((await fenbu('doctor', urlOf('any'))).stdout).toContain(': ok')
     const leader = await cluster.leader('coordination')
     await Promise.all([leader, (leader + 1) % 3].map((server) => cluster.kill(server)))
     expect((await fenbu('doctor', urlOf('any'), '--timeout-ms', '1500')).stdout).toContain('UNFIT')

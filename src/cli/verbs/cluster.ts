@@ -12,8 +12,8 @@ interface ClusterFlags extends TlsFlags {
   readonly json?: true
 }
 
-type Question = { readonly ask: 'report' } | { readonly ask: 'add'; readonly address: string } | NodeQuestion
-interface NodeQuestion {
+type Request = { readonly ask: 'report' } | { readonly ask: 'add'; readonly address: string } | NodeRequest
+interface NodeRequest {
   readonly ask: 'remove' | 'transfer'
   readonly node: string
 }
@@ -37,22 +37,22 @@ export function clusterCommand(): Command {
     .description('Inspect a cluster, change its members, or restore a backup.')
     .addHelpText('after', EXAMPLES)
     .addCommand(
-      question('status', 'Show the members of the cluster, as seen by one server.', 5_000).action(
+      requestCommand('status', 'Show the members of the cluster, as seen by one server.', 5_000).action(
         (flags: ClusterFlags) => ask(flags, { ask: 'report' }),
       ),
     )
     .addCommand(
-      question('add', 'Add a server. It catches up as a learner before it becomes a voter.', 120_000)
+      requestCommand('add', 'Add a server. It catches up as a learner before it becomes a voter.', 120_000)
         .argument('<address>', 'host:port of the new server, which must be running')
         .action((address: string, flags: ClusterFlags) => ask(flags, { ask: 'add', address })),
     )
     .addCommand(
-      question('remove', 'Remove a member permanently.', 30_000)
+      requestCommand('remove', 'Remove a member permanently.', 30_000)
         .argument('<member>', 'member id, as shown by fenbu cluster status')
         .action((node: string, flags: ClusterFlags) => ask(flags, { ask: 'remove', node })),
     )
     .addCommand(
-      question('transfer', 'Transfer leadership to a member.', 30_000)
+      requestCommand('transfer', 'Transfer leadership to a member.', 30_000)
         .argument('<member>', 'member id, as shown by fenbu cluster status')
         .action((node: string, flags: ClusterFlags) => ask(flags, { ask: 'transfer', node })),
     )
@@ -91,7 +91,7 @@ function restoreCommand(): Command {
     })
 }
 
-function question(name: string, description: string, timeoutMs: number): Command {
+function requestCommand(name: string, description: string, timeoutMs: number): Command {
   const verb = new Command(name)
     .description(description)
     .requiredOption('--server <host:port>', 'address of any cluster member')
@@ -101,7 +101,7 @@ function question(name: string, description: string, timeoutMs: number): Command
   return withTlsFlags(verb, 'verifies the members and enables TLS')
 }
 
-async function ask(flags: ClusterFlags, asked: Question): Promise<void> {
+async function ask(flags: ClusterFlags, asked: Request): Promise<void> {
   const { askServer } = await import('../../cluster/peers/index.ts')
   const { clusterSecretFile: file, server, timeoutMs, json } = flags
   const tls = readTls(flags)

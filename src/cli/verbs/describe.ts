@@ -54,7 +54,9 @@ async function describe(service: string, flags: DescribeFlags): Promise<void> {
       )
     const described: ServiceDescription[] = []
     for (const instance of instances)
-      described.push(await ask(instance, flags.timeoutMs, flags.tlsProviders ? (tls ?? {}) : undefined))
+      described.push(
+        await fetchDescription(instance, flags.timeoutMs, flags.tlsProviders ? (tls ?? {}) : undefined),
+      )
     if (flags.json) printJson(described)
     else described.forEach(printService)
   })
@@ -77,7 +79,7 @@ async function oneOfEach(
 }
 
 /** Fetches the service description from one specific instance. */
-async function ask(
+async function fetchDescription(
   { service, host, port, version, group }: Instance,
   timeoutMs: number,
   tls: TlsOptions | undefined,
@@ -107,12 +109,12 @@ function printService({ service, version, group, methods }: ServiceDescription, 
   printTable(COLUMNS, methods.map(row))
 }
 
-const ANSWERS = { value: 'one value', stream: 'a stream', unknown: '-' } as const
+const RESULT_KINDS = { value: 'one value', stream: 'a stream', unknown: '-' } as const
 
 function row({ name, kind, idempotent, input, output, errors }: MethodDescription): readonly string[] {
   return [
     name,
-    ANSWERS[kind],
+    RESULT_KINDS[kind],
     idempotent ? 'yes' : 'no',
     input === undefined ? '-' : input.map(shape).join(', ') || 'none',
     output === undefined ? '-' : shape(output),

@@ -21,7 +21,7 @@ interface NextFlags extends TlsFlags, LayoutFlags {
 const WITHOUT_ENGINE = ['uuidv7', 'uuidv4', 'objectid']
 const WITH_ENGINE = ['snowflake', 'segment', 'strict']
 /** Options of numeric ids. Giving one without `--scheme` is a mistake, because the default scheme is a UUID. */
-const OF_NUMBERS = ['engine', 'name', 'form', 'layout']
+const NUMERIC_OPTIONS = ['engine', 'name', 'form', 'layout']
 
 const EXAMPLES = `
 Examples:
@@ -64,7 +64,7 @@ function nextCommand(): Command {
 async function printNext(flags: NextFlags, command: Command): Promise<void> {
   const { scheme, count, engine } = flags
   const isGiven = (name: string): boolean => command.getOptionValueSource(name) === 'cli'
-  const unused = isGiven('scheme') ? undefined : OF_NUMBERS.find(isGiven)
+  const unused = isGiven('scheme') ? undefined : NUMERIC_OPTIONS.find(isGiven)
   if (unused !== undefined)
     throw cliError('CLI_ARGUMENT_INVALID', `--${unused} needs --scheme with one of ${WITH_ENGINE.join(', ')}`)
   const { objectId, uuidV4, uuidV7 } = await import('../../id/index.ts')

@@ -1,5 +1,5 @@
 import { Command } from 'commander'
-import { listOf, MANAGEMENT_URL_DEFAULT } from '../management.ts'
+import { fetchList, MANAGEMENT_URL_DEFAULT } from '../management.ts'
 import { wholeNumber } from '../numbers.ts'
 import { printJson, printTable } from '../output.ts'
 
@@ -69,7 +69,7 @@ export function mqListCommands(): readonly Command[] {
 
 async function show(what: string, columns: List['columns'], flags: ListFlags): Promise<void> {
   const { management, vhost, json, timeoutMs } = flags
-  const all = await listOf<Item>(management, what, timeoutMs)
+  const all = await fetchList<Item>(management, what, timeoutMs)
   const items = all.filter((item) => vhost === undefined || item.vhost === vhost)
   if (json) {
     printJson(items)

@@ -15,13 +15,13 @@ interface MessageFlags {
 /** `fenbu mq publish`, `get` and `purge`. */
 export function mqMessageCommands(): readonly Command[] {
   return [
-    ofMessages('publish')
+    messageCommand('publish')
       .description('Publish a persistent text message and wait for the publisher confirm.')
       .argument('<key>', 'queue name, or routing key if --exchange is given')
       .argument('<body>', 'message body')
       .option('--exchange <name>', 'exchange to publish to', '')
       .action(publish),
-    ofMessages('get')
+    messageCommand('get')
       .description(
         'Print the next messages of a queue, one per line, and put them back. Near the delivery limit of a quorum queue they move to its tail.',
       )
@@ -29,14 +29,14 @@ export function mqMessageCommands(): readonly Command[] {
       .option('--count <n>', 'maximum number of messages', wholeNumber(1, 10_000), 1)
       .option('--remove', 'remove the messages from the queue')
       .action(get),
-    ofMessages('purge')
+    messageCommand('purge')
       .description('Remove all ready messages from a queue, and print their number.')
       .argument('<queue>')
       .action(purge),
   ]
 }
 
-function ofMessages(name: string): Command {
+function messageCommand(name: string): Command {
   return new Command(name)
     .option('--url <url>', 'broker URL: amqp://user:password@host/vhost or fenbu://host', 'fenbu://localhost')
     .option('--timeout-ms <ms>', 'timeout for the broker', wholeNumber(1, 600_000), 5_000)

@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import type { RuleDocument, RuleStore } from '../../governance/index.ts'
 import { print, printMessage } from '../output.ts'
-import { type RulesFlags, readRules, rulesInForce, withRules, withRulesFlags } from '../with-rules.ts'
+import { activeRules, type RulesFlags, readRules, withRules, withRulesFlags } from '../with-rules.ts'
 
 interface DiffFlags extends RulesFlags {
   readonly force?: true
@@ -21,15 +21,15 @@ export function rulesDiffCommand(): Command {
 async function diff(one: string, other: string | undefined, flags: DiffFlags): Promise<void> {
   const force = flags.force === true
   if (other !== undefined && !isVersion(one) && !isVersion(other))
-    return await say(await readRules(one, force), await readRules(other, force))
+    return await printDiff(await readRules(one, force), await readRules(other, force))
   await withRules(flags, async (store) => {
     const first = await rulesOf(store, one, force)
-    if (other === undefined) await say(await rulesInForce(store), first)
-    else await say(first, await rulesOf(store, other, force))
+    if (other === undefined) await printDiff(await activeRules(store), first)
+    else await printDiff(first, await rulesOf(store, other, force))
   })
 }
 
-async function say(before: RuleDocument, after: RuleDocument): Promise<void> {
+async function printDiff(before: RuleDocument, after: RuleDocument): Promise<void> {
   const { diffRules } = await import('../../governance/index.ts')
   const sentences = diffRules(before, after)
   if (sentences.length === 0) printMessage('no differences')

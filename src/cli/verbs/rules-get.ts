@@ -2,7 +2,7 @@ import { Command } from 'commander'
 import type { RuleStore } from '../../governance/index.ts'
 import { wholeNumber } from '../numbers.ts'
 import { printJson, printTable } from '../output.ts'
-import { type RulesFlags, rulesInForce, withRules, withRulesFlags } from '../with-rules.ts'
+import { activeRules, type RulesFlags, withRules, withRulesFlags } from '../with-rules.ts'
 
 interface GetFlags extends RulesFlags {
   readonly list?: true
@@ -23,7 +23,7 @@ async function get(version: number | undefined, flags: GetFlags): Promise<void> 
     if (flags.list) await printVersions(store)
     else {
       const document =
-        version === undefined ? await rulesInForce(store) : (await store.read(version)).book.document
+        version === undefined ? await activeRules(store) : (await store.read(version)).book.document
       printJson(document)
     }
   })

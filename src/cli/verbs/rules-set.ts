@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import { wholeNumber } from '../numbers.ts'
 import { print } from '../output.ts'
-import { type RulesFlags, readRules, rulesInForce, withRules, withRulesFlags } from '../with-rules.ts'
+import { activeRules, type RulesFlags, readRules, withRules, withRulesFlags } from '../with-rules.ts'
 
 interface SetFlags extends RulesFlags {
   readonly force?: true
@@ -26,7 +26,7 @@ async function set(file: string, flags: SetFlags): Promise<void> {
   const { diffRules } = await import('../../governance/index.ts')
   await withRules(flags, async (store) => {
     // The stored rules may be corrupt, and it must still be possible to replace them.
-    const before = await rulesInForce(store).catch(() => undefined)
+    const before = await activeRules(store).catch(() => undefined)
     const version = await store.set(
       document,
       flags.expect === undefined ? {} : { expectedVersion: flags.expect },

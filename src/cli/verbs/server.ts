@@ -5,13 +5,13 @@ import type { TlsOptions } from '../../host/index.ts'
 import { mainModule } from '../../installation/index.ts'
 import type { MqServerOptions, UserDefinition } from '../../mq/server/index.ts'
 import type { ClusterOptions } from '../../server/index.ts'
-import { giveCollectorRoom } from '../collector-room.ts'
 import { cliError } from '../errors.ts'
 import { EXIT } from '../exit.ts'
+import { tuneHeapGrowth } from '../heap-growth.ts'
 import { wholeNumber } from '../numbers.ts'
 import { print, printMessage } from '../output.ts'
 import { readSecret } from '../secret.ts'
-import { settledOptions, withSettings } from '../settings.ts'
+import { mergedOptions, withSettings } from '../settings.ts'
 import { readTls, type TlsFlags, withTlsFlags } from '../tls.ts'
 
 interface ServerFlags extends TlsFlags {
@@ -131,7 +131,7 @@ export function serverCommand(): Command {
     )
   return withSettings(withTlsFlags(verb, 'requires clients to present a certificate signed by it'))
     .addHelpText('after', EXAMPLES)
-    .action((_: object, command: Command) => serve(settledOptions<ServerFlags>(command)))
+    .action((_: object, command: Command) => serve(mergedOptions<ServerFlags>(command)))
 }
 
 async function serve(flags: ServerFlags): Promise<void> {
@@ -169,7 +169,7 @@ async function serve(flags: ServerFlags): Promise<void> {
   ].join('')
   print(`fenbu server ready at ${server.url}${also} (data in ${server.data}, ${tookMs} ms)`)
   // Only after start-up: changing a V8 flag invalidates Node's code cache for its built-in modules.
-  giveCollectorRoom()
+  tuneHeapGrowth()
   await Promise.race([stop, died])
   printMessage('fenbu server is draining')
   await server.close()
@@ -237,7 +237,7 @@ function stopRequested(): Promise<void> {
       process.on(signal, () => {
         askedMs ??= performance.now()
         resolve()
-        if (performance.now() - askedMs > SAME_REQUEST_MS) process.exit(EXIT.INSISTED)
+        if (performance.now() - askedMs > SAME_REQUEST_MS) process.exit(EXIT.FORCED)
       })
     }
   })

@@ -28,9 +28,9 @@ interface ResolveFlags extends Flags {
 
 /** Hidden aliases: the released spellings of three flags. */
 interface AliasFlags {
-readonly commitPart?: string
-readonly rollBackPart?: string
-readonly stepsDone?: string
+  readonly commitPart?: string
+  readonly rollBackPart?: string
+  readonly stepsDone?: string
 }
 
 interface Targets {
@@ -50,18 +50,18 @@ const STATES: Readonly<Record<InDoubt['state'], string>> = {
 }
 
 /** Only the application can confirm or compensate steps, because it has their code. */
-const STEPS_TO_DO =
+const STEPS_ADVICE =
   'Run a process that defines these steps; it retries them until they succeed. If they cannot succeed, complete them manually, then run: ' +
   'fenbu tx resolve --steps-resolved TRANSACTION'
 
-const FORGOTTEN_TO_DO =
+const LOST_BRANCH_ADVICE =
   'Apply the missing changes manually, then run: fenbu tx resolve --repaired TRANSACTION'
 
-const WHAT_TO_DO: Readonly<Record<InDoubt['state'], string>> = {
+const ADVICE: Readonly<Record<InDoubt['state'], string>> = {
   'under-way':
     'No action is needed. Its coordinator finishes it, or another process recovers it if the coordinator dies.',
   committed: 'Any process connected to the log commits it. If none is running, run: fenbu tx resolve',
-  aborted: STEPS_TO_DO,
+  aborted: STEPS_ADVICE,
   abandoned: 'Any process connected to the log rolls it back. If none is running, run: fenbu tx resolve',
   unknown:
     'Check whether these databases were used with another log. If not, run: fenbu tx resolve --roll-back-unknown. ' +
@@ -133,19 +133,24 @@ export function txCommand(): Command {
           'record that you have manually confirmed or compensated the pending saga or TCC steps',
         )
         .addOption(new Option('--commit-part <transaction>').hideHelp())
-.addOption(new Option('--roll-back-part <transaction>').hideHelp())
-.addOption(new Option('--steps-done <transaction>').hideHelp())
-.action((flags: ResolveFlags) => withPools(flags, (targets) => resolve(targets, withAliases(flags)))),
+        .addOption(new Option('--roll-back-part <transaction>').hideHelp())
+        .addOption(new Option('--steps-done <transaction>').hideHelp())
+        .action((flags: ResolveFlags) => withPools(flags, (targets) => resolve(targets, withAliases(flags)))),
     )
 }
 
-function withAliases({ commitPart, rollBackPart, stepsDone, ...flags }: ResolveFlags & AliasFlags): ResolveFlags {
-return {
-...(commitPart !== undefined && { commitBranch: commitPart }),
-...(rollBackPart !== undefined && { rollBackBranch: rollBackPart }),
-...(stepsDone !== undefined && { stepsResolved: stepsDone }),
-...flags,
-}
+function withAliases({
+  commitPart,
+  rollBackPart,
+  stepsDone,
+  ...flags
+}: ResolveFlags & AliasFlags): ResolveFlags {
+  return {
+    ...(commitPart !== undefined && { commitBranch: commitPart }),
+    ...(rollBackPart !== undefined && { rollBackBranch: rollBackPart }),
+    ...(stepsDone !== undefined && { stepsResolved: stepsDone }),
+    ...flags,
+  }
 }
 
 function withTargets(verb: Command): Command {
@@ -196,17 +201,17 @@ function waitsForSteps({ state, databases }: InDoubt): boolean {
   return state === 'aborted' || (state === 'committed' && databases.length === 0)
 }
 
-function whatToDo(found: InDoubt): string {
-  if (found.forgotten.length > 0) return FORGOTTEN_TO_DO
-  return waitsForSteps(found) ? STEPS_TO_DO : WHAT_TO_DO[found.state]
+function adviceFor(found: InDoubt): string {
+  if (found.forgotten.length > 0) return LOST_BRANCH_ADVICE
+  return waitsForSteps(found) ? STEPS_ADVICE : ADVICE[found.state]
 }
 
 /** The XID of a branch: `fenbu:<transaction id>:<database name>`. */
-const IN_A_DATABASE = /^fenbu:(.+):[\w-]+$/
+const BRANCH_XID = /^fenbu:(.+):[\w-]+$/
 
 async function show(targets: Targets, name: string): Promise<void> {
   const { heldBy, listInDoubt } = await import('../../transaction/index.ts')
-  const gid = IN_A_DATABASE.exec(name)?.[1] ?? name
+  const gid = BRANCH_XID.exec(name)?.[1] ?? name
   const all = await listInDoubt(targets, gid)
   const found = all.find((each) => each.gid === gid) ?? all.find(({ caller }) => caller === gid)
   if (found === undefined) {
@@ -223,15 +228,22 @@ async function show(targets: Targets, name: string): Promise<void> {
       `locks rows of ${tables.join()} as user ${owner}`,
     ]),
     ...(found.steps.length > 0 ? [['steps', found.steps.join()]] : []),
-    ['action', whatToDo(found)],
+    ['action', adviceFor(found)],
   ]
   print(...lines.map(([what, text]) => `${what!.padEnd(11)}  ${text}`))
 }
 
 async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
   const { timeoutMs, rollBackUnknown, commitUnknown, stepsResolved, repaired } = flags
-  const byHand = [rollBackUnknown, commitUnknown, stepsResolved, repaired, flags.commitBranch, flags.rollBackBranch]
-  if (byHand.filter((flag) => flag !== undefined).length > 1)
+  const manual = [
+    rollBackUnknown,
+    commitUnknown,
+    stepsResolved,
+    repaired,
+    flags.commitBranch,
+    flags.rollBackBranch,
+  ]
+  if (manual.filter((flag) => flag !== undefined).length > 1)
     throw cliError(
       'CLI_ARGUMENT_INVALID',
       'give only one of --commit-…, --roll-back-…, --repaired and --steps-resolved',
@@ -239,8 +251,8 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
   const transaction = await import('../../transaction/index.ts')
   if (flags.replaced !== undefined) await transaction.forgetDatabase(targets.log, flags.replaced)
   if (stepsResolved !== undefined) {
-    const isForgotten = await transaction.forgetSteps(targets.log, stepsResolved)
-    print(isForgotten ? '1 finished' : `${stepsResolved} has no pending steps`)
+    const isResolved = await transaction.forgetSteps(targets.log, stepsResolved)
+    print(isResolved ? '1 finished' : `${stepsResolved} has no pending steps`)
     return
   }
   const branch = flags.commitBranch ?? flags.rollBackBranch
@@ -281,7 +293,7 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
   try {
     for (let now = before; now.length > 0; now = await left()) {
       if (performance.now() > untilMs) throw notResolved(now, transactions)
-      await sleep(LOOK_MS)
+      await sleep(POLL_INTERVAL_MS)
     }
     const unknown = rollBackUnknown ? await transaction.rollBackUnknown(targets) : 0
     const after = await transaction.listInDoubt(targets)
@@ -296,7 +308,7 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
 }
 
 const LEASE_MS = 1_000
-const LOOK_MS = 250
+const POLL_INTERVAL_MS = 250
 
 function notResolved(left: readonly InDoubt[], { problems }: Transactions): Error {
   const missing = [...new Set(left.flatMap((found) => found.missing))]
@@ -314,7 +326,7 @@ function notProved(unproved: readonly InDoubt[]): Error {
 
 function notRepaired(broken: readonly InDoubt[]): Error {
   const each = broken.map((found) => `${found.gid}: ${stateOf(found)}. `)
-  return cliError('CLI_TRANSACTIONS_LEFT', `${each.join('')}${FORGOTTEN_TO_DO}`)
+  return cliError('CLI_TRANSACTIONS_LEFT', `${each.join('')}${LOST_BRANCH_ADVICE}`)
 }
 
 /** The part of `--database` that is safe to quote. In an invalid URL, the password could be anywhere after it. */

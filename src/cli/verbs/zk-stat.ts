@@ -19,14 +19,14 @@ export function zkStatCommand(): Command {
 
 async function stat(path: string, flags: StatFlags): Promise<void> {
   await withCoordination(flags, async (client) => {
-    const { acl, stat } = await look(client, path)
+    const { acl, stat } = await readStatAndAcl(client, path)
     if (flags.json) printJson({ path, ...statForJson(stat), acl })
     else print(...lines(stat, acl))
   })
 }
 
 /** Any client can read the stat, but the ACL needs permission. */
-async function look(
+async function readStatAndAcl(
   client: CoordinationClient,
   path: string,
 ): Promise<{ acl: readonly Acl[] | undefined; stat: Stat }> {

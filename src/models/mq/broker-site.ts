@@ -1,6 +1,6 @@
 import { assert } from '../../base/index.ts'
 import type { Entry } from '../../consensus/index.ts'
-import { Broker, BrokerMachine, type LogDoor, resolveBrokerOptions } from '../../mq/core/index.ts'
+import { Broker, BrokerMachine, type EntryLog, resolveBrokerOptions } from '../../mq/core/index.ts'
 import { seededRandom } from '../../sim/index.ts'
 import { chunksOf, restoreFrom } from '../replicated-log/chunks.ts'
 import type { LogMachine } from '../replicated-log/log-machine.ts'
@@ -11,14 +11,14 @@ const OPTIONS = resolveBrokerOptions()
 export class BrokerSite implements LogMachine {
   /** It wants a turn. */
   isDue = false
-  readonly #door: LogDoor
+  readonly #door: EntryLog
   readonly #seed: number
   /** Made when somebody asks for it: mostly a node begins with a state. */
   #broker: Broker | undefined
   #machine: BrokerMachine | undefined
   #starts = 0
 
-  constructor(door: LogDoor, seed: number) {
+  constructor(door: EntryLog, seed: number) {
     this.#door = door
     this.#seed = seed
   }

@@ -1,6 +1,6 @@
 import { type Outcome, unreachable } from '../../base/index.ts'
 import type { Raft, RaftMessage } from '../../consensus/raft/index.ts'
-import { type FieldTable, type FieldValue, type LogDoor, mqError } from '../../mq/core/index.ts'
+import { type EntryLog, type FieldTable, type FieldValue, mqError } from '../../mq/core/index.ts'
 import type { Host, ModelNode } from '../../sim/index.ts'
 import type { RaftTypes } from '../raft/raft-cluster.ts'
 import type { LogMachine } from '../replicated-log/log-machine.ts'
@@ -31,7 +31,7 @@ interface Office {
  * hands out nobody else does, since it asks its lease before each turn. When it leads no longer, or the log did not
  * take something, it lets go of its clients and begins anew with what was applied.
  */
-export class MqNode implements ModelNode<MqTypes>, LogDoor {
+export class MqNode implements ModelNode<MqTypes>, EntryLog {
   readonly maxEntryBytes: number
   waitingBytes = 0
   readonly site: BrokerSite
@@ -102,7 +102,7 @@ export class MqNode implements ModelNode<MqTypes>, LogDoor {
     this.#carryOn()
   }
 
-  propose(entry: Uint8Array, ended: Parameters<LogDoor['propose']>[1]): void {
+  propose(entry: Uint8Array, ended: Parameters<EntryLog['propose']>[1]): void {
     this.waitingBytes += entry.length
     const request = this.#own.add((outcome) => {
       this.waitingBytes -= entry.length
@@ -181,7 +181,7 @@ export class MqNode implements ModelNode<MqTypes>, LogDoor {
     const { publisher, consumer } = this.#office!
     do {
       this.site.isDue = false
-      this.site.broker.turn(this.#host.wallMs)
+      this.site.broker.tick(this.#host.wallMs)
       publisher.listen()
       consumer.listen()
     } while (this.site.isDue)

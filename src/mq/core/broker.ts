@@ -2,17 +2,17 @@ import type { Random } from '../../base/index.ts'
 import { PageMemory } from './backlog/page-memory.ts'
 import type { PageStore } from './backlog/page-store.ts'
 import { sharingFor } from './backlog/sharing.ts'
-import { KeptBuffers } from './channel/kept-buffers.ts'
-import { Holdings } from './connection/holdings.ts'
+import { RetainedBuffers } from './channel/retained-buffers.ts'
+import { SharedQuota } from './connection/shared-quota.ts'
 import { deadLetterOf } from './dead-letter.ts'
 import { Deadlines } from './deadlines.ts'
 import { BrokerState } from './log/broker-state.ts'
 import { COMMAND } from './log/commands.ts'
-import { Journal, type LogDoor } from './log/journal.ts'
+import { type EntryLog, Journal } from './log/journal.ts'
 import { messageBytes } from './message.ts'
 import type { BrokerOptions } from './options.ts'
 import type { Queue } from './queue/queue.ts'
-import type { QueueKeeper, Removal } from './queue/queue-keeper.ts'
+import type { QueueContext, Removal } from './queue/queue-context.ts'
 import { Strictness } from './strictness.ts'
 import { DirectReplies } from './topology/direct-replies.ts'
 import { routesIn } from './topology/extra-routes.ts'
@@ -22,7 +22,7 @@ import { UserTable } from './users.ts'
 
 /** The broker's environment: log, page store, randomness and scheduling. */
 export interface BrokerWorld {
-  readonly log: LogDoor
+  readonly log: EntryLog
   readonly pages: PageStore
   readonly random: Random
   /** Schedules one call of `tick`, after the pending input has been handled. */
@@ -42,19 +42,19 @@ export interface ConsumerGroup {
  * Each dead letter can reach many queues that dead-letter it again, so without this limit one message could block the
  * broker for hours.
  */
-const DEAD_LETTERS_PER_TURN = 1_000
+const DEAD_LETTERS_PER_TICK = 1_000
 
 /** The quota for partially received messages, as a multiple of `maxMessageBytes`. */
 const PARTIAL_MESSAGES = 16
 
 /** An object that can be woken at a wall-clock time with `Broker.setTimer`. */
-export interface Alarmed {
-  alarm(): void
+export interface TimerTarget {
+  onTimer(): void
 }
 
 /** An object with work to do at the end of a tick. */
-export interface TurnEnd {
-  turnEnd(): void
+export interface TickListener {
+  tickEnded(): void
 }
 
 /** A connection that is paused by back-pressure. */
@@ -70,7 +70,7 @@ export interface HeldPublisher {
  * Client input changes transient queues immediately, and durable ones through the log. Once per event-loop iteration,
  * `tick` dispatches messages to consumers, sends confirms, and proposes the pending changes as one log entry.
  */
-export class Broker implements QueueKeeper {
+export class Broker implements QueueContext {
   readonly options: BrokerOptions
   /** The fenbu version that is reported to clients. */
   readonly version: string
@@ -81,22 +81,22 @@ export class Broker implements QueueKeeper {
   readonly changes: TopologyChanges
   readonly replies: DirectReplies
   /** Quota for the bytes of incomplete messages and uncommitted transactions. */
-  readonly partial: Holdings
-  readonly keptBuffers: KeptBuffers = new KeptBuffers()
+  readonly partial: SharedQuota
+  readonly retainedBuffers: RetainedBuffers = new RetainedBuffers()
   /** Quota for channels and consumers. */
-  readonly opened: Holdings
+  readonly opened: SharedQuota
   /** Quota for slots of unacknowledged deliveries. */
-  readonly unacked: Holdings
+  readonly unacked: SharedQuota
   state: BrokerState = new BrokerState()
   /** Wall-clock time of the current tick. */
   nowMs = 0
   /** Number of deliveries so far, which orders consumers by when they were last served. */
   deliveries = 0
   readonly #world: BrokerWorld
-  readonly #deadlines = new Deadlines<Alarmed>()
+  readonly #deadlines = new Deadlines<TimerTarget>()
   #awake: Queue[] = []
   readonly #resumed = new Set<ConsumerGroup>()
-  #ending: TurnEnd[] = []
+  #tickListeners: TickListener[] = []
   #isScheduled = false
   /** Number of messages dead-lettered in this tick. */
   #deadLetters = 0
@@ -118,12 +118,12 @@ export class Broker implements QueueKeeper {
     this.users = new UserTable(options.users)
     this.strictness = new Strictness(options.strict, (message) => world.warn?.(message))
     this.replies = new DirectReplies(world.random)
-    this.partial = new Holdings(
+    this.partial = new SharedQuota(
       'bytes of incomplete messages and uncommitted transactions',
       PARTIAL_MESSAGES * options.maxMessageBytes,
     )
-    this.opened = new Holdings('channels and consumers (maxClientObjects)', options.maxClientObjects)
-    this.unacked = new Holdings(
+    this.opened = new SharedQuota('channels and consumers (maxClientObjects)', options.maxClientObjects)
+    this.unacked = new SharedQuota(
       'slots for unacknowledged deliveries (maxUnacknowledged)',
       options.maxUnacknowledged,
     )
@@ -136,7 +136,7 @@ export class Broker implements QueueKeeper {
     this.#isServing = true
     for (const name of this.options.virtualHosts) this.state.host(name)
     for (const queue of this.state.logged.values()) queue.recovered()
-    this.#trustLastBroker()
+    this.#restoreUndelivered()
     this.schedule()
   }
 
@@ -144,11 +144,11 @@ export class Broker implements QueueKeeper {
    * Logs which messages were never delivered, so that the next start need not mark them as redelivered. Call it at a
    * clean shutdown, after all clients have disconnected.
    */
-  rest(nowMs: number): void {
+  shutDown(nowMs: number): void {
     if (!this.#isServing) return
     for (const queue of this.state.logged.values())
       for (const [level, first] of queue.levels.undelivered()) this.journal.undelivered(queue, level, first)
-    this.turn(nowMs)
+    this.tick(nowMs)
   }
 
   /** Returns a random, unique name. */
@@ -157,25 +157,25 @@ export class Broker implements QueueKeeper {
   }
 
   /** Fires due timers, dispatches messages, sends confirms, and proposes the pending log entry. */
-  turn(nowMs: number): void {
+  tick(nowMs: number): void {
     this.nowMs = nowMs
     this.#isScheduled = false
     this.#deadLetters = 0
     if (!this.#isServing) return
-    for (let due = this.#deadlines.take(nowMs); due; due = this.#deadlines.take(nowMs)) due.alarm()
+    for (let due = this.#deadlines.take(nowMs); due; due = this.#deadlines.take(nowMs)) due.onTimer()
     // Queues that are woken during this loop, for example by dead letters, dispatch in the next tick.
     for (const queue of this.#queuesToDispatch()) if (!queue.isDeleted) queue.dispatch()
-    const ending = this.#ending
-    this.#ending = []
-    for (const one of ending) one.turnEnd()
+    const ending = this.#tickListeners
+    this.#tickListeners = []
+    for (const one of ending) one.tickEnded()
     this.journal.flush()
     this.memory.trim()
     if (this.#deadlines.next < Number.POSITIVE_INFINITY) this.#world.wakeAt(this.#deadlines.next)
-    if (this.#held.length > 0 && !this.isOverloaded) this.#letPublish()
+    if (this.#held.length > 0 && !this.isOverloaded) this.#releasePublishers()
   }
 
-  atTurnEnd(one: TurnEnd): void {
-    this.#ending.push(one)
+  atTickEnd(one: TickListener): void {
+    this.#tickListeners.push(one)
     this.schedule()
   }
 
@@ -187,11 +187,11 @@ export class Broker implements QueueKeeper {
 
   /** Calls `done` after the queue has dispatched its new messages and dropped those beyond its length limit. */
   afterDispatch(queue: Queue, done: () => void): void {
-    const turnEnd = (): void => {
+    const tickEnded = (): void => {
       if (queue.isOverLimit) queue.whenHeadLoaded(() => this.afterDispatch(queue, done))
       else done()
     }
-    this.atTurnEnd({ turnEnd })
+    this.atTickEnd({ tickEnded })
   }
 
   schedule(): void {
@@ -254,7 +254,7 @@ export class Broker implements QueueKeeper {
     this.schedule()
   }
 
-  alarmAt(subject: Alarmed, ms: number): void {
+  setTimer(subject: TimerTarget, ms: number): void {
     const { next } = this.#deadlines
     this.#deadlines.set(subject, ms)
     if (ms < next) this.#world.wakeAt(ms)
@@ -265,24 +265,24 @@ export class Broker implements QueueKeeper {
     this.schedule()
   }
 
-  logReturned(queue: Queue, level: number, sequence: number, times: number): void {
-    this.journal.returned(queue, level, sequence, times)
+  logRequeued(queue: Queue, level: number, sequence: number, times: number): void {
+    this.journal.requeued(queue, level, sequence, times)
     this.schedule()
   }
 
-  get hasBuriedEnough(): boolean {
-    return this.#deadLetters > DEAD_LETTERS_PER_TURN
+  get isAtDeadLetterLimit(): boolean {
+    return this.#deadLetters > DEAD_LETTERS_PER_TICK
   }
 
   deadLetter(queue: Queue, why: Removal, bytes: Uint8Array, start: number): void {
     this.#deadLetters++
     const host = this.state.host(queue.virtualHost)
-    const letter = deadLetterOf(queue, why, bytes, start, this.nowMs)
-    const exchange = host.exchanges.get(letter.exchange)
+    const deadLetter = deadLetterOf(queue, why, bytes, start, this.nowMs)
+    const exchange = host.exchanges.get(deadLetter.exchange)
     if (exchange === undefined) return
-    const { routingKey, headers, cycle, message } = letter
+    const { routingKey, headers, cycle, message } = deadLetter
     const reached = route(host, exchange, routingKey, () => headers, routesIn(headers)).filter(
-      (one) => !cycle.has(one.name) && (queue.settings.insistsOnDeadLetters || !one.refuses(message, 0)),
+      (one) => !cycle.has(one.name) && (queue.settings.deadLettersAtLeastOnce || !one.refuses(message, 0)),
     )
     if (reached.length > 0) this.enqueue(reached, message, 0)
   }
@@ -295,16 +295,16 @@ export class Broker implements QueueKeeper {
    * Clears the redelivered flags that a clean shutdown recorded, but only once `STARTED` is logged. Otherwise a start
    * after a crash of this process would trust the same, now stale, record.
    */
-  #trustLastBroker(): void {
+  #restoreUndelivered(): void {
     const { undelivered } = this.state
     if (undelivered.length === 0) return
-    this.journal.change(COMMAND.BEGUN, new Uint8Array(0), (_batch, error) => {
+    this.journal.change(COMMAND.STARTED, new Uint8Array(0), (_batch, error) => {
       if (error === undefined)
         for (const { queue, level, first } of undelivered) queue.levels.markUndelivered(level, first)
     })
   }
 
-  #letPublish(): void {
+  #releasePublishers(): void {
     const held = this.#held
     this.#held = []
     for (const publisher of held) publisher.released()

@@ -1,6 +1,6 @@
 import { envelopeOf, expirationOf, headersOf, rewrittenMessage } from './message-writer.ts'
 import type { Queue } from './queue/queue.ts'
-import type { Removal } from './queue/queue-keeper.ts'
+import type { Removal } from './queue/queue-context.ts'
 import { routesIn } from './topology/extra-routes.ts'
 import type { FieldTable, FieldValue } from './wire/field-table.ts'
 

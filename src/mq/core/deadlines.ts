@@ -2,7 +2,7 @@
 export class Deadlines<Subject> {
   readonly #heap: { ms: number; readonly subject: Subject }[] = []
   /** The heap index of each subject. */
-  readonly #places = new Map<Subject, number>()
+  readonly #indexes = new Map<Subject, number>()
 
   /** The earliest deadline, or Infinity if there is none. */
   get next(): number {
@@ -11,16 +11,16 @@ export class Deadlines<Subject> {
 
   /** Sets or replaces the subject's deadline. Infinity removes it. */
   set(subject: Subject, ms: number): void {
-    const place = this.#places.get(subject)
+    const index = this.#indexes.get(subject)
     if (ms === Number.POSITIVE_INFINITY) {
-      if (place !== undefined) this.#remove(place)
-    } else if (place === undefined) this.#rise({ ms, subject }, this.#heap.length)
+      if (index !== undefined) this.#remove(index)
+    } else if (index === undefined) this.#rise({ ms, subject }, this.#heap.length)
     else {
-      const entry = this.#heap[place]!
+      const entry = this.#heap[index]!
       const isEarlier = ms < entry.ms
       entry.ms = ms
-      if (isEarlier) this.#rise(entry, place)
-      else this.#sink(entry, place)
+      if (isEarlier) this.#rise(entry, index)
+      else this.#sink(entry, index)
     }
   }
 
@@ -32,13 +32,13 @@ export class Deadlines<Subject> {
     return first.subject
   }
 
-  #remove(place: number): void {
-    const { subject, ms } = this.#heap[place]!
-    this.#places.delete(subject)
+  #remove(index: number): void {
+    const { subject, ms } = this.#heap[index]!
+    this.#indexes.delete(subject)
     const last = this.#heap.pop()!
     if (last.subject === subject) return
-    if (last.ms < ms) this.#rise(last, place)
-    else this.#sink(last, place)
+    if (last.ms < ms) this.#rise(last, index)
+    else this.#sink(last, index)
   }
 
   #rise(entry: { ms: number; readonly subject: Subject }, from: number): void {
@@ -66,6 +66,6 @@ export class Deadlines<Subject> {
 
   #put(entry: { ms: number; readonly subject: Subject }, at: number): void {
     this.#heap[at] = entry
-    this.#places.set(entry.subject, at)
+    this.#indexes.set(entry.subject, at)
   }
 }

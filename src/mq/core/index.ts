@@ -1,13 +1,13 @@
 export { Backlog, type BacklogImage } from './backlog/backlog.ts'
 export type { PageImage } from './backlog/page.ts'
 export { PAGE_BYTES_MAX, PageMemory } from './backlog/page-memory.ts'
-export type { PageOwner, PagePlace, PageStore } from './backlog/page-store.ts'
+export type { PageLocation, PageOwner, PageStore } from './backlog/page-store.ts'
 export { Broker, type BrokerWorld } from './broker.ts'
 export { AmqpConnection } from './connection/amqp-connection.ts'
 export type { ClientLink, Peer } from './connection/client-link.ts'
 export { MQ_ERRORS, type MqErrorCode, mqError, type ReplyErrorCode } from './errors.ts'
 export { type BindingListing, hostsOf, listBindings, listQueues, type QueueListing } from './listing.ts'
-export type { LogDoor } from './log/journal.ts'
+export type { EntryLog } from './log/journal.ts'
 export { BrokerMachine } from './log/machine.ts'
 export {
   BROKER_DEFAULTS,

@@ -36,7 +36,7 @@ export class User {
     this.#permissions = new Map(
       Object.entries(permissions).map(([host, { configure, write, read }]) => [
         host,
-        { configure: whole(configure), write: whole(write), read: whole(read) },
+        { configure: compilePattern(configure), write: compilePattern(write), read: compilePattern(read) },
       ]),
     )
   }
@@ -75,7 +75,7 @@ export class UserTable {
 }
 
 /** As in RabbitMQ, patterns are not anchored, and an empty pattern matches only the empty name. */
-function whole(pattern: string): RegExp {
+function compilePattern(pattern: string): RegExp {
   return new RegExp(pattern === '' ? '^$' : pattern, 'u')
 }
 

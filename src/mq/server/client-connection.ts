@@ -73,7 +73,7 @@ export class ClientConnection implements ConnectionHandler, ClientLink {
   frame(bytes: Uint8Array, start: number, end: number): void {
     if (!this.#isInBatch) {
       this.#isInBatch = true
-      this.#tellTime()
+      this.#updateClock()
     }
     this.#client.frame(bytes, start, end)
   }
@@ -88,18 +88,18 @@ export class ClientConnection implements ConnectionHandler, ClientLink {
   }
 
   refused(error: FenbuError): void {
-    this.#tellTime()
+    this.#updateClock()
     this.#client.refuse(error)
   }
 
   drain(): void {
-    this.#tellTime()
+    this.#updateClock()
     this.#client.shutDown()
   }
 
   closed(): void {
     this.#heartbeat?.cancel()
-    this.#tellTime()
+    this.#updateClock()
     this.#client.closed()
     this.#gone(this)
   }
@@ -135,7 +135,7 @@ export class ClientConnection implements ConnectionHandler, ClientLink {
   }
 
   /** Updates the broker's clock. Its last tick may be long ago, and this event can start a queue's expiry timer. */
-  #tellTime(): void {
+  #updateClock(): void {
     this.#broker.nowMs = this.#world.clock.wallMs()
   }
 

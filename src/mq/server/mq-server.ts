@@ -8,10 +8,10 @@ import { LocalLog } from '../../storage/internal.ts'
 import { Broker, BrokerMachine, type BrokerOptionsInput, resolveBrokerOptions } from '../core/index.ts'
 import { ClientConnection } from './client-connection.ts'
 import { DiskMonitor } from './disk-monitor.ts'
-import { ReplicaDoor } from './log-door.ts'
-import { ManagedLists } from './managed-lists.ts'
+import { ManagementView } from './management-view.ts'
 import { PageFiles } from './page-files.ts'
 import { amqpProtocol, recognisesAmqp } from './protocol.ts'
+import { ReplicaAdapter } from './replica-adapter.ts'
 
 const STREAM = 'mq'
 
@@ -38,28 +38,28 @@ export interface MqServerSetup {
 export class MqServer {
   readonly #setup: MqServerSetup
   readonly #broker: Broker
-  readonly #door: ReplicaDoor
+  readonly #log: ReplicaAdapter
   readonly #pages: PageFiles
   readonly #disk: DiskMonitor
   /** The components that currently lack disk space. Publishers are blocked while there is any. */
   readonly #lowOnDisk = new Set<object>()
   readonly #connections = new Set<ClientConnection>()
   #replica: Replica<void> | undefined
-  #alarm: { readonly ms: number; readonly timer: Timer } | undefined
-  #turn: NodeJS.Immediate | undefined
+  #wakeUp: { readonly ms: number; readonly timer: Timer } | undefined
+  #immediate: NodeJS.Immediate | undefined
   #isRecovered = false
   #closing: Promise<void> | undefined
 
   private constructor(setup: MqServerSetup, pages: PageFiles) {
     this.#setup = setup
     this.#pages = pages
-    this.#door = new ReplicaDoor(setup.world.timers)
+    this.#log = new ReplicaAdapter(setup.world.timers)
     const world = {
-      log: this.#door,
+      log: this.#log,
       pages,
       random: setup.world.random,
       soon: () => {
-        this.#turn ??= setImmediate(this.#takeTurn)
+        this.#immediate ??= setImmediate(this.#tick)
       },
       wakeAt: (ms: number) => this.#wakeAt(ms),
       warn: (message: string) => this.#warn(message),
@@ -79,9 +79,9 @@ export class MqServer {
       failed: (error) => setup.onFailure?.(error),
     })
     pages.disk = this.#disk
-    this.#door.onProposed = (bytes) => this.#disk.wrote(bytes)
+    this.#log.onProposed = (bytes) => this.#disk.wrote(bytes)
     const shortage = `there is no space to write in ${setup.world.files.fullPath(setup.folder)}`
-    for (const writer of [this.#door, pages])
+    for (const writer of [this.#log, pages])
       writer.onShortage = (isShort) => this.#setShortage(writer, isShort ? shortage : undefined)
   }
 
@@ -119,9 +119,9 @@ export class MqServer {
   }
 
   /** Authenticates a local user for the management API. Returns undefined if the name or password is wrong. */
-  login(name: string, password: string): ManagedLists | undefined {
+  login(name: string, password: string): ManagementView | undefined {
     const user = this.#broker.users.byPassword(name, password, true)
-    return user && new ManagedLists(this.#broker, user, this.#connections)
+    return user && new ManagementView(this.#broker, user, this.#connections)
   }
 
   /** Stops accepting changes and writes the pending ones. Idempotent. */
@@ -145,14 +145,14 @@ export class MqServer {
       machine: new BrokerMachine(this.#broker),
       output: undefined,
       besideDurable: () => this.#pages.sync(),
-      pace: () => this.#makeRoom(),
+      pace: () => this.#paceReplay(),
       ...(onFailure && { onFailure }),
       ...(replica && { options: replica }),
     })
-    this.#door.replica = this.#replica
+    this.#log.replica = this.#replica
     await this.#replica.readBarrier()
     await this.#pages.checkAdopted()
-    await this.#pages.removeStrangers()
+    await this.#pages.removeOrphans()
     this.#isRecovered = true
     await this.#disk.poll()
     this.#broker.serve(world.clock.wallMs())
@@ -177,7 +177,7 @@ export class MqServer {
   }
 
   /** Applies back-pressure to log replay, so that recovery stays within the memory budget. */
-  async #makeRoom(): Promise<void> {
+  async #paceReplay(): Promise<void> {
     const { memory } = this.#broker
     memory.trim()
     if (memory.isExhausted) await this.#pages.caughtUp()
@@ -185,30 +185,30 @@ export class MqServer {
 
   async #close(): Promise<void> {
     // Flush the changes of the current tick to the log.
-    if (this.#replica) this.#broker.rest(this.#setup.world.clock.wallMs())
-    if (this.#turn) clearImmediate(this.#turn)
-    this.#alarm?.timer.cancel()
+    if (this.#replica) this.#broker.shutDown(this.#setup.world.clock.wallMs())
+    if (this.#immediate) clearImmediate(this.#immediate)
+    this.#wakeUp?.timer.cancel()
     await this.#disk.close()
     await this.#replica?.close()
-    this.#door.close()
+    this.#log.close()
     await this.#pages.close()
   }
 
-  readonly #takeTurn = (): void => {
-    this.#turn = undefined
-    this.#broker.turn(this.#setup.world.clock.wallMs())
+  readonly #tick = (): void => {
+    this.#immediate = undefined
+    this.#broker.tick(this.#setup.world.clock.wallMs())
   }
 
   /** Keeps a single timer, for the earliest deadline. */
   #wakeAt(ms: number): void {
-    if (this.#alarm !== undefined && this.#alarm.ms <= ms) return
-    this.#alarm?.timer.cancel()
+    if (this.#wakeUp !== undefined && this.#wakeUp.ms <= ms) return
+    this.#wakeUp?.timer.cancel()
     const { clock, timers } = this.#setup.world
     // A TTL can exceed the longest timer. A tick that comes too early sets the timer again.
     const timer = timers.after(Math.min(Math.max(1, ms - clock.wallMs()), TIMER_MS_MAX), () => {
-      this.#alarm = undefined
-      this.#takeTurn()
+      this.#wakeUp = undefined
+      this.#tick()
     })
-    this.#alarm = { ms, timer }
+    this.#wakeUp = { ms, timer }
   }
 }

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import { type FenbuError, type Files, isFenbuError, type OpenFile, type World } from '../../base/index.ts'
-import { mqError, type PageOwner, type PagePlace, type PageStore } from '../core/index.ts'
+import { mqError, type PageLocation, type PageOwner, type PageStore } from '../core/index.ts'
 import type { DiskMonitor } from './disk-monitor.ts'
 
 /** A queue starts a new file at this size, so disk space is reclaimed in units of it. */
@@ -70,23 +70,23 @@ export class PageFiles implements PageStore {
     return pages
   }
 
-  write({ id, durable }: PageOwner, bytes: Uint8Array, done: (place: PagePlace) => void): void {
+  write({ id, durable }: PageOwner, bytes: Uint8Array, done: (location: PageLocation) => void): void {
     const file = this.#fileOf(id, durable)
     const at = file.end
     file.end += bytes.length
     file.pages++
     if (file.end >= FILE_BYTES_MAX) this.#open.delete(id)
-    const place = { file: file.number, at, bytes: bytes.length, crc: crc32(bytes) }
+    const location = { file: file.number, at, bytes: bytes.length, crc: crc32(bytes) }
     const write = async (): Promise<void> => {
       await (await this.#opened(file)).write(at, bytes)
       file.isSynced = false
       this.disk?.wrote(bytes.length)
-      done(place)
+      done(location)
     }
-    this.#writes = this.#writes.then(() => this.#insist(write)).catch(this.#fail)
+    this.#writes = this.#writes.then(() => this.#writeWithRetry(write)).catch(this.#fail)
   }
 
-  adopt({ file: number, at, bytes }: PagePlace): void {
+  adopt({ file: number, at, bytes }: PageLocation): void {
     let file = this.#byNumber.get(number)
     if (file === undefined) {
       file = { number, owner: undefined, end: 0, pages: 0, isSynced: true, isMade: true, isDurable: true }
@@ -98,19 +98,19 @@ export class PageFiles implements PageStore {
     file.pages++
   }
 
-  read(place: PagePlace, done: (bytes: Uint8Array) => void): void {
-    const file = this.#byNumber.get(place.file)!
+  read(location: PageLocation, done: (bytes: Uint8Array) => void): void {
+    const file = this.#byNumber.get(location.file)!
     this.#do(async () => {
-      const bytes = await (await this.#opened(file)).read(place.at, place.bytes)
-      if (bytes.length !== place.bytes || crc32(bytes) !== place.crc) {
+      const bytes = await (await this.#opened(file)).read(location.at, location.bytes)
+      if (bytes.length !== location.bytes || crc32(bytes) !== location.crc) {
         const path = this.#files.fullPath(this.#path(file.number))
-        throw mqError('MQ_DATA_DAMAGED', `${path}: the page at byte ${place.at} is damaged`)
+        throw mqError('MQ_DATA_DAMAGED', `${path}: the page at byte ${location.at} is damaged`)
       }
       done(bytes)
     })
   }
 
-  free({ file: number }: PagePlace): void {
+  free({ file: number }: PageLocation): void {
     const file = this.#byNumber.get(number)!
     file.pages--
     if (file.pages === 0) this.#remove(file)
@@ -163,7 +163,7 @@ export class PageFiles implements PageStore {
   }
 
   /** Deletes files without live pages, which a crashed process left behind. */
-  removeStrangers(): Promise<void> {
+  removeOrphans(): Promise<void> {
     return this.#after(async () => {
       for (const name of await this.#files.list(this.#folder))
         if (!this.#byNumber.has(numberOf(name))) await this.#files.remove(`${this.#folder}/${name}`)
@@ -180,21 +180,21 @@ export class PageFiles implements PageStore {
   /** Opens a file. The last one used stays open, since it is usually the next one too. */
   async #opened(file: PageFile): Promise<OpenFile> {
     if (this.#recent?.file === file) return this.#recent.handle
-    await this.#letGo()
+    await this.#closeRecent()
     const handle = await this.#files.open(this.#path(file.number), file.isMade ? 'write' : 'create')
     file.isMade = true
     this.#recent = { file, handle }
     return handle
   }
 
-  async #letGo(): Promise<void> {
+  async #closeRecent(): Promise<void> {
     const recent = this.#recent
     this.#recent = undefined
     await recent?.handle.close()
   }
 
   /** Retries a write while the disk is full. Meanwhile the page stays in memory and publishers are blocked. */
-  async #insist(write: () => Promise<void>): Promise<void> {
+  async #writeWithRetry(write: () => Promise<void>): Promise<void> {
     while (!this.#isClosed) {
       if (await this.#tryWrite(write)) {
         if (this.#isFull) this.onShortage(false)
@@ -233,7 +233,7 @@ export class PageFiles implements PageStore {
     this.#byNumber.delete(file.number)
     if (file.owner !== undefined && this.#open.get(file.owner) === file) this.#open.delete(file.owner)
     this.#do(async () => {
-      if (this.#recent?.file === file) await this.#letGo()
+      if (this.#recent?.file === file) await this.#closeRecent()
       try {
         await this.#files.remove(this.#path(file.number))
       } catch (error) {

@@ -4,7 +4,7 @@ import { type Page, type PageImage, UNKNOWN_EXPIRY_MS } from './page.ts'
 import { PageList } from './page-list.ts'
 import type { PageMemory } from './page-memory.ts'
 import type { PageOwner } from './page-store.ts'
-import { ReturnedMessages } from './returned-messages.ts'
+import { RequeuedMessages } from './requeued-messages.ts'
 import type { Sharing } from './sharing.ts'
 
 /** The state of a backlog in a snapshot. */
@@ -42,7 +42,7 @@ export class Backlog {
   #cursor = 1
   #end = 1
   /** Requeued messages, all of which precede the cursor. */
-  readonly #returned = new ReturnedMessages()
+  readonly #requeued = new RequeuedMessages()
   /** Body size of each unsettled message; tracked only if the queue has a byte limit. */
   readonly #sizes: Map<number, number> | undefined
   #ready = 0
@@ -111,32 +111,32 @@ export class Backlog {
    * in memory.
    */
   peek(): boolean {
-    if (this.glance()) return true
+    if (this.peekInMemory()) return true
     if (this.#ready > 0) this.whenLoaded(this.#loaded)
     return false
   }
 
   /** Like `peek`, but never reads from disk. */
-  glance(): boolean {
+  peekInMemory(): boolean {
     this.#isPeeked = false
     for (;;) {
-      const sequence = this.#returned.lowest
+      const sequence = this.#requeued.lowest
       if (sequence === undefined) return this.#ready > 0 && this.#peekCursor()
       const page = this.#pages.of(sequence)
       if (page !== undefined && !page.isSettled(sequence)) return this.#peekAt(page, sequence)
-      this.#returned.takeLowest()
+      this.#requeued.takeLowest()
       this.#ready--
     }
   }
 
   /** Drops the reference to the peeked message, which would keep the buffer of an evicted page alive. */
-  lookAway(): void {
+  releasePeeked(): void {
     this.bytes = NOTHING
     this.#isPeeked = false
   }
 
   /** Marks all messages as offered to consumers. Returns true if new messages are still ready. */
-  offered(): boolean {
+  markOffered(): boolean {
     const hadNew = this.#ready > 0 && this.#offeredUpTo < this.#end
     this.#offeredUpTo = this.#end
     return hadNew
@@ -148,7 +148,7 @@ export class Backlog {
     this.#ready--
     this.#readyBytes -= this.#sizeOf(this.sequence)
     this.#isPeeked = false
-    if (this.sequence < this.#cursor) this.#returned.takeLowest()
+    if (this.sequence < this.#cursor) this.#requeued.takeLowest()
     else {
       if (this.#offset === 0) this.#pages.loadAfter(this.#pageIndex)
       this.#advance()
@@ -157,7 +157,7 @@ export class Backlog {
 
   /** Takes all ready messages without reading them, and reports their sequence ranges. */
   takeAll(taken: (first: number, count: number) => void): void {
-    for (const sequence of this.#returned.takeAll()) taken(sequence, 1)
+    for (const sequence of this.#requeued.takeAll()) taken(sequence, 1)
     for (const page of this.#pages.from(this.#pageIndex)) {
       let first = Math.max(this.#cursor, page.first)
       for (let sequence = first; sequence <= page.end; sequence++) {
@@ -175,9 +175,9 @@ export class Backlog {
   }
 
   /** Puts a taken message back at its original position, unless it is settled. */
-  return(sequence: number): void {
+  requeue(sequence: number): void {
     if (this.#pages.of(sequence)?.isSettled(sequence) !== false) return
-    this.#returned.add(sequence)
+    this.#requeued.add(sequence)
     this.#ready++
     this.#readyBytes += this.#sizeOf(sequence)
     this.#isPeeked = false
@@ -186,13 +186,13 @@ export class Backlog {
   /**
    * Sets a message's delivery count. It never decreases, because a log entry can be applied after further redeliveries.
    */
-  setReturns(sequence: number, times: number): void {
+  setDeliveryCount(sequence: number, times: number): void {
     if (this.#pages.of(sequence)?.isSettled(sequence) === false)
-      this.#returned.setTimes(sequence, Math.max(times, this.returnsOf(sequence)))
+      this.#requeued.setTimes(sequence, Math.max(times, this.deliveryCountOf(sequence)))
   }
 
-  returnsOf(sequence: number): number {
-    return this.#returned.timesOf(sequence)
+  deliveryCountOf(sequence: number): number {
+    return this.#requeued.timesOf(sequence)
   }
 
   /** Removes a message for good. Returns false if it was already settled. */
@@ -201,7 +201,7 @@ export class Backlog {
     const page = this.#pages.at(index)
     if (!page?.settle(sequence)) return false
     this.#unsettled--
-    this.#returned.forget(sequence)
+    this.#requeued.forget(sequence)
     if (sequence >= this.#cursor) {
       // The message was delivered by another node or an earlier process, so it still counts as ready here.
       this.#ready--
@@ -209,7 +209,7 @@ export class Backlog {
       this.#isPeeked = false
     }
     this.#sizes?.delete(sequence)
-    if (page.unsettled === 0) this.#letGo(index, page)
+    if (page.unsettled === 0) this.#freePage(index, page)
     return true
   }
 
@@ -222,7 +222,7 @@ export class Backlog {
 
   /** Calls `ready` once the page of the next message is in memory. */
   whenLoaded(ready: () => void): void {
-    const { lowest } = this.#returned
+    const { lowest } = this.#requeued
     const page = lowest === undefined ? this.#pages.at(this.#pageIndex) : this.#pages.of(lowest)
     if (page) page.content.load(ready)
     else ready()
@@ -231,7 +231,7 @@ export class Backlog {
   /** Discards all messages and frees their pages. */
   free(): void {
     this.#pages.free()
-    this.#returned.clear()
+    this.#requeued.clear()
     this.#pageIndex = 0
     this.#cursor = this.#end
     this.#offset = 0
@@ -247,7 +247,7 @@ export class Backlog {
     return {
       end: this.#end,
       pages: pages.map((page) => page.image()),
-      returns: this.#returned.times(),
+      returns: this.#requeued.times(),
       sizes: [...(this.#sizes ?? [])].flat(),
     }
   }
@@ -258,7 +258,7 @@ export class Backlog {
     this.#ready = this.#unsettled
     this.#end = end
     this.#cursor = this.#pages.at(0)?.first ?? end
-    for (let i = 0; i < returns.length; i += 2) this.#returned.setTimes(returns[i]!, returns[i + 1]!)
+    for (let i = 0; i < returns.length; i += 2) this.#requeued.setTimes(returns[i]!, returns[i + 1]!)
     for (let i = 0; i < sizes.length; i += 2) {
       this.#sizes?.set(sizes[i]!, sizes[i + 1]!)
       this.#readyBytes += sizes[i + 1]!
@@ -307,13 +307,13 @@ export class Backlog {
       if (sequence !== this.sequence) this.#miss(page.expiresMs)
       return false
     }
-    const isReturned = sequence < this.#cursor
+    const isRequeued = sequence < this.#cursor
     page.content.isUsed = true
     this.bytes = bytes
-    this.start = isReturned ? page.offsetOf(sequence) : this.#offset
+    this.start = isRequeued ? page.offsetOf(sequence) : this.#offset
     this.sequence = sequence
     this.expiresMs = page.expiryAt(this.start)
-    this.isRedelivered = isReturned || sequence < this.#recoveredUpTo
+    this.isRedelivered = isRequeued || sequence < this.#recoveredUpTo
     this.#isPeeked = true
     return true
   }
@@ -334,7 +334,7 @@ export class Backlog {
     this.#pageIndex++
     this.#enter()
     // The page is now needed only if one of its messages is requeued.
-    this.#pages.spare(page)
+    this.#pages.evictIfTight(page)
   }
 
   /** Moves the cursor to the start of the current page. */
@@ -344,7 +344,7 @@ export class Backlog {
   }
 
   /** Frees a fully settled page. An open last page is reused instead. */
-  #letGo(index: number, page: Page): void {
+  #freePage(index: number, page: Page): void {
     if (index === this.#pages.lastIndex && page.content.isOpen) page.restart(this.#end)
     else this.#pages.remove(index)
     if (index < this.#pageIndex) this.#pageIndex--

@@ -1,7 +1,7 @@
 import { assert } from '../../../base/index.ts'
 import { copyBytes, messageBytes, setTime } from '../message.ts'
 import type { PageMemory, Resident } from './page-memory.ts'
-import type { PageOwner, PagePlace } from './page-store.ts'
+import type { PageLocation, PageOwner } from './page-store.ts'
 
 /** An empty page releases its buffer if it is larger than this. */
 const EMPTY_BYTES_MAX = 4 * 1024
@@ -14,10 +14,10 @@ export class PageContent implements Resident {
   readonly #memory: PageMemory
   readonly #owner: PageOwner
   /** One reference per page, and one for a read or write in flight. */
-  #holders = 0
+  #references = 0
   #length = 0
   #bytes: Uint8Array | undefined
-  #place: PagePlace | undefined
+  #location: PageLocation | undefined
   #isWriting = false
   /** A snapshot may still read the buffer. */
   #isInImage = false
@@ -26,7 +26,7 @@ export class PageContent implements Resident {
   #readers: Set<() => void> | undefined
 
   /** Starts empty, or takes ownership of `present`. */
-  constructor(memory: PageMemory, owner: PageOwner, isShared = false, present?: Uint8Array | PagePlace) {
+  constructor(memory: PageMemory, owner: PageOwner, isShared = false, present?: Uint8Array | PageLocation) {
     this.#memory = memory
     this.#owner = owner
     this.isShared = isShared
@@ -36,7 +36,7 @@ export class PageContent implements Resident {
     } else if (present !== undefined) {
       memory.store.adopt(present)
       this.#length = present.bytes
-      this.#place = present
+      this.#location = present
     }
   }
 
@@ -51,17 +51,17 @@ export class PageContent implements Resident {
 
   /** True if the content may change: it is not shared, not on disk, and not being written. */
   get isOpen(): boolean {
-    return this.#place === undefined && !this.#isWriting && !this.isShared
+    return this.#location === undefined && !this.#isWriting && !this.isShared
   }
 
-  hold(): void {
-    this.#holders++
+  retain(): void {
+    this.#references++
   }
 
-  letGo(): void {
-    if (--this.#holders > 0) return
+  release(): void {
+    if (--this.#references > 0) return
     this.#drop()
-    if (this.#place) this.#memory.store.free(this.#place)
+    if (this.#location) this.#memory.store.free(this.#location)
   }
 
   append(message: Uint8Array, start: number, end: number, expiresMs: number): void {
@@ -97,8 +97,8 @@ export class PageContent implements Resident {
     }
     if (this.#readers === undefined) {
       this.#readers = new Set()
-      this.hold()
-      this.#memory.read(this.#place!, (bytes) => this.#loaded(bytes))
+      this.retain()
+      this.#memory.read(this.#location!, (bytes) => this.#loaded(bytes))
     }
     if (ready) this.#readers.add(ready)
   }
@@ -106,17 +106,17 @@ export class PageContent implements Resident {
   unload(): void {
     this.isUsed = false
     if (this.#bytes === undefined || this.#isWriting) return
-    if (this.#place !== undefined || this.#length === 0) this.#drop()
+    if (this.#location !== undefined || this.#length === 0) this.#drop()
     else {
       this.#isWriting = true
-      this.hold()
-      this.#memory.write(this, this.#owner, this.#bytes, this.#length, (place) => this.#written(place))
+      this.retain()
+      this.#memory.write(this, this.#owner, this.#bytes, this.#length, (location) => this.#written(location))
     }
   }
 
   /** Returns an immutable view for a snapshot. All pages that share the content get the same object. */
-  image(): Uint8Array | PagePlace {
-    if (this.#place) return this.#place
+  image(): Uint8Array | PageLocation {
+    if (this.#location) return this.#location
     this.#isInImage = true
     return this.isShared ? this.#bytes! : this.#bytes!.subarray(0, this.#length)
   }
@@ -127,14 +127,14 @@ export class PageContent implements Resident {
     this.#keep(bytes)
     // Load again for each reader: an earlier one may have consumed the page and evicted it.
     for (const reader of readers) this.load(reader)
-    this.letGo()
+    this.release()
   }
 
-  #written(place: PagePlace): void {
+  #written(location: PageLocation): void {
     this.#isWriting = false
-    this.#place = place
+    this.#location = location
     if (!this.isUsed) this.#drop()
-    this.letGo()
+    this.release()
   }
 
   #keep(bytes: Uint8Array): void {

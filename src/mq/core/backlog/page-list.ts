@@ -1,7 +1,7 @@
 import { Page, type PageImage } from './page.ts'
 import { PageContent } from './page-content.ts'
 import type { PageMemory } from './page-memory.ts'
-import type { PageOwner, PagePlace } from './page-store.ts'
+import type { PageLocation, PageOwner } from './page-store.ts'
 import type { Sharing } from './sharing.ts'
 
 /** Number of pages to read ahead. */
@@ -56,12 +56,12 @@ export class PageList {
   /** Returns the page to append a message to: the last one, or a new one. `reading` is the index of the head page. */
   pageFor(bytes: number, sequence: number, reading: number): Page {
     const last = this.#pages[this.#pages.length - 1]
-    if (last?.takes(bytes, sequence)) return last
+    if (last?.canAppend(bytes, sequence)) return last
     const page = new Page(new PageContent(this.#memory, this.#owner), sequence)
     this.#pages.push(page)
     // Evict the page just filled, since it is needed last, unless it is the head page or the one after it.
     const isFar = this.#pages.length - 2 > reading + 1
-    if (last !== undefined && isFar) this.spare(last)
+    if (last !== undefined && isFar) this.evictIfTight(last)
     return page
   }
 
@@ -92,19 +92,19 @@ export class PageList {
   }
 
   /** Evicts a page that this backlog will not need soon, if memory is tight and no other queue shares it. */
-  spare({ content }: Page): void {
+  evictIfTight({ content }: Page): void {
     if (!content.isShared && this.#memory.isTight(this.#owner)) content.unload()
   }
 
   remove(index: number): void {
-    for (const page of this.#pages.splice(index, 1)) page.content.letGo()
+    for (const page of this.#pages.splice(index, 1)) page.content.release()
   }
 
   free(): void {
-    for (const page of this.#pages.splice(0)) page.content.letGo()
+    for (const page of this.#pages.splice(0)) page.content.release()
   }
 
-  #contentOf(present: Uint8Array | PagePlace, sharing: Sharing | undefined): PageContent {
+  #contentOf(present: Uint8Array | PageLocation, sharing: Sharing | undefined): PageContent {
     const content = new PageContent(this.#memory, this.#owner, sharing !== undefined, present)
     if (sharing) sharing.content = content
     return content

@@ -1,4 +1,4 @@
-import type { PageOwner, PagePlace, PageStore } from './page-store.ts'
+import type { PageLocation, PageOwner, PageStore } from './page-store.ts'
 
 /** Maximum page size. A larger message gets a page of its own. */
 export const PAGE_BYTES_MAX: number = 128 * 1024
@@ -27,7 +27,7 @@ export class PageMemory {
   /** Resident pages in eviction order, without those being written. */
   readonly #residents = new Set<Resident>()
   /** FIFO queue of reads that wait for memory, at most one per page. */
-  readonly #reads: { readonly place: PagePlace; readonly done: (bytes: Uint8Array) => void }[] = []
+  readonly #reads: { readonly location: PageLocation; readonly done: (bytes: Uint8Array) => void }[] = []
   #heldBytes = 0
   /** The portion of `#heldBytes` that is being written. */
   #writingBytes = 0
@@ -58,7 +58,7 @@ export class PageMemory {
 
   /** True if a page of this size can be read ahead without evicting pages that are needed now. */
   mayReadAhead(bytes: number): boolean {
-    return this.#reads.length === 0 && this.#hasRoom && bytes <= this.#budgetBytes * (1 - TRIMMED_SHARE)
+    return this.#reads.length === 0 && this.#hasCapacity && bytes <= this.#budgetBytes * (1 - TRIMMED_SHARE)
   }
 
   /** Returns a buffer of at least `bytes`, not necessarily zeroed. */
@@ -86,21 +86,21 @@ export class PageMemory {
     owner: PageOwner,
     buffer: Uint8Array,
     length: number,
-    done: (place: PagePlace) => void,
+    done: (location: PageLocation) => void,
   ): void {
     this.#residents.delete(resident)
     this.#writingBytes += buffer.length
-    this.store.write(owner, buffer.subarray(0, length), (place) => {
+    this.store.write(owner, buffer.subarray(0, length), (location) => {
       this.#writingBytes -= buffer.length
       this.#residents.add(resident)
-      done(place)
+      done(location)
       if (this.#isOverBudget) this.#changed()
     })
   }
 
   /** Reads a page once memory is available. Thousands of queues may request a page at the same time. */
-  read(place: PagePlace, done: (bytes: Uint8Array) => void): void {
-    this.#reads.push({ place, done })
+  read(location: PageLocation, done: (bytes: Uint8Array) => void): void {
+    this.#reads.push({ location, done })
     this.#beginReads()
   }
 
@@ -112,7 +112,7 @@ export class PageMemory {
     if (this.#isOverBudget)
       for (const resident of this.#residents) {
         if (this.#stayingBytes <= this.#budgetBytes * TRIMMED_SHARE) break
-        if (resident.isUsed) this.#passOver(resident)
+        if (resident.isUsed) this.#skipOnce(resident)
         else resident.unload()
       }
     this.#beginReads()
@@ -127,22 +127,22 @@ export class PageMemory {
   }
 
   /** Pages being written do not count: on a full disk, consumers must still be able to read in order to free space. */
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     return this.#stayingBytes + this.#readingBytes <= this.#budgetBytes
   }
 
-  #passOver(resident: Resident): void {
+  #skipOnce(resident: Resident): void {
     resident.isUsed = false
     this.#residents.delete(resident)
     this.#residents.add(resident)
   }
 
   #beginReads(): void {
-    while (this.#reads.length > 0 && this.#hasRoom) {
-      const { place, done } = this.#reads.shift()!
-      this.#readingBytes += place.bytes
-      this.store.read(place, (bytes) => {
-        this.#readingBytes -= place.bytes
+    while (this.#reads.length > 0 && this.#hasCapacity) {
+      const { location, done } = this.#reads.shift()!
+      this.#readingBytes += location.bytes
+      this.store.read(location, (bytes) => {
+        this.#readingBytes -= location.bytes
         done(bytes)
         this.#beginReads()
       })

@@ -1,5 +1,5 @@
 /** The location and checksum of a page on disk. */
-export interface PagePlace {
+export interface PageLocation {
   readonly file: number
   readonly at: number
   readonly bytes: number
@@ -21,9 +21,9 @@ export interface PageOwner {
  */
 export interface PageStore {
   /** `bytes` must not change until `done`. */
-  write(owner: PageOwner, bytes: Uint8Array, done: (place: PagePlace) => void): void
+  write(owner: PageOwner, bytes: Uint8Array, done: (location: PageLocation) => void): void
   /** Registers a page that an earlier process wrote and that a snapshot refers to. */
-  adopt(place: PagePlace): void
-  read(place: PagePlace, done: (bytes: Uint8Array) => void): void
-  free(place: PagePlace): void
+  adopt(location: PageLocation): void
+  read(location: PageLocation, done: (bytes: Uint8Array) => void): void
+  free(location: PageLocation): void
 }

@@ -2,7 +2,7 @@ import { assert } from '../../../base/index.ts'
 import { timeOf } from '../message.ts'
 import type { PageContent } from './page-content.ts'
 import { PAGE_BYTES_MAX } from './page-memory.ts'
-import type { PagePlace } from './page-store.ts'
+import type { PageLocation } from './page-store.ts'
 import { SettledSet } from './settled-set.ts'
 import type { Sharing } from './sharing.ts'
 
@@ -18,7 +18,7 @@ export interface PageImage {
   /** Earliest expiry time of its messages; 0 if none expires. */
   readonly expiresMs: number
   /** The bytes, or their location on disk. */
-  readonly content: Uint8Array | PagePlace
+  readonly content: Uint8Array | PageLocation
   /** Set if other queues can share the content. Pages restored with the same object share it. */
   readonly sharing: Sharing | undefined
 }
@@ -41,7 +41,7 @@ export class Page {
     this.#count = count
     this.#unsettled = count
     this.#expiresMs = expiresMs
-    content.hold()
+    content.retain()
   }
 
   static of(content: PageContent, { first, count, settled, expiresMs }: PageImage): Page {
@@ -71,7 +71,7 @@ export class Page {
   }
 
   /** True if the message can be appended here. Its sequence number may not be consecutive if later pages were freed. */
-  takes(bytes: number, sequence: number): boolean {
+  canAppend(bytes: number, sequence: number): boolean {
     if (this.#count === 0) return true
     return this.content.isOpen && sequence === this.end && this.content.length + bytes <= PAGE_BYTES_MAX
   }

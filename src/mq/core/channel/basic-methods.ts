@@ -1,5 +1,5 @@
 import { mqError } from '../errors.ts'
-import type { Removal } from '../queue/queue-keeper.ts'
+import type { Removal } from '../queue/queue-context.ts'
 import { DIRECT_REPLY_TO } from '../topology/direct-replies.ts'
 import { deliverHead, writeDelivery, writeGetOk } from '../wire/content-writer.ts'
 import type { Channel } from './channel.ts'
@@ -46,14 +46,14 @@ export const basicMethods: MethodHandlers = {
       throw mqError('MQ_PRECONDITION_FAILED', "invalid arg 'x-priority' for consumer: not a number")
     channel.afterDispatch(name, () => {
       const queue = findQueue(channel, name)
-      channel.connection.demand('read', queue.name, 'queue')
+      channel.connection.checkPermission('read', queue.name, 'queue')
       checkConsumer(channel, queue, exclusive, args)
       if (queue.consumers.isExclusive || (exclusive && queue.consumers.size > 0))
         throw mqError(
           'MQ_ACCESS_REFUSED',
           `queue '${queue.name}' in vhost '${channel.host.name}' in exclusive use`,
         )
-      const settings = { tag, isAutomatic: noAck, isExclusive: exclusive, priority }
+      const settings = { tag, isNoAck: noAck, isExclusive: exclusive, priority }
       const consumer = new ChannelConsumer(channel, queue, channel.prefetch, settings)
       channel.addConsumer(consumer)
       reply()
@@ -69,7 +69,7 @@ export const basicMethods: MethodHandlers = {
   'basic.get'(channel, { queue: name, noAck }) {
     channel.afterDispatch(name, () => {
       const queue = findQueue(channel, name)
-      channel.connection.demand('read', queue.name, 'queue')
+      channel.connection.checkPermission('read', queue.name, 'queue')
       checkGet(channel.broker.strictness, queue)
       let answer = (): void => undefined
       channel.change(
@@ -86,10 +86,10 @@ export const basicMethods: MethodHandlers = {
               const { messageCount } = queue
               writeGetOk(link.writer, number, tag, isRedelivered, messageCount, bytes, start, frameBytesMax)
               if (noAck) queue.settle(level, sequence, 'acknowledged')
-              else channel.patience.delivered()
+              else channel.consumerTimeout.delivered()
             }
             // The channel closed while the message was being read from disk.
-            if (backlog && !channel.isOpen) queue.return(level, backlog.sequence)
+            if (backlog && !channel.isOpen) queue.requeue(level, backlog.sequence)
             found()
           }),
         () => answer(),

@@ -7,7 +7,7 @@ import type { Channel } from './channel.ts'
 export interface ConsumerSettings {
   readonly tag: string
   /** No-ack mode: messages are settled when they are sent. */
-  readonly isAutomatic: boolean
+  readonly isNoAck: boolean
   readonly isExclusive: boolean
   readonly priority: number
 }
@@ -22,7 +22,7 @@ export class ChannelConsumer implements Consumer {
   readonly priority: number
   /** Value of `Broker.deliveries` at its last delivery. */
   lastDelivery = 0
-  readonly #isAutomatic: boolean
+  readonly #isNoAck: boolean
   readonly #channel: Channel
   /** Maximum number of unacknowledged deliveries; 0 for no limit. */
   readonly #prefetch: number
@@ -36,26 +36,26 @@ export class ChannelConsumer implements Consumer {
     this.tag = settings.tag
     this.isExclusive = settings.isExclusive
     this.priority = settings.priority
-    this.#isAutomatic = settings.isAutomatic
+    this.#isNoAck = settings.isNoAck
     this.#head = deliverHead(utf8.encode(settings.tag))
   }
 
   get isReady(): boolean {
-    if (!this.#isAutomatic && this.#prefetch > 0 && this.#unacked >= this.#prefetch) return false
-    return this.#channel.takesDeliveries(this.#isAutomatic)
+    if (!this.#isNoAck && this.#prefetch > 0 && this.#unacked >= this.#prefetch) return false
+    return this.#channel.takesDeliveries(this.#isNoAck)
   }
 
   deliver(queue: Queue, level: number, backlog: Backlog): void {
     const { link, unacked, number, frameBytesMax } = this.#channel
     const { sequence, isRedelivered, bytes, start } = backlog
     this.lastDelivery = ++this.#channel.broker.deliveries
-    const tag = this.#isAutomatic ? unacked.skip() : unacked.add(queue, level, sequence, this)
+    const tag = this.#isNoAck ? unacked.skip() : unacked.add(queue, level, sequence, this)
     writeDelivery(link.writer, number, this.#head, tag, isRedelivered, bytes, start, frameBytesMax)
-    if (this.#isAutomatic) queue.settle(level, sequence, 'acknowledged')
+    if (this.#isNoAck) queue.settle(level, sequence, 'acknowledged')
     else {
       this.#unacked++
       this.#channel.prefetched++
-      this.#channel.patience.delivered()
+      this.#channel.consumerTimeout.delivered()
     }
   }
 

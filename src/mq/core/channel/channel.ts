@@ -11,14 +11,14 @@ import { methodKeyAt, readMethod, writeMethod } from '../wire/method-codec.ts'
 import type { MethodFields, MethodName } from '../wire/methods.ts'
 import { REPLY_CODES, replyError, replyText } from '../wire/reply-codes.ts'
 import type { ChannelConsumer } from './channel-consumer.ts'
+import { ConsumerTimeout } from './consumer-timeout.ts'
 import { handleMethod } from './method-handlers.ts'
-import { Patience } from './patience.ts'
 import { Publisher } from './publisher.ts'
 import type { Transaction } from './transaction.ts'
 import { Unacked } from './unacked.ts'
 
 /** Number of unacknowledged deliveries that every channel may have, regardless of other channels. */
-const UNACKED_SURE = 1_000
+const UNACKED_GUARANTEED = 1_000
 /** Beyond that, a channel may use this fraction of the remaining `maxUnacknowledged` quota. */
 const UNACKED_SHARE = 1 / 8
 const PUBLISH = (60 << 16) | 40
@@ -36,7 +36,7 @@ export class Channel {
   readonly unacked: Unacked
   readonly publisher: Publisher
   /** Enforces `consumerTimeoutMs`. */
-  readonly patience: Patience
+  readonly consumerTimeout: ConsumerTimeout
   transaction: Transaction | undefined
   /** Per-consumer prefetch count for consumers created from now on. */
   prefetch = 0
@@ -60,7 +60,9 @@ export class Channel {
     this.broker = connection.broker
     this.unacked = new Unacked((bySlots) => this.broker.unacked.change(connection, bySlots))
     this.publisher = new Publisher(this)
-    this.patience = new Patience(this.broker, this.unacked, () => this.#failedLater(this.#timedOut()))
+    this.consumerTimeout = new ConsumerTimeout(this.broker, this.unacked, () =>
+      this.#failedLater(this.#timedOut()),
+    )
   }
 
   /** The consumers by consumer tag. */
@@ -85,14 +87,14 @@ export class Channel {
   }
 
   /** True if the channel's limits allow another delivery. */
-  takesDeliveries(isAutomatic: boolean): boolean {
+  takesDeliveries(isNoAck: boolean): boolean {
     if (this.#state !== 'open' || this.link.isFull) return false
     const { size } = this.unacked
     const isAtPrefetch = this.sharedPrefetch > 0 && this.prefetched >= this.sharedPrefetch
     // AMQP exempts no-ack consumers from the prefetch. RabbitMQ pauses them with the rest of the channel.
-    if (isAutomatic) return !(isAtPrefetch && this.broker.strictness.isStrict)
+    if (isNoAck) return !(isAtPrefetch && this.broker.strictness.isStrict)
     if (isAtPrefetch) return false
-    return size < UNACKED_SURE || size < this.broker.unacked.left * UNACKED_SHARE
+    return size < UNACKED_GUARANTEED || size < this.broker.unacked.remaining * UNACKED_SHARE
   }
 
   /** Handles one frame. A channel error closes the channel; a connection error is thrown. */
@@ -162,7 +164,7 @@ export class Channel {
   /** Frees prefetch capacity after the client has settled a delivery. */
   settled(consumer: ChannelConsumer | undefined): void {
     consumer?.settled()
-    if (this.sharedPrefetch > 0 || this.unacked.size >= UNACKED_SURE - 1) this.mayDispatch()
+    if (this.sharedPrefetch > 0 || this.unacked.size >= UNACKED_GUARANTEED - 1) this.mayDispatch()
   }
 
   /** Offers messages to the channel's consumers in the next tick. */
@@ -185,14 +187,14 @@ export class Channel {
     sequence: number,
     consumer: ChannelConsumer | undefined,
   ): void => {
-    queue.return(level, sequence)
+    queue.requeue(level, sequence)
     this.settled(consumer)
   }
 
   /** Cancels a consumer whose queue was deleted, and notifies the client if it supports that. */
   consumerCancelled({ tag }: ChannelConsumer): void {
     this.removeConsumer(tag)
-    if (this.#state === 'open' && this.connection.knowsConsumerCancel)
+    if (this.#state === 'open' && this.connection.supportsConsumerCancel)
       this.reply('basic.cancel', { consumerTag: tag, noWait: true })
   }
 
@@ -203,7 +205,7 @@ export class Channel {
   }
 
   /** Throws `MQ_PRECONDITION_FAILED` if the virtual host has reached `maxObjects`. */
-  checkRoom(): void {
+  checkObjectLimit(): void {
     const { maxObjects } = this.broker.options
     if (this.host.size >= maxObjects)
       throw mqError(
@@ -264,7 +266,7 @@ export class Channel {
     if (this.replyConsumer) this.removeConsumer(this.replyConsumer.tag)
     this.transaction?.rollback()
     this.transaction = undefined
-    this.patience.close()
+    this.consumerTimeout.close()
     this.requeueAll()
     this.unacked.close()
     this.publisher.close()

@@ -5,11 +5,11 @@ interface LoggedRange {
   readonly batch: number
   readonly first: number
   /** Undefined while the batch is in flight. */
-  isTaken: boolean | undefined
+  isAck: boolean | undefined
 }
 
 /** Sends `basic.ack` or `basic.nack` for the messages up to a sequence number. */
-export type Confirm = (upTo: number, isMultiple: boolean, isTaken: boolean) => void
+export type Confirm = (upTo: number, isMultiple: boolean, isAck: boolean) => void
 
 /**
  * The publisher confirms of one channel. Messages are numbered from 1 and confirmed in order. A message for a durable
@@ -39,7 +39,7 @@ export class Confirms {
   logged(): void {
     const { batch } = this.#journal
     if (this.#logged.at(-1)?.batch === batch) return
-    this.#logged.push({ batch, first: this.#published, isTaken: undefined })
+    this.#logged.push({ batch, first: this.#published, isAck: undefined })
     this.#journal.listen(this.#ended)
   }
 
@@ -56,33 +56,33 @@ export class Confirms {
   /** Sends all confirms that are due. Called at the end of a tick and when a batch completes. */
   flush(): void {
     while (this.#logged[0] !== undefined) {
-      const { first, isTaken } = this.#logged[0]
+      const { first, isAck } = this.#logged[0]
       this.#confirmUpTo(first - 1, true)
-      if (isTaken === undefined) return
+      if (isAck === undefined) return
       this.#logged.shift()
-      this.#confirmUpTo((this.#logged[0]?.first ?? this.#published + 1) - 1, isTaken)
+      this.#confirmUpTo((this.#logged[0]?.first ?? this.#published + 1) - 1, isAck)
     }
     this.#confirmUpTo(this.#published, true)
   }
 
   readonly #ended = (batch: number, error: unknown): void => {
     const range = this.#logged.find((one) => one.batch === batch)
-    if (range) range.isTaken = error === undefined
+    if (range) range.isAck = error === undefined
     this.flush()
   }
 
-  #confirmUpTo(last: number, isTaken: boolean): void {
+  #confirmUpTo(last: number, isAck: boolean): void {
     while (this.#refused.length > 0 && this.#refused[0]! <= last) {
       const refused = this.#refused.shift()!
-      this.#tell(refused - 1, isTaken)
-      this.#tell(refused, false)
+      this.#send(refused - 1, isAck)
+      this.#send(refused, false)
     }
-    this.#tell(last, isTaken)
+    this.#send(last, isAck)
   }
 
-  #tell(last: number, isTaken: boolean): void {
+  #send(last: number, isAck: boolean): void {
     if (last <= this.#confirmed || this.#isClosed) return
-    this.#confirm(last, last > this.#confirmed + 1, isTaken)
+    this.#confirm(last, last > this.#confirmed + 1, isAck)
     this.#confirmed = last
   }
 }

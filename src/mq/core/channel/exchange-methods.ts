@@ -29,7 +29,7 @@ export const exchangeMethods: MethodHandlers = {
       const present = channel.host.exchanges.get(name)
       if (passive) findExchange(channel, name)
       else if (present) {
-        channel.connection.demand('configure', name, 'exchange')
+        channel.connection.checkPermission('configure', name, 'exchange')
         checkEquivalence(channel, present, declaration)
       } else {
         checkNew(channel, declaration)
@@ -46,7 +46,7 @@ export const exchangeMethods: MethodHandlers = {
     const name = exchangeName(channel, given)
     channel.afterLog(() => {
       checkNotDefault(name)
-      channel.connection.demand('configure', name, 'exchange')
+      channel.connection.checkPermission('configure', name, 'exchange')
       const reply = (): void => {
         if (!noWait) channel.reply('exchange.delete-ok', {})
       }
@@ -76,7 +76,7 @@ export const exchangeMethods: MethodHandlers = {
       const names = ends(channel, source, destination)
       const [from, to] = [findExchange(channel, names.source), findExchange(channel, names.destination)]
       from.kind.checkBinding?.(args)
-      channel.checkRoom()
+      channel.checkObjectLimit()
       channel.change(
         (changed) => channel.broker.changes.bind(channel.host, from, to, routingKey, args, changed),
         () => {
@@ -123,16 +123,16 @@ function ends(channel: Channel, from: string, to: string): { source: string; des
   const [source, destination] = [exchangeName(channel, from), exchangeName(channel, to)]
   checkNotDefault(source)
   checkNotDefault(destination)
-  channel.connection.demand('write', destination, 'exchange')
-  channel.connection.demand('read', source, 'exchange')
+  channel.connection.checkPermission('write', destination, 'exchange')
+  channel.connection.checkPermission('read', source, 'exchange')
   return { source, destination }
 }
 
 type Declaration = Parameters<Channel['broker']['changes']['declareExchange']>[1]
 
 function checkNew(channel: Channel, { name, type, args }: Declaration): void {
-  channel.connection.demand('configure', name, 'exchange')
-  channel.checkRoom()
+  channel.connection.checkPermission('configure', name, 'exchange')
+  channel.checkObjectLimit()
   if (name.startsWith('amq.'))
     throw mqError('MQ_ACCESS_REFUSED', `exchange name '${name}' contains reserved prefix 'amq.*'`)
   checkType(type)
@@ -140,8 +140,8 @@ function checkNew(channel: Channel, { name, type, args }: Declaration): void {
   if (alternate === undefined) return
   if (typeof alternate !== 'string')
     throw mqError('MQ_PRECONDITION_FAILED', `invalid arg '${ALTERNATE}' for exchange '${name}': not a string`)
-  channel.connection.demand('read', name, 'exchange')
-  channel.connection.demand('write', alternate, 'exchange')
+  channel.connection.checkPermission('read', name, 'exchange')
+  channel.connection.checkPermission('write', alternate, 'exchange')
 }
 
 function checkType(type: string): void {

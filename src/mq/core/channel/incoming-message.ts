@@ -5,7 +5,7 @@ import { DURATION_MS_MAX } from '../queue-arguments/queue-argument.ts'
 import { EMPTY_TABLE, type FieldTable, readTable } from '../wire/field-table.ts'
 import { FRAME_END, FRAME_HEAD_BYTES, FRAME_TYPE } from '../wire/frame.ts'
 import { checkProperties, PROPERTY_FLAG, propertyAt } from '../wire/properties.ts'
-import type { BufferKeeper, KeptBuffers } from './kept-buffers.ts'
+import type { BufferOwner, RetainedBuffers } from './retained-buffers.ts'
 
 /** Offset of the exchange name in `basic.publish`, after class id, method id and ticket. */
 const PUBLISH_NAMES_AT = FRAME_HEAD_BYTES + 6
@@ -19,7 +19,7 @@ const LETTER_C = 0x43
 /** A buffer of this size is part of a channel's fixed cost and counts against no quota. */
 const BUFFER_BYTES_MIN = 512
 /** A larger buffer is released after its message. */
-const BUFFER_BYTES_KEPT = 128 * 1024
+const BUFFER_BYTES_RETAINED = 128 * 1024
 /** The properties that affect a message's routing, order or lifetime. */
 const DECIDING =
   PROPERTY_FLAG.deliveryMode |
@@ -33,7 +33,7 @@ const DECIDING =
  * Assembles the method, header and body frames of a published message into one record (see `message.ts`). Each channel
  * has one instance, whose buffer is reused for the next message.
  */
-export class IncomingMessage implements BufferKeeper {
+export class IncomingMessage implements BufferOwner {
   bytes: Uint8Array = NOTHING
   exchange = ''
   routingKey = ''
@@ -47,12 +47,12 @@ export class IncomingMessage implements BufferKeeper {
   #envelopeBytes = 0
   /** Size of a buffer that is not retained. It counts against the quota for incomplete messages. */
   #heldBytes = 0
-  readonly #kept: KeptBuffers
+  readonly #retained: RetainedBuffers
   /** Called with each change of `#heldBytes`. */
   readonly #held: (byBytes: number) => void
 
-  constructor(kept: KeptBuffers, held: (byBytes: number) => void) {
-    this.#kept = kept
+  constructor(retained: RetainedBuffers, held: (byBytes: number) => void) {
+    this.#retained = retained
     this.#held = held
   }
 
@@ -161,7 +161,7 @@ export class IncomingMessage implements BufferKeeper {
     if (this.#heldBytes > 0) this.clear()
   }
 
-  displaced(): void {
+  evicted(): void {
     if (this.isIdle) this.clear()
     else this.#hold(this.bytes.length)
   }
@@ -221,10 +221,10 @@ export class IncomingMessage implements BufferKeeper {
   }
 
   #replace(bytes: Uint8Array): void {
-    const isLarge = bytes.length > BUFFER_BYTES_KEPT
+    const isLarge = bytes.length > BUFFER_BYTES_RETAINED
     this.bytes = bytes
-    this.#kept.remove(this)
-    if (!isLarge && bytes.length > BUFFER_BYTES_MIN) this.#kept.add(this, bytes.length)
+    this.#retained.remove(this)
+    if (!isLarge && bytes.length > BUFFER_BYTES_MIN) this.#retained.add(this, bytes.length)
     this.#hold(isLarge ? bytes.length : 0)
   }
 

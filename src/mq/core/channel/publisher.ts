@@ -29,7 +29,7 @@ export class Publisher {
   readonly #channel: Channel
   readonly #message: IncomingMessage
   #confirms: Confirms | undefined
-  #isEndingTurn = false
+  #isFlushScheduled = false
   /**
    * Cache of the last message's exchange, with permissions checked, and of its queues if only the routing key chose
    * them.
@@ -41,7 +41,7 @@ export class Publisher {
   constructor(channel: Channel) {
     this.#channel = channel
     const { broker, connection } = channel
-    this.#message = new IncomingMessage(broker.keptBuffers, (byBytes) =>
+    this.#message = new IncomingMessage(broker.retainedBuffers, (byBytes) =>
       broker.partial.change(connection, byBytes),
     )
   }
@@ -52,9 +52,9 @@ export class Publisher {
 
   /** Enables publisher confirms. */
   select(): void {
-    this.#confirms ??= new Confirms(this.#channel.broker.journal, (upTo, isMultiple, isTaken) => {
+    this.#confirms ??= new Confirms(this.#channel.broker.journal, (upTo, isMultiple, isAck) => {
       const fields = { deliveryTag: upTo, multiple: isMultiple }
-      if (isTaken) this.#channel.reply('basic.ack', fields)
+      if (isAck) this.#channel.reply('basic.ack', fields)
       else this.#channel.reply('basic.nack', { ...fields, requeue: false })
     })
   }
@@ -85,8 +85,8 @@ export class Publisher {
   }
 
   /** Sends the confirms that are due. */
-  turnEnd(): void {
-    this.#isEndingTurn = false
+  tickEnded(): void {
+    this.#isFlushScheduled = false
     this.#confirms?.flush()
   }
 
@@ -111,9 +111,9 @@ export class Publisher {
     const { broker } = this.#channel
     const confirms = this.#confirms
     confirms?.published()
-    if (confirms && !this.#isEndingTurn) {
-      this.#isEndingTurn = true
-      broker.atTurnEnd(this)
+    if (confirms && !this.#isFlushScheduled) {
+      this.#isFlushScheduled = true
+      broker.atTickEnd(this)
     }
     let taking = queues
     if (queues.some((queue) => queue.refuses(bytes, 0))) {
@@ -136,7 +136,7 @@ export class Publisher {
 
   #open(name: string): Exchange {
     const { host, connection } = this.#channel
-    connection.demand('write', name === '' ? 'amq.default' : name, 'exchange')
+    connection.checkPermission('write', name === '' ? 'amq.default' : name, 'exchange')
     const exchange = host.exchanges.get(name)
     if (exchange === undefined) throw mqError('MQ_NOT_FOUND', `no exchange '${name}' in vhost '${host.name}'`)
     if (exchange.isInternal)
@@ -152,7 +152,7 @@ export class Publisher {
     const channel = this.#channel
     channel.connection.hasPublished = true
     let { bytes } = message
-    if (message.properties & ODD) bytes = this.#checked(bytes)
+    if (message.properties & CHECKED_PROPERTIES) bytes = this.#checked(bytes)
     const { routingKey, exchange, isMandatory } = message
     const replyName = exchange === '' && channel.broker.replies.isReply(routingKey) ? routingKey : undefined
     const destination = { queues: replyName === undefined ? this.#route() : [], replyName, isMandatory }
@@ -217,4 +217,4 @@ export class Publisher {
   }
 }
 
-const ODD = PROPERTY_FLAG.userId | PROPERTY_FLAG.replyTo | PROPERTY_FLAG.headers
+const CHECKED_PROPERTIES = PROPERTY_FLAG.userId | PROPERTY_FLAG.replyTo | PROPERTY_FLAG.headers

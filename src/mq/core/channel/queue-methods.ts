@@ -54,7 +54,7 @@ export const queueMethods: MethodHandlers = {
       }
       if (present) {
         checkOwner(channel, present, declaration.isExclusive)
-        channel.connection.demand('configure', name, 'queue')
+        channel.connection.checkPermission('configure', name, 'queue')
         checkEquivalence(channel, present, declaration)
         reply()
         return
@@ -71,7 +71,7 @@ export const queueMethods: MethodHandlers = {
     channel.afterLog(() => {
       const { queue, source, key } = ends(channel, given, exchange, routingKey)
       source.kind.checkBinding?.(args)
-      channel.checkRoom()
+      channel.checkObjectLimit()
       channel.change(
         (changed) => channel.broker.changes.bind(channel.host, source, queue, key, args, changed),
         () => {
@@ -96,7 +96,7 @@ export const queueMethods: MethodHandlers = {
   'queue.purge'(channel, { queue: given, noWait }) {
     channel.afterDispatch(given, () => {
       const queue = findQueue(channel, given)
-      channel.connection.demand('read', queue.name, 'queue')
+      channel.connection.checkPermission('read', queue.name, 'queue')
       let messageCount = 0
       channel.change(
         (changed) => {
@@ -117,7 +117,7 @@ export const queueMethods: MethodHandlers = {
       const reply = (messageCount: number): void => {
         if (!noWait) channel.reply('queue.delete-ok', { messageCount })
       }
-      channel.connection.demand('configure', name, 'queue')
+      channel.connection.checkPermission('configure', name, 'queue')
       if (queue === undefined) {
         reply(0)
         return
@@ -180,13 +180,13 @@ function checkNew(channel: Channel, declaration: QueueDeclaration, isNameless: b
   const { name } = declaration
   if (name.startsWith('amq.') && !isNameless)
     throw mqError('MQ_ACCESS_REFUSED', `queue name '${name}' contains reserved prefix 'amq.*'`)
-  channel.connection.demand('configure', name, 'queue')
-  channel.checkRoom()
+  channel.connection.checkPermission('configure', name, 'queue')
+  channel.checkObjectLimit()
   const { deadLetterExchange, type } = readQueueSettings(declaration)
   checkNewQueue(channel.broker.strictness, declaration, type, isNameless)
   if (deadLetterExchange === undefined) return
-  channel.connection.demand('read', name, 'queue')
-  channel.connection.demand('write', deadLetterExchange, 'exchange')
+  channel.connection.checkPermission('read', name, 'queue')
+  channel.connection.checkPermission('write', deadLetterExchange, 'exchange')
 }
 
 function checkEquivalence(channel: Channel, present: Queue, wanted: QueueDeclaration): void {
@@ -230,8 +230,8 @@ function ends(
   const queue = findQueue(channel, queueName(channel, given))
   const exchange = exchangeName(channel, givenExchange)
   checkNotDefault(exchange)
-  channel.connection.demand('write', queue.name, 'queue')
-  channel.connection.demand('read', exchange, 'exchange')
+  channel.connection.checkPermission('write', queue.name, 'queue')
+  channel.connection.checkPermission('read', exchange, 'exchange')
   // If both are empty, the last declared queue's name is the routing key (AMQP 0-9-1 reference §1.7.2.2).
   const key = given === '' && routingKey === '' ? queue.name : routingKey
   return { queue, source: findExchange(channel, exchange), key }

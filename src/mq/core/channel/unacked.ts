@@ -100,8 +100,8 @@ export class Unacked {
   /** Returns the unacknowledged tags in [first, last]. */
   tagsBetween(first: number, last: number): number[] {
     const tags: number[] = []
-    for (let place = this.#placeOf(first); place < this.#tail; place++) {
-      const slot = this.#slot(place)
+    for (let position = this.#positionOf(first); position < this.#tail; position++) {
+      const slot = this.#slot(position)
       if (this.#tags[slot]! > last) break
       if (this.#queues[slot] !== undefined) tags.push(this.#tags[slot]!)
     }
@@ -114,28 +114,28 @@ export class Unacked {
     if (this.#queues.length > 0) this.#resize(0)
   }
 
-  #slot(place: number): number {
-    return place & (this.#queues.length - 1)
+  #slot(position: number): number {
+    return position & (this.#queues.length - 1)
   }
 
   /** Slot of an unacknowledged delivery, or -1. */
   #slotOf(tag: number): number {
-    const place = this.#placeOf(tag)
-    const slot = this.#slot(place)
-    return place === this.#tail || this.#tags[slot] !== tag || this.#queues[slot] === undefined ? -1 : slot
+    const position = this.#positionOf(tag)
+    const slot = this.#slot(position)
+    return position === this.#tail || this.#tags[slot] !== tag || this.#queues[slot] === undefined ? -1 : slot
   }
 
   /** Returns the first position whose tag is at least `tag`, or the tail if there is none. */
-  #placeOf(tag: number): number {
+  #positionOf(tag: number): number {
     let low = this.#head
     // Tags grow by at least one per position, which gives an upper bound. It is usually exact, so the search starts
     // there.
     let high = Math.min(low + tag - this.oldestTag, this.#tail - 1)
-    for (let place = high; low <= high; place = Math.floor((low + high) / 2)) {
-      const found = this.#tags[this.#slot(place)]!
-      if (found === tag) return place
-      if (found < tag) low = place + 1
-      else high = place - 1
+    for (let position = high; low <= high; position = Math.floor((low + high) / 2)) {
+      const found = this.#tags[this.#slot(position)]!
+      if (found === tag) return position
+      if (found < tag) low = position + 1
+      else high = position - 1
     }
     return low
   }
@@ -163,8 +163,8 @@ export class Unacked {
     const sequences = new Float64Array(capacity)
     const tags = new Float64Array(capacity)
     let count = 0
-    for (let place = this.#head; place < this.#tail; place++) {
-      const slot = this.#slot(place)
+    for (let position = this.#head; position < this.#tail; position++) {
+      const slot = this.#slot(position)
       if (this.#queues[slot] === undefined) continue
       queues[count] = this.#queues[slot]
       consumers[count] = this.#consumers[slot]

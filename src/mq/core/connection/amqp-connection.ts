@@ -11,14 +11,14 @@ import type { MethodFields, MethodName } from '../wire/methods.ts'
 import { REPLY_CODES, replyError, replyText } from '../wire/reply-codes.ts'
 import type { ClientLink } from './client-link.ts'
 import { Handshake } from './handshake.ts'
-import type { Holder } from './holdings.ts'
+import type { QuotaHolder } from './shared-quota.ts'
 
 const CHANNEL_OPEN = (20 << 16) | 10
 const CHANNEL_CLOSE_OK = (20 << 16) | 41
 const HEARTBEAT: Uint8Array = Uint8Array.of(FRAME_TYPE.HEARTBEAT, 0, 0, 0, 0, 0, 0, FRAME_END)
 
 /** The protocol state of one client connection: runs the handshake, then passes frames to its channels. */
-export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
+export class AmqpConnection implements QueueOwner, HeldPublisher, QuotaHolder {
   readonly broker: Broker
   readonly link: ClientLink
   readonly ownQueues: Set<Queue> = new Set()
@@ -28,7 +28,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
   readonly #channels = new Map<number, Channel>()
   /** Closed channels on which the client has yet to answer the broker's `channel.close`. */
   readonly #awaitingCloseOk = new Set<number>()
-  #isOver = false
+  #isClosed = false
   #holds = 0
   /** Resumes reading; set while the connection is paused by back-pressure. */
   #resume: (() => void) | undefined
@@ -56,7 +56,7 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
 
   /** True between the handshake and the close. */
   get isOpen(): boolean {
-    return this.#handshake.isDone && !this.#isOver
+    return this.#handshake.isDone && !this.#isClosed
   }
 
   /** True if the client was sent `connection.blocked`. */
@@ -69,13 +69,13 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
   }
 
   /** True if the client accepts `basic.cancel` when a queue is deleted. */
-  get knowsConsumerCancel(): boolean {
-    return this.#handshake.knows('consumer_cancel_notify')
+  get supportsConsumerCancel(): boolean {
+    return this.#handshake.supports('consumer_cancel_notify')
   }
 
   /** Handles one frame. A protocol error closes the channel or the connection. */
   frame(bytes: Uint8Array, start: number, end: number): void {
-    if (this.#isOver) return
+    if (this.#isClosed) return
     try {
       if (this.#handshake.hasBegun) this.#frame(bytes, start, end)
       else this.#handshake.begin(bytes, start)
@@ -100,13 +100,13 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
 
   /** Sends `connection.blocked` if the client supports it. */
   blocked(reason: string): void {
-    if (this.#isOver || this.#isBlocked || !this.#handshake.knows('connection.blocked')) return
+    if (this.#isClosed || this.#isBlocked || !this.#handshake.supports('connection.blocked')) return
     this.#isBlocked = true
     this.#send('connection.blocked', { reason })
   }
 
   released(): void {
-    if (this.#isBlocked && !this.#isOver) this.#send('connection.unblocked', {})
+    if (this.#isBlocked && !this.#isClosed) this.#send('connection.unblocked', {})
     this.#isBlocked = false
     const resume = this.#resume
     this.#resume = undefined
@@ -117,11 +117,11 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
    * Sends `connection.close` for a protocol error and closes the connection. Rethrows any other error, which is a bug.
    */
   refuse(error: unknown): void {
-    if (this.#isOver) return
+    if (this.#isClosed) return
     const known = replyError(error) ?? limitError(error)
     if (known === undefined) throw error
     if (!this.#handshake.hasBegun) this.link.writer.bytes(PROTOCOL_HEADER)
-    else if (this.#handshake.tellsRefusal)
+    else if (this.#handshake.reportsErrors)
       this.#send('connection.close', {
         replyCode: REPLY_CODES[known.code].number,
         replyText: replyText(known),
@@ -133,8 +133,8 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
   }
 
   /** Closes the connection at the end of the tick, since one of its frames may be in progress now. */
-  giveUp(reason: string): void {
-    this.broker.atTurnEnd({ turnEnd: () => this.refuse(mqError('MQ_RESOURCE_ERROR', reason)) })
+  quotaExceeded(reason: string): void {
+    this.broker.atTickEnd({ tickEnded: () => this.refuse(mqError('MQ_RESOURCE_ERROR', reason)) })
   }
 
   /** Graceful shutdown: stops reading, confirms the accepted messages, and closes. */
@@ -142,13 +142,13 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
     this.hold()
     const close = (): void =>
       this.refuse(mqError('MQ_CONNECTION_FORCED', "broker forced connection closure with reason 'shutdown'"))
-    this.broker.atTurnEnd({ turnEnd: () => this.broker.journal.barrier(close) })
+    this.broker.atTickEnd({ tickEnded: () => this.broker.journal.barrier(close) })
   }
 
   /** Closes the channels and deletes the exclusive queues after the connection has ended. */
   closed(): void {
-    if (this.#isOver) return
-    this.#isOver = true
+    if (this.#isClosed) return
+    this.#isClosed = true
     for (const channel of this.#channels.values()) channel.close()
     this.broker.opened.change(this, -this.#channels.size)
     this.#channels.clear()
@@ -168,12 +168,12 @@ export class AmqpConnection implements QueueOwner, HeldPublisher, Holder {
   hold(): () => void {
     if (this.#holds++ === 0) this.link.hold()
     return () => {
-      if (--this.#holds === 0 && !this.#isOver) this.link.release()
+      if (--this.#holds === 0 && !this.#isClosed) this.link.release()
     }
   }
 
   /** Throws `MQ_ACCESS_REFUSED` unless the user has this permission on the queue or exchange. */
-  demand(access: Access, name: string, what: 'queue' | 'exchange'): void {
+  checkPermission(access: Access, name: string, what: 'queue' | 'exchange'): void {
     if (this.#handshake.user.may(access, this.host.name, name)) return
     throw mqError(
       'MQ_ACCESS_REFUSED',

@@ -50,12 +50,12 @@ export class Handshake {
    * True if an error is reported with `connection.close`. A failed login only closes the socket, unless the client has
    * the capability.
    */
-  get tellsRefusal(): boolean {
-    return this.#stage !== 'start-ok' || this.knows('authentication_failure_close')
+  get reportsErrors(): boolean {
+    return this.#stage !== 'start-ok' || this.supports('authentication_failure_close')
   }
 
   /** True if the client announced this capability. */
-  knows(capability: string): boolean {
+  supports(capability: string): boolean {
     return this.#capabilities.get(capability) === true
   }
 

@@ -15,16 +15,16 @@ const CAPABILITIES: readonly string[] = [
 
 /**
  * Product and version that the broker reports, because clients choose features by them
- * (docs/internals/adr/0093-says-rabbitmq.md).
+ * (docs/internals/adr/0093-broker-reports-as-rabbitmq.md).
  */
-const SPOKEN = { product: 'RabbitMQ', version: '3.10.8' } as const
+const REPORTED = { product: 'RabbitMQ', version: '3.10.8' } as const
 
 /** Returns the server properties for `connection.start`. */
 export function serverProperties(version: string): FieldTable {
   return new Map<string, string | FieldTable>([
     ['capabilities', new Map(CAPABILITIES.map((name) => [name, true]))],
     ['cluster_name', 'fenbu'],
-    ...Object.entries(SPOKEN),
+    ...Object.entries(REPORTED),
     ['fenbu', version],
     ['platform', 'Node.js'],
     ['information', `fenbu ${version}, which speaks AMQP 0-9-1 as RabbitMQ does`],

@@ -23,7 +23,7 @@ import { type FieldTable, readTable, writeShortString, writeTable } from '../wir
 export const COMMAND = {
   PUBLISH: 1,
   SETTLE: 2,
-  RETURNED: 3,
+  REQUEUED: 3,
   DECLARE_QUEUE: 4,
   DELETE_QUEUE: 5,
   DECLARE_EXCHANGE: 6,
@@ -33,7 +33,7 @@ export const COMMAND = {
   PART: 10,
   PUBLISH_PARTS: 11,
   UNDELIVERED: 12,
-  BEGUN: 13,
+  STARTED: 13,
 } as const
 
 export interface BindingDescription {

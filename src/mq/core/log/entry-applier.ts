@@ -1,7 +1,7 @@
 import { ByteReader } from '../../../bytes/index.ts'
 import { sharingFor } from '../backlog/sharing.ts'
 import { Queue } from '../queue/queue.ts'
-import type { QueueKeeper } from '../queue/queue-keeper.ts'
+import type { QueueContext } from '../queue/queue-context.ts'
 import type { Exchange } from '../topology/exchange.ts'
 import type { VirtualHost } from '../topology/virtual-host.ts'
 import type { BrokerState } from './broker-state.ts'
@@ -18,7 +18,7 @@ import {
 /** Applies the commands of a log entry in order. A command for a deleted queue or exchange is ignored. */
 export class EntryApplier {
   readonly #state: BrokerState
-  readonly #keeper: QueueKeeper
+  readonly #context: QueueContext
   /** Called for each exchange that lost its last binding. */
   readonly #unused: (host: VirtualHost, exchange: Exchange) => void
   readonly #reader = new ByteReader(new Uint8Array(0))
@@ -26,11 +26,11 @@ export class EntryApplier {
 
   constructor(
     state: BrokerState,
-    keeper: QueueKeeper,
+    context: QueueContext,
     unused: (host: VirtualHost, exchange: Exchange) => void,
   ) {
     this.#state = state
-    this.#keeper = keeper
+    this.#context = context
     this.#unused = unused
   }
 
@@ -69,19 +69,19 @@ export class EntryApplier {
         queue?.levels.settle(level, first, count)
         return
       }
-      case COMMAND.RETURNED: {
+      case COMMAND.REQUEUED: {
         const queue = state.logged.get(reader.varint())
         const level = reader.uint8()
         const sequence = reader.varint()
         const times = reader.varint()
-        queue?.levels.setReturns(level, sequence, times)
+        queue?.levels.setDeliveryCount(level, sequence, times)
         return
       }
       case COMMAND.DECLARE_QUEUE: {
         const host = state.host(readName(reader))
         const declaration = readQueueDeclaration(reader)
         if (host.queues.has(declaration.name)) return
-        const queue = new Queue(this.#keeper, state.nextQueueId++, host.name, declaration)
+        const queue = new Queue(this.#context, state.nextQueueId++, host.name, declaration)
         state.logged.set(queue.id, queue)
         host.addQueue(queue)
         return
@@ -91,7 +91,7 @@ export class EntryApplier {
         if (queue === undefined) return
         state.logged.delete(queue.id)
         const host = state.host(queue.virtualHost)
-        this.#tellUnused(host, host.removeQueue(queue))
+        this.#reportUnused(host, host.removeQueue(queue))
         return
       }
       case COMMAND.DECLARE_EXCHANGE: {
@@ -103,7 +103,7 @@ export class EntryApplier {
       case COMMAND.DELETE_EXCHANGE: {
         const host = state.host(readName(reader))
         const exchange = host.exchanges.get(readName(reader))
-        if (exchange) this.#tellUnused(host, host.removeExchange(exchange))
+        if (exchange) this.#reportUnused(host, host.removeExchange(exchange))
         return
       }
       case COMMAND.BIND:
@@ -118,7 +118,7 @@ export class EntryApplier {
         if (queue) state.undelivered = [...state.undelivered, { queue, level, first }]
         return
       }
-      case COMMAND.BEGUN:
+      case COMMAND.STARTED:
         state.undelivered = []
         return
       default:
@@ -150,7 +150,7 @@ export class EntryApplier {
     if (present && host.removeBinding(present)) this.#unused(host, from)
   }
 
-  #tellUnused(host: VirtualHost, exchanges: readonly Exchange[]): void {
+  #reportUnused(host: VirtualHost, exchanges: readonly Exchange[]): void {
     for (const exchange of exchanges) this.#unused(host, exchange)
   }
 }

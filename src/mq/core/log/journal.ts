@@ -4,11 +4,11 @@ import { SHARED_BYTES_MIN } from '../backlog/sharing.ts'
 import { mqError } from '../errors.ts'
 import { messageBytes } from '../message.ts'
 import type { Queue } from '../queue/queue.ts'
-import { REMOVAL, type Removal } from '../queue/queue-keeper.ts'
+import { REMOVAL, type Removal } from '../queue/queue-context.ts'
 import { COMMAND } from './commands.ts'
 
 /** The broker's interface to its replicated log. */
-export interface LogDoor {
+export interface EntryLog {
   /** Maximum size of an entry. */
   readonly maxEntryBytes: number
   /** Total size of the proposed entries that are not durable yet. */
@@ -34,7 +34,7 @@ const ID_BYTES_MAX = 8
  * The changes take effect when the entry is applied.
  */
 export class Journal {
-  readonly #log: LogDoor
+  readonly #log: EntryLog
   readonly #batchEnded: () => void
   readonly #writer = new ByteWriter()
   /** Number of the open batch. Earlier batches are in flight or complete. */
@@ -57,7 +57,7 @@ export class Journal {
   #isAtomic = false
 
   /** `ended` is called after each batch, after its listeners. */
-  constructor(log: LogDoor, ended: () => void) {
+  constructor(log: EntryLog, ended: () => void) {
     this.#log = log
     this.#batchEnded = ended
   }
@@ -74,17 +74,17 @@ export class Journal {
   /** Logs the message at `start` for the queues. A message larger than an entry is split into parts. */
   publish(queues: readonly Queue[], bytes: Uint8Array, start: number): void {
     const end = start + messageBytes(bytes, start)
-    const roomBytes = this.#log.maxEntryBytes - COMMAND_BYTES_MAX
+    const limitBytes = this.#log.maxEntryBytes - COMMAND_BYTES_MAX
     const idBytes = queues.length * ID_BYTES_MAX
-    if (end - start + idBytes <= roomBytes) {
+    if (end - start + idBytes <= limitBytes) {
       this.#queues(this.#command(COMMAND.PUBLISH, end - start + idBytes), queues)
       this.#writer.range(bytes, start, end)
     } else {
-      for (let at = start; at < end; at += roomBytes) this.#part(bytes, at, Math.min(end, at + roomBytes))
+      for (let at = start; at < end; at += limitBytes) this.#part(bytes, at, Math.min(end, at + limitBytes))
       this.#queues(this.#command(COMMAND.PUBLISH_PARTS, idBytes), queues)
     }
     if (end - start < SHARED_BYTES_MIN) this.#copyBytes += (end - start) * (queues.length - 1)
-    for (const queue of queues) queue.room.awaits(bytes, start)
+    for (const queue of queues) queue.capacity.reserve(bytes, start)
     this.#visible = this.#batch
   }
 
@@ -104,8 +104,8 @@ export class Journal {
     this.#settled = { queue, level, first, count, why }
   }
 
-  returned(queue: Queue, level: number, sequence: number, times: number): void {
-    const writer = this.#command(COMMAND.RETURNED)
+  requeued(queue: Queue, level: number, sequence: number, times: number): void {
+    const writer = this.#command(COMMAND.REQUEUED)
     writer.varint(queue.id)
     writer.uint8(level)
     writer.varint(sequence)
@@ -152,11 +152,11 @@ export class Journal {
 
   /** Throws `MQ_PRECONDITION_FAILED` if `bytes` do not fit into one entry. */
   checkAtomic(bytes: number): void {
-    const roomBytes = this.#log.maxEntryBytes - COMMAND_BYTES_MAX
-    if (bytes > roomBytes)
+    const limitBytes = this.#log.maxEntryBytes - COMMAND_BYTES_MAX
+    if (bytes > limitBytes)
       throw mqError(
         'MQ_PRECONDITION_FAILED',
-        `a transaction of ${bytes} bytes exceeds the limit of ${roomBytes}; commit more often`,
+        `a transaction of ${bytes} bytes exceeds the limit of ${limitBytes}; commit more often`,
       )
   }
 
@@ -218,12 +218,12 @@ export class Journal {
 
   #command(type: number, bytes = 0): ByteWriter {
     this.#closeSettled()
-    this.#makeRoom(bytes)
+    this.#flushIfFull(bytes)
     this.#writer.uint8(type)
     return this.#writer
   }
 
-  #makeRoom(bytes: number): void {
+  #flushIfFull(bytes: number): void {
     const length = this.#writer.length + bytes + COMMAND_BYTES_MAX
     if (length > this.#log.maxEntryBytes || (length > BATCH_BYTES_MAX && !this.#isAtomic)) this.flush()
   }
@@ -232,7 +232,7 @@ export class Journal {
     const settled = this.#settled
     if (settled === undefined) return
     this.#settled = undefined
-    this.#makeRoom(0)
+    this.#flushIfFull(0)
     const writer = this.#writer
     writer.uint8(COMMAND.SETTLE)
     writer.varint(settled.queue.id)

@@ -4,8 +4,8 @@ import type { BacklogImage } from '../backlog/backlog.ts'
 import { type PageImage, UNKNOWN_EXPIRY_MS } from '../backlog/page.ts'
 import { mqError } from '../errors.ts'
 import { Queue } from '../queue/queue.ts'
-import type { QueueKeeper } from '../queue/queue-keeper.ts'
-import { isLasting, VirtualHost } from '../topology/virtual-host.ts'
+import type { QueueContext } from '../queue/queue-context.ts'
+import { survivesRestart, VirtualHost } from '../topology/virtual-host.ts'
 import { writeShortString } from '../wire/field-table.ts'
 import { BrokerState } from './broker-state.ts'
 import {
@@ -158,7 +158,7 @@ interface LoadedBacklog {
 
 /** Builds a new state from a snapshot, and passes it to `finished` once it is complete. */
 export class SnapshotReader implements SnapshotLoader {
-  readonly #keeper: QueueKeeper
+  readonly #context: QueueContext
   readonly #finished: (state: BrokerState) => void
   readonly #state = new BrokerState()
   readonly #backlogs = new Map<string, LoadedBacklog>()
@@ -167,8 +167,8 @@ export class SnapshotReader implements SnapshotLoader {
   #records = 0
   #isWhole = false
 
-  constructor(keeper: QueueKeeper, finished: (state: BrokerState) => void) {
-    this.#keeper = keeper
+  constructor(context: QueueContext, finished: (state: BrokerState) => void) {
+    this.#context = context
     this.#finished = finished
   }
 
@@ -209,7 +209,7 @@ export class SnapshotReader implements SnapshotLoader {
 
   #queue(reader: ByteReader): void {
     const host = this.#state.host(readName(reader))
-    const queue = new Queue(this.#keeper, reader.varint(), host.name, readQueueDeclaration(reader))
+    const queue = new Queue(this.#context, reader.varint(), host.name, readQueueDeclaration(reader))
     host.addQueue(queue)
     this.#state.logged.set(queue.id, queue)
   }
@@ -219,7 +219,7 @@ export class SnapshotReader implements SnapshotLoader {
     const { source, isToExchange, destination, routingKey, args } = readBinding(reader)
     const from = host.exchanges.get(source)
     const to = isToExchange ? host.exchanges.get(destination) : host.queues.get(destination)
-    if (from === undefined || to === undefined || !isLasting(to))
+    if (from === undefined || to === undefined || !survivesRestart(to))
       throw mqError(
         'MQ_SNAPSHOT_INVALID',
         `the broker snapshot has a binding from ${source} to ${destination}, one of which is missing`,

@@ -6,6 +6,6 @@ export const deadLetterStrategy: QueueArgument = {
   read(value, settings) {
     if (value !== 'at-most-once' && value !== 'at-least-once')
       throw invalidArgument(this.name, value, 'at-most-once, at-least-once')
-    settings.insistsOnDeadLetters = value === 'at-least-once'
+    settings.deadLettersAtLeastOnce = value === 'at-least-once'
   },
 }

@@ -8,6 +8,6 @@ export const deliveryLimit: QueueArgument = {
   read(value, settings) {
     const limit = wholeNumber(this.name, value, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER)
     if (limit >= 0) settings.deliveryLimit = limit
-    settings.countsReturns = true
+    settings.countsDeliveries = true
   },
 }

@@ -7,6 +7,6 @@ export const overflow: QueueArgument = {
     if (value !== 'drop-head' && value !== 'reject-publish' && value !== 'reject-publish-dlx')
       throw invalidArgument(this.name, value, 'drop-head, reject-publish, reject-publish-dlx')
     settings.refusesExcess = value !== 'drop-head'
-    settings.buriesRefused = value === 'reject-publish-dlx'
+    settings.deadLettersRefused = value === 'reject-publish-dlx'
   },
 }

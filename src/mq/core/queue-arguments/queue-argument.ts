@@ -23,16 +23,16 @@ export interface QueueSettings {
   /** True if a full queue nacks new messages. Otherwise it drops its oldest ones. */
   refusesExcess: boolean
   /** True if messages that a full queue rejects are dead-lettered. */
-  buriesRefused: boolean
+  deadLettersRefused: boolean
   deadLetterExchange: string | undefined
   deadLetterRoutingKey: string | undefined
   /** True if its dead letters also enter a queue that is full and rejects publishes. */
-  insistsOnDeadLetters: boolean
+  deadLettersAtLeastOnce: boolean
   /** The highest priority level; 0 for a queue without priorities. */
   maxPriority: number
   isSingleActiveConsumer: boolean
   /** True if delivery counts are tracked. */
-  countsReturns: boolean
+  countsDeliveries: boolean
   /** Maximum number of requeues before a message is treated as poison. */
   deliveryLimit: number
   /** A hook that can replace the backlog's peeked message before it is delivered. */
@@ -47,13 +47,13 @@ export const QUEUE_SETTINGS_DEFAULTS: Readonly<QueueSettings> = {
   limits: [],
   countsBytes: false,
   refusesExcess: false,
-  buriesRefused: false,
+  deadLettersRefused: false,
   deadLetterExchange: undefined,
   deadLetterRoutingKey: undefined,
-  insistsOnDeadLetters: false,
+  deadLettersAtLeastOnce: false,
   maxPriority: 0,
   isSingleActiveConsumer: false,
-  countsReturns: false,
+  countsDeliveries: false,
   deliveryLimit: Number.POSITIVE_INFINITY,
   beforeDelivery: undefined,
   type: 'classic',

@@ -17,14 +17,14 @@ export const queueType: QueueArgument = {
     if (!isDurable || isExclusive)
       throw mqError('MQ_PRECONDITION_FAILED', `quorum queue '${name}' must be durable and not exclusive`)
     settings.type = 'quorum'
-    settings.countsReturns = true
-    settings.beforeDelivery = tellReturns
+    settings.countsDeliveries = true
+    settings.beforeDelivery = addDeliveryCount
   },
 }
 
 /** Replaces a requeued message with a copy that has the `x-delivery-count` header. */
-function tellReturns(backlog: Backlog): void {
-  const times = backlog.returnsOf(backlog.sequence)
+function addDeliveryCount(backlog: Backlog): void {
+  const times = backlog.deliveryCountOf(backlog.sequence)
   if (times === 0) return
   const { bytes, start } = backlog
   const headers = new Map([['x-delivery-count', times]])

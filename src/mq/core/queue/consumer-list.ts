@@ -15,7 +15,7 @@ export class ConsumerList {
   /** Highest priority first. */
   readonly #ranks: Rank[] = []
   /** The index of each consumer within its rank. */
-  readonly #places = new Map<Consumer, number>()
+  readonly #indexes = new Map<Consumer, number>()
   /** The single active consumer. After it is removed, the next one is chosen lazily. */
   #active: Consumer | undefined
 
@@ -24,7 +24,7 @@ export class ConsumerList {
   }
 
   get size(): number {
-    return this.#places.size
+    return this.#indexes.size
   }
 
   get isExclusive(): boolean {
@@ -45,16 +45,16 @@ export class ConsumerList {
       this.#ranks.push(rank)
       this.#ranks.sort((a, b) => b.priority - a.priority)
     }
-    this.#places.set(consumer, rank.consumers.length)
+    this.#indexes.set(consumer, rank.consumers.length)
     rank.consumers.push(consumer)
     rank.size++
     if (this.size === 1) this.#active = consumer
   }
 
   remove(consumer: Consumer): void {
-    const at = this.#places.get(consumer)
+    const at = this.#indexes.get(consumer)
     if (at === undefined) return
-    this.#places.delete(consumer)
+    this.#indexes.delete(consumer)
     const index = this.#ranks.findIndex(({ priority }) => priority === consumer.priority)
     const rank = this.#ranks[index]!
     rank.consumers[at] = undefined
@@ -84,7 +84,7 @@ export class ConsumerList {
   /** Removes and returns all consumers. */
   clear(): Consumer[] {
     const all = this.#ranks.flatMap(({ consumers }) => consumers.filter((consumer) => consumer !== undefined))
-    this.#places.clear()
+    this.#indexes.clear()
     this.#ranks.length = 0
     this.#active = undefined
     return all
@@ -94,7 +94,7 @@ export class ConsumerList {
     const gone = rank.consumers.slice(0, rank.next).filter((consumer) => consumer === undefined).length
     rank.next -= gone
     rank.consumers = rank.consumers.filter((consumer) => consumer !== undefined)
-    for (const [at, consumer] of rank.consumers.entries()) this.#places.set(consumer!, at)
+    for (const [at, consumer] of rank.consumers.entries()) this.#indexes.set(consumer!, at)
   }
 }
 

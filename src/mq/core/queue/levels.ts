@@ -39,14 +39,14 @@ export class Levels {
   }
 
   /** Marks all messages as offered to consumers. Returns true if new messages are still ready. */
-  offered(): boolean {
+  markOffered(): boolean {
     let hadNew = false
-    for (const backlog of this.backlogs) if (backlog?.offered()) hadNew = true
+    for (const backlog of this.backlogs) if (backlog?.markOffered()) hadNew = true
     return hadNew
   }
 
-  lookAway(): void {
-    for (const backlog of this.backlogs) backlog?.lookAway()
+  releasePeeked(): void {
+    for (const backlog of this.backlogs) backlog?.releasePeeked()
   }
 
   free(): void {
@@ -60,8 +60,8 @@ export class Levels {
     for (let sequence = first; sequence < first + count; sequence++) backlog?.settle(sequence)
   }
 
-  setReturns(level: number, sequence: number, times: number): void {
-    this.backlogs[level]?.setReturns(sequence, times)
+  setDeliveryCount(level: number, sequence: number, times: number): void {
+    this.backlogs[level]?.setDeliveryCount(sequence, times)
   }
 
   // Snapshots and recovery.

@@ -5,15 +5,15 @@ import { readQueueSettings } from '../queue-arguments/index.ts'
 import type { QueueSettings } from '../queue-arguments/queue-argument.ts'
 import type { IncomingBindings } from '../topology/binding.ts'
 import type { FieldTable } from '../wire/field-table.ts'
+import { Capacity } from './capacity.ts'
 import type { Consumer } from './consumer.ts'
 import { ConsumerList } from './consumer-list.ts'
 import { Levels } from './levels.ts'
+import type { QueueContext, Removal } from './queue-context.ts'
 import type { QueueDeclaration } from './queue-declaration.ts'
-import type { QueueKeeper, Removal } from './queue-keeper.ts'
-import { Room } from './room.ts'
 
 /** Number of messages that one queue may process per tick, so that sockets and other queues are not starved. */
-const WORK_PER_TURN = 2000
+const WORK_PER_TICK = 2000
 
 /** A connection, which owns its exclusive queues. */
 export interface QueueOwner {
@@ -37,7 +37,7 @@ export class Queue implements QueueDeclaration {
   readonly args: FieldTable
   readonly settings: Readonly<QueueSettings>
   readonly levels: Levels
-  readonly room: Room
+  readonly capacity: Capacity
   readonly consumers: ConsumerList
   /** The bindings to this queue. */
   readonly incoming: IncomingBindings = new Map()
@@ -46,15 +46,15 @@ export class Queue implements QueueDeclaration {
   isDeleted = false
   /** Set by the broker while the queue is scheduled for dispatch. */
   isAwake = false
-  readonly #keeper: QueueKeeper
+  readonly #context: QueueContext
   /** Number of messages that may still be delivered or dropped in this tick. */
   #work = 0
   /** The time at which the queue expires unless it is used. */
   #endsMs = Number.POSITIVE_INFINITY
-  #alarmMs = Number.POSITIVE_INFINITY
+  #timerMs = Number.POSITIVE_INFINITY
 
-  constructor(keeper: QueueKeeper, id: number, virtualHost: string, declaration: QueueDeclaration) {
-    this.#keeper = keeper
+  constructor(context: QueueContext, id: number, virtualHost: string, declaration: QueueDeclaration) {
+    this.#context = context
     this.id = id
     this.virtualHost = virtualHost
     this.name = declaration.name
@@ -64,7 +64,7 @@ export class Queue implements QueueDeclaration {
     this.args = declaration.args
     this.settings = readQueueSettings(declaration)
     this.levels = new Levels(() => this.#newBacklog())
-    this.room = new Room(this.settings, this.levels)
+    this.capacity = new Capacity(this.settings, this.levels)
     this.consumers = new ConsumerList(this.settings.isSingleActiveConsumer)
     this.used()
   }
@@ -81,7 +81,7 @@ export class Queue implements QueueDeclaration {
 
   /** Whether messages beyond its length limit are still to be dropped. */
   get isOverLimit(): boolean {
-    return !this.settings.refusesExcess && this.room.isExceeded
+    return !this.settings.refusesExcess && this.capacity.isExceeded
   }
 
   /** Calls `ready` once the next message is in memory. The queue must not be empty. */
@@ -91,19 +91,19 @@ export class Queue implements QueueDeclaration {
 
   /** True if the queue is full and its overflow mode rejects the message at `start`. */
   refuses(message: Uint8Array, start: number): boolean {
-    return this.settings.refusesExcess && !this.room.hasPlaceFor(message, start)
+    return this.settings.refusesExcess && !this.capacity.fits(message, start)
   }
 
   /** Dead-letters a rejected message if the overflow mode is `reject-publish-dlx`. */
   refuse(message: Uint8Array): void {
-    const { buriesRefused, deadLetterExchange } = this.settings
-    if (buriesRefused && deadLetterExchange !== undefined)
-      this.#keeper.deadLetter(this, 'overflow', message, 0)
+    const { deadLettersRefused, deadLetterExchange } = this.settings
+    if (deadLettersRefused && deadLetterExchange !== undefined)
+      this.#context.deadLetter(this, 'overflow', message, 0)
   }
 
   /** Appends a message from an applied log entry. */
   arrived(message: Uint8Array, start: number, end: number, nowMs: number, sharing?: Sharing): void {
-    this.room.arrived(message, start)
+    this.capacity.arrived(message, start)
     this.append(message, start, end, nowMs, sharing)
   }
 
@@ -113,12 +113,12 @@ export class Queue implements QueueDeclaration {
     const expiresMs = this.#expiry(timeOf(message, start), nowMs)
     const level = maxPriority === 0 ? 0 : Math.min(priorityOf(message, start), maxPriority)
     this.levels.open(level).append(message, start, end, expiresMs, sharing)
-    this.#keeper.wake(this)
+    this.#context.wake(this)
   }
 
   /** Delivers messages to ready consumers, and drops messages that have expired or exceed the length limit. */
   dispatch(): void {
-    this.#work = WORK_PER_TURN
+    this.#work = WORK_PER_TICK
     for (let level = this.#nextLevel(true); level >= 0 && this.#work > 0; level = this.#nextLevel(true)) {
       const backlog = this.levels.backlogs[level]!
       const consumer = this.consumers.next()
@@ -128,11 +128,11 @@ export class Queue implements QueueDeclaration {
       this.settings.beforeDelivery?.(backlog)
       consumer.deliver(this, level, backlog)
     }
-    if (this.#work > 0) this.#dropUnwanted()
+    if (this.#work > 0) this.#dropExpiredOnArrival()
     this.#dropExcess()
-    if (this.#work > 0) this.#setAlarm()
-    else this.#keeper.wake(this)
-    this.levels.lookAway()
+    if (this.#work > 0) this.#scheduleExpiry()
+    else this.#context.wake(this)
+    this.levels.releasePeeked()
   }
 
   /**
@@ -149,16 +149,16 @@ export class Queue implements QueueDeclaration {
       this.settings.beforeDelivery?.(backlog)
       use(level, backlog)
       // The next message must expire even if the queue is not dispatched again.
-      this.#setAlarm()
+      this.#scheduleExpiry()
     } else if (this.messageCount === 0 || this.isDeleted) use(0, undefined)
     else this.whenHeadLoaded(() => this.get(use))
-    this.levels.lookAway()
+    this.levels.releasePeeked()
   }
 
   /** Removes a message for good. */
   settle(level: number, sequence: number, why: Removal): void {
     if (this.isDeleted) return
-    if (this.isLogged) this.#keeper.logSettled(this, level, sequence, 1, why)
+    if (this.isLogged) this.#context.logSettled(this, level, sequence, 1, why)
     else this.levels.settle(level, sequence, 1)
   }
 
@@ -168,32 +168,32 @@ export class Queue implements QueueDeclaration {
     if (this.settings.deadLetterExchange === undefined) this.settle(level, sequence, why)
     else
       this.levels.backlogs[level]!.read(sequence, (bytes, start) => {
-        this.#keeper.deadLetter(this, why, bytes, start)
+        this.#context.deadLetter(this, why, bytes, start)
         this.settle(level, sequence, why)
       })
   }
 
   /** Requeues a delivered message at its original position, or discards it at the delivery limit. */
-  return(level: number, sequence: number): void {
+  requeue(level: number, sequence: number): void {
     if (this.isDeleted) return
     const backlog = this.levels.backlogs[level]!
-    const { countsReturns, deliveryLimit } = this.settings
-    if (countsReturns) {
-      if (backlog.returnsOf(sequence) >= deliveryLimit) {
+    const { countsDeliveries, deliveryLimit } = this.settings
+    if (countsDeliveries) {
+      if (backlog.deliveryCountOf(sequence) >= deliveryLimit) {
         this.discard(level, sequence, 'deliveryLimit')
         return
       }
-      const times = backlog.returnsOf(sequence) + 1
-      backlog.setReturns(sequence, times)
-      if (this.isLogged) this.#keeper.logReturned(this, level, sequence, times)
+      const times = backlog.deliveryCountOf(sequence) + 1
+      backlog.setDeliveryCount(sequence, times)
+      if (this.isLogged) this.#context.logRequeued(this, level, sequence, times)
     }
-    backlog.return(sequence)
-    this.#keeper.wake(this)
+    backlog.requeue(sequence)
+    this.#context.wake(this)
   }
 
   /** Schedules a dispatch after a consumer has become ready. */
   mayDispatch(): void {
-    if (this.messageCount > 0) this.#keeper.wake(this)
+    if (this.messageCount > 0) this.#context.wake(this)
   }
 
   /** Removes all ready messages and returns their number. */
@@ -201,7 +201,7 @@ export class Queue implements QueueDeclaration {
     const purged = this.messageCount
     for (const [level, backlog] of this.levels.backlogs.entries())
       backlog?.takeAll((first, count) => {
-        if (this.isLogged) this.#keeper.logSettled(this, level, first, count, 'purged')
+        if (this.isLogged) this.#context.logSettled(this, level, first, count, 'purged')
         else this.levels.settle(level, first, count)
       })
     return purged
@@ -209,39 +209,39 @@ export class Queue implements QueueDeclaration {
 
   addConsumer(consumer: Consumer): void {
     this.consumers.add(consumer)
-    this.#keeper.wake(this)
+    this.#context.wake(this)
   }
 
   removeConsumer(consumer: Consumer): void {
     this.consumers.remove(consumer)
     this.used()
     if (this.isDeleted) return
-    if (this.consumers.size === 0 && this.isAutoDelete) this.#keeper.abandoned(this)
-    else this.#keeper.wake(this)
+    if (this.consumers.size === 0 && this.isAutoDelete) this.#context.abandoned(this)
+    else this.#context.wake(this)
   }
 
   /** Restarts the queue's `x-expires` timer. */
   used(): void {
-    this.#endsMs = this.#keeper.nowMs + this.settings.expiresMs
-    this.#alarmBy(this.#endsMs)
+    this.#endsMs = this.#context.nowMs + this.settings.expiresMs
+    this.#setTimerBy(this.#endsMs)
   }
 
   /** Deletes the queue if it has expired, and otherwise checks for expired messages. */
-  alarm(): void {
-    this.#alarmMs = Number.POSITIVE_INFINITY
+  onTimer(): void {
+    this.#timerMs = Number.POSITIVE_INFINITY
     if (this.isDeleted) return
-    if (this.consumers.size === 0 && this.#endsMs <= this.#keeper.nowMs) {
-      this.#keeper.abandoned(this)
+    if (this.consumers.size === 0 && this.#endsMs <= this.#context.nowMs) {
+      this.#context.abandoned(this)
       return
     }
-    if (this.consumers.size === 0) this.#alarmBy(this.#endsMs)
-    this.#keeper.wake(this)
+    if (this.consumers.size === 0) this.#setTimerBy(this.#endsMs)
+    this.#context.wake(this)
   }
 
   /** Frees all messages and cancels all consumers. */
   delete(): void {
     this.isDeleted = true
-    this.#keeper.alarmAt(this, Number.POSITIVE_INFINITY)
+    this.#context.setTimer(this, Number.POSITIVE_INFINITY)
     this.owner?.ownQueues.delete(this)
     this.levels.free()
     for (const consumer of this.consumers.clear()) consumer.queueDeleted()
@@ -251,7 +251,7 @@ export class Queue implements QueueDeclaration {
   recovered(): void {
     this.levels.markRecovered()
     this.used()
-    this.#keeper.wake(this)
+    this.#context.wake(this)
   }
 
   /**
@@ -266,7 +266,7 @@ export class Queue implements QueueDeclaration {
 
   #newBacklog(): Backlog {
     const owner = { id: this.id, durable: this.isLogged, heldBytes: 0 }
-    return new Backlog(this.#keeper.memory, owner, this.settings.countsBytes, () => this.#keeper.wake(this))
+    return new Backlog(this.#context.memory, owner, this.settings.countsBytes, () => this.#context.wake(this))
   }
 
   /**
@@ -279,9 +279,9 @@ export class Queue implements QueueDeclaration {
     for (let level = backlogs.length - 1; level >= 0; level--) {
       const backlog = backlogs[level]
       while (backlog !== undefined && backlog.ready > 0) {
-        if (!this.#shows(backlog)) return -1
+        if (!this.#peek(backlog)) return -1
         const { expiresMs } = backlog
-        if (expiresMs === 0 || expiresMs > this.#keeper.nowMs || (isOffer && backlog.isNew)) return level
+        if (expiresMs === 0 || expiresMs > this.#context.nowMs || (isOffer && backlog.isNew)) return level
         if (this.#work <= 0) return -1
         this.#drop(level, backlog, 'expired')
       }
@@ -293,23 +293,23 @@ export class Queue implements QueueDeclaration {
    * Peeks the next message. It is read from disk only for a ready consumer or a possible expiry, so idle queues use no
    * memory.
    */
-  #shows(backlog: Backlog): boolean {
-    if (backlog.glance()) return true
-    const mayHaveExpired = backlog.expiresMs > 0 && backlog.expiresMs <= this.#keeper.nowMs
+  #peek(backlog: Backlog): boolean {
+    if (backlog.peekInMemory()) return true
+    const mayHaveExpired = backlog.expiresMs > 0 && backlog.expiresMs <= this.#context.nowMs
     return (mayHaveExpired || this.consumers.isAnyReady) && backlog.peek()
   }
 
   /** Drops new messages that have expired and that no consumer took immediately. */
-  #dropUnwanted(): void {
-    if (this.levels.offered()) this.#nextLevel()
+  #dropExpiredOnArrival(): void {
+    if (this.levels.markOffered()) this.#nextLevel()
   }
 
   #drop(level: number, backlog: Backlog, why: Removal): void {
     this.#work--
     backlog.take()
     if (this.settings.deadLetterExchange !== undefined)
-      this.#keeper.deadLetter(this, why, backlog.bytes, backlog.start)
-    if (this.#keeper.hasBuriedEnough) this.#work = 0
+      this.#context.deadLetter(this, why, backlog.bytes, backlog.start)
+    if (this.#context.isAtDeadLetterLimit) this.#work = 0
     this.settle(level, backlog.sequence, why)
   }
 
@@ -317,7 +317,7 @@ export class Queue implements QueueDeclaration {
   #dropExcess(): void {
     // In `reject-publish` mode accepted messages are never dropped, even if requeues exceed the limit for a while.
     if (this.settings.refusesExcess) return
-    while (this.room.isExceeded && this.#work > 0) {
+    while (this.capacity.isExceeded && this.#work > 0) {
       const level = this.levels.highest
       const backlog = this.levels.backlogs[level]
       if (!backlog?.peek()) return
@@ -328,18 +328,18 @@ export class Queue implements QueueDeclaration {
   /**
    * Sets the timer for the head message's expiry. As in RabbitMQ, other messages expire only when they reach the head.
    */
-  #setAlarm(): void {
+  #scheduleExpiry(): void {
     const backlog = this.levels.backlogs[this.levels.highest]
     if (backlog === undefined) return
-    const isShown = this.#shows(backlog)
+    const isPeeked = this.#peek(backlog)
     const { expiresMs } = backlog
     // A message on disk that may have expired is being loaded, and the load wakes the queue.
-    if (isShown ? expiresMs > 0 : expiresMs > this.#keeper.nowMs) this.#alarmBy(expiresMs)
+    if (isPeeked ? expiresMs > 0 : expiresMs > this.#context.nowMs) this.#setTimerBy(expiresMs)
   }
 
-  #alarmBy(ms: number): void {
-    if (ms >= this.#alarmMs) return
-    this.#alarmMs = ms
-    this.#keeper.alarmAt(this, ms)
+  #setTimerBy(ms: number): void {
+    if (ms >= this.#timerMs) return
+    this.#timerMs = ms
+    this.#context.setTimer(this, ms)
   }
 }

@@ -6,12 +6,12 @@ const PREFIX = `${DIRECT_REPLY_TO}.`
 const TOKEN_WORDS = 4
 
 /** Sends a reply to the requester. Replies are not stored. */
-export type TakeReply = (bytes: Uint8Array, start: number) => void
+export type ReplyConsumer = (bytes: Uint8Array, start: number) => void
 
 /** Direct reply-to: passes replies from one channel to another without a queue, addressed by an unguessable name. */
 export class DirectReplies {
   readonly #random: Random
-  readonly #takers = new Map<string, TakeReply>()
+  readonly #consumers = new Map<string, ReplyConsumer>()
 
   constructor(random: Random) {
     this.#random = random
@@ -25,21 +25,21 @@ export class DirectReplies {
   }
 
   /** Registers a requester and returns its reply address. */
-  add(take: TakeReply): string {
+  add(take: ReplyConsumer): string {
     const name = `${PREFIX}${this.newToken()}`
-    this.#takers.set(name, take)
+    this.#consumers.set(name, take)
     return name
   }
 
   remove(name: string): void {
-    this.#takers.delete(name)
+    this.#consumers.delete(name)
   }
 
   isReply(routingKey: string): boolean {
     return routingKey.startsWith(PREFIX)
   }
 
-  find(routingKey: string): TakeReply | undefined {
-    return this.#takers.get(routingKey)
+  find(routingKey: string): ReplyConsumer | undefined {
+    return this.#consumers.get(routingKey)
   }
 }

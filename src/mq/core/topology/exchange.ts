@@ -57,11 +57,11 @@ export class Exchange implements ExchangeDeclaration {
     return typeof name === 'string' ? name : undefined
   }
 
-  keptRoute(key: string, version: number): readonly Queue[] | undefined {
+  cachedRoute(key: string, version: number): readonly Queue[] | undefined {
     return this.#routesVersion === version ? this.#routes.get(key) : undefined
   }
 
-  keepRoute(key: string, version: number, queues: readonly Queue[]): void {
+  cacheRoute(key: string, version: number, queues: readonly Queue[]): void {
     this.#routedQueues += queues.length
     const isFull = this.#routes.size >= ROUTES_MAX || this.#routedQueues > ROUTED_QUEUES_MAX
     if (this.#routesVersion !== version || isFull) {

@@ -14,17 +14,17 @@ export function route(
   readHeaders: () => FieldTable,
   more: readonly string[] = [],
 ): readonly Queue[] {
-  const kept = more.length === 0 ? exchange.keptRoute(key, host.version) : undefined
-  if (kept) return kept
-  const way = new Way(host, more.length === 0 ? [key] : [...new Set([key, ...more])], readHeaders)
-  way.follow(exchange)
-  const queues = [...way.queues]
-  if (!way.readHeaders && more.length === 0) exchange.keepRoute(key, host.version, queues)
+  const cached = more.length === 0 ? exchange.cachedRoute(key, host.version) : undefined
+  if (cached) return cached
+  const traversal = new Traversal(host, more.length === 0 ? [key] : [...new Set([key, ...more])], readHeaders)
+  traversal.follow(exchange)
+  const queues = [...traversal.queues]
+  if (!traversal.readHeaders && more.length === 0) exchange.cacheRoute(key, host.version, queues)
   return queues
 }
 
 /** A traversal of the exchange graph for one message. */
-class Way {
+class Traversal {
   readonly queues = new Set<Queue>()
   /** True if the route depends on the headers and so cannot be cached. */
   readHeaders = false

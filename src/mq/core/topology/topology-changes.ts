@@ -8,7 +8,7 @@ import type { QueueDeclaration } from '../queue/queue-declaration.ts'
 import { type FieldTable, writeShortString } from '../wire/field-table.ts'
 import type { Binding } from './binding.ts'
 import type { Exchange, ExchangeDeclaration } from './exchange.ts'
-import { isLasting, type VirtualHost } from './virtual-host.ts'
+import { survivesRestart, type VirtualHost } from './virtual-host.ts'
 
 /** Called once: synchronously for a transient change, or when a durable change is applied or has failed. */
 export type Changed = (error?: FenbuError) => void
@@ -81,7 +81,7 @@ export class TopologyChanges {
     args: FieldTable,
     changed: Changed,
   ): void {
-    if (source.isDurable && isLasting(destination))
+    if (source.isDurable && survivesRestart(destination))
       this.#logBinding(COMMAND.BIND, host, { source, destination, routingKey, args }, changed)
     else {
       host.addBinding(source, destination, routingKey, args)

@@ -92,9 +92,9 @@ export class VirtualHost {
   addBinding(source: Exchange, destination: Queue | Exchange, routingKey: string, args: FieldTable): void {
     const name = bindingName(source, routingKey, args)
     if (destination.incoming.has(name)) return
-    const isDurable = source.isDurable && isLasting(destination)
+    const isDurable = source.isDurable && survivesRestart(destination)
     const binding = { name, source, destination, routingKey, args, isDurable }
-    this.#bindings += placesOf(binding)
+    this.#bindings += weightOf(binding)
     source.bindings.add(binding)
     destination.incoming.set(name, binding)
     source.matcher.add(binding)
@@ -104,7 +104,7 @@ export class VirtualHost {
   /** Returns true if that was the last binding of its source exchange. */
   removeBinding(binding: Binding): boolean {
     const { name, source, destination } = binding
-    if (source.bindings.delete(binding)) this.#bindings -= placesOf(binding)
+    if (source.bindings.delete(binding)) this.#bindings -= weightOf(binding)
     destination.incoming.delete(name)
     source.matcher.remove(binding)
     this.version++
@@ -117,7 +117,7 @@ export class VirtualHost {
 }
 
 /** Returns a binding's weight for `maxObjects`. A topic binding needs one trie node per word. */
-function placesOf({ source, routingKey, args }: Binding): number {
+function weightOf({ source, routingKey, args }: Binding): number {
   return (source.type === 'topic' ? routingKey.split('.').length : 1) + kibibytesOf(args)
 }
 
@@ -130,6 +130,6 @@ function kibibytesOf(args: FieldTable): number {
 }
 
 /** True if the queue or exchange survives a restart. */
-export function isLasting(destination: Queue | Exchange): boolean {
+export function survivesRestart(destination: Queue | Exchange): boolean {
   return 'isLogged' in destination ? destination.isLogged : destination.isDurable
 }

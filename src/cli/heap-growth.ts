@@ -4,7 +4,7 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 const GROWING_PERCENT = 300
 /** Above this heap size V8's own limit is high enough, and growing fourfold would cost too much memory. */
 const SMALL_HEAP_BYTES = 96 * 2 ** 20
-const LOOK_MS = 1_000
+const POLL_INTERVAL_MS = 1_000
 
 /**
  * Raises V8's heap growth factor while the heap is small. A server keeps its data in buffers outside the heap, so V8
@@ -14,7 +14,7 @@ const LOOK_MS = 1_000
  * The flag affects the whole process, so only `fenbu server` sets it. A value passed to Node on the command line is
  * kept.
  */
-export function giveCollectorRoom(): void {
+export function tuneHeapGrowth(): void {
   if (process.execArgv.some((flag) => /^--heap.growing.percent/.test(flag))) return
   let percent = 0
   const adjust = (): void => {
@@ -23,5 +23,5 @@ export function giveCollectorRoom(): void {
     percent = wanted
   }
   adjust()
-  setInterval(adjust, LOOK_MS).unref()
+  setInterval(adjust, POLL_INTERVAL_MS).unref()
 }

@@ -3,10 +3,10 @@ import type { QueueSettings } from '../queue-arguments/queue-argument.ts'
 import type { Levels } from './levels.ts'
 
 /** Checks a queue's length limits against its ready messages and those still in flight through the log. */
-export class Room {
+export class Capacity {
   /** Number of messages in flight, and their body size if the queue has a byte limit. */
-  underWay = 0
-  #underWayBytes = 0
+  inFlight = 0
+  #inFlightBytes = 0
   readonly #settings: Readonly<QueueSettings>
   readonly #levels: Levels
 
@@ -17,28 +17,28 @@ export class Room {
 
   /** True if the ready messages exceed a limit. */
   get isExceeded(): boolean {
-    return this.#settings.limits.length > 0 && this.#isTooLittleFor(0, 0)
+    return this.#settings.limits.length > 0 && this.#wouldExceed(0, 0)
   }
 
   /** True if the message at `start` fits, in addition to those in flight. */
-  hasPlaceFor(message: Uint8Array, start: number): boolean {
-    return !this.#isTooLittleFor(this.underWay + 1, this.#underWayBytes + this.#bytesOf(message, start))
+  fits(message: Uint8Array, start: number): boolean {
+    return !this.#wouldExceed(this.inFlight + 1, this.#inFlightBytes + this.#bytesOf(message, start))
   }
 
   /** Counts the message at `start` as in flight. */
-  awaits(message: Uint8Array, start: number): void {
-    this.underWay++
-    this.#underWayBytes += this.#bytesOf(message, start)
+  reserve(message: Uint8Array, start: number): void {
+    this.inFlight++
+    this.#inFlightBytes += this.#bytesOf(message, start)
   }
 
   /** Stops counting an applied message. It was never counted if another process proposed it. */
   arrived(message: Uint8Array, start: number): void {
-    if (this.underWay === 0) return
-    this.underWay--
-    this.#underWayBytes -= this.#bytesOf(message, start)
+    if (this.inFlight === 0) return
+    this.inFlight--
+    this.#inFlightBytes -= this.#bytesOf(message, start)
   }
 
-  #isTooLittleFor(moreMessages: number, moreBytes: number): boolean {
+  #wouldExceed(moreMessages: number, moreBytes: number): boolean {
     const messages = this.#levels.ready + moreMessages
     const bytes = this.#levels.readyBytes + moreBytes
     return this.#settings.limits.some((isPassed) => isPassed(messages, bytes))

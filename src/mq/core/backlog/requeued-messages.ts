@@ -1,5 +1,5 @@
 /** The requeued messages of a backlog: the sequence numbers that are ready again, and the delivery counts. */
-export class ReturnedMessages {
+export class RequeuedMessages {
   /** In descending order when `#isSorted`. */
   readonly #waiting: number[] = []
   #isSorted = true

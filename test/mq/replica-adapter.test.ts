@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { FenbuError } from '../../src/base/index.ts'
-import { ReplicaDoor } from '../../src/mq/server/log-door.ts'
+import { ReplicaAdapter } from '../../src/mq/server/replica-adapter.ts'
 import { VirtualTime } from '../../src/sim/index.ts'
 
 describe.each([
@@ -9,7 +9,7 @@ describe.each([
 ])('entries that the log refuses with %s', (code, isShortage) => {
   it('keep their order, also where a later one would fit', () => {
     const time = new VirtualTime()
-    const door = new ReplicaDoor(time.timers)
+    const door = new ReplicaAdapter(time.timers)
     const taken: number[] = []
     let [roomBytes, isShort] = [10, false]
     door.onShortage = (told) => {

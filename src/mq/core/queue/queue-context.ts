@@ -14,22 +14,22 @@ export const REMOVAL = {
 export type Removal = keyof typeof REMOVAL
 
 /** The services that a queue needs from its broker. */
-export interface QueueKeeper {
+export interface QueueContext {
   readonly memory: PageMemory
   /** Wall-clock time of the current tick. */
   readonly nowMs: number
   /** Schedules `dispatch` for the next tick. */
   wake(queue: Queue): void
   /** Schedules `onTimer` at or shortly after `ms`, replacing the previous timer. Infinity cancels it. */
-  alarmAt(queue: Queue, ms: number): void
+  setTimer(queue: Queue, ms: number): void
   /** Logs that messages of a logged queue are settled. */
   logSettled(queue: Queue, level: number, first: number, count: number, why: Removal): void
   /** Logs the delivery count of a requeued message. */
-  logReturned(queue: Queue, level: number, sequence: number, times: number): void
+  logRequeued(queue: Queue, level: number, sequence: number, times: number): void
   /** Publishes the message at `start` to the queue's dead-letter exchange. */
   deadLetter(queue: Queue, why: Removal, bytes: Uint8Array, start: number): void
   /** True if this tick has reached its limit of dead letters, so that further ones must wait. */
-  readonly hasBuriedEnough: boolean
+  readonly isAtDeadLetterLimit: boolean
   /** Deletes an auto-delete queue without consumers, or an expired queue. */
   abandoned(queue: Queue): void
 }

@@ -1,21 +1,21 @@
-import type { Alarmed, Broker } from '../broker.ts'
+import type { Broker, TimerTarget } from '../broker.ts'
 import type { Unacked } from './unacked.ts'
 
 /**
  * Detects deliveries that stay unacknowledged for `consumerTimeoutMs`. To avoid a timestamp per delivery, it remembers
  * one delivery tag and checks it when the timer fires. Detection therefore takes between one and two timeouts.
  */
-export class Patience implements Alarmed {
+export class ConsumerTimeout implements TimerTarget {
   readonly #broker: Broker
   readonly #unacked: Unacked
-  readonly #lost: () => void
+  readonly #onTimeout: () => void
   /** The newest delivery tag when the timer was started; 0 if no timer is running. */
   #upTo = 0
 
-  constructor(broker: Broker, unacked: Unacked, lost: () => void) {
+  constructor(broker: Broker, unacked: Unacked, onTimeout: () => void) {
     this.#broker = broker
     this.#unacked = unacked
-    this.#lost = lost
+    this.#onTimeout = onTimeout
   }
 
   /** Starts the timer, unless it is running. Called for each delivery that needs an acknowledgement. */
@@ -23,18 +23,18 @@ export class Patience implements Alarmed {
     const { consumerTimeoutMs } = this.#broker.options
     if (this.#upTo > 0 || consumerTimeoutMs === 0) return
     this.#upTo = this.#unacked.nextTag - 1
-    this.#broker.alarmAt(this, this.#broker.nowMs + consumerTimeoutMs)
+    this.#broker.setTimer(this, this.#broker.nowMs + consumerTimeoutMs)
   }
 
-  alarm(): void {
-    const isLost = this.#unacked.oldestTag <= this.#upTo
+  onTimer(): void {
+    const isOverdue = this.#unacked.oldestTag <= this.#upTo
     this.#upTo = 0
-    if (isLost) this.#lost()
+    if (isOverdue) this.#onTimeout()
     else if (this.#unacked.size > 0) this.delivered()
   }
 
   close(): void {
-    if (this.#upTo > 0) this.#broker.alarmAt(this, Number.POSITIVE_INFINITY)
+    if (this.#upTo > 0) this.#broker.setTimer(this, Number.POSITIVE_INFINITY)
     this.#upTo = 0
   }
 }

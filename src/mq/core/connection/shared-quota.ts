@@ -1,17 +1,17 @@
 /** A connection that uses part of a shared quota. */
-export interface Holder {
+export interface QuotaHolder {
   /** Called on the largest holder when the quota is exceeded. It must release its share. */
-  giveUp(reason: string): void
+  quotaExceeded(reason: string): void
 }
 
 /**
  * Limits the total use of one resource by all connections; a per-connection limit would grow with their number. When
  * the quota is exceeded, the connection that uses the most is closed, so that the others are not affected.
  */
-export class Holdings {
+export class SharedQuota {
   readonly #what: string
   readonly #max: number
-  readonly #held = new Map<Holder, number>()
+  readonly #held = new Map<QuotaHolder, number>()
   #total = 0
 
   /** `what` names the unit in the error message. */
@@ -25,15 +25,15 @@ export class Holdings {
   }
 
   /** The unused quota. */
-  get left(): number {
+  get remaining(): number {
     return this.#max - this.#total
   }
 
-  of(holder: Holder): number {
+  of(holder: QuotaHolder): number {
     return this.#held.get(holder) ?? 0
   }
 
-  change(holder: Holder, by: number): void {
+  change(holder: QuotaHolder, by: number): void {
     const held = this.of(holder) + by
     this.#total += by
     if (held > 0) this.#held.set(holder, held)
@@ -42,9 +42,9 @@ export class Holdings {
   }
 
   #endLargest(): void {
-    let [largest, most]: [Holder | undefined, number] = [undefined, 0]
+    let [largest, most]: [QuotaHolder | undefined, number] = [undefined, 0]
     for (const [holder, held] of this.#held) if (held > most) [largest, most] = [holder, held]
-    largest?.giveUp(
+    largest?.quotaExceeded(
       `this connection holds ${most} ${this.#what}; the limit for all connections together is ${this.#max}`,
     )
   }

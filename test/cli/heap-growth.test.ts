@@ -2,15 +2,15 @@ import { execFile } from 'node:child_process'
 import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
 
-/** In a process of its own, whose clock it drives. V8 tells no flag, but a number that is made of them all. */
+/** Runs in a child process with a fake clock. V8 does not expose its flags, only a hash of them all. */
 const PROGRAM = `
 import { cachedDataVersionTag } from 'node:v8'
-import { giveCollectorRoom } from '${new URL('../../dist/cli/collector-room.js', import.meta.url)}'
+import { tuneHeapGrowth } from '${new URL('../../dist/cli/heap-growth.js', import.meta.url)}'
 let look = () => {}
 globalThis.setInterval = (action) => ({ unref: () => (look = action) })
 const own = cachedDataVersionTag()
 const hasRoom = () => cachedDataVersionTag() !== own
-giveCollectorRoom()
+tuneHeapGrowth()
 const small = hasRoom()
 let ballast = Array.from({ length: 128 }, () => new Array(2 ** 17).fill(0.5))
 look()

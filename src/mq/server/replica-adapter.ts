@@ -1,6 +1,6 @@
 import { type FenbuError, isFenbuError, type Timer, type Timers } from '../../base/index.ts'
 import type { Replica } from '../../cluster/index.ts'
-import { type LogDoor, mqError } from '../core/index.ts'
+import { type EntryLog, mqError } from '../core/index.ts'
 
 /** Retry interval while the log is overloaded or full, in ms. */
 const RETRY_MS = 20
@@ -17,7 +17,7 @@ interface Proposal {
  * Adapts a `Replica` to the broker's log interface. A proposal that the log cannot accept yet is retried, and later
  * ones queue behind it. A temporarily full disk therefore loses neither messages nor acknowledgements.
  */
-export class ReplicaDoor implements LogDoor {
+export class ReplicaAdapter implements EntryLog {
   replica: Pick<Replica<void>, 'maxEntryBytes' | 'submit'> | undefined
   /** Called when the log runs out of space, and when it has space again. */
   onShortage: (isShort: boolean) => void = () => undefined

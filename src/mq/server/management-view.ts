@@ -10,7 +10,7 @@ import {
 import type { ClientConnection, ConnectionListing } from './client-connection.ts'
 
 /** The management API's view of the broker, limited to the virtual hosts that one user may access. */
-export class ManagedLists {
+export class ManagementView {
   readonly #broker: Broker
   readonly #user: User
   readonly #connections: ReadonlySet<ClientConnection>
