@@ -387,7 +387,7 @@ export class Transactions implements AsyncClosable {
     const loss = transaction.lossOfSteps && (await lossOfSteps(transaction, coordinator))
     if (loss) throw loss
     if (transaction.heuristicServices.length > 0)
-      throw heuristicRollback(begun.id, transaction.heuristicServices, '--steps-done')
+      throw heuristicRollback(begun.id, transaction.heuristicServices, '--steps-resolved')
     const { heuristicDatabases } = transaction
     if (heuristicDatabases.length > 0) throw heuristicRollback(begun.id, heuristicDatabases)
     transaction.dropBranches()

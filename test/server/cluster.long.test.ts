@@ -89,7 +89,7 @@ describe('three servers of a cluster', () => {
     const { nodeId } = servers[3]!.identity
     expect(await fenbu('cluster', 'transfer', nodeId, ...at)).toMatchObject({ exitCode: 0 })
     const status = await fenbu('cluster', 'status', ...at)
-    expect(status.stdout).toMatch(new RegExp(`${nodeId}\t${addresses[3]}\tyes\tleads`))
+    expect(status.stdout).toMatch(new RegExp(`${nodeId}\t${addresses[3]}\tyes\tleader of`))
     const leaving = servers[1]!.identity.nodeId
     expect(await fenbu('cluster', 'remove', leaving, ...at)).toMatchObject({
       exitCode: 0,

@@ -40,7 +40,7 @@ describe('a log on three servers, whose leader is killed with -9 together with t
     const tx = async (...words: string[]): Promise<string> =>
       (await fenbu('tx', ...words, '--log', log, ...files)).stdout
     const [{ gid }] = JSON.parse(await tx('list', '--json'))
-    expect(await tx('show', gid)).toContain('is committed')
+    expect(await tx('show', gid)).toContain('committed, but')
     expect(await tx('resolve')).toBe('1 finished\n')
     expect(await balances()).toEqual(DONE)
   })

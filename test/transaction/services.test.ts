@@ -175,8 +175,8 @@ describe('a part in the SQLite file of another service', () => {
   })
 
   it.each([
-    ['commit', 'has committed.*--steps-done'],
-    ['abort', 'was lost or rolled back.*--steps-done'],
+    ['commit', 'has committed.*--steps-resolved'],
+    ['abort', 'was lost or rolled back.*--steps-resolved'],
   ] as const)('is reported if somebody made it %s against the decision', async (decision, problem) => {
     const { buy, buyer, targets } = await open()
     const run = buy(async () => {

@@ -128,12 +128,12 @@ export class RemoteService<Service> implements ParticipatingService<Service> {
     if (state === wanted) return
     if (state === 'rolled back') {
       call?.transaction.heuristicServices.push(name)
-      throw heuristicRollback(gid, [name], '--steps-done')
+      throw heuristicRollback(gid, [name], '--steps-resolved')
     }
     throw state === 'committed'
       ? txError(
           'TX_PART_FORGOTTEN',
-          `${gid} is rolled back, but ${name} has committed: undo its changes there by hand, then run fenbu tx resolve --steps-done ${gid}`,
+          `${gid} is rolled back, but ${name} has committed: undo its changes there by hand, then run fenbu tx resolve --steps-resolved ${gid}`,
         )
       : txError('TX_UNAVAILABLE', `a fallback has answered for ${name}`)
   }

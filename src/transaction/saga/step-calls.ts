@@ -78,7 +78,7 @@ export class StepCalls {
     if (unsettled.length === 0 || (await this.#log.decisionOf(gid)) !== undefined) return
     const end = decision === 'confirm' ? 'committed' : 'rolled back'
     const names = unsettled.map(({ name }) => name).join(', ')
-    const flag = decision === 'confirm' ? '--commit-part' : '--roll-back-part'
+    const flag = decision === 'confirm' ? '--commit-branch' : '--roll-back-branch'
     const how = unsettled.some(({ holdsLocks }) => holdsLocks)
       ? `, at a service with fenbu tx resolve ${flag}`
       : ''
