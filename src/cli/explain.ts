@@ -55,6 +55,8 @@ async function allErrors(): Promise<ErrorTable<string>> {
     import('../app/index.ts'),
     import('./errors.ts'),
   ])
-  const tables = modules.flatMap((module) => Object.entries(module).filter(([name]) => name.endsWith('_ERRORS')))
+  const tables = modules.flatMap((module) =>
+    Object.entries(module).filter(([name]) => name.endsWith('_ERRORS')),
+  )
   return Object.assign({}, ...tables.map(([, table]) => table)) as ErrorTable<string>
 }

@@ -32,7 +32,10 @@ export function withCoordinationFlags(verb: Command, meaning: string): Command {
 
 /** Adds the options for credentials and TLS. */
 export function withAccessFlags(verb: Command): Command {
-  verb.option('--credentials-file <file>', `file with user:password (default: the ${CREDENTIALS_VARIABLE} variable)`)
+  verb.option(
+    '--credentials-file <file>',
+    `file with user:password (default: the ${CREDENTIALS_VARIABLE} variable)`,
+  )
   return withTlsFlags(verb, 'verifies the servers and enables TLS')
 }
 
