@@ -1,5 +1,7 @@
+import { readFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { defineConfig } from 'vitest/config'
+import { globSync } from './scripts/glob.js'
 import { bundledTests } from './test/bundle.ts'
 import { mutantOf, mutantPlugin } from './test/mutants/plugin.ts'
 
@@ -11,6 +13,12 @@ export const conditions: string[] = ['fenbu-src', 'node', 'default']
  * because loading takes longer than most of their tests; `test/setup.ts` and `test/isolation.test.ts` guard that.
  */
 const ISOLATED = 'bench|by-hand|docs|lab|mutants|packaging|pages|shop'
+
+/** Also isolated: fake timers would capture the recurring timers that earlier files have left in a shared process. */
+const FAKE_TIMERS = globSync(
+  'test',
+  (path) => path.endsWith('.test.ts') && readFileSync(path, 'utf8').includes('useFakeTimers'),
+)
 
 /** Tests of RPC that run a second time with in-process calls, which must behave like calls over a socket. */
 const IN_PROCESS = [
@@ -51,13 +59,19 @@ export default defineConfig({
         extends: true,
         test: {
           name: 'shared',
-          include: [`test/!(${ISOLATED})/**/*.test.ts`, `!${NETWORK_NAMESPACES}`],
+          include: [
+            `test/!(${ISOLATED})/**/*.test.ts`,
+            ...[NETWORK_NAMESPACES, ...FAKE_TIMERS].map((path) => `!${path}`),
+          ],
           isolate: false,
         },
       },
       {
         extends: true,
-        test: { name: 'isolated', include: ['test/*.test.ts', `test/@(${ISOLATED})/**/*.test.ts`] },
+        test: {
+          name: 'isolated',
+          include: ['test/*.test.ts', `test/@(${ISOLATED})/**/*.test.ts`, ...FAKE_TIMERS],
+        },
       },
       {
         extends: true,

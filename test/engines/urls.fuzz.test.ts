@@ -57,7 +57,7 @@ describe.each(Object.entries(READERS))('%s', (_what, read) => {
   it('never shows a password of the query', () => {
     fc.assert(
       fc.property(schemes, hosts, secretQueries, (scheme, host, query) => {
-        expect(refusalOf(() => read(`${scheme}${host}?${query}`))).not.toMatch(/geheim|nis/)
+        expect(refusalOf(() => read(`${scheme}${host}?${query}`))).not.toMatch(/geheim|(?<!auth_mecha)nis/)
       }),
     )
   })

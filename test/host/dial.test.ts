@@ -130,7 +130,7 @@ describe('dialling', () => {
       'dial: connectTimeoutMs is 0; allowed: a whole number from 1',
     )
     await expect(dial(address, echoProtocol, { timeout: 5 } as object)).rejects.toThrow(
-      'dial: there is no option "timeout"; options: connectTimeoutMs, tls, signal, connection',
+      'dial: there is no option "timeout"; options: connectTimeoutMs, tls, verification, signal, connection',
     )
   })
 })

@@ -43,7 +43,7 @@ interface Field {
   readonly listener: Listener
   readonly receiveBudget: MemoryBudget
   /** A bare socket; `attacker` also has the handshake behind it. */
-  rawPeer(options?: { allowHalfOpen?: boolean }): Promise<RawPeer>
+  outsider(options?: { allowHalfOpen?: boolean }): Promise<RawPeer>
   attacker(options?: { allowHalfOpen?: boolean }): Promise<RawPeer>
 }
 
@@ -100,9 +100,9 @@ export function hostilePeers(facts: HostileFacts): void {
 
     it('before or inside the handshake is closed after the timeout', () =>
       // Honest clients need time for theirs.
-      attack({ connection: { handshakeTimeoutMs: 1_000 } }, async ({ listener, rawPeer }) => {
-        const mute = await rawPeer()
-        const halfway = await rawPeer()
+      attack({ connection: { handshakeTimeoutMs: 1_000 } }, async ({ listener, outsider }) => {
+        const mute = await outsider()
+        const halfway = await outsider()
         halfway.send(handshake.subarray(0, handshake.length - 1))
         await untilEnded(listener, 'HOST_HANDSHAKE_TIMEOUT', 2)
         await Promise.all([mute.closed, halfway.closed])
@@ -138,8 +138,8 @@ export function hostilePeers(facts: HostileFacts): void {
 
   describe(`${name}: a peer of a strange kind`, () => {
     it('that sends byte by byte is served', () =>
-      attack({}, async ({ rawPeer }) => {
-        const peer = await rawPeer()
+      attack({}, async ({ outsider }) => {
+        const peer = await outsider()
         for (const bytes of [handshake, frame]) {
           const before = peer.receivedBytes
           for (const byte of bytes) {
@@ -169,8 +169,8 @@ export function hostilePeers(facts: HostileFacts): void {
       }))
 
     it('that resets its connection, anywhere, leaves nothing behind', () =>
-      attack({}, async ({ listener, rawPeer, attacker }) => {
-        for (const make of [rawPeer, attacker])
+      attack({}, async ({ listener, outsider, attacker }) => {
+        for (const make of [outsider, attacker])
           for (const bytes of [Buffer.alloc(0), handshake, head(KIB)]) {
             const peer = await make()
             peer.socket.write(bytes, () => peer.socket.resetAndDestroy())
@@ -180,8 +180,8 @@ export function hostilePeers(facts: HostileFacts): void {
       }))
 
     it('that floods the port with connections does not affect connected clients', () =>
-      attack({ maxConnections: 20, maxConnectionsPerPeer: 20 }, async ({ listener, rawPeer }) => {
-        await Promise.all(Array.from({ length: 100 }, () => rawPeer()))
+      attack({ maxConnections: 20, maxConnectionsPerPeer: 20 }, async ({ listener, outsider }) => {
+        await Promise.all(Array.from({ length: 100 }, () => outsider()))
         await untilEnded(listener, 'HOST_TOO_MANY_CONNECTIONS', 81)
         expect(listener.statistics.open).toBeLessThanOrEqual(20)
       }))
@@ -195,8 +195,8 @@ export function hostilePeers(facts: HostileFacts): void {
     }
 
     it('from the start is closed', () =>
-      attack({}, async ({ rawPeer }) => {
-        const property = fc.asyncProperty(garbage, async (bytes) => sendAndEnd(await rawPeer(), bytes))
+      attack({}, async ({ outsider }) => {
+        const property = fc.asyncProperty(garbage, async (bytes) => sendAndEnd(await outsider(), bytes))
         await fc.assert(property, { numRuns: 40 })
       }))
 
@@ -207,7 +207,7 @@ export function hostilePeers(facts: HostileFacts): void {
       }))
 
     it('that looks like the protocol is closed or served', () =>
-      attack({}, async ({ rawPeer }) => {
+      attack({}, async ({ outsider }) => {
         const honest = Buffer.concat([handshake, frame])
         const changes = fc.array(fc.tuple(fc.nat(honest.length - 1), fc.nat(255)), {
           minLength: 1,
@@ -216,7 +216,7 @@ export function hostilePeers(facts: HostileFacts): void {
         const property = fc.asyncProperty(changes, fc.nat(honest.length), async (edits, length) => {
           const bytes = Buffer.from(honest)
           for (const [at, value] of edits) bytes[at] = value
-          await sendAndEnd(await rawPeer(), bytes.subarray(0, length + 1))
+          await sendAndEnd(await outsider(), bytes.subarray(0, length + 1))
         })
         await fc.assert(property, { numRuns: 40 })
       }))
@@ -259,19 +259,19 @@ async function carryOut(
   const { listener } = server
   const honest = await server.honest()
   const peers: RawPeer[] = []
-  const rawPeer: Field['rawPeer'] = async (options) => {
+  const outsider: Field['outsider'] = async (options) => {
     const peer = await rawPeer(listener.address, options)
     peers.push(peer)
     return peer
   }
   const attacker: Field['attacker'] = async (options) => {
-    const peer = await rawPeer(options)
+    const peer = await outsider(options)
     peer.send(facts.handshake)
     await peer.until(1)
     return peer
   }
   let over = false
-  const attacking = run({ listener, receiveBudget, rawPeer, attacker }).finally(() => {
+  const attacking = run({ listener, receiveBudget, outsider, attacker }).finally(() => {
     over = true
   })
   const served = (async () => {
