@@ -7,10 +7,10 @@ interface Waiter {
   readonly untilMs: number
 }
 
-/** How far the log is applied here, and who waits for it to get further. */
+/** The index of the last entry applied on this node, with the callers that wait for a later index. */
 export class AppliedIndex {
   #index: number
-  /** Nearest first. */
+  /** Sorted by index, lowest first. */
   #waiting: Waiter[] = []
 
   constructor(index: number) {
@@ -21,7 +21,7 @@ export class AppliedIndex {
     return this.#index as LogIndex
   }
 
-  /** Calls `reached` once everything up to `index` is applied; at once if it is. `expire` ends what waits too long. */
+  /** Calls `reached` once the log is applied up to `index`, at once if it already is. `expire` enforces `untilMs`. */
   when(
     index: number,
     reached: () => void,
@@ -40,7 +40,7 @@ export class AppliedIndex {
     this.#index = index
   }
 
-  /** Tells those whose index was reached; they may wait again. */
+  /** Calls the waiters whose index was reached. They may register again. */
   notify(): void {
     while (this.#waiting.length > 0 && this.#waiting[0]!.index <= this.#index)
       this.#waiting.shift()!.reached()

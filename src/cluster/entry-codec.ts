@@ -2,9 +2,9 @@ import { assert } from '../base/index.ts'
 import { ByteReader, ByteWriter, bytesError } from '../bytes/index.ts'
 import type { Entry, EntryType, Epoch, LogIndex } from '../consensus/index.ts'
 
-// An entry as a record of the log, big-endian; its index is the record's:
+// Layout of an entry in the write-ahead log, big-endian. The entry's index is the record's index.
 //
-//   0  2  type, by its place in TYPES
+//   0  2  type, as an index into TYPES
 //   2  6  epoch
 //   8  8  wallMs
 //  16  8  leaseMs
@@ -14,14 +14,14 @@ const HEADER_BYTES = 24
 const TYPES: readonly EntryType[] = ['data', 'members', 'empty']
 const EPOCH_END = 2 ** 48
 
-/** What an entry with this much data takes in the log. */
+/** Encoded size of an entry with `dataBytes` of data. */
 export function entryBytes(dataBytes: number): number {
   return HEADER_BYTES + dataBytes
 }
 
 export function encodeEntry(entry: Entry): Uint8Array {
   const { epoch } = entry
-  assert(epoch < EPOCH_END, `epoch ${epoch} has a place in the log`)
+  assert(epoch < EPOCH_END, `epoch ${epoch} fits in 48 bits`)
   const writer = new ByteWriter(HEADER_BYTES + entry.data.length)
   writer.uint16(TYPES.indexOf(entry.type))
   writer.uint16(Math.floor(epoch / 2 ** 32))

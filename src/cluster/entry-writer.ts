@@ -10,17 +10,17 @@ interface WaitingWrite {
 }
 
 /**
- * What a replicated log wants written, in its order. The log has acted on it, so a write that there was no room for
- * is neither lost nor passed by a later one: it waits, and those after it with it, until `retry` finds room. The
- * replica bounds the bytes.
+ * Writes a replicated log's entries to its stream, in order. The log has already acted on each write, so a write that
+ * storage rejects for lack of capacity must not be dropped or overtaken: it stays queued, with all later writes, until
+ * `retry` succeeds. The replica bounds the queued bytes.
  */
 export class EntryWriter {
   readonly #stream: LogStream
   readonly #failed: (error: unknown) => void
-  /** Oldest first; of them the first `#handedOver` were handed to the stream. */
+  /** Oldest first. The first `#submitted` have been passed to the stream. */
   readonly #waiting: WaitingWrite[] = []
   #submitted = 0
-  /** Of those handed over, the last so many were refused: the stream refuses all that follow a refused one. */
+  /** Number of submitted writes that were rejected. The stream rejects every write that follows a rejected one. */
   #refused = 0
   #bytes = 0
   #isStopped = false
@@ -31,25 +31,25 @@ export class EntryWriter {
     this.#failed = failed
   }
 
-  /** Of everything that is not durable yet. */
+  /** Bytes that are not durable yet. */
   get bytes(): number {
     return this.#bytes
   }
 
-  /** A function is asked for the write when the stream takes it: what it says may depend on what went before. */
+  /** Queues a write. A function is evaluated at submission, for a write that depends on the earlier ones. */
   push(write: StreamWrite | (() => StreamWrite), bytes: number, written: () => void): void {
     this.#bytes += bytes
     this.#waiting.push({ write, bytes, written })
     if (this.#submitted === this.#waiting.length - 1) this.retry()
   }
 
-  /** Hands over what waits, as far as there is room by now. */
+  /** Submits queued writes until the stream rejects one. */
   retry(): void {
     while (!this.#isStopped && this.#refused === 0 && this.#submitted < this.#waiting.length)
       if (!this.#submit(this.#waiting[this.#submitted]!)) return
   }
 
-  /** Waits for what is under way; what was refused is given up. */
+  /** Waits for the writes in flight and drops the rejected ones. */
   async close(): Promise<void> {
     this.#isStopped = true
     if (this.#submitted > 0)
@@ -58,7 +58,7 @@ export class EntryWriter {
       })
   }
 
-  /** Nothing more is written. */
+  /** Stops submitting writes. */
   stop(): void {
     this.#isStopped = true
     this.#idle?.()
@@ -87,7 +87,7 @@ export class EntryWriter {
   }
 
   #written(): void {
-    assert(this.#refused === 0, 'nothing is written after what was refused')
+    assert(this.#refused === 0, 'no write succeeds after a rejected one')
     const { bytes, written } = this.#waiting.shift()!
     this.#submitted--
     this.#bytes -= bytes
@@ -95,7 +95,7 @@ export class EntryWriter {
   }
 }
 
-/** A write that had no effect and may be tried again later: there was no room for it. */
+/** True if a write failed for lack of capacity. It had no effect and may be retried. */
 export function isCapacityError(error: unknown): boolean {
   return isFenbuError(error) && NO_CAPACITY_CODES.includes(error.code)
 }

@@ -25,28 +25,28 @@ export type ClusterErrorCode =
 export const CLUSTER_ERRORS: ErrorTable<ClusterErrorCode> = {
   CLUSTER_REJECTED: {
     outcome: 'not-executed',
-    meaning: 'A proposal or a read was refused before it had any effect.',
-    remedy: 'Try again, at the leader that the message names if it names one.',
+    meaning: 'A proposal or a read was rejected before it had any effect.',
+    remedy: 'Retry, at the leader if the message names one.',
   },
   CLUSTER_NO_LEADER: {
     outcome: 'not-executed',
-    meaning: 'The group has no leader at the moment, or this node does not reach it.',
-    remedy: 'Try again: a new leader is there within a second, as long as a majority of the members is.',
+    meaning: 'The group has no leader, or this node cannot reach it.',
+    remedy: 'Retry. A new leader is normally elected within a second if a majority of the members is up.',
   },
   CLUSTER_UNKNOWN: {
     outcome: 'unknown',
-    meaning: 'A proposal was handed to the log and this node cannot tell whether it was committed.',
+    meaning: 'A proposal was submitted, and this node cannot determine whether it was committed.',
     remedy: 'Read the state before proposing again, unless the operation is idempotent.',
   },
   CLUSTER_OVERLOADED: {
     outcome: 'not-executed',
-    meaning: 'More bytes of proposals wait for the disk than are allowed to.',
-    remedy: 'Propose less at once, or raise maxUnwrittenBytes.',
+    meaning: 'The proposals that wait for the disk exceed maxUnwrittenBytes.',
+    remedy: 'Reduce the number of concurrent writes, or raise maxUnwrittenBytes.',
   },
   CLUSTER_FAILED: {
     outcome: 'unknown',
-    meaning: 'The replica stopped: its disk failed, or applying an entry did.',
-    remedy: 'The cause says which. Restart the node; if it fails again at the same place, report it.',
+    meaning: 'The replica stopped because its disk failed or an entry could not be applied.',
+    remedy: 'See the cause and restart the node. If it fails again at the same entry, report a bug.',
   },
   CLUSTER_CLOSED: {
     outcome: 'not-executed',
@@ -55,31 +55,30 @@ export const CLUSTER_ERRORS: ErrorTable<ClusterErrorCode> = {
   },
   CLUSTER_STATE_DIFFERS: {
     outcome: 'not-executed',
-    meaning: 'A snapshot, once loaded, is not the state it was taken of: its digest differs.',
-    remedy: 'Restore the folder from a backup, or start the version that wrote it; then report it.',
+    meaning:
+      'The digest of the state differs from the one recorded in its snapshot, or from that of the other members.',
+    remedy: 'Restore the data folder from a backup, or run the version that wrote it. Then report a bug.',
   },
   CLUSTER_LOG_MISSING: {
     outcome: 'not-executed',
-    meaning:
-      'The log does not reach back to the snapshot, or is empty beside one: part of the data folder is gone.',
+    meaning: 'The log is empty or starts after the end of the snapshot: part of the data folder is missing.',
     remedy: 'Restore the whole folder from one backup, or rejoin the cluster with an empty folder.',
   },
   CLUSTER_PROTOCOL_VIOLATION: {
     outcome: 'not-executed',
-    meaning: 'What came over a connection between nodes is not what nodes say to each other.',
-    remedy:
-      'Something else connects to this port, or the peer is broken or hostile; its connection is closed.',
+    meaning: 'A peer sent data that violates the cluster protocol. Its connection was closed.',
+    remedy: 'Check that only cluster members connect to this port with the cluster protocol.',
   },
   CLUSTER_VERSION_MISMATCH: {
     outcome: 'not-executed',
     meaning: 'Two nodes have no version of the peer protocol in common.',
-    remedy: 'Upgrade the older one; members may be one version apart.',
+    remedy: 'Upgrade the older node. Members may be at most one version apart.',
   },
   CLUSTER_UNAUTHENTICATED: {
     outcome: 'not-executed',
-    meaning: 'A node did not prove that it belongs to the cluster.',
+    meaning: 'A node failed to authenticate as a member of the cluster.',
     remedy:
-      'Give all members the same secret, or certificates of one authority with the name that the others expect.',
+      'Give all members the same secret, or certificates from one CA that carry the configured certificateName.',
   },
   CLUSTER_FOREIGN: {
     outcome: 'not-executed',
@@ -88,19 +87,19 @@ export const CLUSTER_ERRORS: ErrorTable<ClusterErrorCode> = {
   },
   CLUSTER_NOT_JOINED: {
     outcome: 'not-executed',
-    meaning: 'A server with an empty folder was spoken to as a member, and has not heard yet that it is one.',
-    remedy: 'Nothing: it asks the others, and is a member within a second.',
+    meaning:
+      'A server with an empty data folder was contacted as a member before it had learned of its membership.',
+    remedy: 'No action is needed: the server polls the others and joins within a second.',
   },
   CLUSTER_NODE_REMOVED: {
     outcome: 'not-executed',
-    meaning: 'A node calls that was removed from the cluster. Its identity is never used again.',
-    remedy: 'To take part again it starts with an empty data folder, and is added.',
+    meaning: 'A node that was removed from the cluster tried to connect. Node ids are never reused.',
+    remedy: 'Start the server with an empty data folder, then add it with fenbu cluster add.',
   },
   CLUSTER_NODE_REPLACED: {
     outcome: 'not-executed',
-    meaning:
-      'At the address of a member another node answers: one whose data folder was lost, or is a different one.',
-    remedy: 'Give the server its own folder back; or remove the member, and add the node that answers.',
+    meaning: "A different node answers at a member's address: the member's data folder was lost or replaced.",
+    remedy: 'Start the server with its original data folder, or remove the member and add the new node.',
   },
   CLUSTER_NODE_DUPLICATED: {
     outcome: 'not-executed',
@@ -110,20 +109,21 @@ export const CLUSTER_ERRORS: ErrorTable<ClusterErrorCode> = {
   CLUSTER_DATA_OLDER: {
     outcome: 'not-executed',
     meaning:
-      'A node comes back with less on its disk than it once had: what it promised to others may be forgotten.',
+      'A node restarted with older data than it had before, so it may have lost votes and acknowledged entries.',
     remedy:
-      'Remove the node from the cluster, empty its data folder, and add it: it gets everything from the others.',
+      'Remove the node from the cluster, empty its data folder and add it again. It catches up from the others.',
   },
   CLUSTER_MISCONFIGURED: {
     outcome: 'not-executed',
     meaning:
-      'The servers that are to form a cluster were told different things, or have data of different clusters.',
-    remedy: 'The message says which; give all the same list of addresses, and each a data folder of its own.',
+      'The servers that should form a cluster have different member lists, or data of different clusters.',
+    remedy: 'Give all servers the same list of addresses, and each its own data folder.',
   },
   CLUSTER_REFUSED: {
     outcome: 'not-executed',
-    meaning: 'A peer of a newer version refuses this node, for a reason that this version does not know.',
-    remedy: 'The message says more.',
+    meaning:
+      'A peer of a newer version rejected this node with an error code that this version does not know.',
+    remedy: 'See the message for the reason.',
   },
 }
 

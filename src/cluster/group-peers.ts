@@ -1,3 +1,4 @@
+// The interfaces between a replica and the other members of its group. `peers/` implements them over TCP.
 import type { Clock, Timers } from '../base/index.ts'
 import type {
   LogInput,
@@ -11,8 +12,8 @@ import type {
 import type { SnapshotArrival, SnapshotStore } from '../storage/index.ts'
 
 /**
- * What a member may ask of the replica that leads. `tell`: something that the leader's host should know, and that is in no
- * log. `members`: as entries hold them, nobody outgoing.
+ * A command that any member may send to the leader. `report` carries data for the leader's host that is not logged.
+ * `members` is encoded as in a log entry, with no outgoing voters.
  */
 export type LeaderCommand =
   | { readonly type: 'propose'; readonly data: Uint8Array }
@@ -21,21 +22,21 @@ export type LeaderCommand =
   | { readonly type: 'transfer'; readonly to: string }
 
 /**
- * A leader takes it in this epoch only. So whoever asked knows, once a later epoch has begun, that it will not be taken any
- * more, wherever it lies about.
+ * A command that the leader accepts in this epoch only. Once a later epoch has begun, the sender knows that a delayed
+ * copy can no longer take effect.
  */
 export type LeaderRequest = LeaderCommand & { readonly epoch: number }
 
-/** A snapshot of a peer that is here as a whole, aside. */
+/** A snapshot that was received completely from a peer, in a temporary file. */
 export interface ArrivedSnapshot {
   readonly from: NodeId
   readonly position: SnapshotPosition
   readonly arrival: SnapshotArrival
-  /** What the log of the sender said of it. */
+  /** The message of the sender's log that accompanies the snapshot. */
   readonly offer: Message
 }
 
-/** The replica, as its peers see it. */
+/** The replica's callbacks for its peers. */
 export interface GroupOwner {
   input(
     input: Extract<LogInput<Message>, { readonly type: 'message' | 'unreachable' | 'snapshot-sent' }>,
@@ -43,51 +44,54 @@ export interface GroupOwner {
   request(request: LeaderRequest, ended: (end: ProposalEnd) => void): void
   snapshotArrived(snapshot: ArrivedSnapshot): void
   leader(): NodeId | undefined
-  /** Counts something that a peer sent and that was not taken. */
+  /** Counts a message from a peer that was dropped. */
   dropped(reason: string): void
   fail(error: unknown): void
 }
 
 export interface GroupSetup {
   readonly name: string
-  /** Of the machine; the others are told. */
+  /** Feature level of the state machine, announced to the other members. */
   readonly level: number
   readonly snapshots: SnapshotStore
   readonly world: { readonly clock: Clock; readonly timers: Timers }
   readonly owner: GroupOwner
 }
 
-/** The other nodes of one group, as its replica sees them. */
+/** A replica's access to the other nodes of its group. */
 export interface GroupPeers {
   readonly self: NodeId
-  /** Whom to connect to. */
+  /** Sets the members to connect to. */
   members(members: readonly Member[]): void
-  /** Whether messages get through to a peer, as far as anybody knows. */
+  /** True if the connection to the peer is believed to be up. */
   isReachable(peer: NodeId): boolean
-  /** What is sent may be lost: logs send again. */
+  /** Sends a message, which may be lost. The replicated log retransmits. */
   sendNow(to: NodeId, message: Message): void
   /** Sends once the write is durable. */
   sendAfter(write: WriteId, to: NodeId, ack: Message): void
   written(write: WriteId): void
-  /** Ends with the input `snapshot-sent`. */
+  /** Sends the latest snapshot. The input `snapshot-sent` reports the end of the transfer. */
   sendSnapshot(to: NodeId, offer: Message): void
   /**
-   * Asks the leader, once: it is never asked again by itself. `ended` hears `unknown` if the answer is lost; false if
-   * nothing was sent.
+   * Forwards a request to the leader, with no retry. `ended` receives `unknown` if the response is lost. Returns false
+   * if nothing was sent.
    */
   forward(leader: NodeId, request: LeaderRequest, ended: (end: ProposalEnd) => void): boolean
-  /** Called before entries are applied: the member that last asked for one, whose client may wait, hears of the commit now. */
+  /**
+   * Called before entries are applied. Flushes the commit index to the member that proposed last, whose client may be
+   * waiting.
+   */
   applying(): void
   /** Called after each applied entry. */
   applied(index: number, digest: () => number): void
-  /** The level that all members support; undefined while one has not said. */
+  /** The highest feature level that all members support. Undefined until each has announced its own. */
   commonLevel(): number | undefined
-  /** Why the state of this node is not to be trusted any more. */
+  /** A description of how this node's state has diverged from the others, if it has. */
   divergence(): string | undefined
   close(): Promise<void>
 }
 
-/** Brings a replica together with the others of its group. `networkPeers` of `cluster/peers` makes one. */
+/** Connects a replica to its group. Created by `networkPeers` of `cluster/peers`. */
 export interface ReplicaPeers {
   join(setup: GroupSetup): GroupPeers
 }

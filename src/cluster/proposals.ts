@@ -14,14 +14,14 @@ import { clusterError } from './errors.ts'
 import type { GroupPeers, LeaderCommand, LeaderRequest } from './group-peers.ts'
 
 /**
- * How a proposal ended. `isOver`, where the outcome is unknown: what was not applied of it by now never will be. Whoever
- * would have seen it applied, and did not, may propose it again.
+ * The outcome of a proposal. With an unknown outcome, `isFinal` means that the entry is either applied by now or never
+ * will be. A caller that would have seen it applied, and did not, may propose it again.
  */
 export type ReplicaProposalEnd = ProposalEnd & { readonly isFinal?: true }
 
 /**
- * Called once, after the entry was applied if it was committed. At a member that does not lead that may be a tick later:
- * clients are answered by what applies it.
+ * Called once; for a committed entry, after it was applied. On a follower that may be a tick later, so clients should
+ * be answered when the entry is applied.
  */
 export type ProposalListener = (end: ReplicaProposalEnd) => void
 
@@ -29,45 +29,47 @@ interface Transfer {
   readonly to: NodeId
   readonly epoch: number
   readonly untilMs: number
-  /** When it is asked for again: a log gives a transfer up soon, so as not to refuse proposals for long. */
+  /** Time of the next attempt. The log abandons a transfer quickly, so as not to reject proposals for long. */
   readonly againMs: number
   readonly ended: ProposalListener
 }
 
 /**
- * A leader whose answer got lost may have died. Then its successor settles within this time what became of the question,
- * and nobody needs to be left in doubt.
+ * Time for which a proposal whose response was lost stays in doubt. If the leader has crashed, its successor settles
+ * the outcome within this time.
  */
 const IN_DOUBT_MS_MAX = 3_000
 
-/** A successor that has not taken the lead by then will not. */
+/** Time limit for a leadership transfer. */
 const TRANSFER_MS_MAX = 3_000
 const TRANSFER_AGAIN_MS = 700
 
-/** So many answers wait for the next tick at most: who asked has a bound on what is unanswered. */
+/** Limit on the acknowledgements deferred to the next tick, because each follower limits its unanswered requests. */
 const DEFERRED_ACKS_MAX = 256
 
-/** The replica, as far as proposals need it. */
+/** The part of the replica that `Proposals` uses. */
 export interface ProposalsOwner {
   readonly applied: AppliedIndex
   nextRequest(): RequestId
   status(): LogStatus
   input(input: LogInput<Message>): void
-  /** A member told this node something because it leads. Ends as committed if it still did after that. */
+  /** Handles a member's report to the leader. Ends as committed if this node was still the leader afterwards. */
   reported(data: Uint8Array, ended: ProposalListener): void
 }
 
-/** What was asked of the leader and has not ended: done here if this node leads, handed to the leader otherwise. */
+/**
+ * Tracks pending requests to the leader. Executes them locally if this node is the leader, and forwards them otherwise.
+ */
 export class Proposals {
   readonly #clock: Clock
   readonly #owner: ProposalsOwner
   readonly #peers: GroupPeers | undefined
   readonly #waiting = new Map<RequestId, ProposalListener>()
-  /** Of those that wait, the entries that another node was asked for, and in which epoch; oldest first. */
+  /** The epoch in which each pending proposal was forwarded, oldest first. */
   readonly #forwarded = new Map<RequestId, number>()
-  /** Of those, whose answer got lost, and until when they wait for another leader. */
+  /** Forwarded proposals whose response was lost, with the deadline for a new leader to settle them. */
   readonly #inDoubt = new Map<RequestId, number>()
-  /** Entries of other members that are committed, which those have not been told yet. */
+  /** Committed proposals of other members that have not been acknowledged yet. */
   readonly #deferredAcks: { readonly ended: ProposalListener; readonly end: ProposalEnd }[] = []
   #transfer: Transfer | undefined
 
@@ -77,7 +79,7 @@ export class Proposals {
     this.#peers = peers
   }
 
-  /** Throws `CLUSTER_NO_LEADER` if there is none to ask. The leader is asked once, whatever comes of it. */
+  /** Submits a request to the leader, with no retry. Throws `CLUSTER_NO_LEADER` if no leader is reachable. */
   ask(command: LeaderCommand, ended: ProposalListener): void {
     const peers = this.#peers
     const { leader, epoch } = this.#owner.status()
@@ -94,10 +96,10 @@ export class Proposals {
     throw clusterError('CLUSTER_NO_LEADER', `${why} at the moment`)
   }
 
-  /** If this node does not lead, it says so: nothing is handed on twice. */
+  /** Executes a request on this node, which rejects it unless it is the leader. A request is never forwarded twice. */
   askHere(request: LeaderRequest, ended: ProposalListener): void {
     if (this.#peers && request.epoch !== this.#owner.status().epoch) {
-      ended({ type: 'rejected', reason: `epoch ${request.epoch} is not the present one` })
+      ended({ type: 'rejected', reason: `epoch ${request.epoch} is not the current epoch` })
       return
     }
     if (request.type === 'transfer') {
@@ -118,8 +120,8 @@ export class Proposals {
   }
 
   /**
-   * As `askHere`, for another member. That one sees its entry applied and answers its client then: to be told as well can wait
-   * for the next tick, when one write tells of many (docs/internals/adr/0140-fewer-wake-ups-for-a-write.md).
+   * Like `askHere`, for a follower's request. The follower answers its client when it applies the entry, so the
+   * acknowledgement can wait for the next tick, when one write carries many (docs/internals/cluster.md, "Performance").
    */
   askForPeer(request: LeaderRequest, ended: ProposalListener): void {
     this.askHere(request, (end) => {
@@ -135,8 +137,8 @@ export class Proposals {
   }
 
   /**
-   * An entry of this epoch was applied: nothing follows it that an earlier leader took and is not applied yet. So what an
-   * earlier leader was asked for is over, also if that one hangs and never answers.
+   * Called when an entry of a new epoch is applied. No entry of an earlier leader can follow it, so every proposal
+   * forwarded in an earlier epoch is final, even if that leader hangs and never responds.
    */
   reached(epoch: number): void {
     for (const [id, askedIn] of this.#forwarded) {
@@ -145,10 +147,15 @@ export class Proposals {
     }
   }
 
-  /** A snapshot took the place of entries that nobody here saw applied: what was asked for may be among them. */
+  /**
+   * Called when a snapshot has replaced entries that were never applied here. Any forwarded proposal may be among them.
+   */
   replaced(): void {
     for (const id of [...this.#forwarded.keys()])
-      this.end(id, { type: 'unknown', reason: 'this server was away while it may have been done' })
+      this.end(id, {
+        type: 'unknown',
+        reason: 'this server caught up from a snapshot, which may include the proposal',
+      })
   }
 
   tick(): void {
@@ -177,7 +184,7 @@ export class Proposals {
     }
     this.#transfer = undefined
     if (hasNewLeader && status.leader === to) ended({ type: 'committed', index: this.#owner.applied.value })
-    else ended({ type: 'rejected', reason: `${to} did not take the lead` })
+    else ended({ type: 'rejected', reason: `${to} did not become the leader` })
   }
 
   endAll(reason: string): void {
@@ -200,7 +207,7 @@ export class Proposals {
     this.#inDoubt.delete(id)
   }
 
-  /** The leader has applied what is committed; whoever waits here reads here. */
+  /** A committed proposal ends only once it is applied here too, so that the caller reads its own write. */
   #answered(id: RequestId, end: ProposalEnd): void {
     if (end.type === 'committed') this.#owner.applied.when(end.index, () => this.end(id, end), ignore)
     else if (end.type === 'unknown' && this.#forwarded.has(id))
@@ -211,14 +218,14 @@ export class Proposals {
   #startTransfer(to: NodeId, ended: ProposalListener): void {
     const { role, epoch, leader } = this.#owner.status()
     if (role !== 'leader') {
-      ended({ type: 'rejected', reason: 'this node does not lead' })
+      ended({ type: 'rejected', reason: 'this node is not the leader' })
       return
     }
     if (to === leader && !this.#transfer) {
       ended({ type: 'committed', index: this.#owner.applied.value })
       return
     }
-    this.#transfer?.ended({ type: 'unknown', reason: 'another transfer was asked for' })
+    this.#transfer?.ended({ type: 'unknown', reason: 'another leadership transfer was requested' })
     this.#requestTransfer(to, { to, epoch, untilMs: this.#clock.monotonicMs() + TRANSFER_MS_MAX, ended })
   }
 
@@ -232,5 +239,5 @@ export class Proposals {
   }
 }
 
-/** Whoever fails tells all that wait. */
+/** When the replica fails, `endAll` ends every pending request. */
 const ignore = (): void => undefined

@@ -7,8 +7,8 @@ import { readLandmarks } from './landmarks.ts'
 type LoadableMachine = Pick<ReplicatedStateMachine<never>, 'restore' | 'digest'>
 
 /**
- * Loads the newest snapshot into the machine, and finds out what the log needs to go on from there. Rejects with
- * `CLUSTER_STATE_DIFFERS`, `CLUSTER_LOG_MISSING` or an error of storage.
+ * Loads the latest snapshot into the machine and returns the state from which the replicated log resumes. Rejects with
+ * `CLUSTER_STATE_DIFFERS`, `CLUSTER_LOG_MISSING` or a storage error.
  */
 export async function recoverGroup(
   { machine, snapshots }: { readonly machine: LoadableMachine; readonly snapshots: SnapshotStore },
@@ -35,7 +35,7 @@ export async function recoverGroup(
   }
 }
 
-/** Puts the newest snapshot in force in the machine; undefined if there is none. */
+/** Loads the latest snapshot into the machine and verifies its digest. Returns undefined if there is none. */
 export async function loadSnapshot(
   machine: LoadableMachine,
   snapshots: SnapshotStore,

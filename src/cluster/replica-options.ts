@@ -1,14 +1,17 @@
 import { checkKnownOptions, wholeNumberOption } from '../base/index.ts'
 
-/** All optional. */
+/** Options of a replica. */
 export interface ReplicaOptions {
-  /** How often the log is told the time, in milliseconds. Default 100, with peers 25: elections wait for it. */
+  /** Tick interval of the log, in ms. Default 100, or 25 with peers, because elections wait for a tick. */
   readonly tickMs?: number
-  /** Bytes of entries after which a snapshot is taken. Default 64 MiB. Larger: a slower start, a larger log. */
+  /**
+   * Bytes of entries after which a snapshot is taken. Default 64 MiB. A larger value means a slower start and a larger
+   * log.
+   */
   readonly snapshotAfterBytes?: number
-  /** Entries after which a snapshot is taken, if the bytes were not reached. Default 100,000: a start applies each again. */
+  /** Number of entries after which a snapshot is taken. Default 100,000. A restart replays each of them. */
   readonly snapshotAfterEntries?: number
-  /** Bytes of proposals that may wait for the disk before more are refused. Default 32 MiB. */
+  /** Bytes of proposals that may wait for the disk before more are rejected. Default 32 MiB. */
   readonly maxUnwrittenBytes?: number
 }
 

@@ -43,9 +43,9 @@ import { type ReplicaOptions, resolveReplicaOptions } from './replica-options.ts
 import { SnapshotInstaller } from './snapshot-installer.ts'
 import { Snapshotter } from './snapshotter.ts'
 
-/** How much is read back from the log at once: a part of a replay that does not hold up other work for long. */
+/** Bytes read from the log at a time, small enough that a replay does not block the event loop for long. */
 const READ_BYTES = 256 * 1024
-/** How long somebody waits for this node to apply what he saw elsewhere. */
+/** Time for which a reader waits for this node to apply an entry that the reader saw on another node. */
 const LAG_MS_MAX = 1_000
 
 export interface ReplicaSetup<Output> {
@@ -54,38 +54,37 @@ export interface ReplicaSetup<Output> {
   /** Name of the stream in `wal` that holds the entries, and of the group among its peers. */
   readonly stream: string
   readonly snapshots: SnapshotStore
-  /** Makes the log from what was found on disk: `(recovered) => new LocalLog(nodeId, recovered)`. */
+  /** Creates the log from the recovered state: `(recovered) => new LocalLog(nodeId, recovered)`. */
   readonly createLog: (recovered: RecoveredState) => ReplicatedLog
   readonly machine: ReplicatedStateMachine<Output>
-  /** Handed to every `apply`. */
+  /** Passed to every `apply`. */
   readonly output: Output
-  /** Becomes `ignored`, for an `output` that counts there too. */
+  /** The map to use as `ignored`, if `output` counts into it too. */
   readonly ignored?: Map<string, number>
-  /** The other nodes; none where one is enough. */
+  /** The other nodes. Absent for a standalone server. */
   readonly peers?: ReplicaPeers
-  /** A peer's snapshot took the place of the state: what happened in between was not told to `output`. */
+  /** Called when a peer's snapshot has replaced the state. `output` did not see the skipped entries. */
   readonly onReplaced?: () => void
-  /** What a member, or this node itself, told this one as the leader: see `tellLeader`. It has to copy what it keeps. */
+  /** Called on the leader with the data of `reportToLeader`. It must copy what it keeps. */
   readonly onReport?: (data: Uint8Array) => void
-  /** Told once when the replica stops because something failed; the node must stop. */
+  /** Called once if the replica fails. The node must then stop. */
   readonly onFailure?: (error: FenbuError<ClusterErrorCode>) => void
   readonly options?: ReplicaOptions
-  /** Resolves once what the machine keeps beside the log, and a snapshot refers to, is durable. */
+  /** Resolves once the data that the machine stores outside the log, and that a snapshot refers to, is durable. */
   readonly besideDurable?: () => Promise<void>
   /**
-   * For a machine that makes much of few bytes: entries are read back from disk in small parts, each once this has
-   * resolved.
+   * Awaited before each read from the log. Lets a machine whose entries are expensive to apply slow down the replay.
    */
   readonly pace?: () => Promise<void>
 }
 
 /**
- * One member's copy of a replicated state machine: drives a replicated log over the disk and the network, applies what is
- * committed in order on this thread, takes snapshots and lets go of the entries they cover. Proposals may be made on
- * any member: one that does not lead hands them to the one that does.
+ * One member's copy of a replicated state machine. Connects a replicated log to the disk and the network, applies
+ * committed entries in order on this thread, takes snapshots and truncates the log behind them. Any member accepts
+ * proposals: a follower forwards them to the leader.
  */
 export class Replica<Output> implements AsyncClosable {
-  /** Inputs that the log had no use for, by reason. */
+  /** Number of inputs that the log dropped, by reason. */
   readonly ignored: Map<string, number>
   readonly #setup: ReplicaSetup<Output>
   readonly #options: Required<ReplicaOptions>
@@ -102,7 +101,7 @@ export class Replica<Output> implements AsyncClosable {
   readonly #applied: AppliedIndex
   #stepping = false
   #nextRequest = 1
-  /** Of the last entry that was applied since the start. */
+  /** Epoch of the last entry applied since the start. */
   #epoch = 0
   #tick: Timer | undefined
   #isStopped = false
@@ -158,9 +157,9 @@ export class Replica<Output> implements AsyncClosable {
   }
 
   /**
-   * Loads the newest snapshot into the machine and begins to apply the entries after it; `readBarrier` resolves
-   * once everything that was acknowledged before is applied. Rejects with `CLUSTER_STATE_DIFFERS`,
-   * `CLUSTER_LOG_MISSING` or an error of storage.
+   * Loads the latest snapshot into the machine and starts to replay the entries after it. Use `readBarrier` to wait
+   * until all acknowledged entries are applied. Rejects with `CLUSTER_STATE_DIFFERS`, `CLUSTER_LOG_MISSING` or a
+   * storage error.
    */
   static async open<Output>(setup: ReplicaSetup<Output>): Promise<Replica<Output>> {
     resolveReplicaOptions(setup.options, setup.peers !== undefined)
@@ -186,7 +185,7 @@ export class Replica<Output> implements AsyncClosable {
     return this.#log.status()
   }
 
-  /** Of the state as it is applied here: equal after the same entries on every node. */
+  /** Digest of the applied state. It is equal on all nodes after the same entries. */
   digest(): number {
     return this.#setup.machine.digest()
   }
@@ -200,9 +199,9 @@ export class Replica<Output> implements AsyncClosable {
     return this.#asPromise((ended) => this.submit(data, ended))
   }
 
-  /** As `propose`, without a promise: throws what is refused at once, `ended` is told the rest. */
+  /** Callback form of `propose`. Throws if the proposal is rejected at once; otherwise `ended` receives the outcome. */
   submit(data: Uint8Array, ended: ProposalListener): void {
-    // Where another node leads, it is that one's disk that must have room.
+    // On a follower, only the leader's disk capacity matters.
     const leadsHere = !this.#peers || this.#log.status().leader === this.#peers.self
     const refusal = this.#refusal(leadsHere ? entryBytes(data.length) : 0)
     if (refusal) throw refusal
@@ -210,8 +209,8 @@ export class Replica<Output> implements AsyncClosable {
   }
 
   /**
-   * As `submit`, but only if this node leads in `epoch`: for what was decided by what it heard in office. Ends as rejected
-   * otherwise.
+   * Like `submit`, but ends as rejected unless this node is the leader in `epoch`. For decisions that depend on what
+   * this node observed as the leader.
    */
   submitInEpoch(epoch: number, data: Uint8Array, ended: ProposalListener): void {
     const refusal = this.#refusal(entryBytes(data.length))
@@ -220,24 +219,24 @@ export class Replica<Output> implements AsyncClosable {
   }
 
   /**
-   * Tells the leader something that need not last: its `onTold` hears it, or nobody. Ends as committed once the leader has
-   * heard it and a majority has confirmed that it leads, and this node has applied everything that was agreed by then.
-   * Throws as `submit` does.
+   * Sends unlogged data to the leader's `onReport`, at most once. Ends as committed once the leader has received it, a
+   * majority has confirmed the leadership, and this node has applied everything committed by then. Throws like
+   * `submit`.
    */
   reportToLeader(data: Uint8Array, ended: ProposalListener): void {
     this.#ask({ type: 'report', data }, ended)
   }
 
   /**
-   * Replaces who takes part; newcomers first get all there is. Resolves once the new members alone are in force, rejects
-   * as `propose` does.
+   * Changes the membership. New members catch up first. Resolves once the new configuration alone is in effect, and
+   * rejects like `propose`.
    */
   async changeMembers(voters: readonly Member[], learners: readonly Member[]): Promise<void> {
     const members = encodeMembers({ voters, outgoing: [], learners })
     await this.#asPromise((ended) => this.#ask({ type: 'change', members }, ended))
   }
 
-  /** Hands the lead to a voter. Resolves once this node follows it. */
+  /** Transfers the leadership to a voter. Resolves once that voter is the leader. */
   async transfer(to: NodeId): Promise<void> {
     await this.#asPromise((ended) => this.#ask({ type: 'transfer', to }, ended))
   }
@@ -254,8 +253,8 @@ export class Replica<Output> implements AsyncClosable {
   }
 
   /**
-   * Resolves once this node has applied the entry `index`: whoever saw it elsewhere reads nothing older here. Rejects with
-   * `CLUSTER_REJECTED` after a second: this node may be cut off, and another one not.
+   * Resolves once this node has applied entry `index`, so that a client that saw it elsewhere reads nothing older here.
+   * Rejects with `CLUSTER_REJECTED` after a second, because this node may be partitioned while others are not.
    */
   hasApplied(index: number): Promise<void> {
     return new Promise((resolve, reject) => {
@@ -270,7 +269,7 @@ export class Replica<Output> implements AsyncClosable {
     if (!this.#closing) this.#snapshotter.snapshotNow()
   }
 
-  /** Hands over the lead, if this node has it, so that the others need not find out by themselves that it is gone. */
+  /** Transfers the leadership away, if this node has it, to save the others an election timeout. */
   async resign(): Promise<void> {
     const { role, leader, members, epoch } = this.#log.status()
     if (role !== 'leader' || !this.#peers || this.#failure) return
@@ -280,10 +279,7 @@ export class Replica<Output> implements AsyncClosable {
     await new Promise<void>((resolve) => this.#proposals.askHere(request, () => resolve()))
   }
 
-  /**
-   * Takes no more proposals, hands over the lead, waits for writes under way and for a snapshot being written. Twice is
-   * fine.
-   */
+  /** Stops accepting proposals, transfers the leadership, and waits for writes and snapshots in flight. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -341,7 +337,7 @@ export class Replica<Output> implements AsyncClosable {
     this.#proposals.ask(request, ended)
   }
 
-  /** A peer takes this node for the leader. */
+  /** Handles a request from a peer that believes this node to be the leader. */
   #onPeerRequest(request: LeaderRequest, ended: ProposalListener): void {
     const refusal = this.#refusal(request.type === 'propose' ? entryBytes(request.data.length) : 0)
     if (refusal) ended({ type: 'rejected', reason: refusal.message })
@@ -350,7 +346,7 @@ export class Replica<Output> implements AsyncClosable {
 
   #onReport(data: Uint8Array, ended: ProposalListener): void {
     if (this.#log.status().role !== 'leader') {
-      ended({ type: 'rejected', reason: 'this node does not lead' })
+      ended({ type: 'rejected', reason: 'this node is not the leader' })
       return
     }
     this.#setup.onReport?.(data)
@@ -365,7 +361,9 @@ export class Replica<Output> implements AsyncClosable {
     return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() }
   }
 
-  /** A timer that comes late found the process asleep or busy: what the others sent meanwhile is read first. */
+  /**
+   * A late timer means that the process was stalled or busy. Messages that arrived meanwhile are read before the tick.
+   */
   #awaitTick(): void {
     const { clock, timers } = this.#setup.world
     const dueMs = clock.monotonicMs() + this.#options.tickMs
@@ -389,7 +387,7 @@ export class Replica<Output> implements AsyncClosable {
     if (!this.#failure && !this.#isStopped) this.#awaitTick()
   }
 
-  /** New rules come into force by an entry, once every member can follow them: so all change over at the same place. */
+  /** Raises the feature level with a log entry once every member supports it, so that all switch at the same index. */
   #raiseLevel(): void {
     const { machine } = this.#setup
     const common = this.#peers ? this.#peers.commonLevel() : machine.level
@@ -401,7 +399,7 @@ export class Replica<Output> implements AsyncClosable {
     })
   }
 
-  /** Applying an entry may propose another: inputs that come during a step wait for its end. */
+  /** Applying an entry may propose another, so inputs that arrive during a step are queued. */
   #input(input: LogInput<Message>): void {
     this.#inputs.push(input)
     if (this.#stepping) return
@@ -416,7 +414,7 @@ export class Replica<Output> implements AsyncClosable {
     }
   }
 
-  /** Asked again just before the log has it: what was proposed in the same turn may have taken the room. */
+  /** Checks the capacity again just before the step, because earlier proposals in the queue may have used it up. */
   #isAdmitted({ id, data }: Extract<LogInput<Message>, { type: 'propose' }>): boolean {
     const refusal = this.#refusal(entryBytes(data.length))
     if (refusal) this.#proposals.end(id, { type: 'rejected', reason: refusal.message })
@@ -481,7 +479,7 @@ export class Replica<Output> implements AsyncClosable {
     this.#applied.notify()
   }
 
-  /** First of all those are told whose entries were applied. */
+  /** Proposals whose entries were applied are ended first, so that they do not end as unknown. */
   #beginEpoch(epoch: number): void {
     this.#epoch = epoch
     this.#applied.notify()
@@ -507,7 +505,7 @@ export class Replica<Output> implements AsyncClosable {
       const entries = records.map((record, i) => decodeEntry(from + i, record))
       if (!this.#failure && !this.#isStopped) this.#input({ type: 'entries-read', entries })
     } catch (error) {
-      // Once this is closed its log may be too, and nobody waits for the entries; nor if they were let go of meanwhile.
+      // The error is irrelevant if the replica has closed or the entries were truncated meanwhile.
       if (!this.#isStopped && this.#stream.firstIndex <= from) this.#fail(error)
     }
   }
@@ -537,7 +535,7 @@ export class Replica<Output> implements AsyncClosable {
     }
   }
 
-  /** Stops for good: what is under way has an unknown outcome, and the node must stop. */
+  /** Stops the replica permanently. Requests in flight have an unknown outcome, and the node must stop. */
   #fail(cause: unknown): void {
     if (this.#failure) return
     const reason = cause instanceof Error ? cause.message : String(cause)
@@ -562,6 +560,6 @@ interface ReadWaiting {
   readonly reject: (error: unknown) => void
 }
 
-/** More than a record's own fields take in a batch, for the question whether one would be taken. */
+/** Upper bound on a record's overhead in a batch, for capacity checks. */
 const RECORD_OVERHEAD_BYTES = 1024
 const NOT_EXECUTED = { outcome: 'not-executed' } as const

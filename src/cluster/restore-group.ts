@@ -3,33 +3,35 @@ import type { SnapshotStore, WriteAheadLog } from '../storage/index.ts'
 import { decodeEntry } from './entry-codec.ts'
 import { recoverGroup } from './recovery.ts'
 
-/** What a group is made of on disk, for whoever works on it while no server does. */
+/** A group's storage and state machine, for offline tools. */
 export interface StoredGroup<Output> {
   readonly stream: string
   readonly snapshots: SnapshotStore
   readonly machine: ReplicatedStateMachine<Output> & {
-    /** Ends what clients hold of the lost group, and moves what it counts past all that this may have given. */
+    /** Ends the lost group's sessions, and advances counters past every value that it may have issued. */
     beginAfterRestore(entry: Entry, out: Output): void
   }
-  /** Hears again what the entries since the last snapshot did. */
+  /** Receives the output of the replayed entries. */
   readonly output: Output
 }
 
 export interface GroupRestoreSetup<Output> extends StoredGroup<Output> {
   readonly wal: WriteAheadLog
-  /** An epoch that the lost group has not reached, whose copy ends with an entry of `lastEpoch`. */
+  /** Returns an epoch that the lost group cannot have reached, given the last epoch in its backup. */
   readonly epochAfter: (lastEpoch: number) => number
-  /** The log's own state for a group that begins behind this entry. */
+  /** Returns the hard state of a log that begins after this entry. */
   readonly stateAfter: (entry: Entry) => Uint8Array
 }
 
-/** Indices leap with the epoch: a reader who has seen one of the lost group waits for it at the new one. */
+/**
+ * The index advances with the epoch, because a client that saw an index of the lost group waits for it in the new one.
+ */
 const ENTRIES_PER_EPOCH = 2 ** 17
 const READ_BYTES = 1 << 20
 
 /**
- * Makes what one member of a group has on its disk the beginning of a new group: all of it becomes a snapshot, behind which
- * nothing of the old log is left, least of all its members.
+ * Turns one member's data into the start of a new group. Writes the whole state as a snapshot and discards the old log,
+ * including its member list.
  */
 export async function restoreGroup<Output>(setup: GroupRestoreSetup<Output>): Promise<void> {
   const { wal, snapshots, machine, output, epochAfter, stateAfter } = setup

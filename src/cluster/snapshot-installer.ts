@@ -14,17 +14,19 @@ export interface InstallerSetup {
   readonly snapshotter: Snapshotter
 }
 
-/** Puts a peer's snapshot in place of the log and the state. Until it is there as a whole, the old ones are in force. */
+/** Replaces the log and the state with a peer's snapshot. The old ones stay valid until the snapshot is complete. */
 export class SnapshotInstaller {
   readonly #setup: InstallerSetup
-  /** What the log is being told of. */
+  /** The snapshot that is being offered to the log. */
   #arrived: ArrivedSnapshot | undefined
 
   constructor(setup: InstallerSetup) {
     this.#setup = setup
   }
 
-  /** `tell` tells the log, which calls for `install` at once, or does not want it. */
+  /**
+   * Offers a snapshot through `notifyLog`. The log calls `install` synchronously, or else the snapshot is discarded.
+   */
   async arrived(snapshot: ArrivedSnapshot, notifyLog: () => void): Promise<void> {
     this.#arrived = snapshot
     notifyLog()
@@ -36,7 +38,7 @@ export class SnapshotInstaller {
   async install({ index }: SnapshotPosition): Promise<void> {
     const { machine, snapshots, snapshotter, stream } = this.#setup
     const wanted = this.#arrived
-    assert(wanted?.position.index === index, `the snapshot of entry ${index} is here`)
+    assert(wanted?.position.index === index, `the snapshot of entry ${index} has arrived`)
     this.#arrived = undefined
     await snapshotter.idle()
     await snapshots.retain(wanted.arrival)
@@ -46,7 +48,7 @@ export class SnapshotInstaller {
     snapshotter.replaced(index)
   }
 
-  /** Withdraws everything in the log, which goes on after `index`. */
+  /** Discards the whole log, which resumes after `index`. */
   #emptyLog(index: number): Promise<void> {
     const { stream, writes } = this.#setup
     return new Promise((resolve) => {

@@ -1,16 +1,20 @@
 import type { Timers } from '../base/index.ts'
 
-/** Bytes of snapshot for each byte of entries: so the log grows by an eighth of the state while that is written. */
+/** Snapshot bytes allowed per byte of new entries, so the log grows by an eighth of the state during a snapshot. */
 const BYTES_PER_LOG_BYTE = 8
-/** A state of this size is written without a rest. */
+/** A state up to this size is written without waiting. */
 const CREDIT_BYTES_MAX = 8 * 2 ** 20
 const WAIT_MS_MAX = 100
-/** Between single requests: a whole slice would hold up one in thirty for longer than it takes itself. */
+/**
+ * Smallest slice, used between single requests. A full slice would delay one request in thirty by more than its own
+ * duration.
+ */
 const SLICE_BYTES_MIN = 16 * 1024
 
 /**
- * Writes a snapshot as fast as the log grows, and otherwise a slice now and then. Nobody waits for it, and at full speed it
- * takes a core and the disk from those who do wait (docs/internals/adr/0139-snapshots-keep-step-with-the-log.md).
+ * Paces a snapshot by the growth of the log, with an occasional slice when the log is idle. No client waits for a
+ * snapshot, and at full speed it would take a core and the disk from those that do wait (docs/internals/cluster.md,
+ * "Performance").
  */
 export class SnapshotThrottle {
   readonly #timers: Timers
@@ -27,13 +31,13 @@ export class SnapshotThrottle {
     if (this.#creditBytes > 0) this.#wake?.()
   }
 
-  /** Somebody waits for the end after all. */
+  /** Removes the throttle, because something now waits for the snapshot. */
   lift(): void {
     this.#isLifted = true
     this.#wake?.()
   }
 
-  /** Resolves when the slice after one of so many bytes is due, with the bytes that it may have. */
+  /** Waits until the next slice is due after `writtenBytes`, and returns its maximum size. */
   async nextSlice(writtenBytes: number): Promise<number> {
     this.#creditBytes -= writtenBytes
     if (this.#creditBytes <= 0 && !this.#isLifted) await this.#awaitCredit()

@@ -6,8 +6,8 @@ import type { ReplicaOptions } from './replica-options.ts'
 import { SnapshotThrottle } from './snapshot-throttle.ts'
 
 /**
- * By so many snapshots a peer may fall behind while it installs one. Loading a large state takes several times as long as writing
- * it: a peer that found the entries after it gone each time would never catch up.
+ * Number of snapshots by which a peer may fall behind while it installs one. Loading a large state takes several times
+ * as long as writing it, so a peer would never catch up if the following entries were truncated each time.
  */
 const SNAPSHOTS_BEHIND_MAX = 3
 
@@ -16,13 +16,13 @@ type AppliedEntry = Pick<Entry, 'index' | 'epoch' | 'leaseMs'>
 export interface SnapshotterOwner {
   readonly timers: Timers
   failed(error: unknown): void
-  /** Entries up to this one are in a snapshot, and no longer in the log. */
+  /** Called when the entries up to `upTo` have been truncated from the log. */
   freed(upTo: number): void
-  /** Resolves once what the machine keeps beside the log, and a snapshot refers to, is durable. */
+  /** Resolves once the data that the machine stores outside the log, and that a snapshot refers to, is durable. */
   readonly besideDurable?: (() => Promise<void>) | undefined
 }
 
-/** Decides when a replica writes a snapshot, and lets go of the entries that it covers. One at a time. */
+/** Takes a replica's snapshots, one at a time, and truncates the log behind them. */
 export class Snapshotter {
   readonly #machine: Pick<ReplicatedStateMachine<never>, 'snapshot' | 'digest' | 'level'>
   readonly #snapshots: SnapshotStore
@@ -30,15 +30,15 @@ export class Snapshotter {
   readonly #options: Required<ReplicaOptions>
   readonly #keepsTail: boolean
   readonly #owner: SnapshotterOwner
-  /** The last entries of the snapshots after which the log is still there, oldest first. */
+  /** Last indexes of the snapshots whose following entries are still in the log, oldest first. */
   #covered: number[]
-  /** The last entries of the newest snapshots that peers were sent. */
+  /** Last indexes of the latest snapshots that were sent to peers. */
   #sent: (number | undefined)[] = []
   #bytes = 0
   #entries = 0
   #lastApplied: AppliedEntry | undefined
   #writing: Promise<void> | undefined
-  /** Of the snapshot that is being written. */
+  /** Throttle of the snapshot that is being written. */
   #throttle: SnapshotThrottle | undefined
   readonly #waitingForDisk: {
     readonly index: number
@@ -46,10 +46,10 @@ export class Snapshotter {
     readonly reject: (error: unknown) => void
   }[] = []
   #stopped: unknown
-  /** A snapshot covers the entries up to this one, and the log had no room to be told. 0 if there is none. */
+  /** Index of a truncation that the log rejected for lack of capacity, or 0. */
   #refusedUpTo = 0
 
-  /** `keepsTail`: entries are kept until the next snapshot, for peers that are a little behind. */
+  /** With `keepsTail`, entries are kept until the next snapshot, for peers that lag a little. */
   constructor(
     machine: Pick<ReplicatedStateMachine<never>, 'snapshot' | 'digest' | 'level'>,
     snapshots: SnapshotStore,
@@ -99,7 +99,7 @@ export class Snapshotter {
       this.#waitingForDisk.shift()!.resolve()
   }
 
-  /** The newest snapshot is on its way to a peer, which will need the entries after it. */
+  /** Called when the latest snapshot is sent to a peer, which will need the entries after it. */
   sent(): void {
     const index = this.#snapshots.latest?.index
     if (!this.#sent.includes(index)) this.#sent = [...this.#sent.slice(-SNAPSHOTS_BEHIND_MAX), index]
@@ -111,7 +111,7 @@ export class Snapshotter {
     await this.#writing
   }
 
-  /** A peer's snapshot took the place of everything up to `index`. */
+  /** Called when a peer's snapshot has replaced everything up to `index`. */
   replaced(index: number): void {
     this.#covered = [index]
     this.#refusedUpTo = 0
@@ -128,7 +128,7 @@ export class Snapshotter {
   async #write(entry: AppliedEntry, throttle: SnapshotThrottle): Promise<void> {
     const { index, epoch, leaseMs } = entry
     const info = { index, epoch, leaseMs, level: this.#machine.level, digest: this.#machine.digest() }
-    // What is kept beside the log stays until a snapshot no longer refers to it, and somebody may be waiting for that room.
+    // Data outside the log is freed only when no snapshot refers to it, and writers may be waiting for that space.
     if (this.#owner.besideDurable) throttle.lift()
     const cursor = this.#machine.snapshot()
     const mayPublish = async (): Promise<void> => {
@@ -137,14 +137,14 @@ export class Snapshotter {
     }
     await this.#snapshots.write(info, cursor, mayPublish, (bytes) => throttle.nextSlice(bytes))
     const earlier = this.#keepsTail ? this.#covered.slice(-SNAPSHOTS_BEHIND_MAX) : []
-    // Only the last of them, if none was sent.
+    // If none was sent, findIndex returns -1 and only the last one is kept.
     this.#covered = [...earlier.slice(earlier.findIndex((one) => this.#sent.includes(one))), index]
     if (this.#covered[0]! >= this.#stream.firstIndex) this.#truncateLog(this.#covered[0]!)
   }
 
-  /** Asks again for what there was no room to write: entries that a snapshot covers are let go sooner or later. */
+  /** Retries a truncation that was rejected for lack of capacity. */
   retry(): void {
-    // A log without room does not grow, and waits for the snapshot.
+    // A full log does not grow, so it earns no credit, yet it waits for the snapshot.
     if (this.#throttle && this.#stream.refusal(this.#stream.maxRecordBytes)) this.#throttle.lift()
     if (this.#stopped === undefined && this.#refusedUpTo > 0) this.#truncateLog(this.#refusedUpTo)
   }
@@ -163,7 +163,7 @@ export class Snapshotter {
     }
   }
 
-  /** Entries may be applied before they are durable here; a snapshot must not outlive an entry in it. */
+  /** An entry may be applied before it is durable here. A snapshot is published only once its last entry is durable. */
   #durable(index: number): Promise<void> {
     if (this.#stopped !== undefined) return Promise.reject(this.#stopped)
     if (this.#stream.durableIndex >= index) return Promise.resolve()
@@ -172,7 +172,7 @@ export class Snapshotter {
     })
   }
 
-  /** A full disk is no reason to stop: the entries are still in the log, and the next budget tries again. */
+  /** A full disk is not fatal: the entries are still in the log, and the next threshold triggers another attempt. */
   #report(error: unknown): void {
     if (this.#stopped === undefined && !isFenbuError(error, 'FILE_DISK_FULL')) this.#owner.failed(error)
   }

@@ -1,6 +1,6 @@
 import { type PrefacedProtocol, prefacedProtocol } from '../host/index.ts'
 
-/** What clients and servers of a map speak; the frames are in `core/client-frames.ts`. */
+/** The protocol between clients and servers of the map. Its frames are in `core/client-frames.ts`. */
 export const mapProtocol: PrefacedProtocol = prefacedProtocol(
   'kv',
   'FNBKVMP',

@@ -6,13 +6,15 @@ import type { ServerIdentity } from './identity.ts'
 import type { ResolvedServerOptions } from './options.ts'
 import type { FenbuServer } from './start-server.ts'
 
-/** What all servers have in common: one folder, one log, one port, and one end. The folder is the server's from the start. */
+/**
+ * The life cycle that standalone servers and cluster members share: one data folder, one log, the ports, and shutdown.
+ */
 export abstract class BaseServer implements FenbuServer {
   protected readonly options: ResolvedServerOptions
   protected readonly folder: DataFolder
   protected log: WriteAheadLog | undefined
   protected listener: Listener | undefined
-  /** Where only the protocol of ZooKeeper is spoken. */
+  /** Listener of the ZooKeeper-only port. */
   #zookeeperListener: Listener | undefined
   readonly #listeners: ((error: FenbuError) => void)[] = []
   #opening: Promise<void> | undefined
@@ -56,7 +58,7 @@ export abstract class BaseServer implements FenbuServer {
     return this.folder.identity
   }
 
-  /** Opens everything, or closes again what was opened. */
+  /** Opens all components. On failure it closes those that were opened. */
   async open(): Promise<this> {
     this.#opening = this.openComponents()
     try {
@@ -64,7 +66,7 @@ export abstract class BaseServer implements FenbuServer {
       return this
     } catch (error) {
       await this.close()
-      // What opens fails because of what was closed; why that was is the news.
+      // If the server died while opening, that failure is the root cause.
       throw this.#death ?? error
     }
   }
@@ -85,10 +87,10 @@ export abstract class BaseServer implements FenbuServer {
 
   protected abstract openComponents(): Promise<void>
 
-  /** Called before anything is closed: whoever opens something that may take for ever gives it up. */
+  /** Called first on close, to abort an `openComponents` that could wait forever. */
   protected async abortOpening(): Promise<void> {}
 
-  /** Closes what `openParts` opened, but log and folder; some of it may not be there. */
+  /** Closes what `openComponents` opened, except the log and the folder. Some components may not have been opened. */
   protected abstract closeComponents(drainTimeoutMs: number): Promise<void>
 
   protected async openZookeeperPort(service: Service): Promise<void> {
@@ -97,13 +99,13 @@ export abstract class BaseServer implements FenbuServer {
     this.#zookeeperListener = await Listener.open({ ...this.admission, port, services: [service] })
   }
 
-  /** Who may connect, the same at every port. */
+  /** Admission options, the same for every port. */
   protected get admission(): Omit<ListenerOptions, 'port' | 'services'> {
     const { host, insecure, tls, maxConnections, maxConnectionsPerPeer } = this.options
     return {
       host,
       insecure,
-      // Clients of the broker and members of a cluster always have to say who they are.
+      // Broker clients and cluster members always authenticate.
       authenticated: this.options.coordination.requireAuth !== undefined,
       maxConnections,
       ...(tls && { tls }),
@@ -111,7 +113,7 @@ export abstract class BaseServer implements FenbuServer {
     }
   }
 
-  /** With every port that all servers may have. */
+  /** Closes the main port and the ZooKeeper port. */
   protected async closePorts(drainTimeoutMs: number): Promise<void> {
     const listeners = [this.listener, this.#zookeeperListener]
     await Promise.all(listeners.map((listener) => listener?.close({ drainTimeoutMs })))
@@ -121,7 +123,7 @@ export abstract class BaseServer implements FenbuServer {
     return this.#closing !== undefined
   }
 
-  /** Nothing more is answered: what is on disk is not known any more until the next start reads it. */
+  /** Shuts down without draining: after a failure, the state on disk is unknown until the next start recovers it. */
   protected die(error: FenbuError): void {
     if (this.#death || this.#closing) return
     this.#death = error
@@ -134,7 +136,7 @@ export abstract class BaseServer implements FenbuServer {
   async #close(drainTimeoutMs: number): Promise<void> {
     try {
       await this.abortOpening()
-      // Its disk may fail while it opens: what is opened after that must be closed too.
+      // The disk may fail during startup. Components that open after that must be closed too.
       await this.#opening?.catch(() => undefined)
       await this.closeComponents(drainTimeoutMs)
       await this.log?.close()

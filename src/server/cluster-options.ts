@@ -1,19 +1,27 @@
 import { checkKnownOptions, invalidOption, stringOption } from '../base/index.ts'
 import { type Address, formatAddress, parseAddress } from '../host/index.ts'
 
+/** Options that make a server a member of a cluster. */
 export interface ClusterOptions {
   /**
-   * `host:port` of all servers that found the cluster, this one among them; the same list for each. Once a server is a
-   * member, its data says who the others are, and the list only has to name itself.
+   * `host:port` of all initial members, including this server. Give every server the same list. Once a server has
+   * joined, it reads the members from its data, and the list only has to contain its own address.
    */
   readonly members: readonly string[]
-  /** Where the others reach this server. Default: `host:port` that it listens on. */
+  /** Address at which the other members reach this server. Default: the `host:port` that it listens on. */
   readonly address?: string
-  /** The same for all members, 16 characters or more. Without one the cluster keeps to one machine. */
+  /**
+   * Shared secret of at least 16 characters, the same on all members. Without it or `certificateName`, only loopback
+   * peers are accepted.
+   */
   readonly secret?: string
-  /** Members have a certificate that carries this name, clients have others. Needs `tls` with client certificates. */
+  /**
+   * Name that members' certificates carry and clients' certificates do not. Requires `tls` with client certificates.
+   */
   readonly certificateName?: string
-  /** Told of what people should look at, such as a member that cannot be reached. Default: a warning of the process. */
+  /**
+   * Receives problems that an operator should look at, such as an unreachable member. Default: `process.emitWarning`.
+   */
   readonly onProblem?: (problem: string) => void
 }
 
@@ -46,7 +54,7 @@ export function resolveClusterOptions(
       WHERE,
       'cluster.secret',
       secret,
-      'one (--cluster-secret-file) together with requireAuth, or anybody on this machine could join and read everything',
+      'a secret (--cluster-secret-file) when requireAuth is set; without one, any local process could join and read all data',
     )
   const own = stringOption(WHERE, 'cluster.address', options.address, formatAddress(listens))
   if (!Array.isArray(options.members) || options.members.length === 0)
@@ -58,7 +66,7 @@ export function resolveClusterOptions(
       WHERE,
       'cluster.members',
       members.join(', '),
-      `a list with this server in it, which the others reach at ${address}; set cluster.address if that is wrong`,
+      `a list that contains this server's address, ${address}; set cluster.address if that address is wrong`,
     )
   return { members, address, secret, certificateName, onProblem }
 }

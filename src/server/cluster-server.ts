@@ -14,10 +14,10 @@ import type { ServerIdentity } from './identity.ts'
 import { openServerLog } from './open-log.ts'
 import type { ResolvedServerOptions } from './options.ts'
 
-/** Pause before a server that could not read its data through the leader tries again. */
+/** Delay before a rejected read barrier is retried at startup. */
 const RETRY_MS = 50
 
-/** A server among several: finds its cluster, then keeps its copy of the tree and of the map. */
+/** A cluster member. Bootstraps or joins its cluster, then runs replicas of the coordination tree and of the map. */
 export class ClusterServer extends BaseServer {
   readonly #cluster: ResolvedClusterOptions
   #identity: ServerIdentity
@@ -35,13 +35,13 @@ export class ClusterServer extends BaseServer {
     return this.#identity
   }
 
-  /** Ends once the cluster answers: a majority of its members has to be there. */
+  /** Resolves once a majority of the members is up and this server has caught up. */
   protected async openComponents(): Promise<void> {
     const { isNew, identity, files, path } = this.folder
     if (!isNew && identity.founders === undefined)
       throw serverError(
         'SERVER_ROLE_DIFFERS',
-        `${path} belongs to a server that stands alone; start it without --cluster, or with an empty folder`,
+        `${path} belongs to a standalone server; start it without --cluster, or with an empty folder`,
       )
     const world: World = { clock: nodeClock, timers: nodeTimers, random: nodeRandom, files }
     const onFailure = (error: FenbuError): void => this.die(error)
@@ -80,7 +80,7 @@ export class ClusterServer extends BaseServer {
     await Promise.all([this.#caughtUp(this.#coordination.replica), this.#caughtUp(this.#map.replica)])
   }
 
-  /** The protocol of the map has no passwords: it must not be the open door of a server that asks for them. */
+  /** The map's protocol has no passwords, so it must not bypass `requireAuth`. */
   #mapService(): Service {
     const { coordination, tls } = this.options
     if (coordination.requireAuth === undefined || tls?.requireClientCertificate)
@@ -97,7 +97,7 @@ export class ClusterServer extends BaseServer {
     const { tls } = this.options
     return new ClusterNode({
       world: { ...nodeDialWorld, random: nodeRandom, timers: nodeTimers },
-      // One that has no founders has not found its cluster yet: it is nobody's until then.
+      // Without `founders` the server has not joined a cluster yet, and its cluster id is only provisional.
       identity: { nodeId: nodeId as NodeId, incarnation, clusterId: founders ? clusterId : '' },
       address,
       seeds: members,
@@ -113,7 +113,7 @@ export class ClusterServer extends BaseServer {
     })
   }
 
-  /** What was acknowledged to anybody before the start is here. */
+  /** Resolves once the replica has applied everything that was acknowledged before this start. */
   async #caughtUp(replica: Pick<Replica<never>, 'readBarrier'>): Promise<void> {
     for (;;) {
       const failure = await replica.readBarrier().then(
@@ -126,7 +126,7 @@ export class ClusterServer extends BaseServer {
     }
   }
 
-  /** Whoever waits for its cluster stops waiting. */
+  /** Aborts a bootstrap that is still waiting for other servers. */
   protected override async abortOpening(): Promise<void> {
     if (this.#map === undefined) await this.#node?.close()
   }
@@ -140,7 +140,7 @@ export class ClusterServer extends BaseServer {
   }
 }
 
-/** A whole number below 2^53 that no start of this server had before. */
+/** A random safe integer that identifies this run of the server. */
 function newLife(): number {
   return (nodeRandom.uint32() % 2 ** 21) * 2 ** 32 + nodeRandom.uint32()
 }

@@ -6,26 +6,26 @@ import { type NodeFiles, nodeFiles } from '../host/disk/index.ts'
 import { serverError } from './errors.ts'
 import { type FolderIdentity, openIdentity, refuseForeign } from './identity.ts'
 
-/** What the coordinator keeps beside the log is in here. */
+/** Folder of the coordination snapshots, relative to the data folder. */
 export const COORDINATION_FOLDER = 'coordination'
 
-/** A folder that this server alone may use, and whose identity is known. */
+/** A data folder that is locked by this server, with its identity. */
 export interface DataFolder extends FolderIdentity {
-  /** Absolute. */
+  /** Absolute path. */
   readonly path: string
   readonly files: NodeFiles
-  /** Lets others have it; removes it if it is temporary. */
+  /** Releases the lock, and removes the folder if it is temporary. */
   close(): Promise<void>
 }
 
-/** Claims and identifies a folder; without a path, one that ends with the server. */
+/** Creates, locks and identifies a data folder. Without a path it is temporary. */
 export async function openDataFolder(path: string | undefined, isMember = false): Promise<DataFolder> {
   const folder = path === undefined ? await madeTemporary() : resolve(path)
   let host: typeof import('../host/index.ts') | undefined
-  // First of all: its threads start while the folder is made, and modules are loaded.
+  // Done first, so that the disk threads start while the folder is created and modules are loaded.
   const files = nodeFiles(folder, {
     durable: path !== undefined,
-    // The others of a cluster must hear from this one whatever its disk does.
+    // A member never blocks on its disk, because its peers need its heartbeats.
     ...(!isMember && { mayWait: () => host?.hasSolePeer(host.nodeClock.monotonicMs()) ?? false }),
   })
   const close = async (lock?: FolderLock): Promise<void> => {
@@ -38,13 +38,13 @@ export async function openDataFolder(path: string | undefined, isMember = false)
   }
   let lock: FolderLock | undefined
   try {
-    // Whoever starts a server in a thread of its own loads this module too, and need not load that one.
+    // Imported lazily: the parent thread of an embedded server loads this module too, and does not need `host`.
     host = await import('../host/index.ts')
     const isMade = path !== undefined && (await make(folder))
-    // Before anything is written into a folder that may be somebody else's.
+    // Checked before anything is written, because the folder may belong to another program.
     await refuseForeign(files, folder)
     lock = await lockFolder(files, folder)
-    // It may be there because a server made it that was killed before its name was durable.
+    // The folder may have been created by a server that was killed before the directory entry was durable.
     if (path !== undefined && !isMade) await files.makeFolder('.')
     return { path: folder, files, ...(await openIdentity(files, folder, isMember)), close: () => close(lock) }
   } catch (error) {
@@ -62,7 +62,7 @@ async function madeTemporary(): Promise<string> {
   }
 }
 
-/** Durably. False if it was there. */
+/** Creates the folder durably. Returns false if it already existed. */
 async function make(folder: string): Promise<boolean> {
   try {
     return await makeFolders(folder)
@@ -72,11 +72,13 @@ async function make(folder: string): Promise<boolean> {
 }
 
 function unusable(folder: string, cause: unknown): FenbuError {
-  const message = `the data folder ${folder} cannot be made: ${reason(cause)}`
+  const message = `the data folder ${folder} cannot be created: ${reason(cause)}`
   return serverError('SERVER_DATA_UNUSABLE', message, { cause })
 }
 
-/** Not `mkdir`'s own `recursive`: below a file system that makes no folders, such as /proc, it never ends. */
+/**
+ * Replaces `mkdir` with `recursive`, which never returns on a file system that cannot create folders, such as /proc.
+ */
 async function makeFolders(folder: string): Promise<boolean> {
   try {
     await mkdir(folder)
@@ -94,7 +96,7 @@ async function makeFolders(folder: string): Promise<boolean> {
 }
 
 async function syncNames(folder: string): Promise<void> {
-  // Windows has no handle of a folder that could be synced.
+  // Windows cannot fsync a directory.
   if (process.platform === 'win32') return
   const handle = await open(folder, 'r')
   try {
@@ -110,10 +112,10 @@ function reason(error: unknown): string {
 }
 
 const REASONS: Readonly<Record<string, string>> = {
-  EACCES: 'this user may not write there',
-  EPERM: 'this user may not write there',
+  EACCES: 'permission denied',
+  EPERM: 'permission denied',
   EROFS: 'the disk is mounted read-only',
-  EEXIST: 'there is a file of that name',
+  EEXIST: 'a file of that name exists',
   ENOTDIR: 'a part of the path is a file',
   ENOSPC: 'the disk is full',
 }

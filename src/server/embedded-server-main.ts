@@ -4,7 +4,7 @@ import type { FromEmbedded, SerializedError } from './embedded-server.ts'
 import type { ServerOptions } from './options.ts'
 import { startServer } from './start-server.ts'
 
-// The thread of an embedded server: starts it, says where it is, closes it when told to.
+// Entry point of an embedded server's thread: starts the server, posts its address, and closes it on request.
 
 const port = parentPort!
 

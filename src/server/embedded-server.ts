@@ -4,13 +4,13 @@ import { mainModule } from '../installation/index.ts'
 import { serverError } from './errors.ts'
 import type { ServerOptions } from './options.ts'
 
-/** What the thread says. Errors cross as plain fields. */
+/** Messages from the server's thread. Errors are serialized as plain fields. */
 export type FromEmbedded =
   | ({ readonly type: 'ready' } & ServerEndpoint)
   | { readonly type: 'died' | 'refused'; readonly error: SerializedError }
   | { readonly type: 'closed' }
 
-/** Where a server listens. */
+/** The address and ports of a server. */
 export interface ServerEndpoint {
   readonly url: string
   readonly host: string
@@ -26,15 +26,15 @@ export interface SerializedError {
 
 /** A fenbu server in a thread of this process. */
 export interface EmbeddedServer extends ServerEndpoint {
-  /** Called once if it stops without having been asked to. */
+  /** Registers a listener that is called once if the server stops unexpectedly. */
   onDeath(listener: (error: FenbuError) => void): void
-  /** Drains it and ends the thread. */
+  /** Drains the server and ends its thread. */
   close(): Promise<void>
 }
 
 /**
- * Starts a server beside this process, in a thread of its own: while the application blocks its event loop, the
- * server goes on and no session of anyone else is lost. Fails like `startServer`.
+ * Starts a server in a worker thread of this process. It keeps serving while the application blocks its event loop, so
+ * other clients do not lose their sessions. Fails like `startServer`.
  */
 export async function startEmbedded(options: ServerOptions): Promise<EmbeddedServer> {
   const thread = new EmbeddedThread(options)
@@ -55,7 +55,7 @@ class EmbeddedThread implements EmbeddedServer {
   #closing: Promise<void> | undefined
 
   constructor(options: ServerOptions) {
-    // Flags of the process (`--input-type`, a loader of other sources) are not for this thread.
+    // The flags of the process, such as `--input-type` or a loader, must not apply to this thread.
     this.#worker = new Worker(mainModule('server/embedded-server-main'), {
       workerData: options,
       name: 'fenbu server',

@@ -17,35 +17,34 @@ export type ServerErrorCode =
 export const SERVER_ERRORS: ErrorTable<ServerErrorCode> = {
   SERVER_DATA_IN_USE: {
     outcome: 'not-executed',
-    meaning: 'Another server, in this process or another, has the data folder.',
+    meaning: 'Another server, in this or another process, has locked the data folder.',
     remedy: 'Stop that server, or give this one a folder of its own.',
   },
   SERVER_DATA_FOREIGN: {
     outcome: 'not-executed',
     meaning:
-      'The data folder has files and no identity of a fenbu server: it was not made by one, or not wholly copied.',
+      'The data folder contains files but no identity.json: it belongs to another program, or is an incomplete copy.',
     remedy: 'Use an empty folder, or restore the backup with all of its files.',
   },
   SERVER_DATA_UNUSABLE: {
     outcome: 'not-executed',
-    meaning: 'The data folder does not exist and could not be made.',
-    remedy: 'Name a folder on a disk that this user may write to.',
+    meaning: 'The data folder does not exist and could not be created.',
+    remedy: 'Choose a path that this user may write to.',
   },
   SERVER_DATA_INCOMPLETE: {
     outcome: 'not-executed',
-    meaning: "The data folder is a server's, and its log is gone: what was acknowledged is not there.",
-    remedy:
-      'Restore the folder from a backup with all of its files; to begin with nothing, use an empty folder.',
+    meaning: 'The data folder has an identity but no log, so acknowledged data is missing.',
+    remedy: 'Restore the whole folder from a backup, or use an empty folder to start without data.',
   },
   SERVER_IDENTITY_CORRUPT: {
     outcome: 'not-executed',
-    meaning: 'The file that says which server a data folder belongs to is damaged or of another version.',
-    remedy: 'Restore it from a backup; a server never acts under an identity it is not sure of.',
+    meaning: "The data folder's identity.json is damaged or has an unsupported version.",
+    remedy: 'Restore it from a backup of this folder.',
   },
   SERVER_EPOCHS_EXHAUSTED: {
     outcome: 'not-executed',
-    meaning: 'A restored cluster would begin with an epoch that no zxid has room for.',
-    remedy: 'Set the clock of this machine right, and restore again.',
+    meaning: 'The restored data would start with an epoch that does not fit in a zxid.',
+    remedy: 'Correct the clock of this machine and restore again.',
   },
   SERVER_ROLE_DIFFERS: {
     outcome: 'not-executed',
@@ -56,24 +55,24 @@ export const SERVER_ERRORS: ErrorTable<ServerErrorCode> = {
   },
   SERVER_LEDGER_DIFFERS: {
     outcome: 'not-executed',
-    meaning: 'The ledger of a restore has no note of an earlier one; or it has, and was said to be new.',
-    remedy: 'Name the ledger of the earlier restores. Only the very first one takes --new-ledger.',
+    meaning:
+      'The restore ledger records no earlier restore, or it records one although --new-ledger was given.',
+    remedy: 'Pass the ledger of the earlier restores. Use --new-ledger for the first restore only.',
   },
   SERVER_FEATURE_UNAVAILABLE: {
     outcome: 'not-executed',
-    meaning: 'A feature was asked for that this version of the server does not have.',
-    remedy: 'The message lists those it has.',
+    meaning: 'The options request a feature that this server does not support.',
+    remedy: 'See the message for the supported features.',
   },
   SERVER_START_FAILED: {
     outcome: 'not-executed',
     meaning: 'A server could not be started.',
-    remedy: 'The cause says why.',
+    remedy: 'See the cause.',
   },
   SERVER_DIED: {
     outcome: 'unknown',
-    meaning: 'A running server stopped by itself: its disk failed, or a bug of ours.',
-    remedy:
-      'The cause says more. What was acknowledged is on disk; start it again once the cause is removed.',
+    meaning: 'A running server stopped because of a disk failure or a bug.',
+    remedy: 'Fix the cause and restart the server. Acknowledged data is on disk.',
   },
 }
 

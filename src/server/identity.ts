@@ -1,17 +1,19 @@
+// The identity file of a data folder. It keeps a server from running on the wrong data, or on data that was partly
+// lost.
 import { randomBytes } from 'node:crypto'
 import { type Files, isFenbuError } from '../base/index.ts'
 import { crc32 } from '../bytes/index.ts'
 import { serverError } from './errors.ts'
 
-/** Whose data a folder holds. Made once with the folder, and never guessed: without it there is no acting on the data. */
+/** The identity of a server, generated when its data folder is created and stored in `identity.json`. */
 export interface ServerIdentity {
-  /** The cluster, 32 hexadecimal digits. A restored backup becomes another one. */
+  /** Cluster id, 32 hexadecimal digits. A restored backup gets a new one. */
   readonly clusterId: string
-  /** This server within the cluster, 16 hexadecimal digits. */
+  /** Id of this server within the cluster, 16 hexadecimal digits. */
   readonly nodeId: string
-  /** This life of the server: a folder that was lost and made anew has another, 16 hexadecimal digits. */
+  /** Random id of this data folder, 16 hexadecimal digits. A recreated folder has a different one. */
   readonly incarnation: string
-  /** Those that the cluster began with, none if this server was taken in later. Undefined: it stands alone. */
+  /** The initial members of the cluster. Empty if this server was added later, undefined for a standalone server. */
   readonly founders?: readonly InitialMember[]
 }
 
@@ -24,27 +26,27 @@ const FILE = 'identity.json'
 const TEMPORARY = 'identity.json.new'
 const FORMAT = 1
 const FOREIGN_FILES_SHOWN = 3
-/** What a folder may hold before it has an identity: claims, and an identity that is not in force yet. */
+/** Files that a folder without an identity may contain: lock files, and an uncommitted identity. */
 const HARMLESS = /^(lock\..*|identity\.json\.new)$/
 const FILE_BYTES_MAX = 64 * 1024
 
-/** The identity of a folder, found or about to be given. */
+/** The identity of a data folder, read from it or newly generated. */
 export interface FolderIdentity {
   readonly identity: ServerIdentity
-  /** The folder held nothing. Nothing may be acknowledged before `confirm`. */
+  /** True if the folder had no identity. Nothing may be acknowledged before `confirm`. */
   readonly isNew: boolean
   /**
-   * Puts a new identity in force, durably; nothing for one that was found. Called when all is there that a server of
-   * this identity is never without: from then on a folder that lacks it has lost its data, and is not an empty one.
-   * `membership`: the cluster that it found meanwhile.
+   * Commits a new identity durably; does nothing for an existing one. Call it once the log exists: from then on, a
+   * folder without a log has lost data and is not mistaken for an empty one. `membership` is the cluster that the
+   * server has joined.
    */
   confirm(membership?: Pick<ServerIdentity, 'clusterId' | 'founders'>): Promise<void>
 }
 
 /**
- * The identity of the folder at `files`' root; an empty folder gets a new one.
- * `isMember`: others may have heard of one that is not in force yet, so it is taken up again.
- * Fails with `SERVER_DATA_FOREIGN`, `SERVER_IDENTITY_CORRUPT` and `FILE_…`.
+ * Reads the identity of the folder at the root of `files`, or generates one for an empty folder. With `isMember`, an
+ * uncommitted identity is reused, because peers may already know it. Fails with `SERVER_DATA_FOREIGN`,
+ * `SERVER_IDENTITY_CORRUPT` or `FILE_…`.
  */
 export async function openIdentity(
   files: Files,
@@ -72,7 +74,7 @@ export async function openIdentity(
 export async function refuseForeign(files: Files, shownFolder: string): Promise<void> {
   const names = await files.list('.')
   if (names.includes(FILE)) return
-  // A first start that was cut short, and acknowledged nothing, may have begun to make the rest.
+  // An interrupted first start may have created other files. It acknowledged nothing.
   if (names.includes(TEMPORARY)) return
   const foreign = names.filter((name) => !HARMLESS.test(name))
   if (foreign.length === 0) return
@@ -96,15 +98,16 @@ export function decodeIdentity(text: string, file: string): ServerIdentity {
     serverError('SERVER_IDENTITY_CORRUPT', `${file} ${what}; restore it from a backup of this folder`)
   if (format !== FORMAT)
     throw corrupt(`has format ${String(format).slice(0, 40)}, this version reads ${FORMAT}`)
-  if (!isHex(clusterId, 32) || !isHex(nodeId, 16) || !isHex(incarnation, 16)) throw corrupt('lacks an id')
+  if (!isHex(clusterId, 32) || !isHex(nodeId, 16) || !isHex(incarnation, 16))
+    throw corrupt('is missing an id')
   const ids = { clusterId, nodeId, incarnation }
-  // Of this shape if the checksum is right.
+  // The checksum below vouches for the shape of `founders`.
   const identity = founders === undefined ? ids : { ...ids, founders: founders as readonly InitialMember[] }
   if (check !== checkOf(identity)) throw corrupt('does not match its checksum')
   return identity
 }
 
-/** Puts another identity in force, in one step. */
+/** Replaces the identity atomically. */
 export async function replaceIdentity(files: Files, identity: ServerIdentity): Promise<void> {
   await writePending(files, encodeIdentity(identity))
   await commitPending(files)
@@ -122,7 +125,7 @@ function checkOf({ clusterId, nodeId, incarnation, founders }: ServerIdentity): 
     .padStart(8, '0')
 }
 
-/** Undefined if there is none, or a torn one: nobody has heard of it then. */
+/** Returns undefined if the file is missing or torn. No peer can know the identity then. */
 async function readPending(files: Files): Promise<ServerIdentity | undefined> {
   const text = await readText(files, TEMPORARY)
   try {
@@ -147,7 +150,7 @@ async function readText(files: Files, name: string): Promise<string | undefined>
   }
 }
 
-/** Durable, and not in force. */
+/** Writes an identity durably, without committing it. */
 async function writePending(files: Files, text: string): Promise<void> {
   if ((await files.list('.')).includes(TEMPORARY)) await files.remove(TEMPORARY)
   const file = await files.open(TEMPORARY, 'create')
@@ -169,7 +172,7 @@ function parseObject(text: string): Readonly<Record<string, unknown>> {
     const value: unknown = JSON.parse(text)
     return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : {}
   } catch {
-    // An unreadable file has no format: the caller refuses it.
+    // The caller rejects the result because it has no format.
     return {}
   }
 }

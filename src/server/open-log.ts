@@ -6,7 +6,7 @@ import { serverError } from './errors.ts'
 /** Folder of the log, below the data folder. */
 const LOG_FOLDER = 'log'
 
-/** A folder that was a server's has a log: to make it a new one would be to forget everything without a word. */
+/** Opens the server's log. A folder with an identity must have one: creating a new log would lose all data silently. */
 export async function openServerLog(world: World, folder: DataFolder): Promise<WriteAheadLog> {
   if (!folder.isNew && !(await WriteAheadLog.isIn(world.files, LOG_FOLDER)))
     throw serverError(

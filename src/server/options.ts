@@ -14,55 +14,63 @@ import type { MqServerOptions } from '../mq/server/index.ts'
 import type { ClusterOptions } from './cluster-options.ts'
 import { serverError } from './errors.ts'
 
-/** What a server can do. */
+/** A feature that a server can run. */
 export type ServerFeature = 'coordination' | 'mq'
 
 const SERVER_FEATURES: readonly ServerFeature[] = ['coordination', 'mq']
 
+/** Options of `startServer` and `startEmbedded`. */
 export interface ServerOptions {
-  /** Folder that everything is kept in; made when needed, used by one server at a time. Default `./fenbu-data`. */
+  /** Data folder. It is created if needed, and used by one server at a time. Default `./fenbu-data`. */
   readonly data?: string
   /**
-   * Keep everything in a temporary folder that is removed with the server, instead of `data`. Since nothing of it is
-   * ever opened again, nothing of it is synced. Default false.
+   * Uses a temporary folder instead of `data`, and removes it when the server closes. Writes are not fsynced. Default
+   * false.
    */
   readonly temporary?: boolean
-  /** Default 127.0.0.1; anything wider needs `tls` with client certificates, `coordination.requireAuth`, or `insecure`. */
+  /**
+   * Address to listen on. Default 127.0.0.1. A non-loopback address requires `tls` with client certificates,
+   * `coordination.requireAuth`, or `insecure`.
+   */
   readonly host?: string
-  /** Default 7430; 0 chooses a free one. */
+  /** The main port, which serves all protocols. Default 7430; 0 picks a free port. */
   readonly port?: number
   readonly tls?: TlsOptions
-  /** Listen beyond this machine although nothing authenticates the peers. Default false. */
+  /** Allows a non-loopback `host` without authentication. Default false. */
   readonly insecure?: boolean
   /**
-   * Connections of each port above this are closed at once, as are those beyond three quarters of the files that the
-   * process may open. Default 10 000.
+   * Connection limit of each port. Connections above it, or above three quarters of the process's file limit, are
+   * closed at once. Default 10 000.
    */
   readonly maxConnections?: number
-  /** Of one address (IPv6: of one /64 network). Default a quarter of `maxConnections`; more where many share an address. */
+  /**
+   * Connection limit for one address (for IPv6, one /64 network). Default a quarter of `maxConnections`; raise it
+   * behind a NAT or proxy.
+   */
   readonly maxConnectionsPerPeer?: number
-  /** How long connections get to finish what is under way when the server closes, ms. Default 5 000. */
+  /** Time for connections to finish their requests when the server closes, in ms. Default 5 000. */
   readonly drainTimeoutMs?: number
-  /** The features to start. Default all of them; what is left out of a folder that has it stays there untouched. */
+  /** The features to start. Default all. The stored data of the others is left untouched. */
   readonly only?: readonly ServerFeature[]
-  /** Limits and times of the coordinator. */
+  /** Limits and timeouts of the coordination service. */
   readonly coordination?: CoordinationServerOptions
-  /** Makes this server one of several that keep the same data: coordination and the replicated map, and no broker yet. */
+  /**
+   * Makes this server a member of a cluster, which replicates coordination data and the map. Members have no message
+   * broker.
+   */
   readonly cluster?: ClusterOptions
   /** Users, virtual hosts and limits of the message broker. */
   readonly mq?: MqServerOptions
-  /**
-   * A port for clients of ZooKeeper alone, beside the common one: 2181 is where they look. 0 chooses a free one. Default none.
-   */
+  /** An additional port for the ZooKeeper protocol only, conventionally 2181. 0 picks a free port. Default none. */
   readonly zookeeperPort?: number
   /**
-   * A port for AMQP alone, beside the common one: 5672 is where its clients look. 0 chooses a free one. Since AMQP
-   * clients authenticate, it may listen wherever `host` says. Default none.
+   * An additional port for AMQP only, conventionally 5672. 0 picks a free port. AMQP clients authenticate, so it may
+   * listen on any `host`. Default none.
    */
   readonly amqpPort?: number
   /**
-   * A port on 127.0.0.1 for those who look after the message broker: its queues, bindings and connections by RabbitMQ's
-   * management API, with the names and passwords of its users. 0 chooses a free one. Default none.
+   * A port on 127.0.0.1 for RabbitMQ's management API (queues, bindings, connections), which authenticates the broker's
+   * users. 0 picks a free port. Default none.
    */
   readonly managementPort?: number
 }
@@ -119,7 +127,7 @@ export function resolveServerOptions(options: ServerOptions = {}): ResolvedServe
   if (options.cluster && asksForBroker)
     throw serverError(
       'SERVER_FEATURE_UNAVAILABLE',
-      'startServer: servers of a cluster have no message broker yet; start one that stands alone for it',
+      'startServer: cluster members have no message broker; run a standalone server for it',
     )
   return {
     data: temporary ? undefined : stringOption(where, 'data', options.data, d.data!),

@@ -1,3 +1,5 @@
+// Restores a backup as a new cluster or standalone server, in an epoch that the lost one cannot have reached (ADR
+// 0086).
 import { resolve, sep } from 'node:path'
 import { invalidOption, type World } from '../base/index.ts'
 import { type GroupRestoreSetup, restoreGroup } from '../cluster/index.ts'
@@ -13,14 +15,14 @@ import { newIdentity, replaceIdentity, type ServerIdentity } from './identity.ts
 import { openServerLog } from './open-log.ts'
 import { withLedger } from './restore-ledger.ts'
 
-/** More elections than a lost cluster has held after its backup. */
+/** More elections than a lost cluster can have held since its backup. */
 const EPOCH_STEP = 2 ** 20
-/** A zxid has 31 bits for its epoch, and elections need room. */
+/** A zxid has 31 bits for its epoch, and later elections need some of that range. */
 const EPOCH_MAX = 2 ** 31 - EPOCH_STEP
-/** The clock counts an epoch a second from here, which lasts until 2093. */
+/** The clock contributes one epoch per second since this time, which lasts until 2093. */
 const CLOCK_ORIGIN_MS = Date.UTC(2025, 0, 1)
 
-/** What `restoreData` does. */
+/** Implementation of `restoreData`. */
 export async function restored(
   path: string,
   address: string | undefined,
@@ -28,7 +30,7 @@ export async function restored(
   isNewLedger: boolean,
 ): Promise<ServerIdentity> {
   const reachedAt = address === undefined ? undefined : formatAddress(parseAddress(address))
-  // In the copy it would be forgotten with it.
+  // A ledger inside the backup would be rolled back with it.
   if (typeof ledger !== 'string' || ledger === '' || (resolve(ledger) + sep).startsWith(resolve(path) + sep))
     throw invalidOption(
       'restoreData',
@@ -67,7 +69,7 @@ function initialMemberOf({ nodeId }: ServerIdentity, address: string | undefined
 }
 
 /**
- * Returns the highest epoch that a group begins with. `founder` is undefined for a standalone server, which has no map;
+ * Returns the highest starting epoch of the groups. `member` is undefined for a standalone server, which has no map;
  * its broker issues no tokens and is left as it is.
  */
 async function restoreGroups(
@@ -94,7 +96,7 @@ async function restoreGroups(
   return Math.max(...epochs)
 }
 
-/** How the log of a group begins that is restored at `wallMs`. */
+/** The starting epoch and hard state of a group that is restored at `wallMs`. */
 export function restoredLog(
   member: Member | undefined,
   wallMs: number,
@@ -113,9 +115,9 @@ export function restoredLog(
 }
 
 /**
- * A leap ahead of the copy, whatever the clock says. Should the ledger be lost, only the clock tells two restores of
- * one copy apart; so where it is not that far, whole leaps are added to it: the greater of the two
- * would be the same both times.
+ * Returns an epoch at least `EPOCH_STEP` ahead of the backup. If the ledger is lost, only the clock distinguishes two
+ * restores of one backup. So a clock value that is too low is raised by whole steps; taking the maximum would give the
+ * same epoch twice.
  */
 function restoredEpoch(lastEpoch: number, wallMs: number): number {
   const byClock = Math.floor((wallMs - CLOCK_ORIGIN_MS) / 1_000)
@@ -125,7 +127,7 @@ function restoredEpoch(lastEpoch: number, wallMs: number): number {
     throw serverError(
       'SERVER_EPOCHS_EXHAUSTED',
       `a copy of epoch ${lastEpoch}, restored at ${new Date(wallMs).toISOString()}, would begin with epoch ${epoch}; ` +
-        `the last is ${EPOCH_MAX}: check the clock`,
+        `the maximum is ${EPOCH_MAX}: check the clock`,
     )
   return epoch
 }

@@ -13,7 +13,7 @@ export async function restoreData(
   ledger: string,
   options: { readonly newLedger?: boolean } = {},
 ): Promise<ServerIdentity> {
-  // No server needs to load what only this does.
+  // Imported lazily, because a running server does not need it.
   const { restored } = await import('./restoration.ts')
   return await restored(path, address, ledger, options.newLedger === true)
 }

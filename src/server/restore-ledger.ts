@@ -6,9 +6,9 @@ import { serverError } from './errors.ts'
 const NOTE = /^epoch-(\d+)$/
 
 /**
- * Lets one restore at a time begin behind all that the folder has a note of, and notes durably the epoch which that one
- * gives back. A note is the name of an empty file, so none is ever half written. Fails with `FILE_…`, and with
- * `SERVER_LEDGER_DIFFERS` unless `isNew` is true of it: a misspelled folder would know of no restore.
+ * Locks the ledger, runs `restore` with the highest recorded epoch, and durably records the epoch that it returns. Each
+ * record is the name of an empty file, so it cannot be torn. Fails with `FILE_…`, or with `SERVER_LEDGER_DIFFERS` if
+ * `isNew` is wrong, which catches a misspelled path.
  */
 export async function withLedger(
   folder: string,
@@ -38,7 +38,7 @@ export async function withLedger(
 
 function differs(folder: string, isSaidNew: boolean): Error {
   const text = isSaidNew
-    ? 'has notes of earlier restores: leave out --new-ledger (newLedger)'
-    : 'has no note of a restore: name the ledger of the earlier ones, or add --new-ledger (newLedger) if there was none'
+    ? 'records earlier restores: omit --new-ledger (newLedger)'
+    : 'records no restore: pass the ledger of the earlier restores, or add --new-ledger (newLedger) if this is the first'
   return serverError('SERVER_LEDGER_DIFFERS', `${resolve(folder)} ${text}`)
 }

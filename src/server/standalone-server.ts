@@ -9,10 +9,10 @@ import { COORDINATION_FOLDER } from './data-folder.ts'
 import { serverError } from './errors.ts'
 import { openServerLog } from './open-log.ts'
 
-/** Folder of what the message broker keeps beside the log. */
+/** Folder of the broker's files, relative to the data folder. */
 const MQ_FOLDER = 'mq'
 
-/** What every feature is opened with. */
+/** The setup that all features share. */
 interface FeatureSetup {
   readonly world: World
   readonly wal: WriteAheadLog
@@ -20,11 +20,11 @@ interface FeatureSetup {
   readonly onFailure: (error: FenbuError) => void
 }
 
-/** A server that stands alone. Opens in the order log, features, ports; closes in the reverse, and then its folder. */
+/** A server without a cluster. Opens the log, the features and the ports in this order, and closes them in reverse. */
 export class StandaloneServer extends BaseServer {
   #coordination: CoordinationServer | undefined
   #mq: MqServer | undefined
-  /** Where only AMQP is spoken. */
+  /** Listener of the AMQP-only port. */
   #amqpListener: Listener | undefined
   #management: ManagementServer | undefined
 

@@ -4,40 +4,41 @@ import { openDataFolder } from './data-folder.ts'
 import type { ServerIdentity } from './identity.ts'
 import { type ResolvedServerOptions, resolveServerOptions, type ServerOptions } from './options.ts'
 
-/** A server that is running. */
+/** A running server. */
 export interface FenbuServer {
-  /** `fenbu://host:port`: one port that recognises the protocol of each connection. */
+  /** `fenbu://host:port`. The port detects the protocol of each connection. */
   readonly url: string
   readonly host: string
   readonly port: number
-  /** Where clients of ZooKeeper connect: the common port, unless there is one of their own. */
+  /** Port for ZooKeeper clients: the main port, unless `zookeeperPort` was set. */
   readonly zookeeperPort: number
-  /** Where AMQP clients connect if there is a broker: the common port, unless there is one of its own. */
+  /** Port for AMQP clients, if the broker runs: the main port, unless `amqpPort` was set. */
   readonly amqpPort: number
-  /** Where the management API is, on 127.0.0.1; undefined if it was not asked for. */
+  /** Port of the management API on 127.0.0.1. Undefined unless `managementPort` was set. */
   readonly managementPort: number | undefined
   /** Absolute path of the data folder. */
   readonly data: string
   readonly identity: ServerIdentity
-  /** Called once if it stops without having been asked to; it has closed itself then. */
+  /** Registers a listener that is called once if the server stops unexpectedly. The server closes itself. */
   onDeath(listener: (error: FenbuError) => void): void
-  /** Stops accepting, lets connections finish what is under way, closes the data. Twice is fine. */
+  /** Stops accepting connections, lets requests in flight finish, and closes the data folder. Idempotent. */
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }
 
 /**
- * Starts a fenbu server in this process: its log, its coordinator, and one port. One of a cluster is ready when a
- * majority of the members is.
- * Fails with `SERVER_DATA_IN_USE`, `SERVER_DATA_FOREIGN`, `SERVER_DATA_UNUSABLE`,
- * `SERVER_DATA_INCOMPLETE`, `SERVER_IDENTITY_CORRUPT`, `HOST_ADDRESS_IN_USE`, `HOST_EXPOSED`, `STORAGE_…`, `CLUSTER_…`, `FILE_…`; everything it opened is closed again then.
+ * Starts a fenbu server in this process. For a cluster member it resolves once a majority of the members is up.
+ *
+ * Fails with `SERVER_DATA_IN_USE`, `SERVER_DATA_FOREIGN`, `SERVER_DATA_UNUSABLE`, `SERVER_DATA_INCOMPLETE`,
+ * `SERVER_IDENTITY_CORRUPT`, `HOST_ADDRESS_IN_USE`, `HOST_EXPOSED`, `STORAGE_…`, `CLUSTER_…` or `FILE_…`, after closing
+ * everything that it opened.
  */
 export async function startServer(options: ServerOptions = {}): Promise<FenbuServer> {
   const resolved = resolveServerOptions(options)
   if (resolved.cluster) return await startMember(resolved, resolved.cluster)
-  // Most of a server, loaded while the threads of the disk start and the folder is claimed.
+  // Most of the server's code loads while the disk threads start and the folder is locked.
   const loading = import('./standalone-server.ts')
-  // It is waited for below; until then its failure must not count as unhandled.
+  // Awaited below. Until then its failure must not count as an unhandled rejection.
   loading.catch(() => undefined)
   const folder = await openDataFolder(resolved.data)
   const { StandaloneServer } = await loading.catch(async (error: unknown) => {

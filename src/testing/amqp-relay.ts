@@ -1,41 +1,41 @@
-// Frames of AMQP 0-9-1: `u8 type | u16 channel | u32 length | payload | u8 end`; a method's payload begins with class and
-// method. No more of the protocol is loaded here: it would take longer than to start a server.
+// An AMQP 0-9-1 frame is `u8 type | u16 channel | u32 length | payload | u8 end`, and a method's payload begins with
+// its class and method ids. The full codec is not imported, because loading it takes longer than starting a server.
 
 const METHOD = 1
 const HEARTBEAT = 8
 const FRAME_END = 0xce
 const HEAD_BYTES = 7
-/** Class and method, as they stand next to each other. */
+/** Class id and method id as one u32. */
 const START_OK = 0x000a_000b
 const BLOCKED = 0x000a_003c
 const UNBLOCKED = 0x000a_003d
 const PUBLISH = 0x003c_0028
 const ACK = 0x003c_0050
 const NACK = 0x003c_0078
-/** What a client sends before its first frame. */
+/** Length of the protocol header that precedes a client's first frame. */
 const PROTOCOL_HEADER_BYTES = 8
 
-/** What a broker can do to its publishers; all connections of a proxy read it. */
+/** The publisher faults in effect, shared by all connections of a proxy. */
 export interface PublisherFaults {
-  /** Why nothing that is published is taken; undefined: it is. */
+  /** The reason for `connection.blocked`. Undefined while publishers are not blocked. */
   blockedReason: string | undefined
-  /** Confirms arrive as refusals. */
+  /** Turns each `basic.ack` into a `basic.nack`. */
   refusesConfirms: boolean
 }
 
-/** Whether a connection begins as those of AMQP do. */
+/** True if the bytes begin with the AMQP protocol header. */
 export function beginsAsAmqp(bytes: Buffer): boolean {
   return bytes.toString('latin1', 0, 4) === 'AMQP'
 }
 
-/** An AMQP connection that goes through a proxy: frame by frame, so that some can be held, changed or added. */
+/** Relays one AMQP connection frame by frame, so that frames can be held back, changed or injected. */
 export class AmqpRelay {
   readonly #faults: PublisherFaults
   readonly #toClient: (bytes: Buffer) => void
   readonly #toServer: (bytes: Buffer) => void
   readonly #ofClient = new Frames()
   readonly #ofServer = new Frames()
-  /** What the client has sent since it was blocked; undefined while it is not. */
+  /** Frames that the client has sent since it was blocked. Undefined while it is not blocked. */
   #held: Buffer[] | undefined
   #supportsBlocked = false
 
@@ -48,10 +48,10 @@ export class AmqpRelay {
   fromClient(chunk: Buffer): void {
     for (const frame of this.#ofClient.take(chunk)) {
       const method = methodOf(frame)
-      // Among the capabilities that it names.
+      // The client lists this among its capabilities.
       if (method === START_OK) this.#supportsBlocked = frame.includes('connection.blocked')
       if (method === PUBLISH && this.#faults.blockedReason !== undefined) this.#block()
-      // A heartbeat may stand between any two frames, and a client without one would be taken for dead.
+      // Heartbeats may appear between any two frames and must pass, or the broker would consider the client dead.
       if (this.#held === undefined || frame[0] === HEARTBEAT) this.#toServer(frame)
       else this.#held.push(frame)
     }
@@ -59,13 +59,13 @@ export class AmqpRelay {
 
   fromServer(chunk: Buffer): void {
     for (const frame of this.#ofServer.take(chunk)) {
-      // Both have the tag and one byte of flags.
+      // Both methods consist of a delivery tag and one byte of flags.
       if (methodOf(frame) === ACK && this.#faults.refusesConfirms) frame.writeUInt32BE(NACK, HEAD_BYTES)
       this.#toClient(frame)
     }
   }
 
-  /** Publishers may go on: what was held goes to the broker. */
+  /** Unblocks the client and forwards the held frames to the broker. */
   unblock(): void {
     const held = this.#held
     if (held === undefined) return
@@ -83,7 +83,7 @@ export class AmqpRelay {
   }
 }
 
-/** Cuts a stream into frames, which are copies; the header of the protocol counts as one. */
+/** Splits a stream into copied frames. The protocol header counts as a frame. */
 class Frames {
   #rest: Buffer = Buffer.alloc(0)
 

@@ -1,23 +1,23 @@
 import { connect as connectTcp, createServer, type Server, type Socket } from 'node:net'
 import { AmqpRelay, beginsAsAmqp, type PublisherFaults } from './amqp-relay.ts'
 
-/** Where something listens. */
+/** A TCP address. */
 export interface ProxyAddress {
   readonly host: string
   readonly port: number
 }
 
-/** One for the reset to arrive, one for the client to be told. */
+/** One tick for the reset to arrive, and one for the client to handle it. */
 const TICKS_TO_NOTICE = 2
 
 interface Pair {
   readonly near: Socket
   readonly far: Socket
-  /** Made when the client speaks AMQP. */
+  /** Set if the client speaks AMQP. */
   amqp?: AmqpRelay
 }
 
-/** A relay in front of a server that can behave like a bad network. */
+/** A TCP proxy that injects network faults in front of any server. */
 export class FaultProxy {
   readonly address: ProxyAddress
   readonly #server: Server
@@ -35,7 +35,7 @@ export class FaultProxy {
     server.on('connection', (near) => this.#accept(near))
   }
 
-  /** Listens on a free port of the loopback. */
+  /** Opens a proxy to `target` on a free loopback port. */
   static open(target: ProxyAddress): Promise<FaultProxy> {
     return new Promise((resolve, reject) => {
       const server = createServer({ noDelay: true })
@@ -52,8 +52,8 @@ export class FaultProxy {
   }
 
   /**
-   * Cuts every connection; clients may come back at once. Resolves when the connections are gone and clients in
-   * this process have heard of it: a call made afterwards waits for the next connection.
+   * Resets every connection; clients may reconnect at once. Resolves once clients in this process have noticed, so a
+   * later call waits for the next connection.
    */
   async dropConnections(): Promise<void> {
     const gone = [...this.#pairs].map(({ near, far }) => {
@@ -63,11 +63,11 @@ export class FaultProxy {
       return closed
     })
     await Promise.all(gone)
-    // The sockets of this process are polled once in each turn of the event loop.
+    // The sockets of this process are polled once per event-loop tick.
     for (let tick = 0; tick < TICKS_TO_NOTICE; tick++) await new Promise((resolve) => setImmediate(resolve))
   }
 
-  /** Cuts every new connection as soon as it is made, until `acceptConnections`. */
+  /** Resets every new connection at once, until `acceptConnections`. */
   refuseConnections(): void {
     this.#refusing = true
   }
@@ -76,7 +76,7 @@ export class FaultProxy {
     this.#refusing = false
   }
 
-  /** Connections stay open and carry nothing in either direction, like a cable that was pulled, until `resume`. */
+  /** Stops forwarding in both directions without closing connections, like a network partition, until `resume`. */
   pause(): void {
     this.#paused = true
     for (const pair of this.#pairs) pausePair(pair)
@@ -90,14 +90,14 @@ export class FaultProxy {
     }
   }
 
-  /** What is sent from now on takes so much longer, in each direction; 0: no longer than usual. */
+  /** Adds `ms` of latency in each direction. 0 removes it. */
   delay(ms: number): void {
     this.#delayMs = ms
   }
 
   /**
-   * Takes nothing that is published by AMQP, as a broker whose memory or disk is full, until `unblockPublishers`. Clients
-   * that asked for it are told why: `connection.blocked`.
+   * Blocks AMQP publishers, like a broker with a memory or disk alarm, until `unblockPublishers`. Clients that support
+   * it receive `connection.blocked`.
    */
   blockPublishers(reason = 'low on memory'): void {
     this.#publisherFaults.blockedReason = reason
@@ -109,8 +109,8 @@ export class FaultProxy {
   }
 
   /**
-   * Publishers of AMQP hear that their messages were refused, until `acceptConfirms`. The broker has them all the same: a
-   * publisher that sends them again sends them twice.
+   * Turns AMQP publisher confirms into `basic.nack`, until `acceptConfirms`. The broker still keeps the messages, so a
+   * publisher that resends them creates duplicates.
    */
   refuseConfirms(): void {
     this.#publisherFaults.refusesConfirms = true
@@ -148,7 +148,7 @@ export class FaultProxy {
     if (this.#paused) pausePair(pair)
   }
 
-  /** Tests send little: what a slow side leaves unread stays in this process. */
+  /** There is no backpressure: tests send little, and unread data is buffered in this process. */
   #relay(pair: Pair): void {
     const { near, far } = pair
     const [toNear, toFar] = [this.#delayedWriter(near), this.#delayedWriter(far)]
@@ -161,7 +161,7 @@ export class FaultProxy {
     far.on('end', () => toNear(undefined))
   }
 
-  /** Sends in order, each piece when its delay is over; undefined ends it. */
+  /** Returns a function that writes chunks in order, each after its delay. Undefined ends the stream. */
   #delayedWriter(to: Socket): (bytes: Uint8Array | undefined) => void {
     const send = (bytes: Uint8Array | undefined): void => void (bytes ? to.write(bytes) : to.end())
     let last = Promise.resolve()

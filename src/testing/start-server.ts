@@ -2,15 +2,15 @@ import { booleanOption, checkKnownOptions, stringOption } from '../base/index.ts
 import { type EmbeddedServer, type ServerFeature, startEmbedded } from '../server/index.ts'
 import { FaultProxy } from './fault-proxy.ts'
 
-/** What a server can be asked for. */
+/** A feature that a test server can run. */
 export type TestFeature = ServerFeature
 
 export interface TestServerOptions {
   /** The features that the test needs. Default all. */
   readonly only?: readonly TestFeature[]
-  /** Keep the data in this folder, for tests of restarts. Default a folder that ends with the server. */
+  /** Data folder, for tests of restarts. Default: a temporary folder that is removed with the server. */
   readonly data?: string
-  /** The coordinator's tick, ms: sessions live for 2 to 20 of them. Default 200, so that tests need not wait. */
+  /** The coordination tick, in ms. Session timeouts are 2 to 20 ticks. Default 200, so that sessions expire quickly. */
   readonly tickMs?: number
   /**
    * Makes the broker refuse the requests that RabbitMQ 4.2 refuses, so that a test fails where production would. Default
@@ -19,30 +19,30 @@ export interface TestServerOptions {
   readonly strict?: boolean
 }
 
-/** What can go wrong between a client and the server, on demand. */
+/** Faults that a test can inject between the clients and the server. */
 export interface Faults {
   /**
-   * Cuts every connection; clients may come back at once. Resolves when clients in this process have heard of it: a
-   * call made afterwards waits for the next connection.
+   * Resets every connection; clients may reconnect at once. Resolves once clients in this process have noticed, so a
+   * later call waits for the next connection.
    */
   dropConnections(): Promise<void>
-  /** Cuts new connections as soon as they are made, until `acceptConnections`. */
+  /** Resets every new connection at once, until `acceptConnections`. */
   refuseConnections(): void
   acceptConnections(): void
-  /** Connections stay open and carry nothing, like a cable that was pulled, until `resume`. */
+  /** Stops forwarding in both directions without closing connections, like a network partition, until `resume`. */
   pause(): void
   resume(): void
-  /** What is sent from now on takes so many ms longer in each direction; 0: no longer than usual. */
+  /** Adds `ms` of latency in each direction. 0 removes it. */
   delay(ms: number): void
   /**
-   * Takes nothing that is published by AMQP, as a broker whose memory or disk is full, until `unblockPublishers`. Clients
-   * that asked for it are told why: `connection.blocked`.
+   * Blocks AMQP publishers, like a broker with a memory or disk alarm, until `unblockPublishers`. Clients that support
+   * it receive `connection.blocked`.
    */
   blockPublishers(reason?: string): void
   unblockPublishers(): void
   /**
-   * Publishers of AMQP hear that their messages were refused (`basic.nack`), until `acceptConfirms`. The broker has them all
-   * the same: a publisher that sends them again sends them twice.
+   * Turns AMQP publisher confirms into `basic.nack`, until `acceptConfirms`. The broker still keeps the messages, so a
+   * publisher that resends them creates duplicates.
    */
   refuseConfirms(): void
   acceptConfirms(): void
@@ -50,11 +50,11 @@ export interface Faults {
 
 /** A fenbu server for one test. */
 export interface TestServer {
-  /** `fenbu://127.0.0.1:<port>`, for `connect` of fenbu. */
+  /** `fenbu://127.0.0.1:<port>`, for fenbu's `connect`. */
   readonly url: string
-  /** The same place as `zookeeper://127.0.0.1:<port>`, for clients of ZooKeeper. */
+  /** `zookeeper://127.0.0.1:<port>`, for ZooKeeper clients. */
   readonly zookeeperUrl: string
-  /** The same place as `amqp://guest:guest@127.0.0.1:<port>`, for clients of RabbitMQ. */
+  /** `amqp://guest:guest@127.0.0.1:<port>`, for AMQP clients. */
   readonly amqpUrl: string
   readonly host: string
   readonly port: number
@@ -66,8 +66,8 @@ export interface TestServer {
 const TICK_MS_DEFAULT = 200
 
 /**
- * Starts a server of its own on a free port, in a thread, ready in a fraction of a second. Fails with
- * `SERVER_FEATURE_UNAVAILABLE` for a feature that this version does not have.
+ * Starts a private server in a worker thread, on a free port and behind a fault proxy. Fails with
+ * `SERVER_FEATURE_UNAVAILABLE` for an unknown feature.
  *
  * ```ts
  * const server = await startServer({ only: ['coordination'] })

@@ -4,8 +4,8 @@ import { join } from 'node:path'
 import { connect } from 'fenbu/kv'
 import { startServer } from 'fenbu/server'
 
-// Three servers that keep the same map. Here they share a process, so that one command shows everything; elsewhere each is
-// `fenbu server --cluster …` on a machine of its own.
+// Three servers that replicate one map. They share a process here so that one command shows everything; in production
+// each runs `fenbu server --cluster …` on its own machine.
 
 const firstPort = Number(process.argv[2] ?? 7431)
 const members = [0, 1, 2].map((i) => `127.0.0.1:${firstPort + i}`)
@@ -27,11 +27,11 @@ const text = new TextEncoder()
 const { version } = await map.put('colour', text.encode('red'))
 console.log(`colour is red, version ${version}`)
 
-// Only if nobody changed it since: the second of these finds another version.
+// Compare-and-set: the first put succeeds, and the second fails because the version has changed.
 console.log(await map.put('colour', text.encode('blue'), { ifVersion: version }))
 console.log(await map.put('colour', text.encode('green'), { ifVersion: version }))
 
-// One of three may be missing.
+// A cluster of three tolerates the loss of one server.
 await servers[0]?.close()
 const found = await map.get('colour')
 console.log(`without ${members[0]}, colour is ${new TextDecoder().decode(found?.value)}`)

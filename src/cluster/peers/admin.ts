@@ -1,3 +1,5 @@
+// Admin requests, used by `fenbu cluster` and by bootstrapping servers. They travel as JSON, so the keys below are wire
+// format.
 import { type FenbuError, isFenbuError, type Random } from '../../base/index.ts'
 import { type DialWorld, dial, nodeDialWorld, nodeRandom, parseAddress } from '../../host/index.ts'
 import { clusterError } from '../errors.ts'
@@ -6,26 +8,26 @@ import { OutboundConnection } from './connection/outbound-connection.ts'
 import { peerProtocol } from './connection/peer-frames.ts'
 import { ADMIN_GROUP, type PeerStatus } from './connection/peers.ts'
 
-/** A member as people and programs name it: plain text. */
+/** A member's id and address. */
 export interface NodeName {
   readonly id: string
   readonly address: string
 }
 
-/** What one server says of itself and of its cluster. */
+/** One server's status and its view of the cluster. */
 export interface NodeReport {
-  /** Empty while it belongs to none. */
+  /** Empty until the server has joined a cluster. */
   readonly clusterId: string
   readonly nodeId: string
-  /** Where the others reach it. */
+  /** Address at which the other members reach the server. */
   readonly address: string
-  /** The servers that it was told to found a cluster with, sorted. */
+  /** The server's configured seed addresses, sorted. */
   readonly seats: readonly string[]
-  /** Those that founded its cluster; empty if it does not know, or belongs to none. */
+  /** The initial members of the cluster. Empty if the server has not joined one or was added later. */
   readonly founders: readonly NodeName[]
   readonly groups: readonly GroupReport[]
   readonly peers: readonly PeerStatus[]
-  /** Connections of nodes that it has refused since it started, by the code of the error. */
+  /** Number of peer connections refused since the server started, by error code. */
   readonly refused?: Readonly<Record<string, number>>
 }
 
@@ -41,14 +43,14 @@ export interface GroupReport {
   readonly voters: readonly NodeName[]
   readonly outgoing: readonly NodeName[]
   readonly learners: readonly NodeName[]
-  /** Messages and entries that were of no use since this server started, by reason; late ones come with every election. */
+  /** Messages and entries dropped since the server started, by reason. Every election causes some stale messages. */
   readonly ignored: Readonly<Record<string, number>>
 }
 
-/** What anybody may ask who knows the secret of the cluster. */
+/** A request that any holder of the cluster's credentials may send. */
 export type AdminRequest =
   | { readonly ask: 'report' }
-  /** Takes the server at this address in. */
+  /** Adds the server at this address as a voter. */
   | { readonly ask: 'add'; readonly address: string }
   | { readonly ask: 'remove' | 'transfer'; readonly node: string }
 
@@ -58,12 +60,12 @@ type AdminResponse =
 
 export interface AdminOptions {
   readonly credentials?: PeerCredentials
-  /** Time for connection and answer, ms. Default 5 000; taking a server in may need much more. */
+  /** Time limit for connecting and for the response, in ms. Default 5 000. Adding a server may take much longer. */
   readonly timeoutMs?: number
   readonly world?: DialWorld & { readonly random: Random }
 }
 
-/** Asks one server one question, and leaves. Rejects with `HOST_…`, `CLUSTER_…` or what the server failed with. */
+/** Sends one admin request over a new connection. Rejects with `HOST_…` or `CLUSTER_…`. */
 export async function askServer(
   address: string,
   request: AdminRequest,
@@ -109,7 +111,7 @@ export async function askServer(
   return decodeReport(answer)
 }
 
-/** Answers at the desk: `serve` may take its time, and rejects with what the asker is told. */
+/** Decodes an admin request, runs `serve`, and answers with its report or its error. */
 export function handleAdminRequest(
   payload: Uint8Array,
   serve: (request: AdminRequest) => Promise<NodeReport>,
@@ -132,7 +134,7 @@ function decodeRequest(payload: Uint8Array): AdminRequest {
   if (ask === 'report') return { ask }
   if (ask === 'add' && typeof address === 'string') return { ask, address }
   if ((ask === 'remove' || ask === 'transfer') && typeof node === 'string') return { ask, node }
-  throw clusterError('CLUSTER_PROTOCOL_VIOLATION', 'a question that this version does not know')
+  throw clusterError('CLUSTER_PROTOCOL_VIOLATION', 'unknown admin request')
 }
 
 function decodeReport(payload: Uint8Array): NodeReport {
@@ -150,7 +152,7 @@ function decodeObject(payload: Uint8Array): Readonly<Record<string, unknown>> {
     const value: unknown = JSON.parse(new TextDecoder().decode(payload))
     if (typeof value === 'object' && value !== null) return value as Record<string, unknown>
   } catch {
-    // Refused below, as everything else that is no object.
+    // Rejected below, like any other value that is not an object.
   }
-  throw clusterError('CLUSTER_PROTOCOL_VIOLATION', 'what came is no JSON object')
+  throw clusterError('CLUSTER_PROTOCOL_VIOLATION', 'the admin message is not a JSON object')
 }

@@ -3,31 +3,31 @@ import { isFenbuError, shownError } from '../../base/index.ts'
 import { clusterError } from '../errors.ts'
 import type { GroupReport, NodeName, NodeReport } from './admin.ts'
 
-/** To which cluster a server belongs, kept with its data. */
+/** The cluster that a server belongs to, stored in its identity file. */
 export interface Membership {
   readonly clusterId: string
-  /** The members that its groups begin with; empty for a server that was taken in later. */
+  /** The initial members of each group. Empty for a server that was added later. */
   readonly founders: readonly NodeName[]
 }
 
-/** A server with an empty folder. */
+/** A server with an empty data folder. */
 export interface NewServer {
   readonly nodeId: string
   readonly address: string
-  /** All addresses of the cluster to be, its own among them; sorted. */
+  /** The seed addresses, sorted, including the server's own. */
   readonly seats: readonly string[]
 }
 
-/** What the other seats said, or why they did not. */
+/** Each other seed's report, or the error from requesting it. */
 export type SeedReports = ReadonlyMap<string, NodeReport | Error>
 
-/** `waiting`: what must happen first, for people. */
+/** `waiting` lists, for the operator, what must happen before the server can join. */
 export type BootstrapDecision = { readonly membership: Membership } | { readonly waiting: readonly string[] }
 
 /**
- * Decides for a server without data whether it founds a cluster, or which it belongs to. A cluster is founded only when
- * every seed has answered and none has data: so a server that lost its folder never founds a second one beside the
- * first. All founders come to the same members and the same id by themselves. Throws `CLUSTER_MISCONFIGURED`.
+ * Decides whether a server without data bootstraps a new cluster or joins a running one. It bootstraps only when every
+ * seed has responded and none has data, so a server that lost its folder never creates a second cluster. All initial
+ * members derive the same member list and cluster id independently. Throws `CLUSTER_MISCONFIGURED`.
  */
 export function decideBootstrap(server: NewServer, answers: SeedReports): BootstrapDecision {
   const reports = [...answers].flatMap(([seed, answer]) =>
@@ -62,14 +62,14 @@ function joinRunning(running: readonly SeedReport[], { nodeId, address }: NewSer
   return {
     waiting: [
       former
-        ? `cluster ${clusterId} has a member ${former.id} at ${address}, and this folder is empty: it never votes under an identity that it lost. ` +
-          `Give the server its folder back; or replace the member: fenbu cluster remove ${former.id} --server ${seed}, then ${advice}`
-        : `cluster ${clusterId} runs without this server; take it in: ${advice}`,
+        ? `cluster ${clusterId} has a member ${former.id} at ${address}, but this data folder is empty, so this server cannot act as that member. ` +
+          `Restore the original folder, or replace the member: fenbu cluster remove ${former.id} --server ${seed}, then ${advice}`
+        : `cluster ${clusterId} is running without this server; add it: ${advice}`,
     ],
   }
 }
 
-/** Nobody founds anything with servers that were told something else. */
+/** Throws unless all seeds have distinct ids and the same seed list. */
 function checkAgreement({ nodeId, address, seats }: NewServer, reports: readonly SeedReport[]): void {
   const ids = new Map([[nodeId, address]])
   for (const report of reports) {
@@ -81,7 +81,7 @@ function checkAgreement({ nodeId, address, seats }: NewServer, reports: readonly
     ids.set(report.nodeId, report.seed)
     if (report.seats.join() !== seats.join())
       throw misconfigured(
-        `${report.seed} was told to found a cluster of ${report.seats.join(', ') || 'nobody'}, ${address} one of ${seats.join(', ')}; ` +
+        `${report.seed} has the member list [${report.seats.join(', ')}], but ${address} has [${seats.join(', ')}]; ` +
           'give all servers the same list',
       )
   }

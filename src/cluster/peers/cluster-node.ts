@@ -26,30 +26,30 @@ import { ADMIN_GROUP, Peers } from './connection/peers.ts'
 export interface ClusterNodeSetup {
   readonly world: DialWorld & { readonly random: Random; readonly timers: Timers }
   readonly identity: NodeIdentity
-  /** Where the others reach this server. */
+  /** Address at which the other members reach this server. */
   readonly address: string
-  /** The servers to found a cluster with, this one among them. */
+  /** Addresses of the initial members, including this server's. */
   readonly seeds: readonly string[]
-  /** Empty for a server that has not found its cluster, or was taken in later. */
+  /** Empty for a server that has not bootstrapped yet, or was added later. */
   readonly initialMembers: Membership['founders']
   readonly credentials?: PeerCredentials
-  /** Writes that the disk has made durable, ever. */
+  /** Total number of writes that the disk has made durable. */
   readonly written: () => number
-  /** Something is wrong that people should look at; said once while it lasts. */
+  /** Reports a problem that an operator should look at. Repeats of the last one are suppressed. */
   readonly onProblem?: (problem: string) => void
-  /** The server must stop. */
+  /** Reports a failure after which the server must stop. */
   readonly onFailure?: (error: FenbuError) => void
   readonly peers?: PeerOptions
 }
 
-/** Pause between two rounds of asking who is there. */
+/** Delay between two polls of the seeds, and between two attempts at a membership change. */
 const RETRY_MS = 250
 const REPORT_TIMEOUT_MS = 2_000
-/** Wishes of people that are carried out at a time: for each that adds a server this one connects to an address. */
+/** Limit on concurrent admin changes. Each `add` makes this server connect to an address. */
 const CHANGES_MAX = 16
-/** At what belongs to one change of the members. */
+/** Attempts at each step of a membership change. */
 const ATTEMPTS_MAX = 10
-/** Nobody need hear that servers which are started together are not there yet, or that one is started anew. */
+/** Delay before a missing server is reported, so that normal starts and restarts cause no warning. */
 const WARN_AFTER_MS = 3_000
 
 type GroupReplica = Pick<
@@ -57,7 +57,10 @@ type GroupReplica = Pick<
   'status' | 'appliedIndex' | 'ignored' | 'changeMembers' | 'transfer' | 'readBarrier'
 >
 
-/** One server of a cluster: finds the others, says who takes part, takes in and lets go. Its groups are replicas. */
+/**
+ * The cluster membership of one server: bootstraps or joins the cluster, reports its status, and adds and removes
+ * members in each of its replica groups.
+ */
 export class ClusterNode implements AsyncClosable {
   readonly peers: Peers
   readonly #setup: ClusterNodeSetup
@@ -90,20 +93,20 @@ export class ClusterNode implements AsyncClosable {
     })
   }
 
-  /** For the listener at `address`. */
+  /** The cluster protocol, for the listener at `address`. */
   service(): Service {
     return this.peers.service()
   }
 
-  /** Whom a group begins with; undefined if this server was taken in later, and will be told. */
+  /** The initial members of each group. Undefined for a server that was added later: it learns them from the leader. */
   get firstMembers(): Members | undefined {
     if (this.#initialMembers.length === 0) return undefined
     return { voters: this.#initialMembers.map(memberOf), outgoing: [], learners: [] }
   }
 
   /**
-   * For a server without data: resolves once it founded a cluster with all others, or was taken into one. `keep` makes
-   * that durable before anybody is told. Rejects with `CLUSTER_MISCONFIGURED`.
+   * Bootstraps a server without data. Resolves once it has formed a cluster with all other seeds, or was added to one.
+   * `persist` makes the membership durable before any peer sees it. Rejects with `CLUSTER_MISCONFIGURED`.
    */
   async findCluster(persist: (membership: Membership) => Promise<void>): Promise<void> {
     const { address, identity, world } = this.#setup
@@ -123,7 +126,7 @@ export class ClusterNode implements AsyncClosable {
         this.#warn(`waiting for the cluster: ${verdict.waiting.join('; ')}`)
       await sleep(world.timers, RETRY_MS)
     }
-    throw clusterError('CLUSTER_CLOSED', 'the server was closed before it had found its cluster')
+    throw clusterError('CLUSTER_CLOSED', 'the server was closed before it had joined a cluster')
   }
 
   addGroup(name: string, replica: GroupReplica): void {
@@ -170,7 +173,10 @@ export class ClusterNode implements AsyncClosable {
   async #serve(request: AdminRequest): Promise<NodeReport> {
     if (request.ask === 'report') return this.report()
     if (this.#changesInFlight >= CHANGES_MAX)
-      throw clusterError('CLUSTER_REJECTED', `${CHANGES_MAX} changes of the members are under way already`)
+      throw clusterError(
+        'CLUSTER_REJECTED',
+        `${CHANGES_MAX} membership changes are already in progress; retry later`,
+      )
     this.#changesInFlight++
     try {
       await this.#execute(request)
@@ -202,7 +208,8 @@ export class ClusterNode implements AsyncClosable {
     const isOther = (member: Member): boolean => member.id !== id
     const members = await this.#allMembers()
     const elsewhere = members.find((member) => member.id === id && member.address !== address)
-    // One that has moved says so itself. Another name for it may mean something else to the others, as localhost does.
+    // A member that has moved must report the new address itself. An alias such as localhost may mean another host to
+    // the others.
     if (elsewhere && newcomer.address !== address)
       throw clusterError(
         'CLUSTER_REJECTED',
@@ -222,9 +229,9 @@ export class ClusterNode implements AsyncClosable {
 
   async #remove(node: NodeId): Promise<void> {
     const stays = ({ id }: Member): boolean => id !== node
-    // One of some groups only is left of an attempt that failed half-way.
+    // A node that is in only some groups, after a removal that failed halfway, can still be removed.
     if ((await this.#allMembers()).every(stays))
-      throw clusterError('CLUSTER_REJECTED', `${node} is no member`)
+      throw clusterError('CLUSTER_REJECTED', `${node} is not a member of the cluster`)
     await this.#change(({ voters, learners }) => [voters.filter(stays), learners.filter(stays)])
   }
 
@@ -237,7 +244,7 @@ export class ClusterNode implements AsyncClosable {
     return members.flatMap(({ voters, learners }) => [...voters, ...learners])
   }
 
-  /** In one group after the other. */
+  /** Applies a membership change to each group in sequence. */
   async #change(
     wanted: (present: Members) => readonly [voters: readonly Member[], learners: readonly Member[]],
   ): Promise<void> {
@@ -257,15 +264,15 @@ export class ClusterNode implements AsyncClosable {
       if (!mayHaveChanged || !isFenbuError(cause)) throw cause
       throw clusterError(
         'CLUSTER_UNKNOWN',
-        `the members may have changed, or some of them; the last attempt: ${cause.message}`,
+        `the membership change may have been applied, fully or in part; last error: ${cause.message}`,
         { cause },
       )
     }
   }
 
   /**
-   * From its first entry on a change needs a majority of the new voters, and so would taking it back. They are asked now:
-   * the connection to a server that froze stays open for a while.
+   * Rejects a change whose new voters have no live majority: from its first entry on, both the change and its reversal
+   * would need one. The voters are polled, because the connection to a frozen server stays open for a while.
    */
   async #checkMajority(voters: readonly Member[]): Promise<void> {
     const answers = await Promise.all(voters.map((voter) => this.#responds(voter)))
@@ -274,7 +281,7 @@ export class ClusterNode implements AsyncClosable {
       throw clusterError(
         'CLUSTER_REJECTED',
         `the ${voters.length} voters after this change would have no majority without ${absent.join(', ')}; ` +
-          'first start or remove whoever does not answer',
+          'first start or remove the servers that do not respond',
       )
   }
 
@@ -284,7 +291,7 @@ export class ClusterNode implements AsyncClosable {
     return !(answer instanceof Error) && answer.nodeId === id
   }
 
-  /** Asks again, if a leader is missing or new for a moment, or a server too busy to answer: it comes to the same. */
+  /** Retries an idempotent step, to ride out an election or a busy server. */
   async #withRetries<Result>(work: () => Promise<Result>): Promise<Result> {
     for (let attempts = 1; ; attempts++)
       try {
@@ -297,7 +304,8 @@ export class ClusterNode implements AsyncClosable {
 
   #warnIfUnreachable({ id, address }: Member): void {
     const problem = this.peers.status().find((peer) => peer.id === id)?.problem
-    if (problem !== undefined && !this.#isClosed) this.#warn(`member ${id} at ${address} is away: ${problem}`)
+    if (problem !== undefined && !this.#isClosed)
+      this.#warn(`member ${id} at ${address} is unreachable: ${problem}`)
   }
 
   #warn(problem: string): void {
@@ -311,7 +319,7 @@ function memberOf({ id, address }: Membership['founders'][number]): Member {
   return { id: id as NodeId, address }
 }
 
-/** This server may lag behind: whoever was taken in meanwhile must not be left out of the next change. */
+/** Reads the members behind a read barrier: a lagging server would otherwise drop a recently added member. */
 async function newestMembers(replica: GroupReplica): Promise<Members> {
   await replica.readBarrier()
   return replica.status().members

@@ -2,32 +2,32 @@ import { createHash } from 'node:crypto'
 import { invalidOption } from '../../base/index.ts'
 import { type Acl, ANYONE, PERMISSION } from '../core/index.ts'
 
-/** What an entry of an ACL allows: `create` and `delete` are about children, `admin` about the ACL itself. */
+/** A permission in an ACL entry. `create` and `delete` apply to children, and `admin` to the ACL itself. */
 export type Permission = 'read' | 'write' | 'create' | 'delete' | 'admin' | 'all'
 
 type Permissions = readonly [Permission, ...Permission[]]
 
 /**
- * Entries of ACLs. A node allows what any of its entries allows; children do not inherit them.
+ * Builders for ACL entries. A node allows whatever any of its entries allows. Children do not inherit the ACL.
  *
  * ```ts
  * await client.create('/prices', data, { acl: [acl.auth('all'), acl.world('read')] })
  * ```
  */
 export const acl = {
-  /** Anyone at all. */
+  /** Grants permissions to every client. */
   world: (...permissions: Permissions): Acl => entry(ANYONE.scheme, ANYONE.id, permissions),
 
-  /** Whoever this client has proved to be; `COORDINATION_INVALID_ACL` if it has proved nothing. */
+  /** Grants permissions to this client's authenticated users. Fails with `COORDINATION_INVALID_ACL` if it has none. */
   auth: (...permissions: Permissions): Acl => entry('auth', '', permissions),
 
-  /** A user with a password. The ACL holds a hash of both, not the password. */
+  /** Grants permissions to a user with a password. The ACL stores a hash of both, not the password. */
   digest(user: string, password: string, ...permissions: Permissions): Acl {
     const hash = createHash('sha1').update(`${user}:${password}`).digest('base64')
     return entry('digest', `${user}:${hash}`, permissions)
   },
 
-  /** Clients at an address, or in a network such as `10.0.0.0/8`. */
+  /** Grants permissions to clients at an address, or in a network such as `10.0.0.0/8`. */
   ip: (network: string, ...permissions: Permissions): Acl => entry('ip', network, permissions),
 } as const
 

@@ -2,7 +2,7 @@ import { type Address, formatAddress } from '../../host/index.ts'
 import { coordinationError } from '../core/index.ts'
 import type { Call } from './call.ts'
 
-/** How a call fails for reasons of its connection, and what is known of its outcome then. */
+/** The connection-related errors of a call, each with the outcome that is known at that point. */
 export const callErrors = {
   closed: (what: string): Error => coordinationError('COORDINATION_CLOSED', `${what}: the client is closed`),
 

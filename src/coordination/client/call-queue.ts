@@ -7,8 +7,8 @@ export interface CallBounds {
 }
 
 /**
- * The calls of a client: those sent, whose replies come in the same order, and those waiting for a connection.
- * Both together are bounded, in number and bytes.
+ * A client's pending calls: those sent, whose replies arrive in the same order, and those that wait for a connection.
+ * Their total is bounded in number and bytes.
  */
 export class CallQueue {
   readonly #bounds: CallBounds
@@ -29,18 +29,18 @@ export class CallQueue {
     return this.#sent.length - this.#sentHead
   }
 
-  /** When the oldest call without a reply was sent. */
+  /** Send time of the oldest unanswered call. */
   get oldestSentMs(): number | undefined {
     return this.#sent[this.#sentHead]?.sentMs
   }
 
-  /** Throws `COORDINATION_TOO_MANY_IN_FLIGHT` where one more call would pass a bound. */
+  /** Throws `COORDINATION_TOO_MANY_IN_FLIGHT` if another call would exceed a limit. */
   checkCapacity(what: string): void {
     const { maxCalls, maxCallBytes } = this.#bounds
     if (this.size < maxCalls && this.#bytes < maxCallBytes) return
     throw coordinationError(
       'COORDINATION_TOO_MANY_IN_FLIGHT',
-      `${what}: ${this.size} calls of ${this.#bytes} bytes are under way; allowed: ${maxCalls} calls, ${maxCallBytes} bytes`,
+      `${what}: ${this.size} calls of ${this.#bytes} bytes are in flight; allowed: ${maxCalls} calls, ${maxCallBytes} bytes`,
     )
   }
 
@@ -59,7 +59,7 @@ export class CallQueue {
     return this.#sent[this.#sentHead]
   }
 
-  /** It was replied to. */
+  /** Removes the oldest sent call, whose reply has arrived. */
   shiftSent(): void {
     const call = this.#sent[this.#sentHead]
     if (call === undefined) return
@@ -89,7 +89,7 @@ export class CallQueue {
     return taken
   }
 
-  /** Forgets waiting calls that the application gave up. */
+  /** Drops waiting calls that were aborted or timed out. */
   dropSettledWaiting(): void {
     const kept = this.#waiting.filter((call) => !call.settled)
     if (kept.length === this.#waiting.length) return
@@ -97,13 +97,13 @@ export class CallQueue {
     this.#waiting = kept
   }
 
-  /** Calls whose time limit has passed; they stay in the order until their reply comes. */
+  /** The calls whose deadline has passed. Sent calls stay queued until their reply arrives. */
   *expired(nowMs: number): Generator<Call> {
     for (const calls of [this.#sent.slice(this.#sentHead), this.#waiting])
       for (const call of calls) if (!call.settled && call.deadlineMs <= nowMs) yield call
   }
 
-  /** The earliest time limit of the calls that wait for an answer. */
+  /** The earliest deadline among the unsettled calls. */
   nextDeadlineMs(): number | undefined {
     let next: number | undefined
     for (const calls of [this.#sent, this.#waiting])

@@ -2,43 +2,43 @@ import { isFenbuError } from '../../base/index.ts'
 import type { ByteReader, ByteWriter } from '../../bytes/index.ts'
 import { encodeRequest, type Request } from './request.ts'
 
-/** One request of the application, from the call to its end. */
+/** One request of the application, until its reply or failure. */
 export interface Call {
   /** `create /a`, for error messages. */
   readonly what: string
-  /** A failed read had no effect, whether the server saw it or not. */
+  /** A failed read had no effect, whether or not the server received it. */
   readonly readOnly: boolean
   readonly deadlineMs: number
   readonly timeoutMs: number
-  /** Counted against the bounds until the reply came. */
+  /** Size that counts against the limits until the reply arrives. */
   readonly bytes: number
   readonly xid: number
   /** The encoded frame while it waits for a connection. */
   frame: Uint8Array | undefined
   sentMs: number
-  /** Connections that it was sent over. */
+  /** Number of connections that it was sent over. */
   attempts: number
-  /** The application has its answer; the reply, if it comes, only keeps the order. */
+  /** True once the caller has a result. A late reply is only used to keep the order. */
   readonly settled: boolean
-  /** Handed the reply: the body in the reader if `error` is 0. What was given up sets no watch. */
+  /** Handles the reply, whose body is in the reader if `error` is 0. An abandoned call sets no watch. */
   replied(error: number, reader: ByteReader): void
   fail(error: unknown): void
-  /** Sets the frame once more, for another connection. */
+  /** Encodes the frame again, for a retry on another connection. */
   encodeAgain(scratch: ByteWriter): void
 }
 
-/** What is known of a call when its frame is encoded. */
+/** The properties of a call that are fixed when its frame is encoded. */
 export interface CallStart {
   readonly xid: number
   readonly bytes: number
   readonly timeoutMs: number
   readonly deadlineMs: number
   readonly signal: AbortSignal | undefined
-  /** The application gave the call up. */
+  /** Called when the application aborts the call. */
   aborted(): void
 }
 
-/** The call of a request; its end settles a promise. */
+/** A call that settles a promise. */
 export class RequestCall<Fields, Result> implements Call {
   readonly what: string
   readonly readOnly: boolean
@@ -87,7 +87,7 @@ export class RequestCall<Fields, Result> implements Call {
       this.#resolve(this.#request.result(error, reader))
     } catch (cause) {
       this.#reject(cause)
-      // A body that cannot be read: nothing that follows on this connection can be trusted.
+      // After a malformed body, nothing else on this connection can be trusted.
       if (isFenbuError(cause) && cause.code.startsWith('BYTES_')) throw cause
     }
   }

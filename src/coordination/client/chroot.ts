@@ -1,9 +1,9 @@
 import { invalidOption } from '../../base/index.ts'
 import type { Acl, Paths } from '../core/index.ts'
 
-/** The node that is the root for one client, in front of each of its paths, and whose its nodes are. */
+/** A client's root node, which prefixes all its paths, and its default ACL. */
 export class Chroot implements Paths {
-  /** The server's path of it; empty for none. */
+  /** The root's path on the server. Empty without a chroot. */
   readonly path: string
   readonly acl: readonly Acl[]
 
@@ -23,7 +23,7 @@ export class Chroot implements Paths {
     return path.slice(this.path.length) || '/'
   }
 
-  /** It and its parents, from the top. */
+  /** The root's path and those of its ancestors, from the top. */
   get levels(): readonly string[] {
     const names = this.path.split('/').slice(1)
     return names.map((_, depth) => `/${names.slice(0, depth + 1).join('/')}`)

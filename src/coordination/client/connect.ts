@@ -26,14 +26,13 @@ import { ClientSession } from './session/client-session.ts'
 import type { ClientState } from './session/session-machine.ts'
 import { parseCoordinationUrl } from './url.ts'
 
-/** Errors of a call that say only that what it asks for is not there. */
+/** Error codes that only mean that the node or watch does not exist. */
 const ABSENT: readonly number[] = [ERROR_CODE.NO_NODE, ERROR_CODE.NO_WATCHER]
 const CALLABLE: readonly string[] = ['read', 'watch', 'write', 'sync']
 
 /**
- * A client of the servers that the URL names: `zookeeper://h1:2181,h2:2181/chroot`, `fenbu://user:password@host:port`.
- * Makes the handle without I/O; it connects by itself, and `ready()` waits for it. A chroot that does not exist is
- * created.
+ * Creates a client for `zookeeper://h1:2181,h2:2181/chroot` or `fenbu://user:password@host:port`. It returns at once
+ * and connects in the background; `ready()` waits for the session. A missing chroot is created.
  *
  * ```ts
  * const client = connect('zookeeper://localhost:2181/shop')
@@ -50,7 +49,7 @@ export function connect(url: string | URL, options: CoordinationClientOptions = 
   return Client.open({ hosts: parsed.hosts, chroot, options: resolved, session }, () => undefined)
 }
 
-/** What all handles of one client stand on. */
+/** The state that all handles of one client share. */
 interface ClientParts {
   readonly hosts: readonly Address[]
   readonly chroot: Chroot
@@ -58,7 +57,7 @@ interface ClientParts {
   readonly session: ClientSession
 }
 
-/** What is the same for all operations; their methods come from the table. */
+/** The client's general methods. Those for single operations are generated from the operation table. */
 class Client implements Omit<CoordinationClient, keyof OperationMethods> {
   readonly #parts: ClientParts
   readonly #options: ResolvedClientOptions
@@ -107,7 +106,7 @@ class Client implements Omit<CoordinationClient, keyof OperationMethods> {
     return Client.open(this.#parts, context)
   }
 
-  /** The options of a call that ends no later than what it is made for. */
+  /** Limits a call's options to the deadline and signal of the context. */
   #limited(options: CallOptions = {}): CallOptions {
     const context = this.#context()
     if (context === undefined) return options
@@ -118,7 +117,7 @@ class Client implements Omit<CoordinationClient, keyof OperationMethods> {
     }
   }
 
-  /** One request; its reply becomes what the application is to get before any later frame is looked at. */
+  /** Sends one request. Its reply is processed, and its watch registered, before any later frame is read. */
   #make<Fields, Reply, Result>(
     operation: Operation<Fields, Reply>,
     call: ClientCall<Fields, Reply, Result>,
@@ -144,7 +143,7 @@ class Client implements Omit<CoordinationClient, keyof OperationMethods> {
       : session.call(made, this.#limited(options))
   }
 
-  /** The options of several calls that together have the time of one. */
+  /** Returns a source of options for several calls that share one deadline. */
   #timeLeft(options: CallOptions): () => CallOptions {
     const { signal, timeoutMs } = this.#limited(options)
     const endsMs = nodeClock.monotonicMs() + resolveCallTimeout(timeoutMs, this.#options.callTimeoutMs)
@@ -174,7 +173,7 @@ class Client implements Omit<CoordinationClient, keyof OperationMethods> {
         what,
         operation,
         fields: request,
-        // What is read of the connection's own memory would not last.
+        // The body is copied because the connection reuses its read buffer.
         result: (error, reader) =>
           replyBody(what, error, new ByteReader(new Uint8Array(reader.bytes(reader.remaining))), reply),
       },

@@ -2,19 +2,19 @@ import { invalidOption, isFenbuError } from '../../base/index.ts'
 import { type CallOptions, isValidPath, type OperationMethods } from '../core/index.ts'
 
 const NO_DATA = new Uint8Array(0)
-/** Times that missing parents are created: others may delete them before their child is there. */
+/** Attempts at creating the parents, which other clients may delete before the child exists. */
 const ROUNDS_MAX = 5
 
 type Creator = Pick<OperationMethods, 'create'>
 
-/** `CoordinationClient.ensure`; `options` is asked before each operation for what is left of its time. */
+/** Implementation of `CoordinationClient.ensure`. `options` returns the remaining time before each operation. */
 export async function ensureNode(
   client: Creator,
   path: string,
   data: Uint8Array = NO_DATA,
   options: () => CallOptions,
 ): Promise<boolean> {
-  // Half of a path that cannot be would be left behind.
+  // Validated first, so that an invalid path leaves no parents behind.
   if (!isValidPath(path)) throw invalidOption('ensure', 'path', path, 'a path such as /orders/1')
   for (let round = 1; ; round++) {
     try {
@@ -27,7 +27,7 @@ export async function ensureNode(
   }
 }
 
-/** From the top: of `/a/b/c` they are `/a` and `/a/b`. */
+/** The ancestors from the top: `/a` and `/a/b` for `/a/b/c`. */
 function parentsOf(path: string): readonly string[] {
   const names = path.split('/').slice(1, -1)
   return names.map((_, depth) => `/${names.slice(0, depth + 1).join('/')}`)

@@ -2,12 +2,12 @@ import { type CallOptions, coordinationError, operations, STRICT_SYNC } from '..
 import { type Request, replyBody } from './request.ts'
 import type { ClientSession } from './session/client-session.ts'
 
-/** The answer to a read that had no sync in front of it on its connection. */
+/** Result of a read that was not preceded by a sync on the same connection. */
 const UNGUARDED = Symbol('unguarded')
 
 /**
- * Sends a read right behind a sync. If a connection ends between the two answers, the read may have gone to a server that
- * lags, and both are sent again. `options` is asked each time for what is left of the call's time.
+ * Pipelines a sync and a read. If the connection changes between the two replies, the read may have reached a lagging
+ * server, so both are sent again. `options` returns the remaining time for each attempt.
  */
 export async function readLinearizably<Fields, Result>(
   session: Pick<ClientSession, 'call' | 'connections'>,
@@ -40,6 +40,6 @@ export async function readLinearizably<Fields, Result>(
 function unsupported(what: string): Error {
   return coordinationError(
     'COORDINATION_UNIMPLEMENTED',
-    `${what}: this server promises no linearizable reads; those of ZooKeeper may be old, also behind a sync`,
+    `${what}: this server does not support linearizable reads; ZooKeeper may return stale data even after a sync`,
   )
 }

@@ -1,8 +1,8 @@
-/** Functions of the application that are told of something, in the order in which they came. */
+/** A set of application listeners, called in the order of their registration. */
 export class Listeners<Event> {
   readonly #listeners = new Set<(event: Event) => void>()
 
-  /** Returns what ends it. The same function subscribed twice is called twice, and removed once. */
+  /** Returns a function that removes the listener. A function that is added twice is called twice. */
   add(listener: (event: Event) => void): () => void {
     const own = (event: Event): void => listener(event)
     this.#listeners.add(own)
@@ -14,7 +14,10 @@ export class Listeners<Event> {
   }
 }
 
-/** An application's listener must not break the connection that calls it; its error is the application's. */
+/**
+ * Calls an application's listener. Its error is rethrown as an uncaught exception, so that it cannot break the
+ * connection.
+ */
 export function callListener<Event>(listener: (event: Event) => void, event: Event): void {
   try {
     listener(event)

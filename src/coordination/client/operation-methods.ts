@@ -9,19 +9,19 @@ import {
 
 type Method = (...args: never[]) => Promise<unknown>
 
-/** The names of the client's methods that are one operation each. */
+/** Names of the client methods that map to one operation each. */
 export const OPERATION_METHODS: readonly (keyof OperationMethods)[] = OPERATIONS_WITH_METHOD.map(
   ({ client }) => client.name as keyof OperationMethods,
 )
 
-/** The client's methods of the table of operations; `make` carries out what one of them asks for. */
+/** Builds the client's methods from the operation table. `make` executes their calls. */
 export function operationMethods(
   paths: Paths,
   make: (operation: OperationWithMethod, call: ClientCall<unknown, unknown, unknown>) => Promise<unknown>,
 ): OperationMethods {
   const methods = OPERATIONS_WITH_METHOD.map((operation): [string, Method] => [
     operation.client.name,
-    // Wrong arguments reject, as everything else that goes wrong.
+    // Async, so that invalid arguments reject like any other failure.
     async (...args) => {
       const { options = [] } = operation.client
       const call = operation.client.call(paths, ...args)

@@ -9,29 +9,30 @@ import type { TlsOptions } from '../../host/index.ts'
 import { type Acl, checkedAcl, OPEN_ACL } from '../core/index.ts'
 import { type Credential, checkedCredentials } from './credentials.ts'
 
+/** Options of `connect`. */
 export interface CoordinationClientOptions {
   /**
-   * How long a session outlives its connection, ms; the server may bring it into its own limits. Default 10 000.
-   * Too small loses sessions to short stalls, too large keeps the ephemeral nodes of the dead.
+   * Session timeout to request, in ms; the server may clamp it. Default 10 000. Too small a value loses sessions in
+   * short stalls; too large a value keeps the ephemeral nodes of crashed clients for longer.
    */
   readonly sessionTimeoutMs?: number
-  /** Time limit of a call that names none, ms. Default 5 000. */
+  /** Default timeout of a call, in ms. Default 5 000. */
   readonly callTimeoutMs?: number
-  /** Calls under way or waiting for a connection; one more is refused. Default 4 096. */
+  /** Limit on calls that are in flight or wait for a connection. Further calls are rejected. Default 4 096. */
   readonly maxCalls?: number
-  /** Bytes of the requests among them. Default 16 MiB. */
+  /** Limit on the request bytes of those calls. Default 16 MiB. */
   readonly maxCallBytes?: number
-  /** Longest pause between two attempts to connect, ms. Default 1 000. Too small floods a server that comes back. */
+  /** Maximum reconnect backoff, in ms. Default 1 000. Too small a value floods a restarting server. */
   readonly reconnectDelayMsMax?: number
-  /** Speaks TLS with the servers. */
+  /** TLS options. Without them the client connects in plain text. */
   readonly tls?: TlsOptions
-  /** Who this client is, proved on every connection, beside the `user:password@` of the URL. Default: nobody. */
+  /** Credentials sent on every connection, in addition to the URL's `user:password@`. Default none. */
   readonly credentials?: readonly Credential[]
-  /** The ACL of nodes that are created without one, those of a chroot among them. Default: anyone may do everything. */
+  /** Default ACL of new nodes, including those of the chroot. Default: `world:anyone` with all permissions. */
   readonly acl?: readonly Acl[]
   /**
-   * Whether a new session follows one that is lost. Default true. With false the client is closed then: for programs
-   * that had rather end than go on without what they owned.
+   * Opens a new session after one is lost. Default true. With false the client closes instead, for programs that should
+   * exit when they lose their ephemeral nodes.
    */
   readonly renewSession?: boolean
 }
@@ -81,7 +82,7 @@ export function resolveClientOptions(options: CoordinationClientOptions = {}): R
   }
 }
 
-/** The time limit of one call. */
+/** Validates the timeout of one call, or returns the default. */
 export function resolveCallTimeout(timeoutMs: number | undefined, callTimeoutMs: number): number {
   return wholeNumberOption('coordination', 'timeoutMs', timeoutMs, callTimeoutMs, 1, TIMER_MS_MAX)
 }

@@ -8,17 +8,17 @@ import {
   replyError,
 } from '../core/index.ts'
 
-/** A request and what becomes of its reply. */
+/** A request and the decoder of its reply. */
 export interface Request<Fields, Result> {
   /** `create /a`, for error messages. */
   readonly what: string
   readonly operation: Pick<Operation<Fields, unknown>, 'code' | 'kind' | 'request'>
   readonly fields: Fields
-  /** Reads the body if `error` is 0; throws what the caller is to get. Runs before any later frame is looked at. */
+  /** Decodes the body if `error` is 0, or throws the caller's error. Runs before any later frame is read. */
   result(error: number, reader: ByteReader): Result
 }
 
-/** Appends the frame of a request and returns its length; leaves nothing behind if it is too long. */
+/** Appends the frame of a request and returns its length. On an error the writer is left unchanged. */
 export function encodeRequest<Fields>(
   writer: ByteWriter,
   request: Request<Fields, unknown>,
@@ -44,7 +44,7 @@ export function encodeRequest<Fields>(
   }
 }
 
-/** The body of a reply, or its error thrown. */
+/** Returns the body of a reply, or throws its error. */
 export function replyBody<Body>(what: string, error: number, reader: ByteReader, type: JuteType<Body>): Body {
   if (error !== ERROR_CODE.OK) throw replyError(error, what)
   return type.read(reader)

@@ -4,10 +4,10 @@ import type { ResolvedClientOptions } from './options.ts'
 
 const ANSWER_BYTES_MAX = 64 * 1024
 
-/** The answer to a four-letter word: text until the server closes. */
+/** The response to a four-letter word: text until the server closes the connection. */
 const textProtocol: Protocol = { name: 'four-letter word', frameLength: (_bytes, start, end) => end - start }
 
-/** Asks one server after the other `srvr`, over a connection of its own, for the product and version in the answer. */
+/** Sends `srvr` to each server in turn, on a new connection, and returns the first product and version. */
 export async function askServerVersion(
   hosts: readonly Address[],
   options: ResolvedClientOptions,
@@ -45,7 +45,7 @@ async function versionOf(
   )
 }
 
-/** Builds of ZooKeeper have their commit behind the version, this server has its own name and version there. */
+/** ZooKeeper appends its commit hash to the version; a fenbu server appends its own name and version. */
 function product(version: string): string {
   const [, level, build] = /^([^-]+)-fenbu-(.+)$/.exec(version) ?? []
   if (build !== undefined) return `fenbu ${build} (ZooKeeper ${level})`

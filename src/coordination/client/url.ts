@@ -9,10 +9,10 @@ import { type Address, formatAddress, parseAddress } from '../../host/index.ts'
 import { isValidPath } from '../core/index.ts'
 import type { Credential } from './credentials.ts'
 
-/** Where `zookeeper://user:password@h1:p1,h2:p2/chroot` points. */
+/** A parsed `zookeeper://user:password@h1:p1,h2:p2/chroot`. */
 export interface CoordinationUrl {
   readonly hosts: readonly Address[]
-  /** The server's path of the client's root; empty for none. */
+  /** Path of the client's root on the server. Empty without a chroot. */
   readonly chroot: string
   readonly credentials: readonly Credential[]
 }
@@ -21,7 +21,7 @@ const PARTS = /^(zookeeper|fenbu):\/\/(?:([^/?#@]*)@)?([^/?#@]+)(\/[^?#]*)?$/
 const ALLOWED =
   'zookeeper://host:port,host:port/chroot or fenbu://host:port, with user:password@ in front of the hosts where needed'
 
-/** The port of a host that names none, by the scheme of the URL: where those servers listen unless told otherwise. */
+/** Default port for each URL scheme. */
 const PORT_DEFAULTS: Readonly<Record<'zookeeper' | 'fenbu', number>> = {
   zookeeper: 2181,
   fenbu: FENBU_PORT_DEFAULT,
@@ -40,14 +40,14 @@ export function parseCoordinationUrl(given: string | URL): CoordinationUrl {
   }
 }
 
-/** The same URL with every port: `fenbu://host` is `fenbu://host:7430`. Throws as `connect` does. */
+/** Returns the URL with explicit ports: `fenbu://host` becomes `fenbu://host:7430`. Throws like `connect`. */
 export function completeCoordinationUrl(url: string): string {
   const { hosts, chroot } = parseCoordinationUrl(url)
   const [, scheme, user] = PARTS.exec(normalizeUrl(url))!
   return `${scheme}://${user === undefined ? '' : `${user}@`}${hosts.map(formatAddress).join(',')}${chroot}`
 }
 
-/** With an unwritten `%2F` in it, a password looks like a host. */
+/** A password with an unescaped slash parses as a host, so the error must not show it. */
 function addressOf(host: string, defaultPort: number, url: string): Address {
   try {
     return parseAddress(host, defaultPort)
@@ -56,18 +56,18 @@ function addressOf(host: string, defaultPort: number, url: string): Address {
   }
 }
 
-/** Signs that mean something in a URL are written as in all URLs: `%40` for an at sign. */
+/** Decodes the percent-encoded `user:password`, such as `%40` for an at sign. */
 function decodedUser(user: string, url: string): string {
   try {
     const secret = decodeURIComponent(user)
     if (secret.includes(':')) return secret
   } catch {
-    // Named below, without what may be a password.
+    // Reported below, without the possible password.
   }
   throw invalidUrl(url)
 }
 
-/** Everything in front of an at sign may be a password, however wrong the URL is. */
+/** Hides everything before an at sign, which may be a password however malformed the URL is. */
 function invalidUrl(url: string): Error {
   return invalidOption('coordination', 'url', withoutCredentials(url).replace(/^.*@/s, '…@'), ALLOWED)
 }

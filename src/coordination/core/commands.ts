@@ -21,12 +21,14 @@ export const COMMAND = {
 } as const
 
 export interface ConnectCommand {
-  /** Random, above 0 and below 2^63: chosen by the host, or what the client showed. */
+  /**
+   * Random, above 0 and below 2^63. Chosen by the server for a new session, presented by the client for a resumed one.
+   */
   readonly sessionId: bigint
-  /** 16 random bytes for a new session; what the client showed for a resumed one. */
+  /** 16 bytes: random for a new session, presented by the client for a resumed one. */
   readonly password: Uint8Array
   readonly timeoutMs: number
-  /** A safe integer that no host uses twice: comes back with the outcome. */
+  /** A unique safe integer that routes the outcome back to the connection. */
   readonly ticket: number
 }
 
@@ -53,7 +55,7 @@ export class CommandBatch {
     return this.#count
   }
 
-  /** Bytes that `take` would hand out. */
+  /** Size of the data that `take` would return. */
   get bytes(): number {
     return this.#writer.length
   }
@@ -65,7 +67,7 @@ export class CommandBatch {
     this.#connectFields(command)
   }
 
-  /** Takes a session over. Ends in `sessionResumed` or `sessionRefused`. */
+  /** Moves a session to a new connection. Ends in `sessionResumed` or `sessionRefused`. */
   resume(command: ConnectCommand): void {
     this.#begin(COMMAND.RESUME)
     this.#connectFields(command)
@@ -77,20 +79,20 @@ export class CommandBatch {
     this.#sessionFields(session, generation, number)
   }
 
-  /** Ends a session whose lease ran out, unless it did something after entry `lastSeenIndex`. */
+  /** Expires a session, unless it was active after entry `lastSeenIndex`. */
   expire(session: Session, lastSeenIndex: number): void {
     this.#begin(COMMAND.EXPIRE)
     this.#id(session)
     this.#writer.counter(lastSeenIndex)
   }
 
-  /** Deletes a container or a TTL node whose time has come, unless that changed meanwhile. */
+  /** Deletes an expired container or TTL node, unless it has changed meanwhile. */
   reap(path: string): void {
     this.#begin(COMMAND.REAP)
     ustring.write(this.#writer, path)
   }
 
-  /** Who the connection of this generation is; before its first write, and again when it has proved more. */
+  /** Records the connection's identities: before its first write, and again after each further authentication. */
   identify(session: Session, generation: number, identities: Identities): void {
     this.#begin(COMMAND.IDENTIFY)
     this.#id(session)
@@ -110,7 +112,7 @@ export class CommandBatch {
     this.#writer.bytes(request)
   }
 
-  /** The entry's data; the batch starts over. */
+  /** Returns the entry's data and resets the batch. */
   take(): Uint8Array<ArrayBuffer> {
     if (this.#writer.length === 0) this.#writer.uint8(ENTRY_VERSION)
     this.#count = 0

@@ -18,7 +18,7 @@ import { nextZxid, type Zxid } from './zxid.ts'
 
 const NO_BYTES = new Uint8Array(0)
 
-/** Applies the commands of an entry to a state. Any bytes whatever are an entry: what is no command is ignored. */
+/** Applies the commands of an entry to the state. It accepts any bytes: malformed commands are ignored. */
 export class EntryApplier {
   readonly #commands: ByteReader = new ByteReader(NO_BYTES)
   readonly #request: ByteReader = new ByteReader(NO_BYTES)
@@ -84,7 +84,7 @@ export class EntryApplier {
     )
   }
 
-  /** Void for a connection that lost its session meanwhile. */
+  /** Has no effect if the session has moved to another connection. */
   #identify(entry: Entry, state: CoordinationState): void {
     const commands = this.#commands
     const session = state.sessions.get(commands.uint32(), commands.uint32())
@@ -94,7 +94,7 @@ export class EntryApplier {
       state.sessions.identify(session, identities, entry.index, leaseOf(entry))
   }
 
-  /** Void if the node got children or new data meanwhile. */
+  /** Has no effect if the node has got children or new data meanwhile. */
   #reap(entry: Entry, state: CoordinationState, out: CoordinationOutput): void {
     const node = state.tree.get(ustring.read(this.#commands))
     if (node?.isDue(leaseOf(entry))) deleteNode(node, stampOf(entry, state), state, out)
@@ -107,14 +107,14 @@ export class EntryApplier {
       return
     }
     const zxid = take(entry, state)
-    // Not slice(): that of a Buffer shares its memory.
+    // Not slice(), which shares memory for a Buffer.
     const own = new Uint8Array(password)
     const session = new SessionState(high, low, own, timeoutMs, entry.index, leaseOf(entry))
     state.sessions.add(session)
     out.sessionOpened(session, ticket, zxid)
   }
 
-  /** The password is checked before the former connection loses anything. */
+  /** The password is checked first, so that a wrong one does not disturb the current connection. */
   #resume(entry: Entry, state: CoordinationState, out: CoordinationOutput): void {
     const { high, low, password, timeoutMs, ticket } = this.#connectFields()
     const session = state.sessions.get(high, low)
@@ -140,7 +140,7 @@ export class EntryApplier {
     out.sessionClosed(session, 'closed', zxid)
   }
 
-  /** Void if the session did anything that the leader had not seen when it decided. */
+  /** Has no effect if the session was active after the leader's decision. */
   #expire(entry: Entry, state: CoordinationState, out: CoordinationOutput): void {
     const commands = this.#commands
     const high = commands.uint32()
@@ -169,12 +169,15 @@ export class EntryApplier {
   }
 }
 
-/** 0 is the owner of a node that stays, so no session may have it. */
+/** 0 is the ephemeralOwner of persistent nodes, so no session may have this id. */
 function isZeroId(high: number, low: number): boolean {
   return high === 0 && low === 0
 }
 
-/** The session, if this write may be applied: so those of a connection are a prefix of what it sent. */
+/**
+ * Returns the session if this write is next in its generation. So the applied writes of a connection are a prefix of
+ * those sent.
+ */
 function admitted(
   high: number,
   low: number,
@@ -205,7 +208,7 @@ function stampOf(entry: Entry, state: CoordinationState): Stamp {
   return { zxid: take(entry, state), wallMs: entry.wallMs, leaseMs: leaseOf(entry) }
 }
 
-/** Replicated time in whole milliseconds, as it is kept. */
+/** Replicated time in whole milliseconds, as it is stored. */
 function leaseOf(entry: Entry): number {
   return Math.max(0, Math.trunc(entry.leaseMs))
 }

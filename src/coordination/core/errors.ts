@@ -15,12 +15,12 @@ export type CoordinationErrorCode =
   | 'COORDINATION_TOO_MANY_SESSIONS'
   | 'COORDINATION_PROTOCOL_VIOLATION'
 
-/** Errors of coordination: what a server answered, and what keeps a question from being asked. */
+/** Coordination errors: the error codes of server replies, and the client's own failures. */
 export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   COORDINATION_SYSTEM_ERROR: {
     outcome: 'unknown',
-    meaning: 'The server failed inside (-1).',
-    remedy: 'Read its log; whether the operation took effect must be checked.',
+    meaning: 'The server had an internal error (-1).',
+    remedy: "Read the server's log, and check whether the operation took effect.",
   },
   COORDINATION_RUNTIME_INCONSISTENCY: {
     outcome: 'not-executed',
@@ -34,23 +34,23 @@ export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   },
   COORDINATION_CONNECTION_LOSS: {
     outcome: 'unknown',
-    meaning: 'The connection ended before the reply came (-4).',
-    remedy: 'Read what is there now before trying a change again.',
+    meaning: 'The connection was lost before the reply arrived (-4).',
+    remedy: 'Read the current state before retrying a write.',
   },
   COORDINATION_MARSHALLING: {
     outcome: 'not-executed',
     meaning: 'The server could not decode the request (-5).',
-    remedy: 'The client is broken or speaks another version.',
+    remedy: 'Check that client and server have compatible versions.',
   },
   COORDINATION_UNIMPLEMENTED: {
     outcome: 'not-executed',
-    meaning: 'The server does not know this operation, or has it switched off (-6).',
-    remedy: 'Use a server of a later version, or do without it.',
+    meaning: 'The server does not support this operation, or has it disabled (-6).',
+    remedy: 'Upgrade the server, or enable the feature.',
   },
   COORDINATION_OPERATION_TIMEOUT: {
     outcome: 'unknown',
-    meaning: 'The server gave up on the operation after its time limit (-7).',
-    remedy: 'Read what is there now before trying a change again.',
+    meaning: 'The operation timed out on the server (-7).',
+    remedy: 'Read the current state before retrying a write.',
   },
   COORDINATION_BAD_ARGUMENTS: {
     outcome: 'not-executed',
@@ -64,12 +64,12 @@ export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   },
   COORDINATION_NEW_CONFIG_NO_QUORUM: {
     outcome: 'not-executed',
-    meaning: 'Too few servers of the new configuration are in step with the leader (-13).',
+    meaning: 'Too few servers of the new configuration are in sync with the leader (-13).',
     remedy: 'Start them first and let them catch up.',
   },
   COORDINATION_RECONFIG_IN_PROGRESS: {
     outcome: 'not-executed',
-    meaning: 'Another change of the configuration is under way (-14).',
+    meaning: 'Another reconfiguration is in progress (-14).',
     remedy: 'Wait for it to end.',
   },
   COORDINATION_NO_NODE: {
@@ -80,12 +80,12 @@ export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   COORDINATION_NO_AUTH: {
     outcome: 'not-executed',
     meaning: 'The ACL does not allow this (-102).',
-    remedy: 'Authenticate as somebody whom the ACL names.',
+    remedy: 'Authenticate as a user that the ACL permits.',
   },
   COORDINATION_BAD_VERSION: {
     outcome: 'not-executed',
-    meaning: 'The node was changed since the version that the request names (-103).',
-    remedy: 'Read it again and decide again.',
+    meaning: "The node's version differs from the expected one (-103).",
+    remedy: 'Read the node again, then retry with its current version.',
   },
   COORDINATION_NO_CHILDREN_FOR_EPHEMERALS: {
     outcome: 'not-executed',
@@ -95,7 +95,7 @@ export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   COORDINATION_NODE_EXISTS: {
     outcome: 'not-executed',
     meaning: 'The node exists already (-110).',
-    remedy: 'After a lost connection it may be your own: read it.',
+    remedy: 'After a connection loss your own earlier attempt may have created it: read it to check.',
   },
   COORDINATION_NOT_EMPTY: {
     outcome: 'not-executed',
@@ -109,8 +109,8 @@ export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   },
   COORDINATION_INVALID_CALLBACK: {
     outcome: 'not-executed',
-    meaning: 'The client was handed a callback it cannot use (-113).',
-    remedy: 'A mistake in the calling program.',
+    meaning: 'The client was given an invalid callback (-113).',
+    remedy: 'Fix the calling code.',
   },
   COORDINATION_INVALID_ACL: {
     outcome: 'not-executed',
@@ -124,12 +124,12 @@ export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   },
   COORDINATION_SESSION_MOVED: {
     outcome: 'not-executed',
-    meaning: 'The session goes on over another connection (-118).',
+    meaning: 'The session has moved to another connection (-118).',
     remedy: 'Use that connection; each session has one.',
   },
   COORDINATION_NOT_READ_ONLY: {
     outcome: 'not-executed',
-    meaning: 'A change was sent to a server that only reads (-119).',
+    meaning: 'A write was sent to a read-only server (-119).',
     remedy: 'Connect to a server that has a quorum.',
   },
   COORDINATION_EPHEMERAL_ON_LOCAL_SESSION: {
@@ -144,23 +144,23 @@ export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   },
   COORDINATION_REQUEST_TIMEOUT: {
     outcome: 'unknown',
-    meaning: 'No reply came within the time limit (-122).',
-    remedy: 'Read what is there now before trying a change again.',
+    meaning: 'No reply arrived within the timeout (-122).',
+    remedy: 'Read the current state before retrying a write.',
   },
   COORDINATION_RECONFIG_DISABLED: {
     outcome: 'not-executed',
     meaning: 'The server does not allow its configuration to be changed (-123).',
-    remedy: 'Switch it on in the server.',
+    remedy: 'Enable reconfiguration on the server.',
   },
   COORDINATION_SASL_REQUIRED: {
     outcome: 'not-executed',
     meaning: 'The server serves only clients that have authenticated (-124).',
     remedy:
-      'For a fenbu server put user:password@ into the URL. A ZooKeeper may want SASL, which this client does not speak.',
+      'For a fenbu server, put user:password@ into the URL. ZooKeeper may require SASL, which this client does not support.',
   },
   COORDINATION_QUOTA_EXCEEDED: {
     outcome: 'not-executed',
-    meaning: 'The change would break a hard quota (-125).',
+    meaning: 'The write would exceed a hard quota (-125).',
     remedy: 'Delete something under the quota, or raise it.',
   },
   COORDINATION_THROTTLED: {
@@ -175,8 +175,8 @@ export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   },
   COORDINATION_SNAPSHOT_INVALID: {
     outcome: 'not-executed',
-    meaning: 'Bytes given as a snapshot are incomplete, damaged, or of another version.',
-    remedy: 'Take the snapshot of another server.',
+    meaning: 'A snapshot is incomplete, damaged, or has an unsupported version.',
+    remedy: 'Use the snapshot of another server.',
   },
   COORDINATION_ERROR_CODE_UNKNOWN: {
     outcome: 'unknown',
@@ -190,22 +190,22 @@ export const COORDINATION_ERRORS: ErrorTable<CoordinationErrorCode> = {
   },
   COORDINATION_TOO_MANY_IN_FLIGHT: {
     outcome: 'not-executed',
-    meaning: 'More calls, or more bytes of calls, are under way than the client allows.',
+    meaning: 'The calls in flight exceed the limit on their number or their bytes.',
     remedy: 'Wait for some of them, or raise maxCalls and maxCallBytes.',
   },
   COORDINATION_TOO_MANY_SESSIONS: {
     outcome: 'not-executed',
-    meaning: 'A client asked for a new session, and the server has as many as `maxSessions`.',
-    remedy: 'See who opens sessions without closing them, or raise `maxSessions`.',
+    meaning: 'A client requested a new session, but the server has reached `maxSessions`.',
+    remedy: 'Find the clients that open sessions without closing them, or raise `maxSessions`.',
   },
   COORDINATION_TOO_MANY_WATCHES: {
     outcome: 'unknown',
-    meaning: 'A connection watches more than the server keeps for one; it was closed.',
+    meaning: "A connection exceeded the server's limit on watches and was closed.",
     remedy: 'Watch a parent instead of each child, use more connections, or raise maxWatchBytes.',
   },
   COORDINATION_PROTOCOL_VIOLATION: {
     outcome: 'unknown',
-    meaning: 'The server answered what was not asked; the connection was closed.',
+    meaning: 'The server sent a reply that matches no request. The connection was closed.',
     remedy: 'Check that the address is that of a coordination server.',
   },
 }
@@ -227,7 +227,7 @@ export function errorCodeName(code: ErrorCode | number): CoordinationErrorCode {
   return nameOfCode.get(code) ?? 'COORDINATION_ERROR_CODE_UNKNOWN'
 }
 
-/** The error for a reply's code: `replyError(-101, 'getData /a')` says `getData /a: NO_NODE (-101)`. */
+/** The error for a reply's code: `replyError(-101, 'getData /a')` has the message `getData /a: NO_NODE (-101)`. */
 export function replyError(code: number, what: string): FenbuError<CoordinationErrorCode> {
   const name = errorCodeName(code)
   return coordinationError(name, `${what}: ${name.slice('COORDINATION_'.length)} (${code})`)

@@ -18,8 +18,8 @@ import { nextZxid, type Zxid } from './zxid.ts'
 const CLONE_CHUNK_BYTES = 1024 * 1024
 
 /**
- * The coordinator's replicated state: the tree, the sessions and the last zxid, as a function of the entries
- * applied. Entries are built with `CommandBatch`. Reads are answered from it directly, outside of the log.
+ * The coordination state machine: the tree, the sessions and the last zxid, as a function of the applied entries.
+ * Entries are built with `CommandBatch`. Reads are answered from it directly, without the log.
  */
 export class CoordinationMachine implements ReplicatedStateMachine<CoordinationOutput> {
   readonly level = 1
@@ -28,7 +28,7 @@ export class CoordinationMachine implements ReplicatedStateMachine<CoordinationO
   #state: CoordinationState
   #leaseMs = 0
 
-  /** `seed` spreads paths over the index and changes no answer; clients of a server must not know it. */
+  /** `seed` randomizes the path index and affects no result. Clients must not learn it. */
   constructor(seed = 0) {
     this.#seed = seed
     this.#state = new CoordinationState(seed)
@@ -41,8 +41,9 @@ export class CoordinationMachine implements ReplicatedStateMachine<CoordinationO
   }
 
   /**
-   * A backup begins a new cluster with `entry`. All sessions end: their clients know of things that are forgotten here. The
-   * zxid moves even without one, since a client that has seen a later one gets no answer, not even that its session is over.
+   * Starts a new cluster from a backup, at `entry`. All sessions expire, because their clients have seen state that is
+   * lost. The zxid advances even without sessions: a client that has seen a higher zxid gets no response, not even an
+   * expiry.
    */
   beginAfterRestore(entry: Entry, out: CoordinationOutput): void {
     this.#state.zxid = nextZxid(this.#state.zxid, entry.epoch)
@@ -83,7 +84,7 @@ export class CoordinationMachine implements ReplicatedStateMachine<CoordinationO
     return error
   }
 
-  /** Of the last write applied: what the reply of a read or a ping carries. */
+  /** The zxid of the last applied write, which replies to reads and pings carry. */
   get zxid(): Zxid {
     return this.#state.zxid
   }
@@ -124,13 +125,13 @@ export class CoordinationMachine implements ReplicatedStateMachine<CoordinationO
     return this.#state.digest()
   }
 
-  /** Tells states apart that an explorer has visited: more bits than the digest, for the same price. */
+  /** A key for the explorer's visited states. It has more bits than the digest and is as cheap. */
   fingerprint(): string {
     const { tree, sessions, zxid } = this.#state
     return [tree.digest, tree.size, sessions.digest, sessions.size, zxid.epoch, zxid.counter].join('.')
   }
 
-  /** A machine in the same state that goes on by itself. Not while a snapshot is under way. */
+  /** Returns an independent copy. Must not be called during a snapshot. */
   clone(): CoordinationMachine {
     const copy = new CoordinationMachine(this.#seed)
     const loader = copy.restore()

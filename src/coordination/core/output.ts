@@ -3,36 +3,36 @@ import type { AclList } from './tree/acl-table.ts'
 import type { ChangeType } from './wire/watch-event.ts'
 import type { Zxid } from './zxid.ts'
 
-/** One change of the tree, with what deciding who may hear of it needs. */
+/** One change of the tree, with the ACLs that determine which watchers may see it. */
 export interface NodeChange {
   readonly type: ChangeType
   readonly path: string
   readonly zxid: Zxid
-  /** The node's, also if it is gone now. */
+  /** The node's ACL, also after a delete. */
   readonly acl: AclList
-  /** Its parent's, where the node came or went. */
+  /** The parent's ACL, for a create or a delete. */
   readonly parentAcl: AclList | undefined
 }
 
-/** Why a connect or a resume was refused. */
+/** The reason for rejecting a connect or a resume. */
 export type SessionRefusal = 'unknown-session' | 'wrong-password' | 'session-exists'
 
 /**
- * Why a write or a close was not applied, and never will be: its session has ended, was taken over by another
- * connection, or an earlier write of the connection was lost. The connection has to be closed.
+ * The reason why a write or a close was not applied and never will be: its session has ended or moved to another
+ * connection, or an earlier write of the connection was lost. The connection must be closed.
  */
 export type WriteRefusal = 'unknown-session' | 'session-moved' | 'out-of-order'
 
 /**
- * What an applied entry did, told in the order in which it must become visible: a change comes before the reply
- * that shows it. Every node of a cluster is told everything; each acts for its own connections.
+ * The effects of applied entries, in the order in which they must become visible: a change precedes the reply that
+ * reflects it. Every node of a cluster receives all effects and acts on those of its own connections.
  */
 export interface CoordinationOutput {
-  /** A node came, went, or has other data: hand it to `Watches`. */
+  /** A node was created, deleted or written. Pass the change to `Watches`. */
   changed(change: NodeChange): void
   /**
-   * A write or a close was applied, or failed for everyone to see: the reply of request `number`. `body` is empty
-   * unless `error` is 0, and valid only during the call.
+   * The reply to the write or close with this `number`, which was applied or failed identically on all nodes. `body` is
+   * empty unless `error` is 0, and valid only during the call.
    */
   replied(
     session: Session,
@@ -45,11 +45,11 @@ export interface CoordinationOutput {
   /** A write or close that had no effect and took no zxid. */
   refused(sessionId: bigint, generation: number, number: number, reason: WriteRefusal): void
   sessionOpened(session: Session, ticket: number, zxid: Zxid): void
-  /** Another connection has it now: `session.generation` was raised, connections of a lower one are void. */
+  /** The session has moved to another connection. Connections of a lower `session.generation` are stale. */
   sessionResumed(session: Session, ticket: number, zxid: Zxid): void
   sessionRefused(sessionId: bigint, ticket: number, reason: SessionRefusal): void
-  /** The session and its ephemerals are gone; their changes were told before. */
+  /** The session and its ephemeral nodes are deleted. Their changes were reported before this call. */
   sessionClosed(session: Session, reason: 'closed' | 'expired', zxid: Zxid): void
-  /** Bytes in an entry that are no command of this version; the rest of the entry is skipped on every node alike. */
+  /** An entry contains bytes that this version cannot decode. Every node skips the rest of the entry. */
   ignored(reason: string): void
 }

@@ -18,13 +18,13 @@ export function isValidPath(path: string): boolean {
   return isValidPart(path, partStart, length)
 }
 
-/** What stands before the last slash; `''` names the root there. Undefined without a slash. */
+/** The text before the last slash, where `''` means the root. Undefined without a slash. */
 export function parentPath(path: string): string | undefined {
   const slash = path.lastIndexOf('/')
   return slash === -1 ? undefined : path.slice(0, slash)
 }
 
-/** Nodes that are there from the start and cannot be deleted. */
+/** Nodes that exist from the start and cannot be deleted. */
 export const RESERVED_PATHS: ReadonlySet<string> = new Set([
   '/',
   '/zookeeper',

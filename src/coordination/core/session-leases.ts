@@ -1,17 +1,17 @@
 import type { Session } from './session.ts'
 
 /**
- * When the leader last heard from each session, and so when its lease ends. Volatile: it is not replicated, and a
- * new leader grants everyone a full time-out. Times are any clock that never goes back, such as replicated time.
+ * The leader's session deadlines. They are not replicated: a new leader grants every session a full timeout. Times may
+ * come from any monotonic clock.
  *
- * Deadlines are rounded up to the next tick, so that hearing from a session again within a tick costs one look-up.
+ * Deadlines are rounded up to the next tick, so touching a session again within a tick costs one lookup.
  */
 export class SessionLeases {
   readonly #tickMs: number
   readonly #deadlines = new Map<Session, number>()
   readonly #buckets = new Map<number, Set<Session>>()
 
-  /** `tickMs`: how late an expiry may be; expiries come in bursts if it is large. */
+  /** `tickMs` is the maximum delay of an expiry. A large value makes expiries come in bursts. */
   constructor(tickMs: number) {
     this.#tickMs = tickMs
   }
@@ -20,7 +20,7 @@ export class SessionLeases {
     return this.#deadlines.size
   }
 
-  /** Something came from the session: its lease runs for a full time-out from now. Never shortens it. */
+  /** Extends the session's lease to a full timeout from now. Never shortens it. */
   touch(session: Session, nowMs: number): void {
     const deadline = (Math.floor((nowMs + session.timeoutMs) / this.#tickMs) + 1) * this.#tickMs
     const before = this.#deadlines.get(session)
@@ -29,21 +29,21 @@ export class SessionLeases {
     this.#enterBucket(session, deadline)
   }
 
-  /** The session has ended. */
+  /** Removes a session that has ended. */
   forget(session: Session): void {
     this.#leaveBucket(session, this.#deadlines.get(session))
     this.#deadlines.delete(session)
   }
 
-  /** Another server leads: what this one heard is of no use. */
+  /** Drops all deadlines, when another server becomes the leader. */
   clear(): void {
     this.#deadlines.clear()
     this.#buckets.clear()
   }
 
   /**
-   * Sessions whose lease has ended: propose `expire(session, session.lastIndex)` for each. One that is neither
-   * forgotten nor touched is named again a tick later, since a proposal may be lost.
+   * Returns the sessions whose lease has ended; propose `expire(session, session.lastIndex)` for each. A session that
+   * is neither forgotten nor touched is returned again a tick later, because a proposal may be lost.
    */
   expired(nowMs: number): readonly Session[] {
     const found: Session[] = []

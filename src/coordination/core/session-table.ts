@@ -4,7 +4,9 @@ import { hashOfIdentities, NO_IDENTITIES, type SessionState, sessionId } from '.
 import type { Freeze } from './snapshot/freeze.ts'
 import type { Identities } from './tree/acl-table.ts'
 
-/** All sessions. Ids are looked up by their halves: a `bigint` per write would cost more than the look-up. */
+/**
+ * All sessions. Ids are looked up by their 32-bit halves, because a `bigint` per write would cost more than the lookup.
+ */
 export class SessionTable {
   /** Chains of sessions whose halves mix to the same key. */
   readonly #chains = new Map<number, SessionState>()
@@ -45,7 +47,7 @@ export class SessionTable {
 
   add(session: SessionState): void {
     const key = chainKey(session.idHigh, session.idLow)
-    assert(this.get(session.idHigh, session.idLow) === undefined, `session ${session.id} is not there yet`)
+    assert(this.get(session.idHigh, session.idLow) === undefined, `session ${session.id} does not exist yet`)
     session.frozen = this.#freeze.generation
     session.chained = this.#chains.get(key)
     this.#chains.set(key, session)
@@ -62,7 +64,7 @@ export class SessionTable {
     this.#digest = (this.#digest - session.hash) >>> 0
   }
 
-  /** Another connection takes the session over: what the former one still sends is void. */
+  /** Moves the session to a new connection. Later writes of the old connection are rejected. */
   resume(session: SessionState, timeoutMs: number, index: number, leaseMs: number): void {
     this.#freeze.beforeSessionChanges(session)
     session.generation += 1
@@ -73,7 +75,7 @@ export class SessionTable {
     this.#active(session, index, leaseMs)
   }
 
-  /** Its connection has said who it is. */
+  /** Records the identities of the session's connection. */
   identify(session: SessionState, identities: Identities, index: number, leaseMs: number): void {
     this.#freeze.beforeSessionChanges(session)
     session.identities = identities

@@ -1,27 +1,27 @@
 import { hashText, mix } from './hash.ts'
 import type { Identities } from './tree/acl-table.ts'
 
-/** What others may see of a session. The object stays the same for as long as the session lives in a machine. */
+/** The read-only view of a session. The object is stable while the session lives in one machine. */
 export interface Session {
   /** Signed 64 bits, chosen at random by the host that opened it. */
   readonly id: bigint
   readonly idHigh: number
   readonly idLow: number
-  /** 16 bytes; who shows them may take the session over. */
+  /** 16 bytes, which a client must present to resume the session. */
   readonly password: Uint8Array
   readonly timeoutMs: number
-  /** Raised by connect and resume. Only the connection of the present generation may write. */
+  /** Incremented by each resume. Only the connection of the current generation may write. */
   readonly generation: number
   /** The number that the next write of this generation must carry; the first is 1. */
   readonly nextNumber: number
-  /** Index of the last entry in which the session did anything; an expiry that has not seen it is void. */
+  /** Index of the session's last entry. An expiry that was decided before it has no effect. */
   readonly lastIndex: number
-  /** Replicated time of that entry: the lease runs from here, unless the leader heard from the client since. */
+  /** Replicated time of that entry. The lease runs from then, unless the leader has seen later activity. */
   readonly lastLeaseMs: number
   readonly ephemerals: ReadonlySet<string>
-  /** Whom the writes of the present generation come from. */
+  /** The identities that apply to the writes of the current generation. */
   readonly identities: Identities
-  /** Every byte is looked at, so the time taken says nothing about where the first difference is. */
+  /** Compares in constant time. */
   hasPassword(password: Uint8Array): boolean
 }
 
@@ -37,14 +37,14 @@ export class SessionState implements Session {
   nextNumber = 1
   lastIndex: number
   lastLeaseMs: number
-  /** Empty until the connection has said who it is. */
+  /** Empty until the connection's identify command is applied. */
   identities: Identities = NO_IDENTITIES
   identitiesHash = 0
-  /** What never changes of it, hashed. */
+  /** Hash of the immutable fields. */
   readonly identityHash: number
-  /** Its part in the digest at present. */
+  /** The session's current contribution to the digest. */
   hash = 0
-  /** The snapshot that it is already in, or that it came after. */
+  /** Snapshot generation; see `Freeze`. */
   frozen = 0
   /** Next session with the same key in the table. */
   chained: SessionState | undefined
@@ -85,7 +85,7 @@ export function sessionId(high: number, low: number): bigint {
   return BigInt.asIntN(64, (BigInt(high) << 32n) | BigInt(low))
 }
 
-/** A session of a client that only reads, on a server that is cut off: it is in no log and on no other server. */
+/** A local session for a read-only client of a partitioned server. It is not logged, and no other server knows it. */
 export function readOnlySession(id: bigint, password: Uint8Array, timeoutMs: number): Session {
   return {
     id,

@@ -1,11 +1,10 @@
 import type { Zxid } from './zxid.ts'
 
-/** When a change happens. */
+/** The zxid and the times of a change. */
 export interface Stamp {
-  /** Its transaction. */
   readonly zxid: Zxid
-  /** The leader's wall clock, for people. */
+  /** The leader's wall clock, for display. */
   readonly wallMs: number
-  /** Replicated time, whole milliseconds: what ends by itself is judged by it. */
+  /** Replicated time in whole milliseconds, used for expiry. */
   readonly leaseMs: number
 }

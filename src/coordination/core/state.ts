@@ -4,19 +4,19 @@ import { Freeze } from './snapshot/freeze.ts'
 import { Tree } from './tree/tree.ts'
 import { ZXID_ZERO, type Zxid } from './zxid.ts'
 
-/** Everything that is replicated. */
+/** The replicated state. */
 export class CoordinationState {
   readonly freeze: Freeze = new Freeze()
   readonly sessions: SessionTable = new SessionTable(this.freeze)
   readonly tree: Tree
-  /** The last one given out. */
+  /** The last zxid assigned. */
   zxid: Zxid = ZXID_ZERO
 
   constructor(seed: number) {
     this.tree = new Tree(this.freeze, this.sessions, seed)
   }
 
-  /** Equal states, equal digests: kept up to date with every change, so reading it costs nothing. */
+  /** Equal states have equal digests. It is maintained incrementally, so reading it is cheap. */
   digest(): number {
     const contents = mix(this.tree.digest, this.sessions.digest)
     return mix(mix(contents, this.zxid.epoch), this.zxid.counter)

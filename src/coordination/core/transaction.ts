@@ -7,7 +7,7 @@ import type { Tree } from './tree/tree.ts'
 import type { ChangeType } from './wire/watch-event.ts'
 import type { Zxid } from './zxid.ts'
 
-/** The transaction of one operation; what it changes is told once it has succeeded. */
+/** The transaction of one operation. It collects the changes, which are emitted once the operation has succeeded. */
 export class OperationTransaction implements Transaction {
   readonly tree: Tree
   readonly session: SessionState

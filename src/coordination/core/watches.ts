@@ -4,26 +4,26 @@ import type { AclList, Identities } from './tree/acl-table.ts'
 import { PERMISSION } from './wire/acl.ts'
 import { EVENT_TYPE, type EventType } from './wire/watch-event.ts'
 
-/** Whoever watches; an event goes to those who may read the node. */
+/** A watcher. It receives an event only if it may read the node. */
 export interface WatcherIdentity {
   readonly identities: Identities
 }
 
-/** An event, and who hears of it: everybody in any of the lists who may read the node, once. */
+/** An event and its watchers. Each watcher in any of the lists receives it once, if it may read the node. */
 export interface Firing<Watcher> {
   readonly type: EventType
   readonly path: string
   readonly acl: AclList
-  /** Not empty. Those of watches that stay are the lists themselves, which go on changing. */
+  /** Never empty. The lists of persistent watches are live sets, not copies. */
   readonly lists: readonly ReadonlySet<Watcher>[]
 }
 
-/** Where events go: all watchers of one event at once, so that it is encoded once. */
+/** Receives each event with all its watchers, so that it is encoded once. */
 export interface WatchOutput<Watcher> {
   fired(firing: Firing<Watcher>): void
 }
 
-/** Who hears of it. */
+/** The watchers that receive an event. */
 export function recipientsOf<Watcher extends WatcherIdentity>({
   acl,
   lists,
@@ -32,7 +32,7 @@ export function recipientsOf<Watcher extends WatcherIdentity>({
   return acl.anyone & PERMISSION.READ ? watchers : new Set([...watchers].filter((one) => mayRead(acl, one)))
 }
 
-/** Whether one of them does. */
+/** True if the watcher receives the event. */
 export function isFor<Watcher extends WatcherIdentity>(
   { acl, lists }: Firing<Watcher>,
   watcher: Watcher,
@@ -40,12 +40,12 @@ export function isFor<Watcher extends WatcherIdentity>(
   return lists.some((list) => list.has(watcher)) && mayRead(acl, watcher)
 }
 
-/** A list of watches: the one-shot ones of nodes and of children, and those that stay, of a node or of all below it. */
+/** The kinds of watch: one-shot on data or on children, and persistent on a node or on a subtree. */
 export type WatchKind = 'data' | 'children' | 'persistent' | 'recursive'
 
 /**
- * The watches of this server's connections. Local: they are not replicated and die with their connection. However many
- * watches of one connection meet a change, it gets one event.
+ * The watches of this server's connections. They are not replicated and end with their connection. A connection gets
+ * one event per change, however many of its watches match.
  */
 export class Watches<Watcher extends WatcherIdentity> {
   readonly #tables: Readonly<Record<WatchKind, WatchTable<Watcher>>> = {
@@ -74,8 +74,8 @@ export class Watches<Watcher extends WatcherIdentity> {
   }
 
   /**
-   * A node changed: fires its own watches, then those of its parent's list of children. The watch of someone who
-   * may not read the node is used up without an event, which would tell that the node exists.
+   * Fires the watches on a changed node, then those on its parent's children. A one-shot watch of a client that may not
+   * read the node is consumed without an event, which would reveal that the node exists.
    */
   changed({ type, path, acl, parentAcl }: NodeChange): void {
     const { data, children, persistent } = this.#tables
@@ -91,7 +91,7 @@ export class Watches<Watcher extends WatcherIdentity> {
     this.#fire(EVENT_TYPE.CHILDREN_CHANGED, parent, parentAcl, lists)
   }
 
-  /** Those of the node and of every node above it. */
+  /** The recursive watches on the node and its ancestors. */
   #recursiveOf(path: string): readonly (ReadonlySet<Watcher> | undefined)[] {
     const { recursive } = this.#tables
     if (recursive.count === 0) return NO_LISTS
@@ -104,7 +104,7 @@ export class Watches<Watcher extends WatcherIdentity> {
     return found
   }
 
-  /** The connection is gone, and its watches with it. */
+  /** Removes all watches of a closed connection. */
   remove(watcher: Watcher): void {
     for (const table of this.#all) table.remove(watcher)
   }
@@ -118,27 +118,27 @@ export class Watches<Watcher extends WatcherIdentity> {
     return new Set(this.#all.flatMap((table) => [...table.watchers()])).size
   }
 
-  /** One that is watched in several ways counts for each of them. */
+  /** A path counts once for each kind of watch on it. */
   get pathCount(): number {
     return this.#all.reduce((sum, table) => sum + table.pathCount, 0)
   }
 
-  /** One that is watched in several ways comes for each of them. */
+  /** A path appears once for each kind of watch on it. */
   *byPath(): Generator<readonly [path: string, watchers: Iterable<Watcher>]> {
     for (const table of this.#all) yield* table.byPath()
   }
 
-  /** One that watches in several ways comes for each of them. */
+  /** A watcher appears once for each kind of watch that it has. */
   *byWatcher(): Generator<readonly [watcher: Watcher, paths: Iterable<string>]> {
     for (const table of this.#all) yield* table.byWatcher()
   }
 
-  /** About the memory of all watches. */
+  /** Approximate memory of all watches. */
   get bytes(): number {
     return this.#all.reduce((sum, table) => sum + table.bytes, 0)
   }
 
-  /** Whose watches take most; undefined if nobody watches. */
+  /** The watcher whose watches use the most memory, if there is any. */
   largestWatcher(): Watcher | undefined {
     let found: Watcher | undefined
     let most = 0
@@ -149,7 +149,7 @@ export class Watches<Watcher extends WatcherIdentity> {
     return found
   }
 
-  /** About the memory that a connection's watches take. */
+  /** Approximate memory of one connection's watches. */
   bytesOf(watcher: Watcher): number {
     return this.#all.reduce((sum, table) => sum + table.bytesOf(watcher), 0)
   }
@@ -165,7 +165,7 @@ export class Watches<Watcher extends WatcherIdentity> {
   }
 }
 
-/** Each level at which a recursive watch may stand costs every change below it another pass over its path. */
+/** Maximum depth of a recursive watch. Each level costs every change below it another pass over its path. */
 const RECURSIVE_LEVELS_MAX = 32
 
 export function isTooDeepForRecursiveWatch(path: string): boolean {
@@ -178,9 +178,9 @@ function mayRead(acl: AclList, { identities }: WatcherIdentity): boolean {
   return acl.permits(PERMISSION.READ, identities)
 }
 
-/** What one watch takes beside its path: a place in two tables. */
+/** Memory of a watch in addition to its path: an entry in two tables. */
 const WATCH_OVERHEAD_BYTES = 200
-/** Paths that are not hashed cost time by their number: so they count for much, and few of them fit. */
+/** Paths that V8 does not hash are looked up linearly, so each is charged heavily to keep their number low. */
 const UNHASHED_WATCH_BYTES = 2 * 2 ** 20
 
 interface WatchedPaths {
@@ -237,7 +237,7 @@ class WatchTable<Watcher extends object> {
     this.count -= 1
   }
 
-  /** The watchers of a path, which are so no longer. */
+  /** Removes and returns the watchers of a path. */
   take(path: string): Set<Watcher> | undefined {
     const watchers = this.#watchers.get(path)
     if (watchers === undefined) return undefined

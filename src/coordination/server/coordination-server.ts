@@ -22,15 +22,18 @@ const STREAM = 'coordination'
 
 export interface CoordinationServerSetup {
   readonly world: World
-  /** Below the root of the world's files; snapshots go here, and the log if no other is given. */
+  /** Folder for the snapshots, and for the log unless `wal` is given. Relative to the root of the world's files. */
   readonly folder: string
   /** A log that is shared with others; it stays open when the server closes. */
   readonly wal?: WriteAheadLog
   /** This server's name in its own log. Default `local`. */
   readonly nodeId?: string
-  /** Makes it one of several that keep the same tree. */
+  /** Makes this server a member of a cluster. */
   readonly cluster?: CoordinationCluster
-  /** Told once if the disk failed or applying did: the process must stop, since nothing can be acknowledged. */
+  /**
+   * Called once if the disk fails or an entry cannot be applied. The process must stop, because nothing can be
+   * acknowledged.
+   */
   readonly onFailure?: (error: FenbuError) => void
   readonly options?: CoordinationServerOptions
   readonly replica?: ReplicaOptions
@@ -38,11 +41,11 @@ export interface CoordinationServerSetup {
 
 export interface CoordinationCluster {
   readonly peers: ReplicaPeers
-  /** The log that all members agree on, from what this one has of it on its disk. */
+  /** Creates the replicated log from this member's recovered state. */
   readonly createLog: (recovered: RecoveredState) => ReplicatedLog
 }
 
-/** What the tree is made of on disk, for whoever works on it while no server does. */
+/** Opens the tree's storage and state machine for offline tools. */
 export async function openCoordinationGroup(
   world: Pick<World, 'files' | 'clock'>,
   folder: string,
@@ -66,13 +69,13 @@ export async function openCoordinationGroup(
 }
 
 /**
- * A coordination server, alone or one of several: the machine, its log on disk, and the ZooKeeper protocol in front. It
- * listens nowhere by itself: put `service()` on a `Listener`, and close that first, so that what was accepted is answered.
- * Sessions, their ephemeral nodes and zxids go on where they were when it is opened again.
+ * A coordination server, standalone or in a cluster: the state machine, its log, and the ZooKeeper protocol. It opens
+ * no port: put `service()` on a `Listener`, and close the listener first so that accepted requests are answered.
+ * Sessions, ephemeral nodes and zxids survive a restart.
  */
 export class CoordinationServer {
   readonly #coordinator: Coordinator
-  /** This server's copy of the log and of what it led to. */
+  /** This server's replica of the log and the state. */
   readonly replica: Replica<CoordinationOutput>
   readonly #ownLog: WriteAheadLog | undefined
   #closing: Promise<void> | undefined
@@ -88,9 +91,9 @@ export class CoordinationServer {
   }
 
   /**
-   * Recovers what was acknowledged and grants every session its full time from now. One of a cluster serves clients as soon
-   * as it has heard from a leader. Rejects with `OPTION_…`, and with `STORAGE_…`, `CLUSTER_…` or `FILE_…` if the data cannot
-   * be used.
+   * Recovers the acknowledged state and grants every session a full timeout. A cluster member serves clients once it
+   * has reached a leader. Rejects with `OPTION_…`, or with `STORAGE_…`, `CLUSTER_…` or `FILE_…` if the data cannot be
+   * used.
    */
   static async open(setup: CoordinationServerSetup): Promise<CoordinationServer> {
     const options = resolveServerOptions(setup.options)
@@ -134,7 +137,7 @@ export class CoordinationServer {
     return zookeeperService(() => this.#coordinator)
   }
 
-  /** The same for a server that is opened later: until then clients are sent away. */
+  /** Like `service`, for a server that opens later. Until then clients are disconnected. */
   static serviceOf(server: () => CoordinationServer | undefined): Service {
     const coordinatorOf = (present: CoordinationServer): Coordinator => present.#coordinator
     return zookeeperService(() => {
@@ -143,12 +146,12 @@ export class CoordinationServer {
     })
   }
 
-  /** What `srvr` says. */
+  /** The status that `srvr` reports. */
   status(): ServerReport {
     return this.#coordinator.report()
   }
 
-  /** Stops taking requests and writes what is under way. Sessions are kept. Closing twice is fine. */
+  /** Stops accepting requests and finishes the writes in flight. Sessions are kept. Idempotent. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing

@@ -1,7 +1,7 @@
 import type { Protocol } from '../../host/index.ts'
 import { frameBytes, MAX_PACKET_BYTES, WORD_BYTES, wordAt } from '../core/index.ts'
 
-/** Packets with a length in front, and the four-letter words that may stand instead of the first. */
+/** ZooKeeper's framing: length-prefixed packets, or a four-letter word instead of the first one. */
 export const zookeeperProtocol: Protocol = {
   name: 'zookeeper',
   frameLength(bytes, start, end) {

@@ -2,23 +2,23 @@ import { isFenbuError, type World } from '../../base/index.ts'
 import type { Replica } from '../../cluster/index.ts'
 import { type CoordinationOutput, type EntryEnd, type LogAccess, SERVING_LEASE_MS } from '../core/index.ts'
 
-/** What a proposal is refused with that can be taken once the disk has caught up, or there is a leader. */
+/** Errors after which a proposal can be retried, once the disk has caught up or a leader is elected. */
 const TRANSIENT: ReadonlySet<string> = new Set([
   'CLUSTER_OVERLOADED',
   'STORAGE_OVERLOADED',
   'CLUSTER_NO_LEADER',
 ])
-/** Pause before a question that no leader answered is asked again. */
+/** Delay before a rejected read barrier is retried. */
 const RETRY_MS = 10
 
 type ReplicaEnd = Parameters<Parameters<Replica<CoordinationOutput>['submit']>[1]>[0]
 
-/** The coordinator's view of the replica, which is made after it. */
+/** Implements `LogAccess` on a replica, which is created after the coordinator and assigned later. */
 export class ReplicaAccess implements LogAccess {
   replica: Replica<CoordinationOutput> | undefined
   readonly #world: Pick<World, 'clock' | 'timers'>
   readonly #hasPeers: boolean
-  /** Proposals that have not ended, and the reign of the leader that was asked for them. */
+  /** Number of proposals in flight, and the epoch in which they were submitted. */
   #inFlight = 0
   #askedIn = 0
 
@@ -42,7 +42,7 @@ export class ReplicaAccess implements LogAccess {
 
   propose(data: Uint8Array, ended: (end: EntryEnd) => void): boolean {
     const { epoch } = this.replica!.status()
-    // What a former leader was asked for comes first, if it comes at all.
+    // Proposals to the former leader must settle first, to keep the order.
     if (this.#inFlight > 0 && epoch !== this.#askedIn) return false
     this.#askedIn = epoch
     this.#inFlight++
@@ -63,7 +63,7 @@ export class ReplicaAccess implements LogAccess {
     try {
       this.replica!.submitInEpoch(reign, data, () => undefined)
     } catch (error) {
-      // The leader decides again a tick later, if there is one.
+      // The leader repeats the decision a tick later.
       if (!isFenbuError(error)) throw error
     }
   }
@@ -90,12 +90,12 @@ export class ReplicaAccess implements LogAccess {
         if (type === 'committed') confirmed()
       })
     } catch (error) {
-      // Whoever is not confirmed for too long draws the conclusion.
+      // Without confirmations, the serving lease expires.
       if (!isFenbuError(error)) throw error
     }
   }
 
-  /** Where one server decides, what it rejects has no better prospects elsewhere. */
+  /** A standalone server's rejection is final, because no other leader could accept the proposal. */
   #endOf(end: ReplicaEnd): EntryEnd {
     if (end.type === 'unknown' && end.isFinal) return { type: 'over' }
     return end.type === 'rejected' && this.#hasPeers ? { type: 'returned' } : end

@@ -3,8 +3,8 @@ import { ClientConnection, type Coordinator } from '../core/index.ts'
 import { recognisesZookeeper, zookeeperProtocol } from './protocol.ts'
 
 /**
- * The ZooKeeper protocol for a listener, alone or beside other protocols on the same port. While there is no coordinator yet,
- * clients are sent away without an answer: they try another server.
+ * The ZooKeeper protocol for a listener, which may serve other protocols on the same port. Until the coordinator
+ * exists, clients are disconnected without a response, so that they try another server.
  */
 export function zookeeperService(coordinator: () => Coordinator | undefined): Service {
   return {

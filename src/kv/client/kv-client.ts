@@ -25,19 +25,20 @@ import {
   resolveTimeout,
 } from './options.ts'
 
+/** A value and its version. */
 export interface KvValue {
   readonly value: Uint8Array
-  /** Higher than that of every value that the key had before. */
+  /** Higher than the version of every earlier value of the key. */
   readonly version: number
 }
 
-/** Time for one server to take the connection before the next is tried. */
+/** Connect timeout for one server, after which the next is tried. */
 const CONNECT_TIMEOUT_MS = 1_000
-/** Pause before a request that had no effect is sent again. */
+/** Delay before a request that had no effect is retried. */
 const RETRY_MS = 25
 
 /**
- * A map that all servers of a cluster have alike. Makes a handle without any I/O; the first call connects.
+ * Creates a client of a cluster's replicated map. It does no I/O; the first call connects.
  *
  *     const map = connect('fenbu://a:7430,b:7430,c:7430')
  *     const { version } = await map.put('colour', new TextEncoder().encode('red'))
@@ -47,13 +48,16 @@ export function connect(url: string | URL, options: KvClientOptions = {}): KvCli
   return new KvClient(parseKvUrl(url), resolveKvClientOptions(options))
 }
 
-/** Calls that surely had no effect are repeated within their time, at the next server; a change that may have is not. */
+/**
+ * A client of the replicated map. Reads, and writes that certainly had no effect, are retried on the next server until
+ * the call's timeout. A write that may have been applied is never retried.
+ */
 export class KvClient implements AsyncClosable {
   readonly #hosts: readonly Address[]
   readonly #options: ResolvedKvClientOptions
   #nextHost = 0
   #connection: Promise<MapConnection> | undefined
-  /** How far any server that answered had applied the log. */
+  /** Highest applied index that any server has reported to this client. */
   #seen = 0
   #isClosed = false
 
@@ -72,7 +76,7 @@ export class KvClient implements AsyncClosable {
     return version === 0 ? undefined : { value, version }
   }
 
-  /** `done` is false if the version was another; `version` is the one that the key has now. */
+  /** Sets the value of a key. `done` is false if `ifVersion` did not match; `version` is the key's current version. */
   async put(key: string, value: Uint8Array, options: KvChangeOptions = {}): Promise<MapResult> {
     const change = { key: checkKey(key), value: checkValue(value), ...condition(options) }
     return await this.#change({ type: 'put', ...change }, options)
@@ -82,7 +86,7 @@ export class KvClient implements AsyncClosable {
     return await this.#change({ type: 'delete', key: checkKey(key), ...condition(options) }, options)
   }
 
-  /** Calls that were not sent yet fail with `KV_CLOSED`, changes that wait for their answer with `KV_UNKNOWN`. */
+  /** Closes the client. Unsent calls fail with `KV_CLOSED`, and writes in flight with `KV_UNKNOWN`. */
   async close(): Promise<void> {
     this.#isClosed = true
     const connection = await this.#connection?.catch(() => undefined)
@@ -108,16 +112,20 @@ export class KvClient implements AsyncClosable {
       try {
         return await this.#attempt(request, leftMs)
       } catch (error) {
-        // The last attempt at a read may have hardly any time: why those before it failed says more.
+        // The last attempt of a read may have almost no time left, so the previous error is more informative.
         if (request.type === 'get' && last !== undefined && isFenbuError(error, 'KV_TIMEOUT')) break
         if (!isFenbuError(error) || !isRetryable(request, error)) throw error
         last = error
       }
       await sleep(nodeTimers, RETRY_MS)
     }
-    throw kvError('KV_UNAVAILABLE', `not within ${limitMs} ms: ${last?.message ?? 'no server was asked'}`, {
-      cause: last,
-    })
+    throw kvError(
+      'KV_UNAVAILABLE',
+      `no server handled the request within ${limitMs} ms: ${last?.message ?? 'no server was tried'}`,
+      {
+        cause: last,
+      },
+    )
   }
 
   async #attempt(request: MapRequest, leftMs: number): Promise<MapFrame> {
@@ -125,7 +133,7 @@ export class KvClient implements AsyncClosable {
     this.#checkOpen()
     const answer = await connection.ask(request, leftMs)
     if (answer.type === 'failed') {
-      // Another server may reach the leader where this one does not.
+      // Switch servers: another one may be able to reach the leader.
       if (this.#hosts.length > 1) connection.drain()
       throw failureOf(answer)
     }
@@ -133,7 +141,7 @@ export class KvClient implements AsyncClosable {
     return answer
   }
 
-  /** Calls that come while one connects wait for the same connection. */
+  /** Concurrent calls share one connection attempt. */
   async #connected(): Promise<MapConnection> {
     const before = this.#connection
     const present = await before?.catch(() => undefined)
@@ -167,7 +175,7 @@ function condition(options: KvChangeOptions): { readonly ifVersion: number; read
   return { ifVersion: ifVersion === undefined ? 0 : 1, expected: ifVersion ?? 0 }
 }
 
-/** A read changes nothing, however often it is made. */
+/** Reads are idempotent, so they are also retried after an unknown outcome. */
 function isRetryable(request: MapRequest, { code, outcome }: FenbuError): boolean {
   if (code === 'KV_UNAVAILABLE') return true
   return request.type === 'get' && (code === 'KV_UNKNOWN' || outcome === 'unknown') && code !== 'KV_TIMEOUT'
@@ -179,5 +187,5 @@ function failureOf({ code, outcome, message }: Extract<MapFrame, { type: 'failed
 }
 
 function unexpected({ type }: MapFrame): FenbuError {
-  return kvError('KV_PROTOCOL_VIOLATION', `a server answered with "${type}"`)
+  return kvError('KV_PROTOCOL_VIOLATION', `the server sent an unexpected "${type}" frame`)
 }

@@ -4,7 +4,7 @@ import { type Connection, type ConnectionHandler, nodeTimers, nodeUpkeep } from 
 import { CONSISTENCIES, kvError, type MapFrame, readMapFrame, writeMapFrame } from '../core/index.ts'
 import { mapProtocol } from '../protocol.ts'
 
-/** A request without its number. */
+/** A request without its id. */
 export type MapRequest = MapFrame extends infer Frame
   ? Frame extends { readonly type: 'get' | 'put' | 'delete' }
     ? Omit<Frame, 'id'>
@@ -17,11 +17,13 @@ interface Waiting {
   readonly timer: Timer
 }
 
-/** How often a server that is asked for something is asked for a sign of life too. */
+/** Heartbeat interval while requests are pending. */
 const HEARTBEAT_MS = 250
-/** A server that gives none for so long is given up. Smaller: one that is busy loses its clients. */
+/**
+ * Time without a response after which the server is abandoned. A smaller value makes a busy server lose its clients.
+ */
 const IDLE_TIMEOUT_MS = 1_500
-/** Read at once by any server that lives, whoever leads. */
+/** A local read, which any live server answers at once, with or without a leader. */
 const HEARTBEAT: MapFrame = {
   type: 'get',
   id: 0,
@@ -30,7 +32,7 @@ const HEARTBEAT: MapFrame = {
   key: 'sign of life',
 }
 
-/** One connection to a server: requests go out, answers come back in any order. */
+/** One connection to a server. Responses are matched to requests by id and may arrive in any order. */
 export class MapConnection implements ConnectionHandler {
   readonly #connection: Connection
   readonly #isReplaceable: boolean
@@ -40,7 +42,7 @@ export class MapConnection implements ConnectionHandler {
   #isDraining = false
   #isWatched = false
 
-  /** `isReplaceable`: there are other servers, so that one which hangs need not be waited for. */
+  /** `isReplaceable` means that other servers exist, so an unresponsive one is abandoned. */
   constructor(connection: Connection, isReplaceable: boolean) {
     this.#connection = connection
     this.#isReplaceable = isReplaceable
@@ -49,12 +51,12 @@ export class MapConnection implements ConnectionHandler {
     connection.established(0)
   }
 
-  /** Whether it takes requests. */
+  /** True while it accepts requests. */
   get isOpen(): boolean {
     return !this.#connection.closed && !this.#isDraining
   }
 
-  /** Rejects with `KV_TIMEOUT`, or with `KV_UNKNOWN` if the connection breaks before the answer is here. */
+  /** Rejects with `KV_TIMEOUT`, or with `KV_UNKNOWN` if the connection breaks before the response. */
   ask(request: MapRequest, limitMs: number): Promise<MapFrame> {
     return new Promise((resolve, reject) => {
       const id = this.#next++
@@ -62,7 +64,7 @@ export class MapConnection implements ConnectionHandler {
       const timer = nodeTimers.after(limitMs, () => {
         this.#waiting.delete(id)
         reject(kvError('KV_TIMEOUT', `no answer within ${Math.round(limitMs)} ms`))
-        // A connection that was silent all the while may be dead, and nothing else would tell.
+        // If nothing arrived during the whole call, the connection may be dead, and nothing else would detect it.
         if (this.#isDraining || this.#framesReceived === receivedBefore) this.drain()
       })
       this.#waiting.set(id, { resolve, reject, timer })
@@ -75,7 +77,7 @@ export class MapConnection implements ConnectionHandler {
     this.#connection.end()
   }
 
-  /** Takes no more requests, and closes when it has all answers. */
+  /** Stops accepting requests, and closes once all are answered. */
   drain(): void {
     this.#isDraining = true
     if (this.#waiting.size === 0) this.#connection.end()
@@ -87,7 +89,7 @@ export class MapConnection implements ConnectionHandler {
     this.#waiting.delete(frame.id)
     this.#framesReceived++
     waiting?.timer.cancel()
-    // Its bytes are the connection's.
+    // The value is copied because it shares the connection's read buffer.
     waiting?.resolve(frame.type === 'value' ? { ...frame, value: copyOf(frame.value) } : frame)
     if (this.#isDraining) this.drain()
   }
@@ -102,7 +104,7 @@ export class MapConnection implements ConnectionHandler {
     }
   }
 
-  /** An answer may take long, where there is no leader; a sign of life does not. */
+  /** Starts heartbeats. They distinguish a dead server from one that is waiting for a leader. */
   #watch(): void {
     this.#isWatched = true
     this.#connection.established(IDLE_TIMEOUT_MS)

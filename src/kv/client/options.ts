@@ -18,16 +18,16 @@ import {
 import { CONSISTENCIES, type Consistency, KEY_BYTES_MAX, kvError } from '../core/index.ts'
 
 export interface KvClientOptions {
-  /** Time limit of a call that names none, ms. Default 5 000. */
+  /** Default timeout of a call, in ms. Default 5 000. */
   readonly timeoutMs?: number
-  /** How new values must be for a read that does not say. Default `linearizable`. */
+  /** Default consistency of reads. Default `linearizable`. */
   readonly consistency?: Consistency
-  /** Speaks TLS with the servers. */
+  /** TLS options. Without them the client connects in plain text. */
   readonly tls?: TlsOptions
 }
 
 export interface KvCallOptions {
-  /** Time limit, ms. */
+  /** Timeout of this call, in ms. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number
 }
 
@@ -36,7 +36,7 @@ export interface KvReadOptions extends KvCallOptions {
 }
 
 export interface KvChangeOptions extends KvCallOptions {
-  /** Make the change only if the key has this version; 0: only if it has no value. */
+  /** Applies the write only if the key has this version. 0 requires that the key does not exist. */
   readonly ifVersion?: number
 }
 
@@ -52,7 +52,10 @@ export const KV_CLIENT_DEFAULTS: ResolvedKvClientOptions = {
   tls: undefined,
 }
 
-/** What fits into a frame beside its key and numbers: a server ends the connection at a longer one, for all calls on it. */
+/**
+ * The largest value that fits a frame. A longer frame would make the server close the connection, failing all its
+ * calls.
+ */
 const VALUE_BYTES_MAX = CONNECTION_DEFAULTS.maxFrameBytes - KEY_BYTES_MAX - 64
 const WHERE = 'kv'
 const URL_FORM = /^fenbu:\/\/([^/?#@]+)\/?$/
@@ -93,17 +96,20 @@ export function parseKvUrl(url: string | URL): readonly Address[] {
 
 export function checkKey(key: unknown): string {
   if (typeof key === 'string' && key !== '' && Buffer.byteLength(key) <= KEY_BYTES_MAX) return key
-  throw kvError('KV_KEY_INVALID', `a key is a text of 1 to ${KEY_BYTES_MAX} bytes`)
+  throw kvError('KV_KEY_INVALID', `a key must be a string of 1 to ${KEY_BYTES_MAX} bytes`)
 }
 
 export function checkValue(value: unknown): Uint8Array {
   if (value instanceof Uint8Array && value.length > VALUE_BYTES_MAX)
-    throw kvError('KV_VALUE_TOO_LARGE', `a value of ${value.length} bytes is longer than any server takes`)
+    throw kvError(
+      'KV_VALUE_TOO_LARGE',
+      `a value of ${value.length} bytes exceeds the frame limit of every server`,
+    )
   if (value instanceof Uint8Array) return value
   throw invalidOption(
     WHERE,
     'value',
     value,
-    'a Uint8Array; new TextEncoder().encode(text) makes one of a text',
+    'a Uint8Array; convert a string with new TextEncoder().encode(text)',
   )
 }

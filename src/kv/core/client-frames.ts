@@ -8,16 +8,17 @@ import {
 import { kvError } from './errors.ts'
 
 /**
- * How new a value must be that is read.
- * `local`: what the server has, at once. `sequential`: not older than anything this client has seen, on whatever server.
- * `linearizable`: not older than anything anybody was told before the read began.
+ * The consistency levels of a read.
+ * - `local`: the server's current state, at once.
+ * - `sequential`: no older than anything that this client has seen on any server.
+ * - `linearizable`: includes every write that was acknowledged before the read began.
  */
 export const CONSISTENCIES = ['local', 'sequential', 'linearizable'] as const
 export type Consistency = (typeof CONSISTENCIES)[number]
 
-/** What clients and servers of a map say to each other; each request is answered once, in any order. */
+/** The frames between clients and servers of the map. Each request is answered once, in any order. */
 export interface MapFrames {
-  /** `seen`: the highest `applied` that this client was told. `consistency` is a place in `CONSISTENCIES`. */
+  /** `seen` is the highest `applied` that this client has received. `consistency` is an index into `CONSISTENCIES`. */
   readonly get: {
     readonly id: number
     readonly seen: number
@@ -26,14 +27,14 @@ export interface MapFrames {
   }
   readonly put: Change & { readonly value: Uint8Array }
   readonly delete: Change
-  /** `version` 0: there is none, and `value` is empty. `applied`: up to where the answering server has applied the log. */
+  /** `version` is 0, and `value` empty, for a missing key. `applied` is the server's applied index. */
   readonly value: {
     readonly id: number
     readonly applied: number
     readonly version: number
     readonly value: Uint8Array
   }
-  /** `done` 0: the condition did not hold, and `version` is the present one. */
+  /** `done` is 0 if the condition failed; `version` is then the current one. */
   readonly changed: {
     readonly id: number
     readonly applied: number
@@ -82,6 +83,6 @@ export function readMapFrame(bytes: Uint8Array, start: number, end: number): Map
     return codec.read(bytes, start, end)
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause)
-    throw kvError('KV_PROTOCOL_VIOLATION', `a frame cannot be read: ${why}`, { cause })
+    throw kvError('KV_PROTOCOL_VIOLATION', `malformed map frame: ${why}`, { cause })
   }
 }

@@ -15,37 +15,38 @@ export type KvErrorCode =
 export const KV_ERRORS: ErrorTable<KvErrorCode> = {
   KV_SNAPSHOT_INVALID: {
     outcome: 'not-executed',
-    meaning: 'A snapshot of a map cannot be read: it is of another version, or incomplete.',
-    remedy: 'Start the version that wrote it, or a newer one.',
+    meaning: 'A snapshot of the map is incomplete or has an unsupported version.',
+    remedy: 'Run the version of fenbu that wrote it, or a newer one.',
   },
   KV_KEY_INVALID: {
     outcome: 'not-executed',
-    meaning: 'A key is empty, too long, or no text.',
-    remedy: 'Use a text of up to 1024 bytes in UTF-8.',
+    meaning: 'A key is empty, too long, or not a string.',
+    remedy: 'Use a string of up to 1024 bytes in UTF-8.',
   },
   KV_VALUE_TOO_LARGE: {
     outcome: 'not-executed',
-    meaning: 'A value is larger than an entry of the log may be.',
-    remedy: 'Keep large things elsewhere, and their address in the map.',
+    meaning: 'A value exceeds the maximum size of a log entry.',
+    remedy: 'Store large objects elsewhere, and a reference to them in the map.',
   },
   KV_FULL: {
     outcome: 'not-executed',
-    meaning: 'The map has as much as its servers keep in memory; nothing can be put into it.',
-    remedy: 'Delete keys; keep large things elsewhere, and their address in the map.',
+    meaning: 'The map has reached its memory limit and rejects puts.',
+    remedy: 'Delete keys. Store large objects elsewhere, and a reference to them in the map.',
   },
   KV_UNAVAILABLE: {
     outcome: 'not-executed',
-    meaning: 'No server could take the request: none is reached, or they have no leader at the moment.',
-    remedy: 'Try again; it had no effect. If it lasts, fenbu cluster status says who is missing.',
+    meaning: 'No server could handle the request: none is reachable, or the cluster has no leader.',
+    remedy:
+      'Retry; the request had no effect. If the error persists, check the members with fenbu cluster status.',
   },
   KV_UNKNOWN: {
     outcome: 'unknown',
-    meaning: 'A change was sent, and nobody can tell whether it was made.',
-    remedy: 'Read the key, or repeat the change with the version that you expect.',
+    meaning: 'A write was sent, and it is unknown whether it was applied.',
+    remedy: 'Read the key, or retry the write with ifVersion.',
   },
   KV_TIMEOUT: {
     outcome: 'unknown',
-    meaning: 'The answer did not come in time.',
+    meaning: 'No response arrived within the timeout.',
     remedy: 'Read the key before changing it again; raise timeoutMs if the servers are far away.',
   },
   KV_CLOSED: {
@@ -55,8 +56,8 @@ export const KV_ERRORS: ErrorTable<KvErrorCode> = {
   },
   KV_PROTOCOL_VIOLATION: {
     outcome: 'not-executed',
-    meaning: 'What came over a connection is not what clients and servers of a map say to each other.',
-    remedy: 'Check the port; the peer is broken, hostile, or of another version.',
+    meaning: 'The other side of a connection violated the protocol of the map.',
+    remedy: 'Check the port, and that client and server have compatible versions.',
   },
 }
 

@@ -7,10 +7,13 @@ import {
   frameCodec,
 } from '../../bytes/index.ts'
 
-/** Longest key, in UTF-8. */
+/** Longest key, in bytes of UTF-8. */
 export const KEY_BYTES_MAX = 1024
 
-/** What changes a map. `ticket` names the one who asked, so that it gets the answer; `expected` counts if `ifVersion` is 1. */
+/**
+ * The commands in the map's log. `ticket` routes the result to the waiting request. `expected` applies if `ifVersion`
+ * is 1.
+ */
 export interface MapCommands {
   readonly put: MapCondition & { readonly value: Uint8Array }
   readonly delete: MapCondition
@@ -40,14 +43,14 @@ export const MAP_COMMANDS: FrameTable<MapCommands> = {
 const codec = frameCodec(MAP_COMMANDS)
 const LENGTH_BYTES = 4
 
-/** Appends a command to an entry; an entry is any number of them, applied in their order. */
+/** Appends a command to an entry. An entry holds any number of commands, which are applied in order. */
 export function writeMapCommand(writer: ByteWriter, command: MapCommand): void {
   codec.write(writer, command)
 }
 
 /**
- * Calls `take` for each command of an entry; their bytes share its memory. What cannot be read is given to `ignored`:
- * every node finds the same.
+ * Calls `take` for each command of an entry; the commands share its memory. A malformed command is reported to
+ * `ignored` and ends the entry, identically on every node.
  */
 export function readMapCommands(
   entry: Uint8Array,

@@ -4,7 +4,7 @@ import { kvError } from './errors.ts'
 import { type MapCommand, readMapCommands } from './map-commands.ts'
 import { type MapEntry, VersionedMap } from './versioned-map.ts'
 
-/** What became of a change: its new version; or, if its condition did not hold, the present one (0: there is none). */
+/** The result of a write. `version` is the new version, or the current one (0 for a missing key) if `done` is false. */
 export interface MapResult {
   readonly done: boolean
   readonly version: number
@@ -12,18 +12,18 @@ export interface MapResult {
 
 export interface MapOutput {
   changed(ticket: number, result: MapResult): void
-  /** An entry, or its rest, that this version cannot read. */
+  /** Reports an entry, or the rest of one, that this version cannot decode. */
   ignored(reason: string): void
 }
 
-// A snapshot: u8 version, counter revision, then records of: varint and key, counter version, varint and value. Every
-// chunk holds whole records; one of length zero cannot be.
+// Snapshot layout: u8 version, counter revision, then records of (varint length, key, counter version, varint length,
+// value). Every chunk holds whole records, and no chunk is empty.
 
 const SNAPSHOT_VERSION = 1
-/** What a safe integer has room for beside an epoch of 31 bits. */
+/** The bits of a safe integer that remain beside a 31-bit epoch. */
 const VERSIONS_PER_EPOCH = 2 ** 22
 
-/** A map that every node has alike: changed by the commands in the log, one after the other. */
+/** The state machine of the replicated map. Every node applies the same commands in log order. */
 export class MapMachine implements ReplicatedStateMachine<MapOutput> {
   readonly level = 1
   #map = new VersionedMap()
@@ -36,7 +36,7 @@ export class MapMachine implements ReplicatedStateMachine<MapOutput> {
     return this.#map.size
   }
 
-  /** About the memory of all entries. */
+  /** Approximate memory used by all entries. */
   get bytes(): number {
     return this.#map.bytes
   }
@@ -53,7 +53,10 @@ export class MapMachine implements ReplicatedStateMachine<MapOutput> {
     )
   }
 
-  /** A backup begins a new cluster with this entry: versions leap with its epoch, past those that were given and lost. */
+  /**
+   * Starts a new cluster from a backup. The revision jumps with the epoch, past all versions that the lost cluster
+   * issued.
+   */
   beginAfterRestore({ epoch }: Entry): void {
     this.#map.restoreRevision(Math.max(this.#map.revision, epoch * VERSIONS_PER_EPOCH))
   }
@@ -95,7 +98,7 @@ export class MapMachine implements ReplicatedStateMachine<MapOutput> {
         while (reader.remaining > 0) readRecord(reader, map)
       },
       finish: () => {
-        if (!isBegun) throw kvError('KV_SNAPSHOT_INVALID', 'a snapshot of a map has no beginning')
+        if (!isBegun) throw kvError('KV_SNAPSHOT_INVALID', 'the snapshot of the map has no header')
         this.#map = map
       },
     }
@@ -108,7 +111,7 @@ export class MapMachine implements ReplicatedStateMachine<MapOutput> {
   #change(command: MapCommand): MapResult {
     const present = this.#map.get(command.key)?.version ?? 0
     if (command.ifVersion === 1 && command.expected !== present) return { done: false, version: present }
-    // The entry that the value came in is let go of.
+    // The value is copied so that it does not retain the whole entry.
     if (command.type === 'put')
       return { done: true, version: this.#map.put(command.key, copyOf(command.value)) }
     return present === 0
@@ -122,7 +125,7 @@ function readHeader(reader: ByteReader): number {
   if (version !== SNAPSHOT_VERSION)
     throw kvError(
       'KV_SNAPSHOT_INVALID',
-      `a snapshot of a map has version ${version}; this fenbu reads ${SNAPSHOT_VERSION}`,
+      `the snapshot of the map has version ${version}; this version of fenbu reads ${SNAPSHOT_VERSION}`,
     )
   return reader.counter()
 }

@@ -1,29 +1,29 @@
 import { assert } from '../../base/index.ts'
 import { crc32 } from '../../bytes/index.ts'
 
-/** One value, never changed: another takes its place. */
+/** An immutable value. A put replaces the whole entry. */
 export interface MapEntry {
   readonly value: Uint8Array
-  /** The revision of the map that this value came with. */
+  /** The revision of the map at which this value was written. */
   readonly version: number
   readonly hash: number
 }
 
-/** What an entry takes beside its key and its value. */
+/** Memory used by an entry in addition to its key and value. */
 const ENTRY_OVERHEAD_BYTES = 300
 
-/** What a map holds by name, at one moment. */
+/** A key and its entry. */
 export type MapRecord = readonly [key: string, entry: MapEntry]
 
 /**
- * Values by name. The revision counts changes; a value's version is the revision that it came with, so that no version
- * comes twice, not even after a deletion. Can be frozen: the frozen state is read while changes go on.
+ * A map with versioned values. The revision counts writes, and a value's version is the revision of its write, so a
+ * version never repeats, even after a delete. `freeze` gives a copy-on-write view for snapshots.
  */
 export class VersionedMap {
   readonly #entries = new Map<string, MapEntry>()
   #revision = 0
   #bytes = 0
-  /** XOR over the hashes of all entries: rolling, and the same in whatever order they came. */
+  /** XOR of the hashes of all entries: incremental, and independent of the order of writes. */
   #hash = 0
   #freeze: Freeze | undefined
 
@@ -35,7 +35,7 @@ export class VersionedMap {
     return this.#entries.size
   }
 
-  /** About the memory of all entries. */
+  /** Approximate memory used by all entries. */
   get bytes(): number {
     return this.#bytes
   }
@@ -48,7 +48,7 @@ export class VersionedMap {
     return this.#entries.get(key)
   }
 
-  /** Keeps `value` as it is: the caller does not change it any more. Returns the new version. */
+  /** Stores `value` without copying it, so the caller must not modify it. Returns the new version. */
   put(key: string, value: Uint8Array): number {
     this.#revision++
     this.#replace(key, entryOf(key, value, this.#revision))
@@ -61,7 +61,7 @@ export class VersionedMap {
     return this.#revision
   }
 
-  /** Puts a record of a snapshot in its place; twice is fine. */
+  /** Loads a record of a snapshot. Idempotent. */
   restore([key, { value, version }]: readonly [string, Pick<MapEntry, 'value' | 'version'>]): void {
     this.#replace(key, entryOf(key, value, version))
   }
@@ -70,7 +70,7 @@ export class VersionedMap {
     this.#revision = revision
   }
 
-  /** The records as they are now, in any order, some perhaps twice; `thaw` when they are not needed any more. */
+  /** Iterates over the current records, in any order and possibly with duplicates. Call `thaw` afterwards. */
   freeze(): Iterator<MapRecord> {
     assert(this.#freeze === undefined, 'one snapshot at a time')
     this.#freeze = { revision: this.#revision, before: new Map() }
@@ -81,7 +81,7 @@ export class VersionedMap {
     this.#freeze = undefined
   }
 
-  /** What did not change is read in place; what did was put aside before its first change. */
+  /** Unchanged entries are read from the live map, and changed ones from the copies saved before their first change. */
   *#frozen({ revision, before }: Freeze): Generator<MapRecord> {
     for (const record of this.#entries) if (record[1].version <= revision) yield record
     for (const [key, entry] of before) if (entry) yield [key, entry]
@@ -99,7 +99,7 @@ export class VersionedMap {
 
 interface Freeze {
   readonly revision: number
-  /** Keys that changed since, with what they were. */
+  /** The original entries of the keys that have changed since the freeze. */
   readonly before: Map<string, MapEntry | undefined>
 }
 
@@ -112,7 +112,7 @@ function bytesOf(key: string, entry: MapEntry | undefined): number {
   return entry === undefined ? 0 : key.length * 2 + entry.value.length + ENTRY_OVERHEAD_BYTES
 }
 
-/** Checksums alone would add up to the same when two keys exchange their values: they are linear. */
+/** CRCs are linear: without mixing, two keys that swap their values would leave the XOR unchanged. */
 function mixed(crc: number): number {
   let hash = Math.imul(crc ^ (crc >>> 16), 0x85ebca6b)
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35)

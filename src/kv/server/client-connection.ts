@@ -12,18 +12,18 @@ import {
 import { mapProtocol } from '../protocol.ts'
 import type { ReplicatedMap } from './replicated-map.ts'
 
-/** Requests of one connection that may wait for their answers before it is not read from. */
+/** Unanswered requests of one connection at which the server stops reading from it. */
 const REQUESTS_MAX = 4096
-/** Answers of this size leave before the next is written, so that it shows whether the peer takes them. */
+/** Unsent bytes above which the connection is flushed before the next response, to detect backpressure. */
 const FLUSH_BYTES = 64 * 1024
 
 /**
- * The map for a listener, alone or beside other protocols on the same port. While there is none, clients are told
- * `absence`.
+ * The map's protocol for a listener, which may serve other protocols on the same port. While `map` returns undefined,
+ * requests fail with `unavailableReason`.
  */
 export function mapService(
   map: () => ReplicatedMap | undefined,
-  unavailableReason = 'this server has not found its cluster yet',
+  unavailableReason = 'this server has not joined its cluster yet',
 ): Service {
   return {
     protocol: mapProtocol,
@@ -32,7 +32,7 @@ export function mapService(
   }
 }
 
-/** One client: each request is answered once, when its answer is known. */
+/** The server side of one client connection. Each request is answered once, as soon as its result is known. */
 class ClientConnection implements ConnectionHandler {
   readonly #connection: Connection
   readonly #map: () => ReplicatedMap | undefined
@@ -40,7 +40,7 @@ class ClientConnection implements ConnectionHandler {
   #isGreeted = false
   #waiting = 0
   #isDraining = false
-  /** Values that the peer has no room for yet. */
+  /** Read responses that are held back by backpressure. */
   readonly #held: MapFrameOf<'value'>[] = []
 
   constructor(connection: Connection, map: () => ReplicatedMap | undefined, unavailableReason: string) {
@@ -52,7 +52,10 @@ class ClientConnection implements ConnectionHandler {
   frame(bytes: Uint8Array, start: number, end: number): void {
     if (!this.#isGreeted) {
       if (!mapProtocol.isPreface(bytes, start, end))
-        throw kvError('KV_PROTOCOL_VIOLATION', 'a connection to a map begins with FNBKVMP, version 1')
+        throw kvError(
+          'KV_PROTOCOL_VIOLATION',
+          'a connection to the map must begin with the preface FNBKVMP, version 1',
+        )
       this.#isGreeted = true
       return
     }
@@ -63,16 +66,16 @@ class ClientConnection implements ConnectionHandler {
     if (map === undefined) this.#fail(frame.id, kvError('KV_UNAVAILABLE', this.#unavailableReason))
     else if (frame.type === 'get') void this.#get(map, frame)
     else if (frame.type === 'put' || frame.type === 'delete') this.#change(map, frame)
-    else throw kvError('KV_PROTOCOL_VIOLATION', `a client does not send "${frame.type}"`)
+    else throw kvError('KV_PROTOCOL_VIOLATION', `a client must not send a "${frame.type}" frame`)
   }
 
-  /** What was asked is answered first. */
+  /** Closes the connection once the pending requests are answered. */
   drain(): void {
     this.#isDraining = true
     if (this.#waiting === 0) this.#connection.end()
   }
 
-  /** The peer took what was unsent. */
+  /** Called when the backpressure has ended. */
   writable(): void {
     while (this.#held.length > 0 && this.#canWrite()) this.#answer(this.#held.shift()!)
   }
@@ -81,7 +84,7 @@ class ClientConnection implements ConnectionHandler {
     this.#held.length = 0
   }
 
-  /** A few bytes ask for a large value, and thousands of reads may be due at once: each waits for its room. */
+  /** A small request can fetch a large value, and thousands may complete at once, so responses respect backpressure. */
   async #get(map: ReplicatedMap, { id, key, consistency, seen }: MapFrameOf<'get'>): Promise<void> {
     try {
       const { entry, applied } = await map.get(key, CONSISTENCIES[consistency] ?? 'linearizable', seen)

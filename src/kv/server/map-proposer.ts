@@ -3,7 +3,7 @@ import { ByteWriter } from '../../bytes/index.ts'
 import type { Replica } from '../../cluster/index.ts'
 import { KEY_BYTES_MAX, kvError, type MapCommandOf, type MapResult, writeMapCommand } from '../core/index.ts'
 
-/** A change as a client asks for it; whoever proposes it gives it a ticket. */
+/** A client's write, before the proposer assigns its ticket. */
 export type MapChange = Omit<MapCommandOf<'put'>, 'ticket'> | Omit<MapCommandOf<'delete'>, 'ticket'>
 
 export interface ChangeListener {
@@ -12,16 +12,16 @@ export interface ChangeListener {
   failed(error: FenbuError): void
 }
 
-/** An entry does not grow beyond this by a further command; a large one is an entry by itself. */
+/** Size at which an entry takes no further command. A larger command gets an entry of its own. */
 const ENTRY_BYTES = 256 * 1024
-/** More than a command takes beside key and value. */
+/** Upper bound on the size of a command without its key and value. */
 const COMMAND_BYTES = 64
 
-/** Gathers the changes that arrive in one turn of the event loop into one entry, and hands out what became of each. */
+/** Batches the writes of one event-loop tick into one log entry, and routes each result back to its request. */
 export class MapProposer {
   readonly #replica: () => Pick<Replica<never>, 'submit' | 'maxEntryBytes'>
   readonly #waiting = new Map<number, ChangeListener>()
-  /** Tickets of other servers, and of this one before its restart, have other high bits. */
+  /** Random high bits, which distinguish these tickets from those of other servers and of earlier runs. */
   readonly #ticketBase: number
   #tickets = 0
   #entry = new ByteWriter(1024)
@@ -57,7 +57,7 @@ export class MapProposer {
     })
   }
 
-  /** A command was applied; it is another server's if nobody waits for it. */
+  /** Called for each applied command. An unknown ticket belongs to another server. */
   applied(ticket: number, result: MapResult): void {
     const listener = this.#waiting.get(ticket)
     this.#waiting.delete(ticket)
@@ -78,12 +78,18 @@ export class MapProposer {
     }
     try {
       this.#replica().submit(data, (end) => {
-        // Had it been made, its result would have come before this.
+        // If the write had been applied, its result would already have arrived.
         if (end.type === 'rejected' || (end.type === 'unknown' && end.isFinal))
           fail(kvError('KV_UNAVAILABLE', end.reason))
         else if (end.type === 'unknown') fail(kvError('KV_UNKNOWN', end.reason))
-        // Applied as a part of a peer's snapshot: it was made, and the result is lost.
-        else fail(kvError('KV_UNKNOWN', 'the change was made while this server was away'))
+        // Committed as part of a peer's snapshot: the write was applied, but its result is lost.
+        else
+          fail(
+            kvError(
+              'KV_UNKNOWN',
+              'the write was applied while this server was catching up from a snapshot, so its result is unknown',
+            ),
+          )
       })
     } catch (cause) {
       fail(kvError('KV_UNAVAILABLE', cause instanceof Error ? cause.message : String(cause), { cause }))

@@ -6,14 +6,14 @@ import { type Consistency, kvError, type MapEntry, MapMachine, type MapOutput } 
 import { type ChangeListener, type MapChange, MapProposer } from './map-proposer.ts'
 
 const STREAM = 'kv'
-/** One reason for all: those of the machine hold numbers from the entry, so there is no end of them. */
+/** A single counter key. The machine's own reasons contain numbers from the entry, so their number is unbounded. */
 const UNREADABLE = 'an entry that this version cannot read'
-/** Below the root of the server's data; snapshots go here. */
+/** Folder of the map's snapshots, relative to the data folder. */
 const FOLDER = 'kv'
-/** More than the servers can hold ends them, and after a restart they end again: the data is the same. */
+/** A map that outgrows memory crashes every server, and again after each restart, because the data is the same. */
 const MAX_BYTES_DEFAULT = 1024 * 1024 * 1024
 
-/** What the map is made of on disk, for whoever works on it while no server does. */
+/** Opens the map's storage and state machine for offline tools. */
 export async function openMapGroup(world: Pick<World, 'files' | 'clock'>): Promise<StoredGroup<MapOutput>> {
   return {
     stream: STREAM,
@@ -28,21 +28,21 @@ export interface ReplicatedMapSetup {
   readonly wal: WriteAheadLog
   readonly createLog: (recovered: RecoveredState) => ReplicatedLog
   readonly peers?: ReplicaPeers
-  /** A snapshot of another server took the place of the map. */
+  /** Called when a peer's snapshot has replaced the map. */
   readonly onReplaced?: () => void
   readonly onFailure?: (error: FenbuError) => void
   readonly replica?: ReplicaOptions
-  /** About the memory of all entries; above, nothing is put into the map. Default 1 GiB. */
+  /** Approximate memory of all entries, in bytes, above which puts are rejected. Default 1 GiB. */
   readonly maxBytes?: number
 }
 
-/** A value, and how far the server that read it had applied the log. */
+/** The result of a read, with the server's applied index. */
 export interface MapReading {
   readonly entry: MapEntry | undefined
   readonly applied: number
 }
 
-/** One server's copy of a map that all servers have alike. */
+/** One server's replica of the map. */
 export class ReplicatedMap implements AsyncClosable {
   readonly replica: Replica<MapOutput>
   readonly #machine: MapMachine
@@ -96,7 +96,10 @@ export class ReplicatedMap implements AsyncClosable {
     return this.replica.status()
   }
 
-  /** `seen`: the highest `applied` that the reader was told, wherever. Rejects with `KV_UNAVAILABLE`. */
+  /**
+   * Reads a key. `seen` is the highest applied index that the client has received from any server. Rejects with
+   * `KV_UNAVAILABLE`.
+   */
   async get(key: string, consistency: Consistency, seen = 0): Promise<MapReading> {
     try {
       if (consistency === 'linearizable') await this.replica.readBarrier()
@@ -109,7 +112,9 @@ export class ReplicatedMap implements AsyncClosable {
 
   change(change: MapChange, listener: ChangeListener): void {
     if (change.type === 'put' && this.#machine.bytes >= this.#maxBytes)
-      listener.failed(kvError('KV_FULL', `the map has its ${this.#maxBytes} bytes; delete keys first`))
+      listener.failed(
+        kvError('KV_FULL', `the map has reached its limit of ${this.#maxBytes} bytes; delete keys first`),
+      )
     else this.#proposer.propose(change, listener)
   }
 

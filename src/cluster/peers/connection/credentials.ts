@@ -3,17 +3,20 @@ import { checkKnownOptions, invalidOption, stringOption } from '../../../base/in
 import { type Connection, checkClientTls, isLoopback, type TlsOptions } from '../../../host/index.ts'
 import { clusterError } from '../../errors.ts'
 
-/** How the members of a cluster know each other. Without any of it they talk within one machine only. */
+/**
+ * Credentials with which members authenticate each other. Without a secret or a certificate name, only loopback peers
+ * are accepted.
+ */
 export interface PeerCredentials {
-  /** The same on every member, 16 characters or more. Each side proves that it knows it, and never sends it. */
+  /** Shared secret of at least 16 characters. It is verified by challenge-response and never sent. */
   readonly secret?: string
-  /** For connections to other members, where they listen with TLS. */
+  /** TLS options for outbound connections, if the members listen with TLS. */
   readonly tls?: TlsOptions
-  /** Members have a certificate with this name (common name, DNS name or URI); clients have others. */
+  /** Name (common name, DNS name or URI) that members' certificates carry and clients' certificates do not. */
   readonly certificateName?: string
 }
 
-/** What both sides of a handshake have said, and a proof covers. */
+/** The handshake fields of both sides, which the HMAC covers. */
 export interface Transcript {
   readonly dialler: readonly string[]
   readonly diallerNonce: Uint8Array
@@ -34,14 +37,14 @@ export function checkCredentials(credentials: PeerCredentials): PeerCredentials 
       WHERE,
       'secret',
       '(not shown)',
-      `${SECRET_CHARS_MIN} characters or more, such as those of: openssl rand -hex 32`,
+      `${SECRET_CHARS_MIN} characters or more; generate one with: openssl rand -hex 32`,
     )
   stringOption(WHERE, 'certificateName', certificateName, 'none')
   if (tls !== undefined) checkClientTls(tls)
   return credentials
 }
 
-/** Empty without a secret. The two sides prove different things, so that a proof cannot be sent back. */
+/** HMAC of the transcript, empty without a secret. It includes the side, which prevents reflection attacks. */
 export function challengeResponse(
   { secret }: PeerCredentials,
   side: 'dialler' | 'accepter',
@@ -53,7 +56,7 @@ export function challengeResponse(
   return createHmac('sha256', secret).update(diallerNonce).update(accepterNonce).update(signed).digest()
 }
 
-/** Throws `CLUSTER_UNAUTHENTICATED` unless the other side is one that may take part. */
+/** Throws `CLUSTER_UNAUTHENTICATED` unless the peer satisfies the credentials. */
 export function checkPeer(
   credentials: PeerCredentials,
   connection: Pick<Connection, 'remoteHost' | 'peerCertificate'>,
@@ -62,12 +65,14 @@ export function checkPeer(
 ): void {
   const { secret, certificateName } = credentials
   if (given.length !== expected.length || !timingSafeEqual(given, expected))
-    throw unauthenticated('it does not know the secret of this cluster, or one side has none')
+    throw unauthenticated('the peer has a different cluster secret, or only one side has one')
   if (certificateName !== undefined && !namesOf(connection).includes(certificateName))
-    throw unauthenticated(`its certificate does not carry the name ${JSON.stringify(certificateName)}`)
+    throw unauthenticated(
+      `the certificate of the peer does not carry the name ${JSON.stringify(certificateName)}`,
+    )
   if (secret === undefined && certificateName === undefined && !isLoopback(connection.remoteHost))
     throw unauthenticated(
-      `it is at ${connection.remoteHost}, and a cluster without a secret keeps to one machine; give all members the same`,
+      `the peer is at ${connection.remoteHost}, but a cluster without a secret accepts loopback peers only; give all members the same secret`,
     )
 }
 

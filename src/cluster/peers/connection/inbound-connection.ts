@@ -15,29 +15,31 @@ import {
   writePeerFrame,
 } from './peer-frames.ts'
 
-/** Of each name in a hello, and of its nonce: they are remembered, of whoever calls. */
+/** Longest string or nonce in a hello. These fields are retained for every peer that connects. */
 const FIELD_LENGTH_MAX = 255
 
-/** Who came: a member, or a visitor without a voice. */
+/** The remote side of an inbound connection: a node, or an admin client. */
 export interface InboundPeer {
   readonly kind: ConnectionKind
   readonly nodeId: string
 }
 
-/** What the accepting side does with what comes. */
+/** Callbacks for the events of inbound connections. */
 export interface InboundHandler {
-  /** Throws a typed error for a node that may not come in. */
+  /** Throws a typed error to reject the node. */
   admit(hello: PeerFrameOf<'hello'>, connection: Connection): void
   message(peer: InboundPeer, group: string, payload: Uint8Array): void
   request(peer: InboundPeer, group: string, payload: Uint8Array, answer: (payload: Uint8Array) => void): void
   pinged(peer: InboundPeer, written: number): void
-  /** A connection is ended for what came over it. */
+  /** Called when a connection is closed because of what the peer sent. */
   refused(code: string): void
-  /** Everything it sent was taken, and no more will come over this connection. */
+  /** Called when an open connection has closed, after all of its frames were delivered. */
   disconnected(peer: InboundPeer, connection: Connection): void
 }
 
-/** The accepted end of a connection between nodes: what another node has to say comes in here. */
+/**
+ * The accepting side of a peer connection. Authenticates the peer, then receives its messages and answers its requests.
+ */
 export class InboundConnection implements ConnectionHandler {
   readonly #connection: Connection
   readonly #self: LocalPeer
@@ -60,7 +62,7 @@ export class InboundConnection implements ConnectionHandler {
       if (!peerProtocol.isPreface(bytes, start, end))
         throw clusterError(
           'CLUSTER_PROTOCOL_VIOLATION',
-          'a connection between nodes begins with FNBPEER, version 1',
+          'a peer connection must begin with the preface FNBPEER, version 1',
         )
       this.#state = 'greeting'
       return
@@ -77,7 +79,7 @@ export class InboundConnection implements ConnectionHandler {
     this.#write({ type: 'refusal', code, message })
   }
 
-  /** The last word to it may still be on its way. */
+  /** Does not destroy the socket: the last frame to the peer may still be unsent. */
   closed(): void {
     if (this.#state === 'open') this.#handler.disconnected(this.#peer, this.#connection)
   }
@@ -87,15 +89,15 @@ export class InboundConnection implements ConnectionHandler {
     if (versionMin > PEER_VERSION.MAX || versionMax < PEER_VERSION.MIN)
       throw clusterError(
         'CLUSTER_VERSION_MISMATCH',
-        `it speaks versions ${versionMin} to ${versionMax} of the peer protocol, this node ${PEER_VERSION.MIN} to ${PEER_VERSION.MAX}; ` +
+        `the peer supports versions ${versionMin} to ${versionMax} of the peer protocol, this node ${PEER_VERSION.MIN} to ${PEER_VERSION.MAX}; ` +
           'upgrade the older one, one version at a time',
       )
     if (CONNECTION_KINDS[kind] === undefined)
-      throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `there is no kind ${kind}`)
+      throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `unknown connection kind ${kind}`)
     if (Object.values(hello).some((field) => typeof field !== 'number' && field.length > FIELD_LENGTH_MAX))
       throw clusterError(
         'CLUSTER_PROTOCOL_VIOLATION',
-        `it says hello in more than ${FIELD_LENGTH_MAX} letters`,
+        `a field of the hello frame is longer than ${FIELD_LENGTH_MAX} characters`,
       )
     const { credentials, random } = this.#self
     const { clusterId, nodeId } = this.#self.identity()
@@ -105,7 +107,7 @@ export class InboundConnection implements ConnectionHandler {
       nodeId,
       nonce: newNonce(random),
     }
-    // What outlives this call is copied.
+    // The nonce is copied because it shares the connection's read buffer.
     this.#hello = { ...hello, nonce: copyOf(hello.nonce) }
     const transcript = transcriptOf(this.#hello, welcome)
     this.#expectedProof = challengeResponse(credentials, 'dialler', transcript)
@@ -136,7 +138,7 @@ export class InboundConnection implements ConnectionHandler {
     else if (frame.type === 'ping') {
       this.#handler.pinged(peer, frame.written)
       this.#write({ type: 'pong' })
-    } else throw unexpected(frame, `it was ${peer.kind === 'admin' ? 'an admin connection' : 'open'}`)
+    } else throw unexpected(frame, `${peer.kind === 'admin' ? 'open for admin requests' : 'open'}`)
   }
 
   #answer({ id, group, payload }: PeerFrameOf<'request'>): void {

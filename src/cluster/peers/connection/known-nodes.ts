@@ -7,22 +7,22 @@ import { CONNECTION_KINDS, type PeerFrameOf } from './peer-frames.ts'
 
 interface KnownNode {
   readonly incarnation: string
-  /** Of the process that was heard last. */
+  /** Boot id of the node's most recent process. */
   bootId: string
-  /** The most that its disk was heard to have made durable. */
+  /** Highest count of durable writes that the node has reported. */
   written: number
   connection: Connection
 }
 
-/** Many times the largest cluster; whoever calls under ever new names is forgotten again. */
+/** Bounds memory against a peer that keeps connecting under new ids. Far above the size of any cluster. */
 const NODES_MAX = 1_000
 
 /**
- * What this node remembers of the others while it runs, and whom it therefore does not believe: a node that was
- * removed, a second one under the same identity, and one whose disk has forgotten what it once had.
+ * An in-memory record of the other nodes, used to reject a node that was removed, a second node with the same id, and a
+ * node that restarted with older data.
  *
- * A node that nobody told this one of is let in: it may have joined while this one was away, and be the leader now
- * (Raft thesis §4.1, servers outside the configuration). What it may say is up to each group (ADR 0130).
+ * An unknown node is admitted: it may have joined while this node was down and be the leader now (Raft thesis §4.1,
+ * servers outside the configuration). Each group decides which of its messages to accept (ADR 0130).
  */
 export class KnownNodes {
   readonly #self: NodeIdentity
@@ -31,7 +31,7 @@ export class KnownNodes {
   readonly #idleTimeoutMs: number
   readonly #nodes = new Map<string, KnownNode>()
   #members: ReadonlySet<NodeId> = new Set()
-  /** Ids are random, and never used again. */
+  /** Ids of removed nodes. Ids are random and never reused. */
   readonly #removed = new Set<string>()
 
   constructor(self: NodeIdentity, bootId: string, clock: Clock, idleTimeoutMs: number) {
@@ -41,7 +41,7 @@ export class KnownNodes {
     this.#idleTimeoutMs = idleTimeoutMs
   }
 
-  /** These take part now; who did before and does not any more is out. */
+  /** Sets the current members. Former members that are not among them count as removed. */
   members(members: readonly Member[]): void {
     const present = new Set(members.map(({ id }) => id))
     for (const id of this.#members) if (!present.has(id)) this.#removed.add(id)
@@ -49,14 +49,14 @@ export class KnownNodes {
     this.#members = present
   }
 
-  /** Throws why a node that says hello is not let in. */
+  /** Registers the sender of a hello, or throws the reason for rejecting it. */
   admit(hello: PeerFrameOf<'hello'>, connection: Connection): void {
     const { nodeId, incarnation, bootId, written } = hello
     if (nodeId === this.#self.nodeId) throw this.#ownIdentity(bootId)
     if (this.#removed.has(nodeId))
       throw clusterError(
         'CLUSTER_NODE_REMOVED',
-        `node ${nodeId} was removed from the cluster; to take part again it starts with an empty data folder and is added`,
+        `node ${nodeId} was removed from the cluster; start it with an empty data folder and add it again`,
       )
     const known = this.#nodes.get(nodeId)
     if (known === undefined) {
@@ -71,12 +71,12 @@ export class KnownNodes {
         `node ${nodeId} is connected from ${known.connection.remoteAddress} already, and now from ${connection.remoteAddress}: ` +
           'its data folder was copied; stop one of them, and give it an empty folder',
       )
-    // Of one process a hello may be overtaken by signs of bootId over another connection.
+    // Within one process, a ping on another connection may overtake the hello and carry a higher count.
     if (isAnother && written < known.written)
       throw clusterError(
         'CLUSTER_DATA_OLDER',
-        `node ${nodeId} comes back with an older copy of its data (${written} writes, it had ${known.written}): ` +
-          'it may have forgotten what it promised',
+        `node ${nodeId} restarted with an older copy of its data (${written} writes, it had ${known.written}): ` +
+          'it may have lost votes and acknowledged entries',
       )
     Object.assign(known, {
       bootId,
@@ -85,7 +85,7 @@ export class KnownNodes {
     })
   }
 
-  /** Whether a connection that ended was the one over which the node speaks. */
+  /** True if `connection` is the one over which the node currently sends log messages. */
   isLogConnectionOf(nodeId: string, connection: Connection): boolean {
     return this.#nodes.get(nodeId)?.connection === connection
   }
@@ -95,7 +95,7 @@ export class KnownNodes {
     if (known && written > known.written) known.written = written
   }
 
-  /** The one that was met first, of those that are no members. */
+  /** Evicts the oldest record that does not belong to a member. */
   #evictNonMember(): void {
     for (const id of this.#nodes.keys())
       if (!this.#members.has(id as NodeId)) {
@@ -113,11 +113,11 @@ export class KnownNodes {
     return bootId === this.#bootId
       ? clusterError(
           'CLUSTER_NODE_DUPLICATED',
-          `node ${nodeId} has reached itself: two addresses are its own`,
+          `node ${nodeId} has connected to itself: two of the addresses lead to it`,
         )
       : clusterError(
           'CLUSTER_NODE_DUPLICATED',
-          `node ${nodeId} has met another with its identity: a data folder was copied; give one of them an empty folder`,
+          `another server has the same node id ${nodeId}: a data folder was copied; give one of them an empty folder`,
         )
   }
 }

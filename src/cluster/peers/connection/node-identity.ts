@@ -1,10 +1,10 @@
 import type { NodeId } from '../../../consensus/index.ts'
 
-/** Who a member is, as its data folder says: an empty folder is nobody that there was before. */
+/** A member's identity, stored in its data folder. An empty folder always gets a new identity. */
 export interface NodeIdentity {
   /** Empty while the folder belongs to no cluster. */
   readonly clusterId: string
   readonly nodeId: NodeId
-  /** Random, made with the folder. */
+  /** Random, generated when the folder is created. */
   readonly incarnation: string
 }

@@ -15,32 +15,34 @@ import {
   writePeerFrame,
 } from './peer-frames.ts'
 
-/** Who dials, and what it says of itself. */
+/** The local node, as it presents itself in a handshake. */
 export interface LocalPeer {
   identity(): NodeIdentity
-  /** Where it is reached itself; empty for a visitor. */
+  /** This node's own address. Empty for an admin client. */
   readonly address: string
-  /** Random, of this process. */
+  /** Random id of this process. */
   readonly bootId: string
   readonly credentials: PeerCredentials
   readonly random: Random
-  /** What the disk of this node has made durable, ever. */
+  /** Total number of writes that this node's disk has made durable. */
   written(): number
 }
 
 export interface OutboundOwner {
-  /** The other side has proved who it is, and this one not yet. Throws a typed error if another was meant. */
+  /**
+   * Called after the peer has authenticated and before this node does. Throws a typed error if it is the wrong peer.
+   */
   welcomed?(nodeId: string, clusterId: string): void
-  /** Messages and requests may be sent. `clusterId` is that of the other side; empty if it belongs to none. */
+  /** Called when messages and requests may be sent. `clusterId` is the peer's, empty if it has not joined a cluster. */
   opened(nodeId: string, clusterId: string): void
-  /** Called once; nothing is sent any more. */
+  /** Called once, when the connection has closed. */
   closed(reason: FenbuError): void
 }
 
-/** The answer to a request, or undefined: the connection broke, and nobody knows whether it was heard. */
+/** Receives the answer to a request, or undefined if the connection broke and the outcome is unknown. */
 export type AnswerListener = (answer: Uint8Array | undefined) => void
 
-/** The dialled end of a connection between nodes: what this node has to say goes out here, and answers come back. */
+/** The connecting side of a peer connection. Sends this node's messages and requests, and receives the answers. */
 export class OutboundConnection implements ConnectionHandler {
   readonly #connection: Connection
   readonly #local: LocalPeer
@@ -70,7 +72,7 @@ export class OutboundConnection implements ConnectionHandler {
     }
   }
 
-  /** Says hello. */
+  /** Starts the handshake. */
   begin(): void {
     this.#connection.writer.bytes(peerProtocol.preface)
     this.#connection.start(this)
@@ -111,7 +113,7 @@ export class OutboundConnection implements ConnectionHandler {
     this.#connection.end()
   }
 
-  /** Closes once all answers are here; silence ends it as it does every connection. */
+  /** Closes once all requests are answered. The idle timeout still applies. */
   drain(): void {
     this.#isDraining = true
     if (this.#requests.size === 0) this.#connection.end()
@@ -158,7 +160,8 @@ export class OutboundConnection implements ConnectionHandler {
 
   #answered({ id, payload }: PeerFrameOf<'answer'>): void {
     const answered = this.#requests.get(id)
-    if (answered === undefined) throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `nobody asked request ${id}`)
+    if (answered === undefined)
+      throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `the peer answered the unknown request ${id}`)
     this.#requests.delete(id)
     answered(copyOf(payload))
     if (this.#isDraining) this.drain()
@@ -175,7 +178,7 @@ export function newNonce(random: Random): Uint8Array {
   return writer.take()
 }
 
-/** What the proofs of both sides cover. */
+/** The handshake fields that the challenge-response of both sides covers. */
 export function transcriptOf(
   hello: PeerFrameOf<'hello'>,
   welcome: Pick<PeerFrameOf<'welcome'>, 'version' | 'clusterId' | 'nodeId' | 'nonce'>,
@@ -189,20 +192,29 @@ export function transcriptOf(
 }
 
 export function unexpected({ type }: PeerFrame, state: string): Error {
-  return clusterError('CLUSTER_PROTOCOL_VIOLATION', `a frame "${type}" came while ${state}`)
+  return clusterError(
+    'CLUSTER_PROTOCOL_VIOLATION',
+    `unexpected frame "${type}" while the connection is ${state}`,
+  )
 }
 
-/** All that a hello is refused for. Whoever listens on a port can say these, and nothing follows from them. */
+/**
+ * The refusals that are accepted from an unauthenticated peer. Any listener can send them, so none may trigger an
+ * action.
+ */
 const REFUSALS_OF_HELLO: readonly ClusterErrorCode[] = [
   'CLUSTER_VERSION_MISMATCH',
   'CLUSTER_PROTOCOL_VIOLATION',
   'CLUSTER_REFUSED',
 ]
 
-/** A newer peer may have codes that this version does not know. */
+/** Converts a refusal frame into an error. A newer peer may send codes that this version does not know. */
 function refusalOf({ code, message }: PeerFrameOf<'refusal'>, isProven: boolean): Error {
   const known = Object.hasOwn(CLUSTER_ERRORS, code) ? (code as ClusterErrorCode) : 'CLUSTER_REFUSED'
   if (!isProven && !REFUSALS_OF_HELLO.includes(known))
-    return clusterError('CLUSTER_UNAUTHENTICATED', 'it refuses this node before it has proved who it is')
+    return clusterError(
+      'CLUSTER_UNAUTHENTICATED',
+      'the peer refused this node before it had authenticated itself',
+    )
   return clusterError(known, `the peer refuses this node: ${message}`, { outcome: 'not-executed' })
 }

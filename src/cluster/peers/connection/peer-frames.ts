@@ -8,7 +8,7 @@ import {
 import { type PrefacedProtocol, prefacedProtocol } from '../../../host/index.ts'
 import { clusterError } from '../../errors.ts'
 
-/** What members of a cluster speak among themselves. */
+/** The protocol between the members of a cluster. */
 export const peerProtocol: PrefacedProtocol = prefacedProtocol(
   'cluster',
   'FNBPEER',
@@ -17,33 +17,33 @@ export const peerProtocol: PrefacedProtocol = prefacedProtocol(
 )
 
 /**
- * What a connection is for: messages of logs, which must not wait; snapshots, which may; or one question of somebody
- * who is no member, or not yet.
+ * The purposes of a connection: `log` carries latency-sensitive replication messages, `snapshot` carries bulk
+ * transfers, and `admin` carries one request from a tool or from a server that is not a member yet.
  */
 export const CONNECTION_KINDS = ['log', 'snapshot', 'admin'] as const
 export type ConnectionKind = (typeof CONNECTION_KINDS)[number]
 
-/** Of the frames below. A node speaks all from MIN to MAX. */
+/** Range of frame versions that this node supports. */
 export const PEER_VERSION = { MIN: 1, MAX: 1 } as const
 
 /**
- * All frames. Who dials sends hello, proof, message, request and ping; who was dialled sends welcome, ready, answer and
- * pong; either may end with a refusal.
+ * The frames of the peer protocol. The connecting side sends hello, proof, message, request and ping. The accepting
+ * side sends welcome, ready, answer and pong. Either side may end with a refusal.
  */
 export interface PeerFrames {
   readonly hello: {
     readonly versionMin: number
     readonly versionMax: number
-    /** Its place in `LANES`. */
+    /** Index into `CONNECTION_KINDS`. */
     readonly kind: number
     readonly clusterId: string
     readonly nodeId: string
     readonly incarnation: string
-    /** Random, of the process. */
+    /** Random id of the sender's process. */
     readonly bootId: string
-    /** Where the node is reached: who is called by a stranger must be able to answer. */
+    /** The sender's own address, so that a node that does not know it yet can connect back. */
     readonly address: string
-    /** Writes that the disk of the node has made durable, ever. */
+    /** Total number of writes that the sender's disk has made durable. */
     readonly written: number
     readonly nonce: Uint8Array
   }
@@ -110,6 +110,6 @@ export function readPeerFrame(bytes: Uint8Array, start: number, end: number): Pe
     return codec.read(bytes, start, end)
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause)
-    throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `a frame cannot be read: ${why}`, { cause })
+    throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `malformed peer frame: ${why}`, { cause })
   }
 }

@@ -6,19 +6,22 @@ import { type AnswerListener, type LocalPeer, OutboundConnection } from './outbo
 import { type ConnectionKind, peerProtocol } from './peer-frames.ts'
 import type { ResolvedPeerOptions } from './peer-options.ts'
 
-/** First pause before connecting again; each failure doubles it, and half of it is random. */
+/** Initial backoff before reconnecting. It doubles with each failure, with jitter. */
 const RECONNECT_MS_MIN = 20
 
 export interface PeerLinkOwner {
-  /** Messages get through from now on. */
+  /** Called when the connection has opened. */
   reachable(peer: NodeId): void
-  /** They did: what was sent last may not have arrived. */
+  /** Called when an open connection has closed. The last messages may have been lost. */
   lost(peer: NodeId): void
-  /** There is no connection, for another reason than before. */
+  /** Called when connecting fails with a different error code than the last time. */
   failing(peer: NodeId, reason: FenbuError): void
 }
 
-/** The way to one peer, on one kind: connects, connects again, and drops what it has no room for. */
+/**
+ * An outbound connection of one kind to one peer. Reconnects with backoff, and drops messages that exceed its queue
+ * limit.
+ */
 export class PeerLink {
   readonly peer: NodeId
   readonly address: string
@@ -54,12 +57,12 @@ export class PeerLink {
     void this.#connect()
   }
 
-  /** Messages that nobody will get: there was no connection, or no room. */
+  /** Number of messages dropped because the connection was down or its queue was full. */
   get dropped(): number {
     return this.#dropped
   }
 
-  /** Why there is no connection; undefined while there is one. */
+  /** The last connection error. Undefined while connected. */
   get problem(): FenbuError | undefined {
     return this.#problem
   }
@@ -68,7 +71,7 @@ export class PeerLink {
     return this.#outbound?.isOpen ?? false
   }
 
-  /** False if it was dropped: logs send again what matters. */
+  /** Returns false if the message was dropped. The replicated log retransmits. */
   send(group: string, payload: Uint8Array): boolean {
     const outbound = this.#withCapacityFor(payload.length)
     if (outbound === undefined) this.#dropped++
@@ -76,7 +79,7 @@ export class PeerLink {
     return outbound !== undefined
   }
 
-  /** False if it was not sent, and `answered` is not called. */
+  /** Returns false if the request was not sent; `answered` is then not called. */
   request(group: string, payload: Uint8Array, answered: AnswerListener): boolean {
     const outbound = this.#withCapacityFor(payload.length)
     if (outbound === undefined || outbound.outstanding >= this.#options.maxRequests) return false
@@ -88,9 +91,9 @@ export class PeerLink {
     this.#outbound?.flush()
   }
 
-  /** Ends it; `patiently`: not before what was asked is answered. */
+  /** Closes the link. With `gracefully`, pending requests are answered first. */
   close(gracefully: boolean): void {
-    this.#abort.abort(clusterError('CLUSTER_CLOSED', 'this node closes its connections'))
+    this.#abort.abort(clusterError('CLUSTER_CLOSED', 'this node is closing its connections'))
     this.#timer?.cancel()
     if (gracefully) this.#outbound?.drain()
     else this.#outbound?.close()
@@ -100,7 +103,7 @@ export class PeerLink {
     const outbound = this.#outbound
     if (!outbound?.isOpen) return undefined
     const { queuedBytes } = outbound
-    // One that is larger than the bound alone still has to get through.
+    // An empty queue accepts any size, so that a message larger than the limit can still be sent.
     return queuedBytes === 0 || queuedBytes + bytes <= this.#options.maxQueuedBytes ? outbound : undefined
   }
 
@@ -128,7 +131,7 @@ export class PeerLink {
         return
       }
       const outbound = new OutboundConnection(connection, this.#kind, this.#local, {
-        // Whoever has the port may hand the hello on to another member, and would get in there with this node's proof.
+        // Checked before this node authenticates: an impostor on the port could relay the handshake to another member.
         welcomed: (nodeId, clusterId) => {
           if (nodeId !== this.peer) throw this.#otherNode(nodeId, clusterId)
         },
@@ -178,7 +181,7 @@ export class PeerLink {
 
   #otherNode(found: string, clusterId: string): FenbuError {
     const self = this.#local.identity()
-    const what = `${this.address} is the address of node ${this.peer}, and node ${found} answers there`
+    const what = `${this.address} is the address of node ${this.peer}, but node ${found} answers there`
     if (clusterId !== '' && clusterId !== self.clusterId)
       return clusterError(
         'CLUSTER_FOREIGN',
@@ -188,11 +191,11 @@ export class PeerLink {
     if (found === self.nodeId)
       return clusterError(
         'CLUSTER_NODE_DUPLICATED',
-        `${what}, which is the identity of this one: a data folder was copied, or two addresses are its own`,
+        `${what}, which is this node's own id: a data folder was copied, or two addresses lead to this node`,
       )
     return clusterError(
       'CLUSTER_NODE_REPLACED',
-      `${what}: its data folder was lost or exchanged; remove ${this.peer} and add ${found}, or give the server its folder back`,
+      `${what}: its data folder was lost or replaced; remove ${this.peer} and add ${found}, or restore the original folder`,
     )
   }
 }

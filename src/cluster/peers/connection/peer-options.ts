@@ -1,18 +1,23 @@
 import { checkKnownOptions, wholeNumberOption } from '../../../base/index.ts'
 
-/** Times in milliseconds, sizes in bytes; all optional. */
+/** Options of peer connections. Times are in ms, sizes in bytes. */
 export interface PeerOptions {
-  /** How often each side of a connection shows that it is alive. Default 500. */
+  /** Heartbeat interval. Default 500. */
   readonly pingMs?: number
-  /** Silence after which a connection is given up and made anew. Default 3 000. Too small: made anew under load. */
+  /**
+   * Time without traffic after which a connection is closed and reopened. Default 3 000. Too small a value causes
+   * reconnects under load.
+   */
   readonly idleTimeoutMs?: number
-  /** Time to connect. Default 1 000. */
+  /** Connect timeout. Default 1 000. */
   readonly connectTimeoutMs?: number
-  /** Longest pause between two attempts to connect. Default 500. Larger: a peer that comes back waits longer. */
+  /** Maximum reconnect backoff. Default 500. A larger value delays a restarted peer. */
   readonly reconnectMsMax?: number
-  /** Bytes that may wait for one peer; messages beyond are dropped and counted, and the log sends again. Default 8 MiB. */
+  /**
+   * Bytes queued for one peer. Further messages are dropped and counted, and the log retransmits them. Default 8 MiB.
+   */
   readonly maxQueuedBytes?: number
-  /** Requests to one peer that may wait for an answer. Default 20 000. */
+  /** Unanswered requests to one peer. Default 20 000. */
   readonly maxRequests?: number
 }
 

@@ -14,40 +14,45 @@ import { type PeerOptions, type ResolvedPeerOptions, resolvePeerOptions } from '
 export interface PeersSetup {
   readonly world: DialWorld & { readonly random: Random }
   readonly identity: NodeIdentity
-  /** Where the others reach this node. */
+  /** Address at which the other members reach this node. */
   readonly address: string
   readonly credentials?: PeerCredentials
-  /** Writes that the disk of this node has made durable, ever: peers notice when it comes back with fewer. */
+  /**
+   * Total number of writes that this node's disk has made durable. Peers use it to detect a restart with older data.
+   */
   readonly written: () => number
-  /** A peer cannot be reached, or will not talk to this node; told once for each reason. */
+  /** Called when a peer is unreachable or refuses this node, once for each reason. */
   readonly onProblem?: (peer: Member, reason: FenbuError) => void
-  /** A peer remembers more of this node than its disk does: it must stop. */
+  /** Called when a peer reports that this node has restarted with older data. The node must stop. */
   readonly onStaleData?: (reason: FenbuError) => void
   readonly options?: PeerOptions
 }
 
-/** What the nodes of one group say to each other; `from` is authenticated. Byte arrays are the receiver's. */
+/** Receives the traffic of one group. `from` is authenticated, and the listener may keep the payloads. */
 export interface GroupListener {
   message(from: NodeId, payload: Uint8Array): void
-  /** `answer` is called once, or never if that cannot be known. */
+  /** Handles a request. Calls `answer` at most once. */
   request(from: NodeId, payload: Uint8Array, answer: (payload: Uint8Array) => void): void
-  /** What is sent to the peer gets there from now on. */
+  /** Called when the outbound connection to the peer has opened. */
   reachable?(peer: NodeId): void
-  /** What was sent last may not have. */
+  /** Called when the outbound connection has closed. The last messages may have been lost. */
   lost?(peer: NodeId): void
-  /** The peer will say no more over the connection that it spoke over: it may have died. */
+  /** Called when the peer's inbound log connection has closed. The peer may have crashed. */
   disconnected?(peer: NodeId): void
 }
 
-/** The way of one group to its peers. Payloads, also of answers, are copied before a call returns. */
+/** Sends the traffic of one group. Payloads, including those of answers, are copied before a call returns. */
 export interface PeerGroup {
-  /** Whom to connect to; this node itself may be among them. */
+  /** Sets the members to connect to. The list may include this node. */
   members(members: readonly Member[]): void
-  /** Drops the message if there is no connection, or no room: logs send again. */
+  /** Drops the message if the connection is down or its queue is full. The replicated log retransmits. */
   send(to: NodeId, payload: Uint8Array): void
-  /** What was sent to the peer leaves now instead of at the end of the turn. */
+  /** Writes buffered messages now instead of at the end of the tick. */
   flush(to: NodeId): void
-  /** False if it was not sent; `answered` is not called then. Snapshots go over `snapshot`, where they hold up nothing. */
+  /**
+   * Returns false if the request was not sent; `answered` is then not called. Snapshots use their own connection so
+   * that they do not delay log messages.
+   */
   request(to: NodeId, payload: Uint8Array, answered: AnswerListener, kind?: 'log' | 'snapshot'): boolean
   close(): void
 }
@@ -58,19 +63,21 @@ export interface PeerStatus {
   readonly address: string
   readonly connected: boolean
   readonly droppedMessages: number
-  /** Why it is not connected. */
+  /** The connection error, while not connected. */
   readonly problem: string | undefined
 }
 
-/** The group whose questions anybody may ask who is authenticated, member or not. */
+/** The group for admin requests, which any authenticated peer may send, member or not. */
 export const ADMIN_GROUP = 'cluster'
 
-/** More newcomers at a time than any cluster has: what else calls gets no answer until it is a member. */
+/** Limit on the non-members that this node connects back to. Others get no replies until they are members. */
 const NON_MEMBERS_MAX = 16
 
-/** The other members of a cluster: many groups over one connection to each, and a second one for snapshots. */
+/**
+ * The connections to the other members. All groups share one connection to each peer, and a second one for snapshots.
+ */
 export class Peers implements AsyncClosable {
-  /** Connections that were ended for what came over them, by the code of the error. */
+  /** Number of inbound connections that were refused, by error code. */
   readonly refused: Map<string, number> = new Map()
   readonly #setup: PeersSetup
   readonly #options: ResolvedPeerOptions
@@ -79,7 +86,9 @@ export class Peers implements AsyncClosable {
   #identity: NodeIdentity
   readonly #groups = new Map<string, { readonly listener: GroupListener; members: readonly Member[] }>()
   readonly #links = new Map<NodeId, { readonly log: PeerLink; snapshot: PeerLink | undefined }>()
-  /** Nodes that call, and are no members as far as this one has heard: they may be by now, and want answers. */
+  /**
+   * Connected nodes that are not members as far as this node knows. They may have been added since, and need replies.
+   */
   readonly #nonMembers = new Map<NodeId, Member>()
   #isClosed = false
 
@@ -106,13 +115,13 @@ export class Peers implements AsyncClosable {
     return this.#identity
   }
 
-  /** This node, which belonged to no cluster, is a member of one from now on. */
+  /** Records the cluster that this node has joined. */
   join(clusterId: string): void {
     assert(this.#identity.clusterId === '', 'a node joins one cluster, once')
     this.#identity = { ...this.#identity, clusterId }
   }
 
-  /** For the listener that the other members know the address of. */
+  /** The cluster protocol, for the listener at this node's address. */
   service(): Service {
     const handler: InboundHandler = {
       admit: (hello, connection) => {
@@ -193,11 +202,11 @@ export class Peers implements AsyncClosable {
   #checkCluster(clusterId: string): void {
     const { identity } = this
     if (identity.clusterId === '')
-      throw clusterError('CLUSTER_NOT_JOINED', `node ${identity.nodeId} has not found its cluster yet`)
+      throw clusterError('CLUSTER_NOT_JOINED', `node ${identity.nodeId} has not joined a cluster yet`)
     if (clusterId !== identity.clusterId)
       throw clusterError(
         'CLUSTER_FOREIGN',
-        `node ${identity.nodeId} belongs to cluster ${identity.clusterId}, the one that calls to ${clusterId}: ` +
+        `node ${identity.nodeId} belongs to cluster ${identity.clusterId}, the connecting node to ${clusterId}: ` +
           'the data folders of two clusters were mixed, or an address is wrong',
       )
   }
@@ -209,7 +218,10 @@ export class Peers implements AsyncClosable {
     answer: (payload: Uint8Array) => void,
   ): void {
     if (peer.kind === 'admin' && name !== ADMIN_GROUP)
-      throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `a visitor may ask ${ADMIN_GROUP}, not ${name}`)
+      throw clusterError(
+        'CLUSTER_PROTOCOL_VIOLATION',
+        `an admin connection may only send requests to group ${ADMIN_GROUP}, not to ${name}`,
+      )
     this.#groups.get(name)?.listener.request(peer.nodeId as NodeId, payload, answer)
   }
 
@@ -217,7 +229,7 @@ export class Peers implements AsyncClosable {
     return [...this.#groups.values()].flatMap(({ members }) => members)
   }
 
-  /** Connects to the members of all groups, and parts from those of none. */
+  /** Opens links to the members of all groups, and closes the links to former members. */
   #syncLinks(): void {
     const members = new Map(this.#members().map((member) => [member.id, member]))
     for (const [id, nonMember] of this.#nonMembers)
@@ -232,7 +244,7 @@ export class Peers implements AsyncClosable {
         this.#links.set(id, { log: this.#link(id, address, 'log'), snapshot: undefined })
   }
 
-  /** A leader that is removed may still owe an answer. */
+  /** Closing gracefully lets a removed leader answer the requests that it has received. */
   #closeLinks(id: NodeId, gracefully: boolean): void {
     const links = this.#links.get(id)
     this.#links.delete(id)
@@ -240,7 +252,7 @@ export class Peers implements AsyncClosable {
     links?.snapshot?.close(gracefully)
   }
 
-  /** The second connection is made when it is needed first. */
+  /** The snapshot connection is opened on first use. */
   #linkTo(to: NodeId, kind: 'log' | 'snapshot'): PeerLink | undefined {
     const links = this.#links.get(to)
     if (links === undefined || kind === 'log') return links?.log

@@ -1,10 +1,10 @@
 import type { Clock } from '../../../base/index.ts'
 
-/** After so many entries each node tells the others the digest of its state. */
+/** Number of entries between two exchanges of state digests. */
 export const DIGEST_EVERY = 512
-/** Digests that are kept to compare with those of slower or faster nodes. */
+/** Number of digests kept for comparison with slower or faster nodes. */
 const KEPT = 64
-/** How long the others have to speak before a difference is judged. */
+/** Time for the other nodes' digests to arrive before a mismatch is acted on. */
 const GRACE_MS = 2_000
 
 interface Comparison {
@@ -14,8 +14,8 @@ interface Comparison {
 }
 
 /**
- * Compares the state of this node with that of the others after the same entries. States can only differ by a bug or a
- * failing memory; then those that are not with the majority must not serve anybody.
+ * Compares this node's state digest with those of the other nodes at the same index. Only a bug or faulty memory makes
+ * them differ, and a node that disagrees with the majority must stop serving.
  */
 export class DigestComparison {
   readonly #clock: Clock
@@ -35,7 +35,7 @@ export class DigestComparison {
     this.#note(index)
   }
 
-  /** Why this node must stop, if it must: as many others or more have another state than have the same. */
+  /** The reason why this node must stop, if at least as many nodes disagree with it as agree (itself included). */
   divergence(): string | undefined {
     const nowMs = this.#clock.monotonicMs()
     for (const [index, { own, others, differsSinceMs }] of this.#comparisons) {
@@ -43,7 +43,7 @@ export class DigestComparison {
       const differing = [...others].filter(([, digest]) => digest !== own).map(([peer]) => peer)
       const agreeing = others.size - differing.length + 1
       if (differing.length >= agreeing)
-        return `after entry ${index} its state has digest ${own}, and that of ${differing.join(', ')} another`
+        return `after entry ${index} the state of this node has digest ${own}, which differs from that of ${differing.join(', ')}`
     }
     return undefined
   }
@@ -53,7 +53,7 @@ export class DigestComparison {
     if (present) return present
     const comparison: Comparison = { own: undefined, others: new Map(), differsSinceMs: undefined }
     this.#comparisons.set(index, comparison)
-    // The oldest by entry, not by arrival: a node that replays its log speaks of entries long past.
+    // Evicts by index, not by arrival: a node that replays its log sends digests of old entries.
     if (this.#comparisons.size > KEPT) this.#comparisons.delete(Math.min(...this.#comparisons.keys()))
     return comparison
   }

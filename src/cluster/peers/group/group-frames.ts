@@ -1,16 +1,16 @@
 import { type AnyFrame, ByteWriter, type FrameOf, type FrameTable, frameCodec } from '../../../bytes/index.ts'
 import { clusterError } from '../../errors.ts'
 
-/** What the hosts of one group say to each other beside the messages of the log. */
+/** The frames that the replicas of one group exchange in addition to the messages of the replicated log. */
 export interface GroupFrames {
   /** Requests to the leader; each is answered by `ended`. */
   readonly propose: { readonly epoch: number; readonly data: Uint8Array }
-  /** For the leader's host, and for no log. */
+  /** Data for the leader's host. It is not logged. */
   readonly report: { readonly epoch: number; readonly data: Uint8Array }
-  /** `members` as entries hold them: voters, nobody outgoing, learners. */
+  /** `members` is encoded as in a log entry: voters, no outgoing voters, learners. */
   readonly change: { readonly epoch: number; readonly members: Uint8Array }
   readonly transfer: { readonly epoch: number; readonly to: string }
-  /** A snapshot file of `bytes`, with the log's own offer; answered by `wanted` or `ended`. */
+  /** Announces a snapshot file of `bytes`, with the log's own message. Answered by `wanted` or `ended`. */
   readonly snapshot: {
     readonly index: number
     readonly epoch: number
@@ -18,22 +18,24 @@ export interface GroupFrames {
     readonly bytes: number
     readonly offer: Uint8Array
   }
-  /** The file from `offset` on; answered by `wanted` once it is written. */
+  /** A chunk of the file at `offset`. Answered by `wanted` once it is written. */
   readonly part: { readonly offset: number; readonly bytes: Uint8Array }
-  /** Send on from here; the whole file is here if that is its end. */
+  /** Requests the file from `offset` on. An offset at the end of the file confirms the transfer. */
   readonly wanted: { readonly offset: number }
-  /** `end` is a place in `ENDS`. */
+  /** `end` is an index into `ENDS`. */
   readonly ended: { readonly end: number; readonly index: number; readonly reason: string }
   /** The digest of the sender's state after this entry. */
   readonly digest: { readonly index: number; readonly digest: number }
-  /** Rules that the sender's machine can follow. `asks` 1: the sender wants to know the other's too. */
+  /**
+   * The feature level of the sender's state machine. `asks` is 1 if the sender wants the receiver's level in return.
+   */
   readonly level: { readonly level: number; readonly asks: number }
 }
 
 export type GroupFrame = AnyFrame<GroupFrames>
 export type GroupFrameOf<Type extends keyof GroupFrames> = FrameOf<GroupFrames, Type>
 
-/** How a proposal ends, by its place. */
+/** The outcomes of a proposal, in wire order. */
 export const ENDS = ['committed', 'rejected', 'unknown'] as const
 
 export const GROUP_FRAMES: FrameTable<GroupFrames> = {
@@ -54,20 +56,20 @@ export const GROUP_FRAMES: FrameTable<GroupFrames> = {
 
 const codec = frameCodec(GROUP_FRAMES)
 
-/** The bytes are those of `writer`, in place of what it had. */
+/** Resets `writer` and returns a view of its buffer. */
 export function encodeGroupFrame(frame: GroupFrame, writer: ByteWriter = new ByteWriter()): Uint8Array {
   writer.reset()
   codec.write(writer, frame)
   return writer.view()
 }
 
-/** Its bytes share memory with `bytes`. Throws `CLUSTER_PROTOCOL_VIOLATION`. */
+/** The frame shares memory with `bytes`. Throws `CLUSTER_PROTOCOL_VIOLATION`. */
 export function decodeGroupFrame(bytes: Uint8Array): GroupFrame {
   try {
     return codec.read(bytes, 0, bytes.length)
   } catch (cause) {
     const why = cause instanceof Error ? cause.message : String(cause)
-    throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `a peer's frame cannot be read: ${why}`, { cause })
+    throw clusterError('CLUSTER_PROTOCOL_VIOLATION', `malformed group frame: ${why}`, { cause })
   }
 }
 

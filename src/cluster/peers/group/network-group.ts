@@ -7,40 +7,40 @@ import { decodeGroupFrame, ENDS, encodeGroupFrame, type GroupFrame, refusal } fr
 import { SnapshotReceiver } from './snapshot-receiver.ts'
 import { SnapshotSender } from './snapshot-sender.ts'
 
-/** How a log's messages become bytes. `decode` throws a typed error, and may keep the bytes. */
+/** Codec for the messages of a replicated log. `decode` throws a typed error, and may keep the bytes. */
 export interface MessageCodec<M extends Message = Message> {
-  /** Into `writer`, if there is one, in place of what that had. */
+  /** Resets and reuses `writer`, if one is given. */
   encode(message: M, writer?: ByteWriter): Uint8Array
   decode(bytes: Uint8Array): M
 }
 
-/** The others of a replica, over the connections of `network`, which several groups share. */
+/** Connects a replica to its group over `network`, whose connections all groups share. */
 export function networkPeers(network: Peers, codec: MessageCodec): ReplicaPeers {
   return { join: (setup) => new NetworkGroup(network, codec, setup) }
 }
 
-/** The other nodes of one group: messages of the log, requests to its leader, snapshots, digests. */
+/** One group's traffic: log messages, requests to the leader, snapshots and digests. */
 class NetworkGroup implements GroupPeers {
   readonly #world: GroupSetup['world']
   readonly #codec: MessageCodec
-  /** For what a connection copies at once. New memory for each message is what makes the collector stop the server. */
+  /** Reused for payloads that the connection copies at once. Allocating for each message causes GC pauses. */
   readonly #scratch = new ByteWriter()
   readonly self: NodeId
   readonly #owner: GroupOwner
-  /** Messages of the log go by the name of the group; what the hosts say has a name of its own. */
+  /** Log messages use the group's name, and group frames a second name. */
   readonly #log: PeerGroup
   readonly #hosts: PeerGroup
   readonly #sender: SnapshotSender
   readonly #receiver: SnapshotReceiver
   readonly #digests: DigestComparison
-  /** Claims whose write is not durable yet, oldest first. */
+  /** Acknowledgements that wait for their write to become durable, oldest first. */
   readonly #deferred: { readonly write: WriteId; readonly to: NodeId; readonly ack: Message }[] = []
   #written = 0
   #others: readonly NodeId[] = []
   readonly #level: number
   readonly #levels = new Map<NodeId, number>()
   readonly #reachable = new Set<NodeId>()
-  /** Who last asked this node for an entry. */
+  /** The member that most recently forwarded a proposal to this node. */
   #proposer: NodeId | undefined
 
   constructor(network: Peers, codec: MessageCodec, { name, level, snapshots, world, owner }: GroupSetup) {
@@ -61,7 +61,7 @@ class NetworkGroup implements GroupPeers {
         this.#reachable.delete(peer)
         owner.input({ type: 'unreachable', peer })
       },
-      // Its last words were heard before this: whoever followed it need not wait for more.
+      // All its messages have been delivered, so its followers need not wait for the election timeout.
       disconnected: (peer) => owner.input({ type: 'unreachable', peer }),
     })
     this.#hosts = network.group(`${name} hosts`, {
@@ -148,7 +148,7 @@ class NetworkGroup implements GroupPeers {
     await this.#receiver.stop()
   }
 
-  /** A peer that has not opened the group yet does not hear it, and asks when it has. */
+  /** A peer that has not opened the group yet drops this frame, and asks for the level when it opens the group. */
   #sendLevel(peer: NodeId, asks: number): void {
     this.#hosts.send(peer, encodeGroupFrame({ type: 'level', level: this.#level, asks }))
   }
@@ -161,21 +161,21 @@ class NetworkGroup implements GroupPeers {
 
   #onHostMessage(from: NodeId, frame: GroupFrame): void {
     if (frame.type === 'level' && frame.asks === 1) this.#sendLevel(from, 0)
-    // It is asked for its level again once it is a member.
-    if (!this.#others.includes(from)) this.#owner.dropped('report of a stranger')
+    // A non-member is asked for its level again once it is a member.
+    if (!this.#others.includes(from)) this.#owner.dropped('report from a non-member')
     else if (frame.type === 'digest') this.#digests.received(from, frame.index, frame.digest)
     else if (frame.type === 'level') this.#levels.set(from, frame.level)
   }
 
   #onRequest(from: NodeId, frame: GroupFrame, answer: (frame: GroupFrame) => void): void {
-    // A leader that this node does not know as a member yet has to bring it up to date.
+    // The leader is accepted even if this node does not know it as a member yet: it must be able to send a snapshot.
     if (!this.#others.includes(from) && from !== this.#owner.leader()) {
-      this.#owner.dropped('request of a stranger')
-      answer(refusal(`${from} is no member, as far as ${this.self} knows`))
+      this.#owner.dropped('request from a non-member')
+      answer(refusal(`${from} is not a member, as far as ${this.self} knows`))
       return
     }
     if (frame.type === 'propose') this.#proposer = from
-    // An offer that cannot be read ends the connection, before anything is sent for it.
+    // A malformed offer closes the connection before any chunk is requested.
     if (frame.type === 'snapshot') this.#codec.decode(frame.offer)
     if (frame.type === 'snapshot' || frame.type === 'part') this.#receiver.take(from, frame, answer)
     else if (

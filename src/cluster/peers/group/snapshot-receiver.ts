@@ -3,12 +3,12 @@ import type { NodeId, SnapshotPosition } from '../../../consensus/index.ts'
 import type { SnapshotArrival, SnapshotStore } from '../../../storage/index.ts'
 import { type GroupFrame, type GroupFrameOf, refusal } from './group-frames.ts'
 
-/** A snapshot that is here as a whole, with the offer as it came. */
+/** A completely received snapshot. */
 export interface ReceivedSnapshot {
   readonly from: NodeId
   readonly position: SnapshotPosition
   readonly arrival: SnapshotArrival
-  /** What the log of the sender said of it. */
+  /** The encoded message of the sender's log that accompanies the snapshot. */
   readonly offer: Uint8Array
 }
 
@@ -19,15 +19,15 @@ interface Arriving {
 }
 
 /**
- * Takes in snapshots, one at a time, into a file aside. A transfer that broke off goes on where it was, as long as the
- * same node sends the same snapshot.
+ * Receives one snapshot at a time into a temporary file. An interrupted transfer resumes if the same node sends the
+ * same snapshot.
  */
 export class SnapshotReceiver {
   readonly #snapshots: SnapshotStore
   readonly #arrived: (snapshot: ReceivedSnapshot) => void
   readonly #failed: (error: unknown) => void
   #arriving: Arriving | undefined
-  /** One thing at a time is done to the file. */
+  /** Serializes the operations on the file. */
   #work: Promise<void> = Promise.resolve()
 
   constructor(
@@ -50,12 +50,12 @@ export class SnapshotReceiver {
         answer(frame.type === 'part' ? await this.#part(from, frame) : await this.#begin(from, frame)),
       )
       .catch((error: unknown) => {
-        // No room for it: the sender hears nothing, and tries again later.
+        // With a full disk the sender gets no response, and retries later.
         if (!isFenbuError(error, 'FILE_DISK_FULL')) this.#failed(error)
       })
   }
 
-  /** Waits for the file. */
+  /** Waits for the file operations in flight. */
   async stop(): Promise<void> {
     await this.#work
   }
@@ -73,15 +73,15 @@ export class SnapshotReceiver {
   async #part(from: NodeId, { offset, bytes }: GroupFrameOf<'part'>): Promise<GroupFrame> {
     const arriving = this.#arriving
     if (arriving === undefined || arriving.from !== from || arriving.arrival.bytes !== offset)
-      return refusal('another snapshot is arriving')
+      return refusal('another snapshot is being received')
     const { announced, arrival } = arriving
-    if (offset + bytes.length > announced.bytes) return refusal('it is longer than it was said to be')
+    if (offset + bytes.length > announced.bytes) return refusal('the snapshot is longer than announced')
     await arrival.append(bytes)
     const isValid = arrival.bytes < announced.bytes || (await this.#complete(arriving))
-    return isValid ? { type: 'wanted', offset: arrival.bytes } : refusal('it is damaged')
+    return isValid ? { type: 'wanted', offset: arrival.bytes } : refusal('the snapshot is damaged')
   }
 
-  /** False if it is no snapshot: that is the sender's fault, and not this node's. */
+  /** Returns false if the file is not a valid snapshot. The fault is the sender's, so this node does not fail. */
   async #complete({ from, announced, arrival }: Arriving): Promise<boolean> {
     this.#arriving = undefined
     try {
@@ -97,7 +97,7 @@ export class SnapshotReceiver {
   }
 }
 
-/** The offer may differ: terms go on. */
+/** Ignores the offer, whose term may have advanced. */
 function isSame(a: GroupFrameOf<'snapshot'>, b: GroupFrameOf<'snapshot'>): boolean {
   return a.index === b.index && a.epoch === b.epoch && a.bytes === b.bytes
 }

@@ -3,21 +3,24 @@ import type { NodeId } from '../../../consensus/index.ts'
 import type { SnapshotStore } from '../../../storage/index.ts'
 import type { GroupFrame, GroupFrameOf } from './group-frames.ts'
 
-/** Sent at once, and answered before the next: what is on its way is bounded by it. With its head it is one write to a socket. */
+/** Size of a chunk. Only one is in flight at a time, and with its header it fits one socket write. */
 const CHUNK_BYTES = 255 * 1024
-/** Pause before a peer that did not answer is asked again, and how often without any progress. */
+/** Delay before a retry, and the number of retries without progress. */
 const RETRY_MS = 100
 const RETRIES_MAX = 100
 /**
- * So long an answer is waited for. None comes from a server that still reads what it has, or that has no room; it is asked
- * again, and says then how much of it has arrived.
+ * Time limit for a response. A peer that is still recovering, or whose disk is full, sends none. The sender then
+ * repeats the offer, and the peer replies with the offset that it has reached.
  */
 const RESPONSE_TIMEOUT_MS = 2_000
 
-/** Sends a request over the way for snapshot; calls with undefined if no answer will come. False if it was not sent. */
+/**
+ * Sends a request over the snapshot connection. `answered` gets undefined if the connection breaks. Returns false if it
+ * was not sent.
+ */
 export type AskPeer = (to: NodeId, frame: GroupFrame, answered: (answer?: GroupFrame) => void) => boolean
 
-/** Sends the newest snapshot to whoever is too far behind: the file as it is, from where the peer has it. */
+/** Sends the latest snapshot file to peers that are too far behind, resuming at the offset that each has. */
 export class SnapshotSender {
   readonly #snapshots: SnapshotStore
   readonly #timers: Timers
@@ -26,7 +29,7 @@ export class SnapshotSender {
   readonly #inFlight = new Set<NodeId>()
   #isStopped = false
 
-  /** `ended` is told of each `send`; a failure is one of this node's disk. */
+  /** `ended` is called at the end of each transfer, with a failure only if this node's disk failed. */
   constructor(
     snapshots: SnapshotStore,
     timers: Timers,
@@ -40,7 +43,7 @@ export class SnapshotSender {
   }
 
   send(to: NodeId, offer: Uint8Array): void {
-    // The log asks again only after `ended`; a new leader of the same node may ask sooner.
+    // The log normally waits for `ended`, but may ask sooner if this node is elected again.
     if (this.#inFlight.has(to)) return
     this.#inFlight.add(to)
     this.#send(to, offer).then(
@@ -60,7 +63,7 @@ export class SnapshotSender {
 
   async #send(to: NodeId, offer: Uint8Array): Promise<void> {
     const { latest } = this.#snapshots
-    assert(latest, 'entries are let go of only when a snapshot has them')
+    assert(latest, 'entries are only truncated once a snapshot covers them')
     const { index, epoch, leaseMs } = latest
     const file = await this.#snapshots.openLatest()
     try {
@@ -71,11 +74,11 @@ export class SnapshotSender {
     }
   }
 
-  /** Ends when the peer has it all, refuses it, or says nothing for too long. */
+  /** Resolves when the peer has the whole file, rejects it, or stays unresponsive. */
   async #transfer(to: NodeId, file: OpenFile, offer: GroupFrameOf<'snapshot'>): Promise<void> {
     let next: GroupFrame = offer
-    // The peer checks the whole file before it answers the last part. However late that is, it ends the transfer: to the peer
-    // an offer that was repeated meanwhile is a new one.
+    // The peer verifies the whole file before it answers the last chunk. That answer ends the transfer however late it
+    // is, because the peer would treat a repeated offer as a new transfer.
     let finalAnswer: GroupFrame | undefined
     for (let retries = 0; retries < RETRIES_MAX && !this.#isStopped; ) {
       const isLast = next.type === 'part' && next.offset + next.bytes.length >= offer.bytes
@@ -84,7 +87,7 @@ export class SnapshotSender {
       })
       if (finalAnswer !== undefined) return await this.#checkFileIfRefused(finalAnswer)
       if (answer === undefined) {
-        // It says anew how much it has.
+        // Repeating the offer makes the peer report its offset.
         next = offer
         retries++
         await sleep(this.#timers, RETRY_MS)
@@ -96,12 +99,15 @@ export class SnapshotSender {
     }
   }
 
-  /** A file that is refused may have decayed here, and would be sent for ever: reading it rejects with file and offset then. */
+  /**
+   * A rejected file may be corrupt on this node and would be resent forever. Reading it then fails with the file and
+   * offset.
+   */
   async #checkFileIfRefused({ type }: GroupFrame): Promise<void> {
     if (type !== 'wanted') await this.#snapshots.load({ add: () => undefined, finish: () => undefined })
   }
 
-  /** `heard` is told the answer even if it comes too late. */
+  /** `onResponse` is called even if the response arrives after the timeout. */
   #answer(
     to: NodeId,
     frame: GroupFrame,

@@ -2,19 +2,19 @@ import { coordinationError, ERROR_CODE } from '../../core/index.ts'
 import type { Credential } from '../credentials.ts'
 import type { ServerLink } from './server-link.ts'
 
-/** A credential, and who waits to hear what a server says of it for the first time. */
+/** A credential, with the callback that waits for the server's first response to it. */
 interface AuthEntry {
   readonly credential: Credential
   answered: ((error?: Error) => void) | undefined
 }
 
 /**
- * Who the client is. Servers know it by connection, so everything is proved again over each new one, in front of
- * whatever needs it.
+ * The client's credentials. Servers authenticate connections, not sessions, so all credentials are sent again on each
+ * new connection, before any request.
  */
 export class Authentication {
   readonly #entries: Set<AuthEntry>
-  /** Without an answer yet, in the order of the answers. */
+  /** Entries that await a response, in the order in which they were sent. */
   #unanswered: AuthEntry[] = []
 
   constructor(credentials: readonly Credential[]) {
@@ -30,7 +30,7 @@ export class Authentication {
     for (const entry of this.#entries) this.#send(entry, link)
   }
 
-  /** From now on on every connection, first on this one. Returns what takes it back. */
+  /** Adds a credential for this and all later connections. Returns a function that removes it. */
   add(credential: Credential, link: ServerLink | undefined, answered: (error?: Error) => void): () => void {
     const entry = { credential, answered }
     this.#entries.add(entry)
@@ -39,8 +39,8 @@ export class Authentication {
   }
 
   /**
-   * What the server says of the oldest one. Returns why it is refused, and whether it is asked for again all the same:
-   * what was added later and never accepted is forgotten.
+   * Handles the response to the oldest unanswered credential. Returns the refusal, if any, and whether the credential
+   * will be sent again. One that was added later and never accepted is dropped.
    */
   answered(error: number): { readonly refusal: Error | undefined; readonly isWanted: boolean } {
     const entry = this.#unanswered.shift()
@@ -58,7 +58,7 @@ export class Authentication {
     return { refusal, isWanted: this.#entries.has(entry) }
   }
 
-  /** Whoever adds the same once an hour is not to prove it a thousand times. */
+  /** Keeps an application that adds the same credential periodically from sending thousands of copies on reconnect. */
   #removeDuplicates(entry: AuthEntry): void {
     const { scheme, secret } = entry.credential
     for (const other of this.#entries) {
@@ -76,6 +76,6 @@ export class Authentication {
 function refused({ scheme }: Credential): Error {
   return coordinationError(
     'COORDINATION_AUTH_FAILED',
-    `the server refuses the credentials of the scheme ${scheme}`,
+    `the server rejected the credentials of the scheme ${scheme}`,
   )
 }

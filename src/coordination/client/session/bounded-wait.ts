@@ -3,13 +3,13 @@ import type { Timers } from '../../../base/index.ts'
 export interface WaitBounds {
   readonly timeoutMs: number
   readonly signal: AbortSignal | undefined
-  /** What the wait rejects with when the time is over. */
+  /** Creates the error for a timeout. */
   timedOut(): Error
 }
 
 /**
- * A wait that ends in its time. `begin` is handed what ends it, with an error if it failed, and returns what is to be
- * undone afterwards, however it ended.
+ * Waits with a timeout and an abort signal. `begin` receives the function that ends the wait, with an error on failure,
+ * and returns a cleanup function that runs however the wait ends.
  */
 export function boundedWait(
   timers: Timers,
@@ -30,7 +30,7 @@ export function boundedWait(
       else reject(error)
     }
     const onAbort = (): void => end(signal?.reason)
-    // What has arrived while this side was late is read first.
+    // setImmediate lets data that arrived during a stall be read before the timeout is declared.
     const timer = timers.after(timeoutMs, () => setImmediate(() => end(timedOut())))
     signal?.addEventListener('abort', onAbort, { once: true })
     undo = begin(end)

@@ -35,12 +35,12 @@ import {
 } from './session-machine.ts'
 
 const CLOSE_TIMEOUT_MS = 5_000
-/** Connections that one read is sent over, as long as its time lasts: some reads end every connection. */
+/** Limit on the attempts of one read, because a read with an oversized reply breaks every connection. */
 const READ_ATTEMPTS_MAX = 5
 
 /**
- * One session over one connection at a time: drives the session's state machine with a clock, timers and
- * connections, and matches replies to calls.
+ * Runs a session over one connection at a time. Drives `SessionMachine` with real timers and sockets, and matches
+ * replies to calls.
  */
 export class ClientSession {
   readonly watches: Watches
@@ -58,7 +58,7 @@ export class ClientSession {
   readonly #scratch = new ByteWriter(512)
   readonly #listeners = new Listeners<ClientState>()
   readonly #authentication: Authentication
-  /** Told why a server refuses what this client says it is, before there was any session. */
+  /** Notified when a server rejects the credentials before the first session is connected. */
   readonly #refusals = new Listeners<Error>()
   readonly #closed: Promise<void>
   #resolveClosed: () => void = () => {}
@@ -104,12 +104,12 @@ export class ClientSession {
     return this.#machine.count
   }
 
-  /** Connections so far that requests were sent over. */
+  /** Number of connections established so far. */
   get connections(): number {
     return this.#connections
   }
 
-  /** Opens the first connection, in a later turn: whoever made the client can subscribe first. */
+  /** Opens the first connection in a later tick, so that the caller can subscribe first. */
   start(): void {
     this.#arm(this.#clock.monotonicMs())
     setImmediate(() => this.#step((nowMs, out) => this.#machine.start(nowMs, out)))
@@ -170,17 +170,17 @@ export class ClientSession {
     return boundedWait(this.#timers, { timeoutMs, signal, timedOut }, begin)
   }
 
-  /** Takes no more calls: because it was asked to close, or because its session is lost and was to be the only one. */
+  /** True after `close`, or after the session was lost with `renewSession` off. */
   get #isClosed(): boolean {
     return this.#closeAsked || this.state === 'closed'
   }
 
-  /** Where requests can be sent now. */
+  /** The link, if requests can be sent now. */
   get #connectedLink(): ServerLink | undefined {
     return this.#machine.connected ? this.#link : undefined
   }
 
-  /** Sends a request, or lets it wait for a connection. Rejects as `CoordinationClient` says. */
+  /** Sends a request, or queues it until there is a connection. Rejects as documented on `CoordinationClient`. */
   call<Fields, Result>(request: Request<Fields, Result>, options: CallOptions = {}): Promise<Result> {
     return new Promise((resolve, reject) => {
       options.signal?.throwIfAborted()
@@ -222,7 +222,7 @@ export class ClientSession {
     return xid
   }
 
-  // The session's wishes.
+  // Outputs of the session machine.
 
   #makeOutput(): SessionOutput {
     return {
@@ -240,7 +240,7 @@ export class ClientSession {
     }
   }
 
-  /** Runs one input of the machine, then tells the listeners, then sets the timer for what comes next. */
+  /** Runs one input of the machine, sets the next timer, and then notifies the state listeners. */
   #step(input: (nowMs: number, out: SessionOutput) => void): void {
     const nowMs = this.#clock.monotonicMs()
     input(nowMs, this.#output)
@@ -269,7 +269,7 @@ export class ClientSession {
   #sendHandshake(session: SessionIdentity | undefined): void {
     this.#link!.handshake({
       protocolVersion: 0,
-      // A lost session is shown only to be closed, a new one owes nothing to what an earlier one saw.
+      // A lost session is presented only to close it, and a new session need not see what an earlier one saw.
       lastZxidSeen: this.#machine.session === undefined ? 0n : this.#lastZxid,
       timeoutMs: this.#options.sessionTimeoutMs,
       sessionId: session?.id ?? 0n,
@@ -282,7 +282,7 @@ export class ClientSession {
     if (!this.#authentication.isAwaited) this.#step((nowMs, out) => this.#machine.authenticated(nowMs, out))
   }
 
-  /** The server closes the connection; this side does not wait for that. */
+  /** After a refusal the server closes the connection. The client does not wait for that. */
   #credentialsAnswered(error: number): void {
     const { refusal, isWanted } = this.#authentication.answered(error)
     if (refusal === undefined) {
@@ -303,7 +303,7 @@ export class ClientSession {
     this.#machine.sent(nowMs)
   }
 
-  /** First the chroot and the watches, so that every later call is behind them, then what waited. */
+  /** Sends the chroot's creation and the watches first, so that they precede every queued call. */
   #established(fresh: boolean): void {
     this.#connections++
     if (fresh) this.#createChroot()
@@ -315,13 +315,15 @@ export class ClientSession {
     }
   }
 
-  /** A one-shot watch, which the server was asked for unless it was `covered` then. */
+  /**
+   * Registers a one-shot watch. The request set it on the server unless a persistent watch covered it (`wasCovered`).
+   */
   watchOnce(watch: ClientWatch, nodeExists: boolean, wasCovered: boolean): void {
     this.watches.addOneShot(watch, nodeExists)
     if (this.watches.covers(watch) !== wasCovered) this.#setWatches(watch.path)
   }
 
-  /** Goes on until it is ended, or `signal` aborts. */
+  /** Registers a persistent watch, which lasts until it is ended or `signal` aborts. */
   watch(watch: PersistentWatch, signal: AbortSignal | undefined): void {
     const abort = (): void => {
       this.unwatch(watch)
@@ -332,7 +334,7 @@ export class ClientSession {
     if (this.watches.replaces(watch)) this.#setWatches(watch.path)
   }
 
-  /** Sets all watches, or those of a path, again. */
+  /** Registers all watches, or those of one path, with the server again. */
   #setWatches(path?: string): void {
     if (!this.#machine.connected) return
     for (const batch of this.watches.batches(path)) {
@@ -342,8 +344,8 @@ export class ClientSession {
   }
 
   /**
-   * Ends a persistent watch. The server can only forget all that this connection watches at the path; what is left of
-   * it is set again.
+   * Ends a persistent watch. The server can only remove all of this connection's watches on the path, so the remaining
+   * ones are registered again.
    */
   unwatch(watch: PersistentWatch): void {
     const { path } = watch
@@ -354,12 +356,12 @@ export class ClientSession {
       fields: { path, type: ANY_WATCH },
       result: () => this.#setWatches(path),
     }
-    // It fails only with its connection, which takes its watches along, or is not sent: then events come that nobody
-    // is told of.
+    // A failure is harmless. Either the connection closed, which removes its watches, or the request was not sent, and
+    // the extra events find no listener.
     this.call(request, { timeoutMs: TIMER_MS_MAX }).catch(() => {})
   }
 
-  /** In front of every other request; what is missing in spite of it is told by the calls that need it. */
+  /** Sent before all other requests. If it fails, the calls that need the chroot report the error. */
   #createChroot(): void {
     const { levels, acl } = this.#chroot
     for (const path of levels) {
@@ -396,7 +398,7 @@ export class ClientSession {
     for (const call of this.#calls.takeSent()) this.#interrupted(call, reason)
   }
 
-  /** A read asks again over the next connection; what a write did is not known. */
+  /** A read is retried on the next connection. A write fails with an unknown outcome. */
   #interrupted(call: Call, reason: unknown): void {
     if (call.settled) return
     if (call.readOnly && call.attempts < READ_ATTEMPTS_MAX) {
@@ -405,7 +407,7 @@ export class ClientSession {
     } else call.fail(callErrors.connectionLost(call, reason))
   }
 
-  // What arrives.
+  // Inputs from the connection.
 
   #makeLinkOutput(): LinkOutput {
     return {
@@ -433,11 +435,11 @@ export class ClientSession {
 
   #reply(xid: number, error: number, reader: ByteReader): void {
     const call = this.#calls.nextSent
-    // It stays among those sent: it ends with the connection, as the others do.
+    // The call stays queued, and fails with the connection like the others.
     if (call === undefined || call.xid !== xid)
       throw coordinationError(
         'COORDINATION_PROTOCOL_VIOLATION',
-        `the server answered request ${xid}; ${call === undefined ? 'none is' : `${call.xid} (${call.what}) is next`}`,
+        `the server answered request ${xid}, but ${call === undefined ? 'none is pending' : `${call.xid} (${call.what}) is next`}`,
       )
     this.#calls.shiftSent()
     this.#machine.acknowledged(call.sentMs)
@@ -449,7 +451,7 @@ export class ClientSession {
     if (name !== undefined) this.watches.fire(name, path)
   }
 
-  // Time.
+  // Timers.
 
   #arm(nowMs: number): void {
     const wakeAtMs = this.#machine.wakeAtMs(nowMs) ?? Number.POSITIVE_INFINITY

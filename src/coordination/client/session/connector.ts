@@ -3,9 +3,9 @@ import { frameBytes } from '../../core/index.ts'
 import type { ResolvedClientOptions } from '../options.ts'
 import type { CoordinationUrl } from '../url.ts'
 
-/** Servers bound what they take, not what they send: a list of many children may be longer than a packet. */
+/** Servers limit requests but not replies: a long list of children may exceed the packet limit. */
 const REPLY_BYTES_MAX = 64 * 1024 * 1024
-/** Longest time for one host to answer before the next is tried. */
+/** Longest time for one host to respond before the next is tried. */
 export const ATTEMPT_TIMEOUT_MS_MAX = 5_000
 
 const protocol: Protocol = {
@@ -13,7 +13,7 @@ const protocol: Protocol = {
   frameLength: (bytes, start, end) => frameBytes(bytes, start, end, REPLY_BYTES_MAX) ?? 0,
 }
 
-/** Opens connections to one host after the other, one attempt at a time. */
+/** Connects to the hosts in rotation, one attempt at a time. */
 export class Connector {
   readonly #hosts: HostRotation
   readonly #options: ResolvedClientOptions
@@ -24,12 +24,12 @@ export class Connector {
     this.#options = options
   }
 
-  /** The pause before the next attempt after `failures` failed ones in a row, ms. */
+  /** Backoff after `failures` consecutive failures, in ms. */
   delayMs(failures: number): number {
     return this.#hosts.delayMs(failures)
   }
 
-  /** Tells how the attempt ended, unless it is given up before. */
+  /** Starts an attempt. Neither callback is called if it is cancelled. */
   dial(opened: (connection: Connection) => void, failed: (error: unknown) => void): void {
     const attempt = new AbortController()
     this.#attempt = attempt
@@ -54,7 +54,7 @@ export class Connector {
     this.#attempt = undefined
   }
 
-  /** Whether the attempt that ended is the present one. */
+  /** Ends the attempt. Returns false if it was cancelled or superseded. */
   #ends(attempt: AbortController): boolean {
     if (this.#attempt !== attempt) return false
     this.#attempt = undefined

@@ -14,21 +14,21 @@ import type { Credential } from '../credentials.ts'
 import type { WatchBatch } from '../watch/watch-batches.ts'
 import type { SessionIdentity } from './session-machine.ts'
 
-/** What a connection tells the session that it serves. Nothing more is told after `drop`. */
+/** The events of a connection. None is delivered after `drop`. */
 export interface LinkOutput {
-  /** Anything at all. */
+  /** Called for every packet. */
   received(): void
   accepted(session: SessionIdentity): void
   /** The server does not know the session. */
   refused(): void
-  /** The last transaction that the server had applied, from any packet while all watches are set. */
+  /** Reports the server's last applied zxid, from any packet that arrives while all watches are registered. */
   applied(zxid: bigint): void
-  /** A ping was answered that was sent at `sentMs`. */
+  /** Called when the ping sent at `sentMs` is answered. */
   acknowledged(sentMs: number): void
   event(event: WatcherEvent): void
-  /** The watches are set by a server that had applied `zxid`; they were asked for with what happened since `seen`. */
+  /** Called when a server at `zxid` has registered the watches, which were sent with the relative zxid `seen`. */
   watchesSet(batch: WatchBatch, seen: bigint, zxid: bigint): void
-  /** Credentials were accepted, or refused with an `error`: those that were sent first. */
+  /** Reports the response to the oldest unanswered auth packet. */
   credentialsAnswered(error: number): void
   sessionClosed(): void
   /** The body is in the reader if `error` is 0. */
@@ -36,16 +36,16 @@ export interface LinkOutput {
   closed(reason: unknown): void
 }
 
-/** One connection to a server, as packets: the handshake, then requests and what answers them. */
+/** One connection to a server, at packet level: the handshake, then requests, replies and events. */
 export class ServerLink {
   readonly #connection: Connection
   readonly #out: LinkOutput
   readonly #reader = new ByteReader(new Uint8Array(0))
   #handshaken = false
   #dropped = false
-  /** When the pings without an answer were sent. */
+  /** Send times of the unanswered pings. */
   readonly #pingsSentMs: number[] = []
-  /** Each setWatches without a reply. */
+  /** The unanswered setWatches requests. */
   readonly #watchesAsked: { readonly batch: WatchBatch; readonly seen: bigint }[] = []
   #closeXid: number | undefined
 
@@ -54,12 +54,12 @@ export class ServerLink {
     this.#out = out
   }
 
-  /** Begins to read. */
+  /** Starts reading. */
   start(): void {
     this.#connection.start(this.#handler())
   }
 
-  /** For the frames of requests; what is written in one turn leaves in one system call. */
+  /** Writer for request frames. The frames of one tick are sent in one system call. */
   get writer(): ByteWriter {
     return this.#connection.writer
   }
@@ -93,7 +93,7 @@ export class ServerLink {
     this.#writePacket(xid, wire.closeSession.code)
   }
 
-  /** In words that servers before 3.6 know, too, as long as nothing else is needed. */
+  /** Uses setWatches2 only for persistent watches, because servers before 3.6 do not support it. */
   setWatches(seen: bigint, batch: WatchBatch): void {
     this.#watchesAsked.push({ batch, seen })
     const { setWatches, setWatches2 } = wire
@@ -104,7 +104,7 @@ export class ServerLink {
     )
   }
 
-  /** Ends it at once, without a word to the session; what it fails with says why. */
+  /** Destroys the connection without notifying the session. Returns an error that carries the reason. */
   drop(reason: string): Error {
     this.#dropped = true
     this.#connection.destroy()
@@ -134,11 +134,13 @@ export class ServerLink {
     const zxid = reader.int64()
     const error = reader.int32()
     if (xid === RESERVED_XID.NOTIFICATION) {
-      // From ZooKeeper 3.9.1 on it has the transaction's zxid, of which more events may follow: it is not seen yet.
+      // Since ZooKeeper 3.9.1 an event carries its zxid. It does not count as seen: more events of that transaction may
+      // follow.
       this.#out.event(watcherEvent.read(reader))
       return
     }
-    // Not from a connection that lacks watches, some or all: the next one asks what they missed since then.
+    // The zxid must not advance while watches are unregistered, because the next connection asks what they missed since
+    // then.
     if (xid !== RESERVED_XID.SET_WATCHES && xid !== this.#closeXid) this.#out.applied(zxid)
     if (xid === RESERVED_XID.PING) this.#ponged()
     else if (xid === RESERVED_XID.AUTH) this.#out.credentialsAnswered(error)

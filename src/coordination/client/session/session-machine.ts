@@ -1,27 +1,30 @@
-/** What an application is told about its session. */
+/** The state of a client's session. */
 export type ClientState = 'connecting' | 'connected' | 'suspended' | 'lost' | 'closed'
 
-/** What must be shown to a server to go on with a session. */
+/** The id and password with which a session is resumed, and its timeout. */
 export interface SessionIdentity {
   readonly id: bigint
   readonly password: Uint8Array
   readonly timeoutMs: number
 }
 
-/** What the session wants done; each is called at the moment at which it must take effect. */
+/** The effects of the session machine. Each is called at the moment when it must take effect. */
 export interface SessionOutput {
-  /** Open a connection to the next host; answer with `opened` or `disconnected`. */
+  /** Opens a connection to the next host. The driver responds with `opened` or `disconnected`. */
   dial(): void
-  /** Send the first packet; answer with `accepted`, `refused` or `disconnected`. `undefined` asks for a new session. */
+  /**
+   * Sends the ConnectRequest; `undefined` requests a new session. The driver responds with `accepted`, `refused` or
+   * `disconnected`.
+   */
   handshake(session: SessionIdentity | undefined): void
-  /** Send what proves who the client is; answer with `authenticated`, at once if there is nothing to prove. */
+  /** Sends the credentials. The driver responds with `authenticated`, at once if there are none. */
   authenticate(): void
   ping(): void
-  /** Send a closeSession; answer with `sessionClosed`. */
+  /** Sends closeSession. The driver responds with `sessionClosed`. */
   closeSession(): void
-  /** Give the connection up at once; there will be no `disconnected` for it. */
+  /** Destroys the connection. No `disconnected` follows. */
   disconnect(reason: string): void
-  /** Requests may be sent. `fresh`: it is a new session, with nothing of the former one. */
+  /** Signals that requests may be sent. `fresh` is true for a new session. */
   established(fresh: boolean): void
   state(state: ClientState): void
 }
@@ -31,9 +34,9 @@ export interface SessionConfig {
   readonly attemptTimeoutMs: number
   /** Time for the last requests and the closeSession to be answered, ms. */
   readonly closeTimeoutMs: number
-  /** Pause before the next attempt after `failures` failed ones in a row, ms, with its jitter. */
+  /** Backoff with jitter after `failures` consecutive failures, in ms. */
   retryDelayMs(failures: number): number
-  /** Whether a new session follows one that is lost; otherwise that is the end. */
+  /** Whether a new session is opened after one is lost. Otherwise the machine closes. */
   readonly renewSession: boolean
 }
 
@@ -48,22 +51,21 @@ type Phase =
   | 'closing'
   | 'closed'
 
-/** Phases in which a server holds the session for this connection. */
+/** The phases in which the session is attached to this connection. */
 const JOINED: readonly Phase[] = ['authenticating', 'connected']
 
-/** Checks of a live connection per session timeout: the lateness they add to a judgement. */
+/** Checks of a live connection per session timeout. Their interval bounds how late a failure is detected. */
 const CHECKS_PER_TIMEOUT = 12
 
 /**
- * A client's session as a state machine without a clock, a socket or randomness: every method takes the monotonic
- * time at which it is called.
+ * A client's session as a pure state machine. Every method takes the current monotonic time.
  *
- * The session is a lease. A server counts it from the last packet it received, which cannot be earlier than the
- * moment at which the last *answered* packet was sent; so this side calls it lost one timeout after that moment,
- * and never later than the server. A session once called lost is never used again: if a server still knows it,
- * it is closed there first, so that its ephemeral nodes go at once.
+ * The session is a lease. The server counts it from the last packet that it received, which is no earlier than the send
+ * time of the last *answered* packet. The client declares the session lost one timeout after that send time, and so
+ * never later than the server. A lost session is never resumed: if a server still has it, the client closes it there
+ * first, so that its ephemeral nodes are deleted at once.
  *
- * `tick` must be called after the input that was pending has been handed in: whoever was late reads first, then judges.
+ * Deliver pending input before `tick`, so that a stalled process reads before it declares a timeout.
  */
 export class SessionMachine {
   readonly #config: SessionConfig
@@ -71,7 +73,7 @@ export class SessionMachine {
   #state: ClientState = 'connecting'
   #session: SessionIdentity | undefined
   #lost = false
-  /** It has not been connected yet. */
+  /** True until the session is connected for the first time. */
   #fresh = false
   #count = 0
   #failures = 0
@@ -93,17 +95,17 @@ export class SessionMachine {
     return this.#phase === 'connected'
   }
 
-  /** A server holds the session for this connection, whether it knows who the client is or not. */
+  /** True if the session is attached to this connection, authenticated or not. */
   get joined(): boolean {
     return JOINED.includes(this.#phase)
   }
 
-  /** The session in force, if it was not called lost. */
+  /** The current session, unless it was declared lost. */
   get session(): SessionIdentity | undefined {
     return this.#lost ? undefined : this.#session
   }
 
-  /** Sessions so far. */
+  /** Number of sessions so far. */
   get count(): number {
     return this.#count
   }
@@ -138,7 +140,7 @@ export class SessionMachine {
     out.authenticate()
   }
 
-  /** The server knows who the client is. Until then no request is sent, and the attempt can fail. */
+  /** Called when the server has accepted the credentials. Until then no request is sent, and the attempt can fail. */
   authenticated(nowMs: number, out: SessionOutput): void {
     if (this.#phase !== 'authenticating') return
     const fresh = this.#fresh
@@ -151,7 +153,7 @@ export class SessionMachine {
     this.#enter('connected', out)
   }
 
-  /** The server does not know the session, or not with this password. */
+  /** Called when the server does not know the session or rejects its password. */
   refused(nowMs: number, out: SessionOutput): void {
     const known = this.#session !== undefined
     if (known) this.#lose(out)
@@ -163,23 +165,23 @@ export class SessionMachine {
     else this.#retry(nowMs)
   }
 
-  /** Something was sent. */
+  /** Called for every packet sent. */
   sent(nowMs: number): void {
     this.#lastSentMs = nowMs
   }
 
-  /** Anything arrived. */
+  /** Called for every packet received. */
   received(nowMs: number): void {
     this.#lastReceivedMs = nowMs
   }
 
-  /** The server answered a packet that was sent at `sentMs`, and so held the session then. */
+  /** Extends the lease: the server answered a packet sent at `sentMs`, so the session was alive then. */
   acknowledged(sentMs: number): void {
     const timeoutMs = this.#session?.timeoutMs ?? 0
     this.#leaseEndsMs = Math.max(this.#leaseEndsMs, sentMs + timeoutMs)
   }
 
-  /** The closeSession was answered. */
+  /** Called when closeSession is answered. */
   sessionClosed(nowMs: number, out: SessionOutput): void {
     if (this.#phase === 'closing') {
       out.disconnect('closed')
@@ -192,7 +194,7 @@ export class SessionMachine {
     }
   }
 
-  /** The connection ended, or could not be opened. */
+  /** Called when the connection has closed or could not be opened. */
   disconnected(nowMs: number, out: SessionOutput): void {
     if (this.#phase === 'closing') this.#end(out)
     else if (this.#phase !== 'closed') this.#suspend(nowMs, out)
@@ -211,8 +213,8 @@ export class SessionMachine {
   }
 
   /**
-   * Judges what time has done. `oldestUnansweredMs` is when the oldest packet without an answer was sent: silence
-   * counts only while something was asked and the server had time to answer it.
+   * Checks the timeouts. `oldestUnansweredMs` is the send time of the oldest unanswered packet: the server counts as
+   * unresponsive only if it has had time to answer one.
    */
   tick(nowMs: number, oldestUnansweredMs: number | undefined, out: SessionOutput): void {
     if (this.#phase === 'closed' || this.#phase === 'idle') return
@@ -228,7 +230,7 @@ export class SessionMachine {
     else if (nowMs >= this.#phaseEndsMs) this.#phaseTimedOut(nowMs, out)
   }
 
-  /** When `tick` is next due; undefined when there is nothing to wait for. */
+  /** Time of the next `tick`, or undefined if none is needed. */
   wakeAtMs(nowMs: number): number | undefined {
     if (this.#phase === 'closed' || this.#phase === 'idle') return undefined
     const timeoutMs = this.session?.timeoutMs
@@ -248,7 +250,7 @@ export class SessionMachine {
     const thirdMs = this.#session!.timeoutMs / 3
     const asked = oldestUnansweredMs !== undefined && nowMs - oldestUnansweredMs >= thirdMs
     if (asked && nowMs - this.#lastReceivedMs >= 2 * thirdMs) {
-      out.disconnect('the server is silent')
+      out.disconnect('the server is unresponsive')
       this.#suspend(nowMs, out)
     } else if (nowMs - this.#lastSentMs >= thirdMs) out.ping()
   }
@@ -281,11 +283,11 @@ export class SessionMachine {
   #lose(out: SessionOutput): void {
     if (this.#lost) return
     this.#lost = true
-    // Nobody was told of a session that never got so far.
+    // The application never saw a session that did not reach `connected`.
     if (this.#state === 'connecting') return
     this.#enter('lost', out)
     if (this.#config.renewSession) return
-    out.disconnect('the session is lost, and no other is wanted')
+    out.disconnect('the session is lost, and renewSession is off')
     this.#end(out)
   }
 

@@ -2,7 +2,10 @@ import type { Paths, WatchEvent, WatchListener } from '../../core/index.ts'
 import { callListener } from '../listeners.ts'
 import type { WatchedPath } from './watch-batches.ts'
 
-/** How a watch was set: by get or by exists of a node, by exists of none, by children. */
+/**
+ * ZooKeeper's watch lists: `data` for get or exists on a node, `exist` for exists on a missing node, `child` for
+ * children.
+ */
 type OneShotKind = 'data' | 'exist' | 'child'
 
 const FIRES: Readonly<Record<WatchEvent['type'], readonly OneShotKind[]>> = {
@@ -12,7 +15,7 @@ const FIRES: Readonly<Record<WatchEvent['type'], readonly OneShotKind[]>> = {
   'children-changed': ['child'],
 }
 
-/** The watches of a client that fire once. Paths are the server's, with the chroot. */
+/** A client's one-shot watches. Paths are the server's, including the chroot. */
 export class OneShotWatches {
   readonly #kinds: Readonly<Record<OneShotKind, Map<string, Set<WatchListener>>>> = {
     data: new Map(),
@@ -26,7 +29,7 @@ export class OneShotWatches {
     this.#paths = paths
   }
 
-  /** The same listener twice on the same list of a node is called once, as with ZooKeeper's own client. */
+  /** A listener that is added twice for the same path and kind is called once, as in ZooKeeper's own client. */
   add(kind: OneShotKind, path: string, listener: WatchListener): void {
     const watches = this.#kinds[kind]
     const listeners = watches.get(path)
@@ -34,12 +37,12 @@ export class OneShotWatches {
     else watches.set(path, new Set([listener]))
   }
 
-  /** Calls, once, and forgets the listeners of what happened to a node. */
+  /** Calls and removes the listeners that the event triggers, each once. */
   fire(type: WatchEvent['type'], path: string): void {
     this.#call({ type, path }, this.#take(type, path))
   }
 
-  /** Calls and forgets all listeners, with the event that each would see if its node had changed. */
+  /** Calls and removes all listeners, each with the event that a change of its node would cause. */
   fireAll(): void {
     const types: readonly [OneShotKind, WatchEvent['type']][] = [
       ['data', 'data-changed'],
@@ -67,7 +70,7 @@ export class OneShotWatches {
     return fired
   }
 
-  /** Forgets the listeners of a path. */
+  /** Removes the listeners of a path. */
   forget(path: string): void {
     for (const watches of Object.values(this.#kinds)) watches.delete(path)
   }

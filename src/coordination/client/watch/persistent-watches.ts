@@ -4,10 +4,10 @@ import type { WatchBatch, WatchedPath } from './watch-batches.ts'
 
 const KINDS = ['persistent', 'recursive'] as const
 
-/** Watches, and what is to be done when they are ended. */
+/** Watches, each with the cleanup function that runs when it ends. */
 type Releases = Map<PersistentWatch, () => void>
 
-/** The watches of a client that go on after they have fired. Paths are the server's, with the chroot. */
+/** A client's persistent watches. Paths are the server's, including the chroot. */
 export class PersistentWatches {
   readonly #paths: Paths
   readonly #kinds: Readonly<Record<PersistentWatch['kind'], Map<string, Releases>>> = {
@@ -19,14 +19,14 @@ export class PersistentWatches {
     this.#paths = paths
   }
 
-  /** `release` is called when the watch is ended, by whomever. */
+  /** `release` is called when the watch ends, for any reason. */
   add(watch: PersistentWatch, release: () => void): void {
     const watches = this.#kinds[watch.kind].get(watch.path)
     if (watches) watches.set(watch, release)
     else this.#kinds[watch.kind].set(watch.path, new Map([[watch, release]]))
   }
 
-  /** Returns whether it was there, and the last of its kind at its path. */
+  /** Returns true if the watch existed and was the last of its kind on its path. */
   delete(watch: PersistentWatch): boolean {
     const watches = this.#kinds[watch.kind].get(watch.path)
     watches?.get(watch)?.()
@@ -39,21 +39,24 @@ export class PersistentWatches {
     return this.#kinds[kind].has(path)
   }
 
-  /** Something happened to a node. */
+  /** Delivers an event to the watches that match it. */
   notify(type: WatchEvent['type'], path: string): void {
     this.#notify(this.#kinds.persistent.get(path), type, path)
-    // Of children that come and go, a recursive watch is told by their own events.
+    // A recursive watch gets the children's own created and deleted events instead.
     if (type === 'children-changed' || this.#kinds.recursive.size === 0) return
     for (const above of ancestry(path)) this.#notify(this.#kinds.recursive.get(above), type, path)
   }
 
-  /** These were set again by a server on which something has changed meanwhile; nobody can tell where. */
+  /**
+   * Delivers `missed` to watches that were registered again after the server applied changes that the client did not
+   * see.
+   */
   missed(batch: WatchBatch): void {
     for (const kind of KINDS)
       for (const path of batch[kind]) this.#notify(this.#kinds[kind].get(path), 'missed', path)
   }
 
-  /** Ends those at a path, or all. */
+  /** Ends the watches of one path, or all. */
   end(path?: string): void {
     for (const watches of Object.values(this.#kinds))
       for (const at of path === undefined ? [...watches.keys()] : [path]) {

@@ -1,4 +1,4 @@
-/** One packet that registers watches again: paths, by the list of the server that they are in. */
+/** The paths of one setWatches packet, by watch list. */
 export interface WatchBatch {
   readonly data: readonly string[]
   readonly exist: readonly string[]
@@ -9,10 +9,10 @@ export interface WatchBatch {
 
 export type WatchedPath = readonly [list: keyof WatchBatch, path: string]
 
-/** Bytes of paths per packet: servers refuse packets above 1 MiB, and answer short ones sooner. */
+/** Bytes of paths per packet. Servers reject packets above 1 MiB, and answer short ones sooner. */
 const WATCH_BATCH_BYTES: number = 128 * 1024
 
-/** All of them, in packets of at most `batchBytes` of paths. */
+/** Splits the watched paths into packets of at most `batchBytes`. */
 export function* watchBatches(
   watched: Iterable<WatchedPath>,
   batchBytes: number = WATCH_BATCH_BYTES,
@@ -20,7 +20,7 @@ export function* watchBatches(
   let batch = emptyBatch()
   let bytes = 0
   for (const [list, path] of watched) {
-    // A UTF-16 unit becomes at most three bytes; four are the length.
+    // Four bytes of length, and at most three bytes per UTF-16 unit.
     const pathBytes = 4 + path.length * 3
     if (bytes > 0 && bytes + pathBytes > batchBytes) {
       yield batch

@@ -4,13 +4,13 @@ import { PersistentWatches } from './persistent-watches.ts'
 import { type WatchBatch, type WatchedPath, watchBatches } from './watch-batches.ts'
 
 /**
- * What a client watches. The server keeps it per connection, so this side remembers it and registers it again on every
- * new one. Paths are the server's, with the chroot.
+ * All watches of a client. Servers keep watches per connection, so the client registers them again after each
+ * reconnect. Paths are the server's, including the chroot.
  */
 export class Watches {
   readonly #oneShot: OneShotWatches
   readonly #persistent: PersistentWatches
-  /** The node whose list of children was said to have changed by the event before. */
+  /** The parent for which the previous event synthesized `children-changed`. */
   #notifiedParent: string | undefined
 
   constructor(paths: Paths) {
@@ -18,35 +18,35 @@ export class Watches {
     this.#persistent = new PersistentWatches(paths)
   }
 
-  /** `isThere`: whether the node is; a watch of one that is not waits for it. */
+  /** A watch on a missing node waits for its creation. */
   addOneShot({ kind, path, listener }: ClientWatch, nodeExists: boolean): void {
     this.#oneShot.add(nodeExists ? kind : 'exist', path, listener)
   }
 
-  /** `release` is called when the watch is ended, by whomever. */
+  /** `release` is called when the watch ends, for any reason. */
   addPersistent(watch: PersistentWatch, release: () => void): void {
     this.#persistent.add(watch, release)
   }
 
   /**
-   * Whether a persistent watch of the node tells of all that a one-shot one would. The server must not be asked for the
-   * latter then: up to 3.8, ZooKeeper keeps one kind of watch for each path and connection, the last (ZOOKEEPER-4466).
+   * True if a persistent watch on the node delivers every event of this one-shot watch. The one-shot watch must then
+   * not be sent: up to 3.8, ZooKeeper keeps only the last kind of watch for each path and connection (ZOOKEEPER-4466).
    */
   covers({ path }: ClientWatch): boolean {
     return this.#persistent.has('persistent', path) || this.#persistent.has('recursive', path)
   }
 
-  /** Whether, for the same reason, a server may have taken this watch in place of one of all that is below the node. */
+  /** True if, for the same reason, this watch may have replaced a recursive watch on the server. */
   replaces({ kind, path }: PersistentWatch): boolean {
     return kind === 'persistent' && this.#persistent.has('recursive', path)
   }
 
-  /** Returns whether the server need not keep it any longer. */
+  /** Returns true if the server's watch is no longer needed. */
   delete(watch: PersistentWatch): boolean {
     return this.#persistent.delete(watch)
   }
 
-  /** Something happened to a node: one event for all watches that meet it. */
+  /** Delivers one event from the server to all watches that match it. */
   fire(type: WatchEvent['type'], path: string): void {
     const isDuplicate = type === 'children-changed' && path === this.#notifiedParent
     this.#notifiedParent = undefined
@@ -55,7 +55,8 @@ export class Watches {
     if (type !== 'created' && type !== 'deleted') return
     const parent = path.slice(0, path.lastIndexOf('/')) || '/'
     if (!this.#persistent.has('recursive', parent)) return
-    // A server that keeps one kind of watch does not tell of the list; one that does tells of it next.
+    // A server that keeps one kind of watch sends no event for the parent. Other servers send it next, and it is
+    // skipped.
     this.#notifiedParent = parent
     this.#notify('children-changed', parent)
   }
@@ -65,25 +66,25 @@ export class Watches {
     this.#oneShot.fire(type, path)
   }
 
-  /** The batch was set by a server that had applied `zxid`; it was asked for with what happened since `seen`. */
+  /** Called when a server at `zxid` has registered the batch, which was sent with the relative zxid `seen`. */
   set(batch: WatchBatch, seen: bigint, zxid: bigint): void {
     if (zxid !== seen) this.#persistent.missed(batch)
-    // A server whose history ends before what was seen has lost some: every watch may have missed something.
+    // A server that is behind `seen` has lost history, so every watch may have missed a change.
     if (zxid < seen) this.#oneShot.fireAll()
   }
 
-  /** Forgets all watches of a path, without a word to those that fire once. */
+  /** Removes all watches of a path. One-shot listeners are not called. */
   forget(path: string): void {
     this.#oneShot.forget(path)
     this.#persistent.end(path)
   }
 
-  /** The client is closed. */
+  /** Ends the persistent watches when the client closes. */
   end(): void {
     this.#persistent.end()
   }
 
-  /** Everything, or what is at one path, as packets that register it. */
+  /** The setWatches packets for all watches, or for those of one path. */
   batches(path?: string): Generator<WatchBatch> {
     return watchBatches(this.#watched(path))
   }

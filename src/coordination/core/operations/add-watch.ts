@@ -7,9 +7,12 @@ import type { CallOptions, ClientMethod } from './client-call.ts'
 import type { ReadOperation } from './operation.ts'
 
 export interface AddWatchRequest {
-  /** The node need not be there. */
+  /** The node need not exist. */
   readonly path: string
-  /** 0: of the node and its list of children; 1: of the node and all below it, without their lists. */
+  /**
+   * 0 (PERSISTENT): the node and its list of children. 1 (PERSISTENT_RECURSIVE): the node and all descendants, without
+   * their lists.
+   */
   readonly mode: number
 }
 
@@ -19,18 +22,18 @@ export interface AddWatchReply {
 }
 
 export interface PersistentWatchOptions extends CallOptions {
-  /** Everything below the node, too. Changes of lists of children are then not told, since their nodes are. Default false. */
+  /** Also watches all descendants. Their own events then replace `children-changed`. Default false. */
   readonly recursive?: boolean
-  /** Called with each change, before any reply that shows it; the changes then cannot be iterated over as well. */
+  /** Called with each change, before any reply that reflects it. With a listener, iterating yields no changes. */
   readonly listener?: (change: Change) => void
 }
 
 export interface WatchMethod {
   /**
-   * Tells of every change of a node, which need not be there yet, until it is closed:
-   * `for await (const change of await client.watch('/prices'))`. It outlives connections and sessions; where it may have
-   * missed something, it says so. Read the node after this resolves, or at once behind it, and nothing falls in between.
-   * `timeoutMs` is for the watch to be set; `signal` ends it at any time, and then whoever reads gets the signal's reason.
+   * Watches a node, which need not exist, until the watch is closed: `for await (const change of await
+   * client.watch('/prices'))`. The watch survives reconnects and new sessions, and reports `missed` if it may have lost
+   * events. To miss nothing, read the node after this call. `timeoutMs` limits setting the watch; `signal` ends it at
+   * any time, and the iteration then throws the signal's reason.
    */
   watch(path: string, options?: PersistentWatchOptions): Promise<Changes>
 }
@@ -38,7 +41,7 @@ export interface WatchMethod {
 const addWatchReply: JuteRecord<AddWatchReply> = record('ErrorResponse', { error: int })
 const KINDS: readonly WatchKind[] = ['persistent', 'recursive']
 
-/** A watch that stays when it has fired. */
+/** Sets a persistent watch. */
 export const addWatch: ReadOperation<AddWatchRequest, AddWatchReply> & {
   readonly client: ClientMethod<WatchMethod, AddWatchRequest, AddWatchReply>
 } = {

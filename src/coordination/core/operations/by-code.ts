@@ -1,7 +1,7 @@
 import * as operations from './index.ts'
 import type { AnyOperation } from './operation.ts'
 
-/** Every operation this code knows. */
+/** All supported operations. */
 export const OPERATIONS: readonly AnyOperation[] = Object.values(operations)
 
 const byCode: ReadonlyMap<number, AnyOperation> = new Map(OPERATIONS.map((each) => [each.code, each]))

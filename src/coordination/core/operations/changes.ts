@@ -1,22 +1,22 @@
 import type { AsyncClosable } from '../../../base/index.ts'
 import type { WatchEvent } from './client-call.ts'
 
-/** Something that happened to a node which is watched for good. */
+/** An event of a persistent watch. */
 export interface Change {
   /**
-   * `missed`: the connection was away, or nobody read for long, and something may have changed at the path and, if
-   * all of that is watched, below it: read again what matters.
+   * `missed` means that events may have been lost, because the connection was down or the reader fell behind. Read the
+   * node again, and its descendants for a recursive watch.
    */
   readonly type: WatchEvent['type'] | 'missed'
   readonly path: string
 }
 
-/** Changes that wait to be read; one more and all of them become a single `missed`. */
+/** Limit on unread changes. On overflow they are all replaced by a single `missed`. */
 export const CHANGES_MAX = 10_000
 
-/** Changes in the order in which they happened, for one reader, until it is closed or its client is. */
+/** The events of a persistent watch, in order, for one reader. It ends when it or its client is closed. */
 export class Changes implements AsyncIterableIterator<Change>, AsyncClosable {
-  /** Resolves when nothing more will come. */
+  /** Resolves when the watch has ended. */
   readonly ended: Promise<void>
   readonly #top: string
   readonly #unwatch: () => void
@@ -24,10 +24,10 @@ export class Changes implements AsyncIterableIterator<Change>, AsyncClosable {
   #isEnded = false
   #kept: Change[] = []
   #readers: Reader[] = []
-  /** What the next read fails with. */
+  /** The error for the next read. */
   #failure: { readonly reason: unknown } | undefined
 
-  /** `unwatch` lets the server forget the watch of `top`. */
+  /** `unwatch` removes the server's watch on `top`. */
   constructor(top: string, unwatch: () => void) {
     this.#top = top
     this.#unwatch = unwatch
@@ -43,7 +43,10 @@ export class Changes implements AsyncIterableIterator<Change>, AsyncClosable {
     else this.#kept = [{ type: 'missed', path: this.#top }]
   }
 
-  /** What was pushed before can still be read, unless a `reason` breaks everything off: then one read fails with it. */
+  /**
+   * Ends the stream. Buffered changes can still be read, unless a `reason` is given: then they are dropped and one read
+   * fails with it.
+   */
   end(reason?: unknown): void {
     if (this.#isEnded) return
     this.#isEnded = true
@@ -70,7 +73,7 @@ export class Changes implements AsyncIterableIterator<Change>, AsyncClosable {
     return DONE
   }
 
-  /** Nothing more is told, not even what was not read yet. Does not wait for the server. Closing twice is fine. */
+  /** Ends the watch and drops unread changes. Does not wait for the server. Idempotent. */
   async close(): Promise<void> {
     this.#kept = []
     if (this.#isEnded) return

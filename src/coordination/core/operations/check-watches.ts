@@ -15,7 +15,7 @@ export const watcherRequest: JuteRecord<WatcherRequest> = record('CheckWatchesRe
   type: int,
 })
 
-/** By a request's `type`. */
+/** The watch kinds for each `type` of a request. */
 export const WATCHER_KINDS: ReadonlyMap<number, readonly WatchKind[]> = new Map([
   [1, ['children']],
   [2, ['data']],
@@ -24,15 +24,15 @@ export const WATCHER_KINDS: ReadonlyMap<number, readonly WatchKind[]> = new Map(
   [5, ['recursive']],
 ])
 
-/** The `type` for watches of every kind: the one that all versions of ZooKeeper know. */
+/** The `type` that matches every kind of watch. All ZooKeeper versions support it. */
 export const ANY_WATCH = 3
 
 export interface IsWatchedMethod {
-  /** Whether the server keeps any watch of this client at a node. */
+  /** Returns true if the server holds any watch of this client on the node. */
   isWatched(path: string, options?: CallOptions): Promise<boolean>
 }
 
-/** Whether the connection watches a path. */
+/** Checks whether the connection watches a path. */
 export const checkWatches: ReadOperation<WatcherRequest, undefined> & {
   readonly client: ClientMethod<IsWatchedMethod, WatcherRequest, undefined>
 } = {

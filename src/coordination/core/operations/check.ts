@@ -8,7 +8,7 @@ import { versionMatches } from './requests.ts'
 
 export interface CheckRequest {
   readonly path: string
-  /** -1 for any: then only that the node exists. */
+  /** -1 matches any version, which only checks that the node exists. */
   readonly version: number
 }
 
@@ -22,7 +22,7 @@ export interface CheckStepResult {
   readonly type: 'check'
 }
 
-/** A condition of a multi. Alone it goes through the log too, and changes nothing. */
+/** A condition in a multi. Sent alone, it also goes through the log and changes nothing. */
 export const check: WriteOperation<CheckRequest, undefined> & {
   readonly step: MultiStep<CheckStep, CheckStepResult, CheckRequest, undefined>
 } = {

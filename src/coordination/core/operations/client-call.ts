@@ -1,3 +1,4 @@
+// The types with which an operation defines its client method, and the options and checks that these methods share.
 import { checkFunction, invalidOption, wholeNumberOption } from '../../../base/index.ts'
 import type { Acl } from '../wire/acl.ts'
 import type { Change } from './changes.ts'
@@ -5,72 +6,75 @@ import type { Operation } from './operation.ts'
 import { ANY_VERSION } from './requests.ts'
 
 /**
- * The client's method for an operation: its name, and what a call of it asks for. `Method` is an interface with that
- * one documented method; `CoordinationClient` gets it from here.
+ * Defines the client method of an operation. `Method` is an interface with that one documented method, which
+ * `CoordinationClient` inherits.
  */
 export interface ClientMethod<Method, Request, Reply> {
   readonly name: keyof Method & string
-  /** What its options may name beside `timeoutMs` and `signal`. */
+  /** Names of the allowed options, in addition to `timeoutMs` and `signal`. */
   readonly options?: readonly string[]
-  /** Takes the method's arguments; throws `OPTION_INVALID` for wrong ones. */
+  /** Builds the call from the method's arguments. Throws `OPTION_INVALID` for invalid ones. */
   readonly call: Method[keyof Method] extends (...args: infer Arguments) => Promise<infer Result>
     ? (paths: Paths, ...args: Arguments) => ClientCall<Request, Reply, Result>
     : never
 }
 
-/** One call of the client: the request, and what becomes of the reply. */
+/** One client call: the request and the handling of its reply. */
 export interface ClientCall<Request, Reply, Result> {
   /** `create /a`, for error messages. */
   readonly what: string
-  /** Whose request it is, if not that of the operation that has the method. */
+  /** The operation to send, if it differs from the one that defines the method. */
   readonly as?: Operation<Request, Reply> | undefined
   readonly request: Request
   readonly options: ReadOptions | undefined
-  /** Set when the reply has come. */
+  /** One-shot watch to register when the reply arrives. */
   readonly watch?: ClientWatch | undefined
-  /** Likewise, and it stays. */
+  /** Persistent watch to register when the reply arrives. */
   readonly persistent?: PersistentWatch
-  /** The server's path whose watches are all forgotten when the reply has come. */
+  /** Server path whose watches are all removed when the reply arrives. */
   readonly unwatched?: string
   /**
-   * What the application gets. The reply's bytes are those of the connection: copy what is to last. `unwatch` ends the
-   * `persistent` watch, at the server too.
+   * Converts the reply into the method's result. The reply shares the connection's buffer, so copy what is kept.
+   * `unwatch` ends the `persistent` watch, also on the server.
    */
   result(reply: Reply, unwatch: () => void): Result
-  /** What it gets where there is no node, or no such watch; without it that is an error. A watch then waits for the node. */
+  /**
+   * The result if the node or watch does not exist, which is otherwise an error. A watch then waits for the node's
+   * creation.
+   */
   absent?(): Result
 }
 
 /** A watch that fires once. */
 export interface ClientWatch {
-  /** Which of the server's lists it is in. */
+  /** The server's watch list. */
   readonly kind: 'data' | 'child'
   /** The server's path. */
   readonly path: string
   readonly listener: WatchListener
 }
 
-/** A watch that goes on: of a node and its list of children, or of a node and all below it. */
+/** A persistent watch: on a node and its list of children, or on a node and all descendants. */
 export interface PersistentWatch {
   readonly kind: 'persistent' | 'recursive'
   /** The server's path. */
   readonly path: string
-  /** With the application's path. */
+  /** Receives each change, with the path relative to the chroot. */
   changed(change: Change): void
-  /** Nothing more will be told; `reason` is why, if somebody broke it off. */
+  /** Called when the watch ends, with a `reason` if it was aborted. */
   ended(reason?: unknown): void
 }
 
-/** How the client's multi takes and answers an operation: `Step` and `Result` are told apart by `type`. */
+/** Defines an operation's part in the client's multi. `Step` and `Result` are discriminated by `type`. */
 export interface MultiStep<Step extends StepShape, Result extends { readonly type: string }, Request, Reply> {
   readonly type: Step['type'] & Result['type']
-  /** Whose request it is, if not that of the operation that has the step. */
+  /** The operation to send, if it differs from the one that defines the step. */
   as?(step: Step): Operation<Request, unknown> | undefined
   request(step: Step, paths: Paths): Request
   result(reply: Reply, paths: Paths): Omit<Result, 'type'>
 }
 
-/** Each is judged by its type; these must have one. */
+/** Checks that the steps are objects. Each is then validated according to its type. */
 export function checkSteps(what: string, steps: readonly unknown[]): void {
   if (!Array.isArray(steps) || steps.some((step) => typeof step !== 'object' || step === null))
     throw invalidOption(what, 'operations', steps, "a list, such as [{ type: 'get', path: '/a' }]")
@@ -81,19 +85,19 @@ export interface StepShape {
   readonly path: string
 }
 
-/** Between the application's paths and the server's, which have the chroot in front. */
+/** Converts between the application's paths and the server's, which start with the chroot. */
 export interface Paths {
-  /** Of what is created without a list of its own. */
+  /** Default ACL of new nodes. */
   readonly acl: readonly Acl[]
-  /** Throws `OPTION_INVALID` for what is no path. */
+  /** Throws `OPTION_INVALID` for an invalid path. */
   inside(path: string): string
   outside(path: string): string
 }
 
 export interface CallOptions {
-  /** Aborting rejects with the signal's reason; a change already sent may still happen. */
+  /** Aborting rejects the call with the signal's reason. A write that was already sent may still be applied. */
   readonly signal?: AbortSignal
-  /** Default: the client's `callTimeoutMs`. */
+  /** Timeout of this call, in ms. Default: the client's `callTimeoutMs`. */
   readonly timeoutMs?: number
 }
 
@@ -102,14 +106,14 @@ export interface WatchEvent {
   readonly path: string
 }
 
-/** Called once, before any reply that shows the change. What it throws becomes an uncaught exception. */
+/** Called once, before any reply that reflects the change. An error that it throws becomes an uncaught exception. */
 export type WatchListener = (event: WatchEvent) => void
 
 export interface ReadOptions extends CallOptions {
   /**
-   * Shows everything that anybody was told before the call, whichever server is asked; costs that server a question to
-   * the others. Default false: a read may be as old as the server is behind, but never older than an earlier one. Only
-   * fenbu can; ZooKeeper's answer is refused with `COORDINATION_UNIMPLEMENTED`.
+   * Makes the read include every write that was acknowledged before the call, on any server, at the cost of a quorum
+   * round trip. Default false: a read may be stale, but never older than an earlier read. Only fenbu servers support
+   * it; on ZooKeeper the call fails with `COORDINATION_UNIMPLEMENTED`.
    */
   readonly linearizable?: boolean
 }
@@ -119,14 +123,14 @@ export interface WatchOptions extends ReadOptions {
 }
 
 export interface VersionOptions extends CallOptions {
-  /** Only if the data has this version; by default any. */
+  /** Expected version. The call fails with `COORDINATION_BAD_VERSION` if it differs. Default: any version. */
   readonly version?: number
 }
 
 export const READ_OPTIONS: readonly (keyof ReadOptions)[] = ['linearizable']
 export const WATCH_OPTIONS: readonly (keyof WatchOptions)[] = [...READ_OPTIONS, 'watch']
 
-/** The watch of a call's options, if they have one. */
+/** Returns the one-shot watch that the options request, if any. */
 export function watchOf(
   kind: ClientWatch['kind'],
   path: string,
@@ -139,29 +143,29 @@ export function watchOf(
 }
 
 const VERSION_MAX = 2 ** 31 - 1
-/** What comes after the highest. */
+/** Versions wrap around to this value. */
 const VERSION_MIN = -(2 ** 31)
 
-/** The version that the data of a node must have, as the protocol says it. */
+/** Validates an expected version, which defaults to -1 (any). */
 export function versionOf(path: string, version: number | undefined): number {
   return wholeNumberOption(path, 'version', version, ANY_VERSION, VERSION_MIN, VERSION_MAX)
 }
 
 export const NO_DATA: Uint8Array = new Uint8Array(0)
 
-/** What an application gives as a node's data. */
+/** Validates the data of a node. */
 export function checkedData(what: string, data: Uint8Array): Uint8Array {
   if (!(data instanceof Uint8Array)) throw invalidOption(what, 'data', data, 'a Uint8Array')
   return data
 }
 
-/** What an application gives as the ACL of a node; the server judges schemes and identities. */
+/** Validates the shape of an ACL. The server validates schemes and identities. */
 export function checkedAcl(what: string, acl: readonly Acl[]): readonly Acl[] {
   const isEntry = (entry: Partial<Acl> | null): boolean =>
     Number.isInteger(entry?.permissions) &&
     typeof entry?.id?.scheme === 'string' &&
     typeof entry.id.id === 'string'
   if (!Array.isArray(acl) || acl.length === 0 || !acl.every(isEntry))
-    throw invalidOption(what, 'acl', acl, "a list with an entry at least, such as [acl.world('read')]")
+    throw invalidOption(what, 'acl', acl, "a list with at least one entry, such as [acl.world('read')]")
   return acl
 }

@@ -9,7 +9,7 @@ import {
 } from './create.ts'
 import type { WriteOperation } from './operation.ts'
 
-/** What clients send for a container; the flags decide, as for every create. */
+/** The opcode that clients send for a container. As with every create, the flags determine the kind of node. */
 export const createContainer: WriteOperation<CreateRequest, Create2Reply> = {
   name: 'createContainer',
   code: 19,

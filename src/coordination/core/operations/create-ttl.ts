@@ -11,7 +11,7 @@ import {
 import type { WriteOperation } from './operation.ts'
 
 export interface CreateTtlRequest extends CreateRequest {
-  /** The node goes when it has no children and got no new data for so long. */
+  /** The node is deleted once it has no children and has not been written for this long. */
   readonly ttlMs: number
 }
 

@@ -29,7 +29,7 @@ export interface CreateRequest {
 }
 
 export interface CreateReply {
-  /** As created: with the number of a sequential node. */
+  /** The actual path, including the suffix of a sequential node. */
   readonly path: string
 }
 
@@ -56,7 +56,7 @@ export interface Create2Reply extends CreateReply {
 
 export const create2Reply: JuteRecord<Create2Reply> = record('Create2Reply', { path: ustring, stat })
 
-/** For every create that answers with the Stat. */
+/** Applies any create whose reply includes the Stat. */
 export function applyCreate2(
   request: CreateRequest,
   transaction: Transaction,
@@ -87,7 +87,7 @@ export const create: WriteOperation<CreateRequest, CreateReply> = {
   withinMulti: createWithinMulti,
 }
 
-/** What create2 is to the server; its file adds what it is to the client. */
+/** The server side of create2. create2.ts adds the client method. */
 export const createWithStat: WriteOperation<CreateRequest, Create2Reply> = {
   ...create,
   code: 15,
@@ -95,23 +95,28 @@ export const createWithStat: WriteOperation<CreateRequest, Create2Reply> = {
   apply: applyCreate2,
 }
 
-/** There ZooKeeper answers with the Stat for containers, and without it for all other nodes, whatever was sent. */
+/**
+ * Inside a multi, ZooKeeper replies with a Stat for containers and without one for other nodes, whichever opcode was
+ * sent.
+ */
 export function createWithinMulti({ flags }: CreateRequest): WriteOperation<CreateRequest, unknown> {
   return flags === CREATE_FLAGS.CONTAINER ? createWithStat : create
 }
 
-/** 40 bits: ZooKeeper keeps it in the owner's field. */
+/** 40 bits, because ZooKeeper stores the TTL in the ephemeralOwner field. */
 export const TTL_MS_MAX: number = 2 ** 40 - 1
 
 /**
- * Ephemeral nodes of one session. They all end in one step, during which nobody is served; ZooKeeper is stopped by about as
- * many, whose paths are too long for one of its packets.
+ * Limit on the ephemeral nodes of one session. They are deleted in one step, which blocks the server. ZooKeeper fails
+ * at about the same number, when their paths exceed its packet limit.
  */
 export const SESSION_EPHEMERALS_MAX = 20_000
-/** That step takes as long as their paths are, and beyond `HASHED_CHARS_MAX` as the square of their number. */
+/**
+ * That step's cost grows with the length of the paths, and beyond `HASHED_CHARS_MAX` with the square of their number.
+ */
 const EPHEMERAL_PATH_CHARS_MAX = 4_096
 
-/** What all creates do: the node, or why not. Only createTTL has a `ttlMs`. */
+/** The common part of all creates. Returns the node or an error code. Only createTTL passes `ttlMs`. */
 function createNode(request: CreateRequest, transaction: Transaction, ttlMs = -1): Node | ErrorCode {
   const { flags } = request
   const { tree, session } = transaction
@@ -143,7 +148,7 @@ const SEQUENTIAL: readonly number[] = [
 ]
 const EPHEMERAL: readonly number[] = [CREATE_FLAGS.EPHEMERAL, CREATE_FLAGS.EPHEMERAL_SEQUENTIAL]
 
-/** A time to live goes with those two flags, and only with them. */
+/** The two TTL flags require a TTL, and the other flags forbid one. */
 function isTtlFor(flags: number, ttlMs: number): boolean {
   const isTtl = flags === CREATE_FLAGS.TTL || flags === CREATE_FLAGS.TTL_SEQUENTIAL
   return isTtl ? ttlMs > 0 && ttlMs <= TTL_MS_MAX : ttlMs < 0

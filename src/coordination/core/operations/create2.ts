@@ -32,16 +32,16 @@ export type CreateMode =
   | 'ephemeral-sequential'
   | 'container'
 
-/** What kind of node it is, and whose. */
+/** The kind and the ACL of a new node. */
 interface NodeOptions {
   /** Default `persistent`. A `container` is deleted by the server some time after its last child. */
   readonly mode?: CreateMode
   /**
-   * Of a persistent node: it is deleted by the server once it has no children and got no new data for so long, ms.
-   * ZooKeeper refuses it with `COORDINATION_UNIMPLEMENTED` unless its `extendedTypesEnabled` is on.
+   * Makes a persistent node expire once it has no children and has not been written for this long, in ms. ZooKeeper
+   * rejects it with `COORDINATION_UNIMPLEMENTED` unless `extendedTypesEnabled` is set.
    */
   readonly ttlMs?: number
-  /** Who may do what with it. Default: the client's `acl`. */
+  /** The node's ACL. Default: the client's `acl`. */
   readonly acl?: readonly Acl[]
 }
 
@@ -60,9 +60,9 @@ export interface CreateStep extends NodeOptions {
 
 export interface CreateStepResult {
   readonly type: 'create'
-  /** As created: with the number of a sequential node. */
+  /** The actual path, including the suffix of a sequential node. */
   readonly path: string
-  /** Undefined on ZooKeeper 3.8, which leaves it out here. */
+  /** Undefined on ZooKeeper 3.8, which omits it in a multi. */
   readonly stat: Stat | undefined
 }
 
@@ -73,14 +73,14 @@ const FLAGS: Readonly<Record<CreateMode, number>> = {
   'ephemeral-sequential': CREATE_FLAGS.EPHEMERAL_SEQUENTIAL,
   container: CREATE_FLAGS.CONTAINER,
 }
-/** Of the modes that a node with a time to live may have. */
+/** Flags of the modes that allow a TTL. */
 const TTL_FLAGS: Readonly<Partial<Record<CreateMode, number>>> = {
   persistent: CREATE_FLAGS.TTL,
   'persistent-sequential': CREATE_FLAGS.TTL_SEQUENTIAL,
 }
 const MODES = Object.keys(FLAGS) as readonly CreateMode[]
 
-/** Create that also answers with the Stat: its czxid is a fencing token. */
+/** A create whose reply includes the Stat. Its czxid can serve as a fencing token. */
 export const create2: WriteOperation<CreateRequest, Create2Reply> & {
   readonly client: ClientMethod<CreateMethod, CreateRequest, Create2Reply>
   readonly step: MultiStep<CreateStep, CreateStepResult, CreateRequest, CreateReply & Partial<Create2Reply>>
@@ -116,7 +116,7 @@ export const create2: WriteOperation<CreateRequest, Create2Reply> & {
   },
 }
 
-/** ZooKeeper knows containers and a time to live by operations of their own. */
+/** ZooKeeper has separate opcodes for containers and TTL nodes. */
 function operationOf(options: NodeOptions | undefined): Operation<CreateRequest, Create2Reply> | undefined {
   if (options?.ttlMs !== undefined) return createTtl
   return options?.mode === 'container' ? createContainer : undefined

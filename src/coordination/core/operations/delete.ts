@@ -22,7 +22,7 @@ export interface DeleteMethod {
 export interface DeleteStep {
   readonly type: 'delete'
   readonly path: string
-  /** By default any. */
+  /** Expected version. Default: any. */
   readonly version?: number
 }
 

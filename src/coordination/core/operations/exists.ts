@@ -5,7 +5,7 @@ import type { ReadOperation } from './operation.ts'
 import { type PathWatchRequest, pathWatchRequest, type StatReply, statReply } from './requests.ts'
 
 export interface ExistsMethod {
-  /** The figures of a node, if it is there. The watch is set whether it is or not. */
+  /** Returns the Stat of a node, or undefined if it does not exist. A watch is set in both cases. */
   exists(path: string, options?: WatchOptions): Promise<Stat | undefined>
 }
 
@@ -22,7 +22,7 @@ export const exists: ReadOperation<PathWatchRequest, StatReply> & {
   read({ path, watch }, tree, context, reply) {
     const node = tree.get(path)
     if (node === undefined && path.includes('\0')) return ERROR_CODE.BAD_ARGUMENTS
-    // Set also where there is no node: it then fires when the node is created.
+    // A watch on a missing node fires when the node is created.
     if (watch) context.watch('data', path)
     if (node === undefined) return ERROR_CODE.NO_NODE
     node.writeStat(reply)

@@ -15,8 +15,8 @@ export interface GetAclReply {
 
 export interface GetAclMethod {
   /**
-   * Who may do what with a node. Whoever may not change that sees no digests. Fails with `COORDINATION_NO_NODE`,
-   * `COORDINATION_NO_AUTH`.
+   * Returns the ACL of a node. Digest hashes are masked unless the caller has `admin`. Fails with
+   * `COORDINATION_NO_NODE` or `COORDINATION_NO_AUTH`.
    */
   getAcl(path: string, options?: ReadOptions): Promise<{ acl: readonly Acl[]; stat: Stat }>
 }

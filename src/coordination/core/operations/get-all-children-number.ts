@@ -7,12 +7,12 @@ import type { ReadOperation } from './operation.ts'
 import { type PathRequest, pathRequest } from './requests.ts'
 
 export interface GetAllChildrenNumberReply {
-  /** Children, their children, and so on. */
+  /** Number of descendants. */
   readonly total: number
 }
 
 export interface AllChildrenNumberMethod {
-  /** How many nodes are below a node, on all levels. Fails with `COORDINATION_NO_NODE`. */
+  /** Returns the number of descendants of a node. Fails with `COORDINATION_NO_NODE`. */
   allChildrenNumber(path: string, options?: ReadOptions): Promise<number>
 }
 

@@ -22,7 +22,7 @@ export interface ChildrenStepResult {
   readonly children: readonly string[]
 }
 
-/** The client's `children` is getChildren2, which a multiRead does not take. */
+/** Used for multiRead, which does not accept getChildren2. The client's `children` sends getChildren2. */
 export const getChildren: ReadOperation<PathWatchRequest, GetChildrenReply> & {
   readonly readStep: MultiStep<ChildrenStep, ChildrenStepResult, PathWatchRequest, GetChildrenReply>
 } = {
@@ -46,7 +46,7 @@ export const getChildren: ReadOperation<PathWatchRequest, GetChildrenReply> & {
   },
 }
 
-/** What getChildren and getChildren2 do first: the node, or why not. */
+/** The checks that getChildren and getChildren2 share. Returns the node or an error code. */
 export function listedNode(request: PathWatchRequest, tree: Tree, context: ReadContext): Node | ErrorCode {
   const node = tree.get(request.path)
   if (node === undefined) return ERROR_CODE.NO_NODE

@@ -8,7 +8,7 @@ import { type PathWatchRequest, pathWatchRequest } from './requests.ts'
 
 export interface GetChildren2Reply {
   readonly children: readonly string[]
-  /** Of the parent. */
+  /** Stat of the parent. */
   readonly stat: Stat
 }
 

@@ -69,7 +69,7 @@ export const getData: ReadOperation<PathWatchRequest, DataReply> & {
   },
 }
 
-/** A copy: the reply's memory is the connection's. */
+/** Copies the data, which shares the connection's read buffer. */
 function dataOf({ data, stat }: DataReply): { data: Uint8Array; stat: Stat } {
   return { data: data === null ? NO_DATA : new Uint8Array(data), stat }
 }

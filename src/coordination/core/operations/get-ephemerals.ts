@@ -4,11 +4,11 @@ import type { ClientMethod, ReadOptions } from './client-call.ts'
 import { READ_OPTIONS } from './client-call.ts'
 import type { ReadOperation } from './operation.ts'
 
-/** Of all paths of one reply: nobody is served while it is made. */
+/** Limit on the total length of the paths in one reply. Building it blocks the server. */
 const CHARS_MAX = 16 * 2 ** 20
 
 export interface GetEphemeralsRequest {
-  /** Beginning of the paths wanted, as text; null, blank or `/` for all. */
+  /** String prefix of the paths. Null, blank or `/` selects all. */
   readonly prefix: string | null
 }
 
@@ -55,7 +55,7 @@ export const getEphemerals: ReadOperation<GetEphemeralsRequest, GetEphemeralsRep
   },
 }
 
-/** The server compares text: to it `/ab` begins with `/a`. */
+/** The server matches by string prefix, so it also returns `/ab` for `/a`. */
 function isWithin(path: string, top: string): boolean {
   return path === top || path.startsWith(top === '/' ? top : `${top}/`)
 }

@@ -1,4 +1,4 @@
-// The one table of operations: server, client, multi, documentation and fuzzers all read it.
+// The operation table. The server, the client, multi, the documentation and the fuzzers are all derived from it.
 export { addWatch } from './add-watch.ts'
 export { auth } from './auth.ts'
 export { check } from './check.ts'

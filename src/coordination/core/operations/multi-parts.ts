@@ -11,12 +11,12 @@ export interface MultiPart<Part> {
   readonly request: unknown
 }
 
-/** How one of them ended. Where the multi failed: 0 before the culprit, its code, -2 after. */
+/** The result of one operation. In a failed multi, `error` is 0 before the failing operation and -2 after it. */
 export type MultiPartResult =
   | { readonly operation: AnyOperation; readonly error: typeof ERROR_CODE.OK; readonly reply: unknown }
   | { readonly operation: undefined; readonly error: number; readonly reply: undefined }
 
-/** Header and request of each, then the end header. */
+/** Codec of the request: a header and a body for each operation, then the end header. */
 export function partsOf<Part extends AnyOperation>(
   name: string,
   allowed: ReadonlyMap<number, Part>,
@@ -43,7 +43,10 @@ export function partsOf<Part extends AnyOperation>(
   }
 }
 
-/** Header and result of each, then the end header; an error's type is -1 and its code stands there twice. */
+/**
+ * Codec of the reply: a header and a body for each result, then the end header. An error has type -1 and repeats its
+ * code in the body.
+ */
 export function resultsOf(
   name: string,
   allowed: ReadonlyMap<number, AnyOperation>,
@@ -98,7 +101,7 @@ export function writeHeader(reply: ByteWriter, type: number, error: number): voi
   reply.int32(error)
 }
 
-/** A server that answers more or less than it was asked cannot be understood. */
+/** Throws if the server returned a different number of results than there were operations. */
 export function checkCount(what: string, results: readonly unknown[], asked: readonly unknown[]): void {
   if (results.length === asked.length) return
   throw coordinationError(

@@ -20,14 +20,14 @@ import type { AnyOperation, ReadContext, ReadOperation } from './operation.ts'
 type ReadPart = ReadOperation<unknown, unknown>
 type Definition = (typeof operations)[keyof typeof operations]
 
-/** One read of the client's multiRead, by its `type`: what the table's lines say in `readStep`. */
+/** One read in a `multiRead`, discriminated by `type`. */
 export type MultiReadOperation = Definition extends infer Each
   ? Each extends { readonly readStep: MultiStep<infer Step, infer _Result, infer _Request, infer _Reply> }
     ? Step
     : never
   : never
 
-/** What it answered, or why it did not. */
+/** The result or the error of one read in a `multiRead`. */
 export type MultiReadResult =
   | (Definition extends infer Each
       ? Each extends { readonly readStep: MultiStep<infer _Step, infer Result, infer _Request, infer _Reply> }
@@ -38,8 +38,8 @@ export type MultiReadResult =
 
 export interface MultiReadMethod {
   /**
-   * Several reads of one state of the tree, in one question: `multiRead([{ type: 'get', path: '/a' }])`. Each succeeds or
-   * fails by itself, with an `error` in its place.
+   * Reads several nodes from one consistent state, in one request: `multiRead([{ type: 'get', path: '/a' }])`. Each
+   * read succeeds or fails independently; a failed one has a result of type `error`.
    */
   multiRead(reads: readonly MultiReadOperation[], options?: ReadOptions): Promise<readonly MultiReadResult[]>
 }
@@ -49,9 +49,12 @@ const readParts = new Map<number, ReadPart>()
 for (const operation of all)
   if (operation.partOf === 'multiRead' && operation.kind === 'read') readParts.set(operation.code, operation)
 
-/** A packet can ask for the same large node tens of thousands of times: beyond this the request is refused. */
+/** Limit on the reply, because one packet can request the same large node tens of thousands of times. */
 const MULTI_READ_REPLY_BYTES_MAX = 4 * 1024 * 1024
-/** Results gather here: the writer of a connection would keep the memory of those that are refused, and no bound count it. */
+/**
+ * Results are collected here, because a connection's writer would retain the memory of a rejected reply outside any
+ * limit.
+ */
 const gathered = new ByteWriter(0)
 
 /** Several reads of one state; each succeeds or fails by itself. Their watch flags are ignored, as in ZooKeeper. */
@@ -75,7 +78,7 @@ export const multiRead: ReadOperation<readonly MultiPart<ReadPart>[], readonly M
         gathered.truncate(at)
         writeError(gathered, error)
       }
-      // A list that is too long ends it, too: each of thousands would be made before it is refused.
+      // An oversized list fails the whole request. Otherwise thousands of them could each be built and then rejected.
       if (error === ERROR_CODE.BAD_ARGUMENTS || gathered.length > MULTI_READ_REPLY_BYTES_MAX)
         return ERROR_CODE.BAD_ARGUMENTS
     }
@@ -105,7 +108,7 @@ export const multiRead: ReadOperation<readonly MultiPart<ReadPart>[], readonly M
   },
 }
 
-/** A line of the table that has a read step, as those see it who know it only by its type. */
+/** An operation that defines a read step, with its types erased. */
 type Planned = ReadPart & {
   readonly readStep: MultiStep<StepShape, { readonly type: string }, unknown, unknown>
 }

@@ -20,14 +20,14 @@ import type { AnyOperation, WriteOperation } from './operation.ts'
 type WritePart = WriteOperation<unknown, unknown>
 type Definition = (typeof operations)[keyof typeof operations]
 
-/** One operation of the client's multi, by its `type`: what the table's lines say in `step`. */
+/** One operation in a `multi`, discriminated by `type`. */
 export type MultiOperation = Definition extends infer Each
   ? Each extends { readonly step: MultiStep<infer Step, infer _Result, infer _Request, infer _Reply> }
     ? Step
     : never
   : never
 
-/** What it answered. */
+/** The result of one operation in a `multi`. */
 export type MultiResult = Definition extends infer Each
   ? Each extends { readonly step: MultiStep<infer _Step, infer Result, infer _Request, infer _Reply> }
     ? Result
@@ -36,12 +36,12 @@ export type MultiResult = Definition extends infer Each
 
 /** A multi that failed: nothing of it was applied. */
 export interface MultiError extends FenbuError<CoordinationErrorCode> {
-  /** Which operation was the cause, counted from 0. */
+  /** Index of the operation that failed, from 0. */
   readonly index: number
 }
 
 export interface MultiMethod {
-  /** All or nothing, in one transaction. Fails with a `MultiError` that names the operation. */
+  /** Applies the operations atomically. Fails with a `MultiError` that names the failing operation. */
   multi(operations: readonly MultiOperation[], options?: CallOptions): Promise<readonly MultiResult[]>
 }
 
@@ -50,7 +50,7 @@ const writeParts = new Map<number, WritePart>()
 for (const operation of all)
   if (operation.partOf === 'multi' && operation.kind === 'write') writeParts.set(operation.code, operation)
 
-/** All of them in one transaction, each on what the ones before it left, or none. */
+/** Applies all operations in one transaction, or none. Each sees the effects of the earlier ones. */
 export const multi: WriteOperation<readonly MultiPart<WritePart>[], readonly MultiPartResult[]> & {
   readonly client: ClientMethod<MultiMethod, readonly MultiPart<WritePart>[], readonly MultiPartResult[]>
 } = {
@@ -95,7 +95,7 @@ export const multi: WriteOperation<readonly MultiPart<WritePart>[], readonly Mul
   },
 }
 
-/** A line of the table that has a step, as those see it who know it only by its type. */
+/** An operation that defines a multi step, with its types erased. */
 type Planned = WritePart & {
   readonly step: MultiStep<StepShape, { readonly type: string }, unknown, unknown>
 }

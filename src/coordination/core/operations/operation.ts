@@ -10,13 +10,13 @@ import type { JuteType } from '../wire/jute.ts'
 import type { ChangeType, EventType } from '../wire/watch-event.ts'
 
 /**
- * How a server treats a request: `read` is answered from the local tree; `watch` likewise, but its events precede
- * its reply; `write` and `close` go through the log; `sync` waits for the log; `ping` and `auth` concern only the
+ * The server's handling of a request. `read` is answered from the local tree; so is `watch`, whose events precede its
+ * reply. `write` and `close` go through the log, `sync` waits for the log, and `ping` and `auth` concern only the
  * connection.
  */
 export type OperationKind = 'read' | 'watch' | 'write' | 'sync' | 'ping' | 'auth' | 'close'
 
-/** One operation of the protocol. Its file says all there is to say about it. */
+/** One operation of the ZooKeeper protocol. Its file defines the codec, the server's logic and the client's method. */
 export interface Operation<Request, Reply> {
   readonly name: string
   /** The type in a RequestHeader. */
@@ -31,18 +31,18 @@ export interface Operation<Request, Reply> {
   readonly partOf?: 'multi' | 'multiRead'
 }
 
-/** The connection that reads: where its watches are kept. */
+/** The reading connection, with its identities and watches. */
 export interface ReadContext {
   readonly session: Session
-  /** First by its address, then by what it proved. */
+  /** The `ip` identity, followed by the authenticated ones. */
   readonly identities: Identities
-  /** Where a reply has less room than usual: a longer list of children is refused before it is copied. */
+  /** A lower limit for lists of children. A longer list is rejected before it is copied. */
   readonly listingBytesMax?: number
   /** `data`: creation, deletion, change of the data; `children`: deletion, change of the list. */
   watch(kind: WatchKind, path: string): void
   isWatched(kind: WatchKind, path: string): boolean
   unwatch(kind: WatchKind, path: string): void
-  /** Sends an event at once: for watches that were missed. Called only by operations of kind `watch`. */
+  /** Sends a missed event at once. Only operations of kind `watch` call it. */
   notify(type: EventType, path: string): void
 }
 
@@ -57,25 +57,25 @@ export interface Transaction extends Stamp {
   readonly tree: Tree
   readonly session: SessionState
   /**
-   * Told after each change; watches fire when the whole operation has succeeded, in this order. `parent` where
-   * its list of children changed.
+   * Records a change. Watches fire in this order once the whole operation has succeeded. `parent` is given if its list
+   * of children changed.
    */
   changed(type: ChangeType, node: Node, parent?: Node): void
-  /** From here on `rollback` takes everything back: for an operation made of several. */
+  /** Starts recording undo information for `rollback`. Used by multi. */
   begin(): void
   commit(): void
-  /** Takes back the changes, and what was said about them. */
+  /** Reverts the changes and discards their events. */
   rollback(): void
 }
 
 export interface WriteOperation<Request, Reply> extends Operation<Request, Reply> {
   readonly kind: 'write'
   /**
-   * Checks everything in ZooKeeper's order, then changes the tree and writes the reply's body. A refusal has
-   * changed nothing.
+   * Runs all checks in ZooKeeper's order, then changes the tree and writes the reply's body. On an error nothing has
+   * changed.
    */
   apply(request: Request, transaction: Transaction, reply: ByteWriter): ErrorCode
-  /** What a request is carried out and answered as inside a multi, if not as itself. */
+  /** The operation that executes and answers this request inside a multi, if it is a different one. */
   withinMulti?(request: Request): WriteOperation<Request, unknown>
 }
 

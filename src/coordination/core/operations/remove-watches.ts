@@ -6,8 +6,8 @@ import type { ReadOperation } from './operation.ts'
 
 export interface UnwatchMethod {
   /**
-   * Ends all watches of this client at a node, those of other handles of it among them: one-shot ones never fire, the
-   * changes of others end. Says whether there were any.
+   * Removes all of this client's watches on a node, including those of its other handles. One-shot watches never fire,
+   * and persistent ones end. Returns true if there were any.
    */
   unwatch(path: string, options?: CallOptions): Promise<boolean>
 }

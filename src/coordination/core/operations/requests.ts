@@ -2,13 +2,13 @@ import type { JuteRecord } from '../wire/jute.ts'
 import { boolean, buffer, type JuteType, record, ustring } from '../wire/jute.ts'
 import { type Stat, stat } from '../wire/stat.ts'
 
-/** What exists, getData and getChildren ask: the same record for all of them. */
+/** The request of exists, getData and getChildren. */
 export interface PathWatchRequest {
   readonly path: string
   readonly watch: boolean
 }
 
-/** Written out by hand: every read decodes one. */
+/** Written without `record` for speed, because every read decodes one. */
 export const pathWatchRequest: JuteRecord<PathWatchRequest> = {
   name: 'PathWatchRequest',
   fields: { path: ustring, watch: boolean },

@@ -30,7 +30,7 @@ export interface SetStep {
   readonly type: 'set'
   readonly path: string
   readonly data: Uint8Array
-  /** By default any. */
+  /** Expected version. Default: any. */
   readonly version?: number
 }
 

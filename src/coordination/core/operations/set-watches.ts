@@ -6,10 +6,10 @@ import { type Zxid, zxidFromBigint } from '../zxid.ts'
 import type { ReadContext, ReadOperation } from './operation.ts'
 
 export interface SetWatchesRequest {
-  /** The last zxid that the client saw: what changed after it was missed. */
+  /** The last zxid that the client saw. It has missed all later changes. */
   readonly relativeZxid: bigint
   readonly data: readonly string[]
-  /** Watched for their creation: by an exists that found nothing. */
+  /** Missing nodes that are watched for their creation. */
   readonly exist: readonly string[]
   readonly children: readonly string[]
 }
@@ -21,10 +21,10 @@ export const setWatchesRequest: JuteRecord<SetWatchesRequest> = record('SetWatch
   children: vector(ustring),
 })
 
-/** Every node has changed since, even those that a new tree has. */
+/** A zxid before that of every node, including the reserved ones. */
 const BEFORE_ALL: Zxid = { epoch: -1, counter: 0 }
 
-/** After a reconnection: each watch is either set again or, if its event was missed, fires at once. */
+/** Restores watches after a reconnect. A watch whose event was missed fires at once instead. */
 export const setWatches: ReadOperation<SetWatchesRequest, undefined> = {
   name: 'setWatches',
   code: 101,

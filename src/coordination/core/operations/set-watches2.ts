@@ -15,7 +15,7 @@ const setWatches2Request: JuteRecord<SetWatches2Request> = record('SetWatches2Re
   recursive: vector(ustring),
 })
 
-/** As setWatches, and the watches that stay: what they missed is lost. */
+/** Like setWatches, and also restores persistent watches. Their missed events are not replayed. */
 export const setWatches2: ReadOperation<SetWatches2Request, undefined> = {
   name: 'setWatches2',
   code: 105,

@@ -2,9 +2,9 @@ import { ByteWriter } from '../../../bytes/index.ts'
 import { ustring } from '../wire/jute.ts'
 
 /**
- * What this server promises of every sync, and ZooKeeper of none: whatever is read behind it over the same connection is
- * as new as everything that anybody was told before the sync was sent. A client asks for the promise by the path of the
- * sync, which can be no node's. ZooKeeper sends every path back as it came; this server puts `PROMISED` in its place.
+ * Detects whether a server's sync is linearizable. On a fenbu server, a read after a sync on the same connection
+ * includes every write acknowledged before the sync was sent; ZooKeeper does not guarantee this. The client syncs the
+ * path `ASKED`, which no node can have. ZooKeeper echoes it, and a fenbu server replies with `PROMISED`.
  */
 export const STRICT_SYNC = { ASKED: 'fenbu:strict?', PROMISED: 'fenbu:strict' } as const
 

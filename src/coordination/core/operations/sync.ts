@@ -3,11 +3,11 @@ import type { Operation } from './operation.ts'
 import { type PathRequest, pathRequest } from './requests.ts'
 
 export interface SyncMethod {
-  /** Waits until the connected server has applied everything that was agreed when it was asked. */
+  /** Waits until the connected server has applied everything that was committed when it received the request. */
   sync(path: string, options?: CallOptions): Promise<void>
 }
 
-/** Answered, with the path it was sent, once this server has applied all that was agreed when it arrived. */
+/** Echoes its path once this server has applied everything that was committed when the request arrived. */
 export const sync: Operation<PathRequest, PathRequest> & {
   readonly kind: 'sync'
   readonly client: ClientMethod<SyncMethod, PathRequest, PathRequest>

@@ -4,9 +4,9 @@ import { type JuteRecord, nothing, record, ustring, vector } from '../wire/jute.
 import type { CallOptions, ClientMethod } from './client-call.ts'
 import type { ReadOperation } from './operation.ts'
 
-/** One way in which the server knows the caller. */
+/** One identity of the caller. */
 export interface ClientIdentity {
-  /** `ip`: by the address; `digest`: by a password that it knows. */
+  /** `ip` for the client's address, `digest` for a user with a password. */
   readonly scheme: string
   readonly user: string
 }
@@ -21,7 +21,7 @@ const clientIdentity: JuteRecord<ClientIdentity> = record('ClientIdentity', {
 })
 
 export interface WhoAmIMethod {
-  /** Whom the server takes this client for; the address is always among it. */
+  /** Returns the identities that the server has for this client. They always include its address. */
   whoAmI(options?: CallOptions): Promise<readonly ClientIdentity[]>
 }
 

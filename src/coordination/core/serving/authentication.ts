@@ -4,7 +4,7 @@ import type { Id } from '../wire/acl.ts'
 import type { CoordinatorWorld } from './coordinator-world.ts'
 import { type ResolvedServerOptions, SESSION_TICKS } from './options.ts'
 
-/** A connection is somebody else at most so many times. */
+/** Limit on the identities of one connection. */
 const IDENTITIES_MAX = 32
 const CREDENTIAL_BYTES_MAX = 256
 /** Session, generation, lengths. */
@@ -12,17 +12,19 @@ const IDENTIFY_OVERHEAD_BYTES = 24
 const ID_OVERHEAD_BYTES = 8
 const UTF8_BYTES_MAX = 3
 
-/** What all connections of a server are judged by. */
+/** The server-wide state that authentication uses. */
 interface Authority {
   readonly options: ResolvedServerOptions
   readonly logins: Logins
   readonly sha1: CoordinatorWorld['sha1']
 }
 
-/** Who a connection is: first by its address, then by what it proves. */
+/** The identities of one connection: its address, followed by its authenticated users. */
 export class Authentication {
   identities: Identities
-  /** It may make requests: nothing is required, or it has proved to be one of `requireAuth`. */
+  /**
+   * True if the connection may send requests: `requireAuth` is empty, or it has authenticated as one of those users.
+   */
   isAdmitted: boolean
   readonly #remoteHost: string
   readonly #address: string
@@ -30,14 +32,14 @@ export class Authentication {
 
   constructor(remoteHost: string, coordinator: Authority) {
     this.#remoteHost = remoteHost
-    // A listener for both families shows an IPv4 address inside an IPv6 one.
+    // A dual-stack listener reports an IPv4 address as an IPv4-mapped IPv6 address.
     this.#address = remoteHost.replace(/^::ffff:/, '')
     this.#coordinator = coordinator
     this.identities = [{ scheme: 'ip', id: this.#address }]
     this.isAdmitted = coordinator.options.requireAuth.length === 0
   }
 
-  /** False if the credentials are refused. */
+  /** Handles an auth packet. Returns false if the credentials are rejected. */
   prove(scheme: string, credentials: Uint8Array | null): boolean {
     const { options, sha1 } = this.#coordinator
     const proved = identitiesOf(scheme, credentials, this.#address, options.superDigest, sha1)
@@ -52,7 +54,7 @@ export class Authentication {
 
   #admit(proved: Identities): boolean {
     const { options, logins } = this.#coordinator
-    // The first try was counted with the session. Beyond the bound a right password is refused like a wrong one.
+    // The first attempt was counted with the session. Above the limit, a correct password is rejected like a wrong one.
     if (this.isAdmitted && !logins.begin(this.#remoteHost)) return false
     const isUser = proved.some((identity) => identity === SUPER || options.requireAuth.includes(identity.id))
     if (isUser) logins.proved(this.#remoteHost)
@@ -61,12 +63,13 @@ export class Authentication {
   }
 }
 
-/** Of one address, within the longest life of a session. */
+/** Limit on unauthenticated logins from one address within the maximum session timeout. */
 export const UNPROVED_LOGINS_MAX = 1_000
 
 /**
- * The protocol gives a session before it hears a password. Under `requireAuth` this bounds how many sessions an address
- * gets without one, and how many passwords it can try, on those and on connections that were admitted.
+ * Rate limit for logins under `requireAuth`. The protocol grants a session before it receives a password, so this
+ * bounds both the unauthenticated sessions of an address and its password attempts, including those on admitted
+ * connections.
  */
 export class Logins {
   readonly #clock: Clock
@@ -79,7 +82,7 @@ export class Logins {
     this.#options = options
   }
 
-  /** False if the address has had too many. */
+  /** Counts an attempt. Returns false if the address has reached its limit. */
   begin(address: string): boolean {
     if (this.#options.requireAuth.length === 0) return true
     const nowMs = this.#clock.monotonicMs()
@@ -99,7 +102,7 @@ export class Logins {
   }
 }
 
-/** Not less than what these take in an entry of the log. */
+/** Upper bound on the size of an identify command for these identities. */
 export function identifyBytes(identities: Identities): number {
   const ofOne = ({ scheme, id }: Id): number =>
     ID_OVERHEAD_BYTES + UTF8_BYTES_MAX * (scheme.length + id.length)
@@ -107,8 +110,8 @@ export function identifyBytes(identities: Identities): number {
 }
 
 /**
- * What the credentials of an auth packet prove, as ZooKeeper's providers see it; undefined for an unknown scheme. A
- * digest is `user:password`, and the identity holds its SHA-1, so whoever reads an ACL learns no password.
+ * The identities that an auth packet proves, as with ZooKeeper's providers, or undefined for an unknown scheme. A
+ * digest credential is `user:password`, and the identity holds its SHA-1, so an ACL reveals no password.
  */
 function identitiesOf(
   scheme: string,

@@ -20,28 +20,28 @@ import type { Refusal } from './server-statistics.ts'
 import type { SessionOwner } from './session-owner.ts'
 
 const NOTHING = new Uint8Array(0)
-/** What is still taken when the tree may not grow: other writes add to it. */
+/** The writes that are still accepted when the tree is full, because they cannot grow it. */
 const SHRINKING: ReadonlySet<number> = new Set([operations.deleteNode.code, operations.check.code])
 const TREE_FULL: PendingReply = { zxid: undefined, error: ERROR_CODE.QUOTA_EXCEEDED, body: NOTHING }
 const FRAME_LENGTH_BYTES = 4
 const HEADER_BYTES = 8
-/** What a request that waits costs beside its bytes. */
+/** Memory of a pending request in addition to its bytes. */
 const PENDING_OVERHEAD_BYTES = 128
-/** Answers of this size leave before the next is written, so that it shows whether the peer takes them. */
+/** Unsent bytes above which the connection is flushed before the next reply, to detect backpressure. */
 const FLUSH_BYTES = 64 * 1024
-/** Requests that waited are answered for so long; then other connections have their turn. */
+/** Time slice for answering queued requests before yielding to other connections. */
 const ANSWERING_MS_MAX = 10
 /**
- * A read must not show what its connection writes after it. So reads in front of a change are answered when their turn
- * comes, whatever time and room there is; and a change behind more than so many is not proposed yet.
+ * A read must not reflect a later write of its own connection. So reads that precede a proposed write are answered
+ * regardless of the time slice and of backpressure, and a write behind more than this many reads is not proposed yet.
  */
 const READS_AHEAD_MAX = 32
-/** The zxid in the reply to an operation that does not exist. */
+/** The zxid in the reply to an unknown operation. */
 const ZXID_NONE: Zxid = { epoch: -1, counter: -1 }
 
 /**
- * One client's connection: after the `Handshake`, requests, whose replies leave strictly in their order. Reads are
- * answered at once unless something of this connection waits before them.
+ * The server side of one client connection. After the `Handshake` it answers requests strictly in order. A read is
+ * answered at once unless an earlier request of this connection is pending.
  */
 export class ClientConnection implements Proposing, SessionOwner {
   readonly #connection: ClientLink
@@ -51,28 +51,28 @@ export class ClientConnection implements Proposing, SessionOwner {
   readonly #authentication: Authentication
   readonly #pending = new PendingRequests()
   readonly #reader = new ByteReader(NOTHING)
-  /** From the session on. */
+  /** Set once the connection has a session. */
   #watches: ConnectionWatches | undefined
-  /** `joining`: the session was proposed. `ending`: nothing is taken any more, what waits is still answered. */
+  /** `joining`: the session was proposed. `ending`: no request is accepted, but pending ones are still answered. */
   #state: 'new' | 'joining' | 'open' | 'ending' | 'closed' = 'new'
   #session: Session | undefined
   #generation = 0
   #lastNumber = 0
-  /** The log has been told who writes. */
+  /** True once the current identities have been proposed to the log. */
   #isIdentified = false
   #paused = false
   #isHeldBack = false
-  /** Its watches may have missed something, which no answer must show. */
+  /** True if the watches may have missed events, so no further reply may be sent. */
   #isDismissed = false
-  /** Syncs and reads that were not answered yet, and of those reads the ones that have a proposed change behind them. */
+  /** Numbers of unanswered syncs, of unanswered reads, and of those reads that precede a proposed write. */
   #syncs = 0
   #reads = 0
   #urgentReads = 0
-  /** The change that waits for them: what stands before it must not show it. */
+  /** A write that is held back until the earlier requests, which must not reflect it, are answered. */
   #heldChange: (() => void) | undefined
-  /** The rest of what waits is answered when the others had their turn. */
+  /** True while the connection has yielded to others. */
   #isAnsweringLater = false
-  /** Its own close was applied, and the connection ends with the session: no answer can wait any longer. */
+  /** True once its own close was applied. The connection ends with the session, so no reply can be deferred. */
   #isCloseApplied = false
 
   constructor(connection: ClientLink, coordinator: Coordinator) {
@@ -105,7 +105,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     return ` /${remoteAddress}[1](queued=${this.#pending.count},recved=${statistics.framesReceived})\n`
   }
 
-  // What arrives.
+  // Input.
 
   frame(bytes: Uint8Array, start: number, end: number): void {
     this.#coordinator.statistics.received++
@@ -139,7 +139,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     this.#coordinator.outstanding.remove(count, bytes)
   }
 
-  /** The peer took what was unsent: go on answering what waits. */
+  /** Resumes answering when the backpressure has ended. */
   writable(): void {
     this.#answerWaiting()
   }
@@ -165,7 +165,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     return waiting !== undefined && waiting.reply === undefined
   }
 
-  /** Answers the writes that had no effect; their numbers are free again. */
+  /** Fails the writes from number `from` on, which had no effect. Their numbers are reused. */
   proposalRefused(from: number): void {
     if (this.#state === 'closed') return
     this.#lastNumber = from - 1
@@ -176,7 +176,7 @@ export class ClientConnection implements Proposing, SessionOwner {
 
   proposalFailed(reason: string): void {
     this.#connection.destroy(
-      coordinationError('COORDINATION_SYSTEM_ERROR', `the log did not take a request: ${reason}`),
+      coordinationError('COORDINATION_SYSTEM_ERROR', `the log did not accept a request: ${reason}`),
     )
   }
 
@@ -192,7 +192,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     if (this.isJoining) this.#pause()
   }
 
-  /** The session is this connection's. */
+  /** Attaches the session to this connection and completes the handshake. */
   attach(session: Session): void {
     if (this.#state !== 'joining') return
     this.#session = session
@@ -230,7 +230,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     else this.#answerNow(xid, code, kind, reader)
   }
 
-  /** Answered before what waits, as in ZooKeeper: what comes after it must already count. */
+  /** Answered ahead of pending requests, as in ZooKeeper, because the identity must apply to the next request. */
   #authenticate(xid: number, request: ByteReader): void {
     const { scheme, credentials } = operations.auth.request.read(request)
     if (!this.#authentication.prove(scheme, credentials)) {
@@ -254,7 +254,7 @@ export class ClientConnection implements Proposing, SessionOwner {
       return
     }
     const batch = proposer.batch(this, bytes)
-    // Making room in the batch may have ended this connection, or given numbers back.
+    // Flushing a full batch may have closed this connection or reset its numbers.
     if (this.isClosed) return
     if (!this.#isIdentified) batch.identify(this.#session!, this.#generation, this.identities)
     this.#isIdentified = true
@@ -264,7 +264,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     this.#expediteReads()
   }
 
-  /** A session that a client closes here goes on until it expires. */
+  /** Rejects a write on a read-only connection. A session that is closed here lives on until it expires. */
   #refuseToChange(xid: number, kind: PendingRequest['kind']): void {
     const { zxid } = this.#coordinator.machine
     this.#replies.reply(xid, zxid, kind === 'close' ? ERROR_CODE.OK : ERROR_CODE.NOT_READ_ONLY)
@@ -272,7 +272,7 @@ export class ClientConnection implements Proposing, SessionOwner {
   }
 
   #tooLarge(bytes: number): void {
-    const what = `${this.#connection.remoteAddress} sent a write of ${bytes} bytes, more than one entry of the log takes`
+    const what = `${this.#connection.remoteAddress} sent a write of ${bytes} bytes, which exceeds the size of a log entry`
     this.#connection.destroy(coordinationError('COORDINATION_PACKET_TOO_LARGE', what))
   }
 
@@ -348,7 +348,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     return waiting
   }
 
-  // Answers.
+  // Replies.
 
   /** A write or close was applied, or failed. */
   replied(number: number, zxid: Zxid, error: number, body: Uint8Array): void {
@@ -367,7 +367,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     this.#answerWaiting()
   }
 
-  /** Answers from the front whatever can be answered. */
+  /** Answers pending requests in order, as far as possible. */
   #answerWaiting(): void {
     this.#coordinator.events.deliverTo(this)
     let endMs: number | undefined
@@ -395,7 +395,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     if (!this.isClosed) this.#answerWaiting()
   }
 
-  /** False while the peer does not take what it was answered: the rest waits for `writable`. Or while others have their turn. */
+  /** False during backpressure, until `writable`, and while the connection has yielded to others. */
   #mayAnswer(): boolean {
     if (this.#connection.unsentBytes > FLUSH_BYTES) this.#connection.flush()
     if (this.#state === 'closed' || this.#isDismissed) return false
@@ -432,7 +432,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     if (request.kind === 'close') this.#end()
   }
 
-  /** Everything that needs no log. `request` stands after the header. */
+  /** Answers a request that does not need the log. `request` is positioned after the header. */
   #answerNow(xid: number, code: number, kind: PendingRequest['kind'], request: ByteReader): void {
     const { machine, statistics } = this.#coordinator
     statistics.answered(0)
@@ -445,7 +445,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     else this.#refuse(xid, ZXID_NONE, ERROR_CODE.UNIMPLEMENTED, 'unknown_operation')
   }
 
-  /** Events of what was missed come before the reply. */
+  /** Missed events precede the reply. */
   #setWatches(xid: number, code: number, request: ByteReader): void {
     const { machine, scratch } = this.#coordinator
     scratch.reset()
@@ -454,7 +454,7 @@ export class ClientConnection implements Proposing, SessionOwner {
     this.#countWatches()
   }
 
-  /** The connection ends with the error. */
+  /** Replies with an error and closes the connection. */
   #refuse(xid: number, zxid: Zxid, error: number, why: Refusal): void {
     this.#coordinator.statistics.refuse(why)
     this.#replies.reply(xid, zxid, error)
@@ -463,7 +463,7 @@ export class ClientConnection implements Proposing, SessionOwner {
 
   // Events.
 
-  /** An event frame that is the same for all its watchers. */
+  /** Sends an encoded event that all its watchers share. */
   event(frame: Uint8Array): void {
     this.#replies.event(frame)
   }
@@ -474,15 +474,18 @@ export class ClientConnection implements Proposing, SessionOwner {
     this.#coordinator.boundWatches()
   }
 
-  /** It has more watches than it may; `bound` says which bound. */
+  /** Closes the connection for exceeding the watch limit that `bound` describes. */
   exceededWatchLimit(bound: string): void {
     const what = `${this.#connection.remoteAddress} has watches of ${this.#watches!.bytes} bytes; ${bound}`
     this.#connection.destroy(coordinationError('COORDINATION_TOO_MANY_WATCHES', what))
   }
 
-  // The end.
+  // Closing.
 
-  /** The session ended or moved away: what is written still leaves, what waits is not answered. */
+  /**
+   * Closes the connection because its session ended or moved. Written replies are flushed, and pending requests are
+   * dropped.
+   */
   dismiss(): void {
     this.#isDismissed = true
     this.#end()
@@ -508,7 +511,7 @@ export class ClientConnection implements Proposing, SessionOwner {
   }
 }
 
-/** Whether a request's answer comes from elsewhere. */
+/** True if the reply to this kind of request depends on the log. */
 function isAwaited(kind: PendingRequest['kind']): boolean {
   return kind === 'write' || kind === 'close' || kind === 'sync'
 }

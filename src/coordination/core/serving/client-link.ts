@@ -1,26 +1,26 @@
 import type { FenbuError } from '../../../base/index.ts'
 import type { ByteWriter } from '../../../bytes/index.ts'
 
-/** The way to one client: a connection of the host is one, and so is that of a simulated client. */
+/** The transport to one client, implemented by a host connection and by the simulator. */
 export interface ClientLink {
   readonly remoteHost: string
   /** For messages. */
   readonly remoteAddress: string
   readonly statistics: { readonly framesReceived: number; readonly lastReceivedMs: number }
-  /** Whole frames are appended; asked for anew for each. They leave by themselves. */
+  /** Writer for whole frames, which are flushed automatically. Fetch it again for each frame. */
   readonly writer: ByteWriter
-  /** Bytes that the client has not taken yet. */
+  /** Bytes that the client has not read yet. */
   readonly unsentBytes: number
-  /** It leaves so much unread that nothing more should be written; `writable` follows. */
+  /** True during backpressure: write nothing more until `writable`. */
   readonly choked: boolean
-  /** The handshake is over; a client that is silent for so long is gone, 0: never. */
+  /** Marks the end of the handshake and sets the idle timeout. 0 disables it. */
   established(idleTimeoutMs?: number): void
   /** No frame is delivered until `resume`. */
   pause(): void
   resume(): void
   flush(): void
-  /** Ends the connection behind what was written. */
+  /** Closes the connection after flushing. */
   end(): void
-  /** Ends it at once; `closed` is called before this returns. */
+  /** Closes the connection at once. `closed` is called before this returns. */
   destroy(error?: FenbuError): void
 }

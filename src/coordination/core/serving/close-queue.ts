@@ -1,7 +1,7 @@
 import type { Session } from '../session.ts'
 import type { CoordinatorWorld } from './coordinator-world.ts'
 
-/** With fewer ephemeral nodes a session ends in next to no time. */
+/** Number of ephemeral nodes up to which closing a session takes negligible time. */
 const FEW_NODES = 1_000
 
 interface Waiting {
@@ -10,8 +10,8 @@ interface Waiting {
 }
 
 /**
- * Lets clients close sessions of many ephemeral nodes one after the other: each end stops everybody for a moment, and between
- * two of them others have their turn. Small sessions end at once.
+ * Closes sessions with many ephemeral nodes one at a time. Each close blocks the server briefly, and other requests are
+ * served in between. Small sessions are closed at once.
  */
 export class CloseQueue {
   readonly #soon: CoordinatorWorld['soon']
@@ -22,7 +22,7 @@ export class CloseQueue {
     this.#soon = soon
   }
 
-  /** `begin` proposes the end, now or later. */
+  /** Calls `begin`, which proposes the close, now or later. */
   enqueue(session: Session, begin: () => void): void {
     if (session.ephemerals.size <= FEW_NODES) begin()
     else if (this.#current !== undefined) this.#waiting.push({ session, begin })
@@ -32,7 +32,7 @@ export class CloseQueue {
     }
   }
 
-  /** It has ended, or its connection is gone and does not ask for that any more. */
+  /** Called when the session has ended or its connection has closed. */
   finished(session: Session): void {
     const at = this.#waiting.findIndex((one) => one.session === session)
     if (at !== -1) this.#waiting.splice(at, 1)

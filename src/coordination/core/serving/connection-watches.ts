@@ -6,7 +6,7 @@ import type { EventType } from '../wire/watch-event.ts'
 import type { Replies } from './replies.ts'
 import type { SessionOwner } from './session-owner.ts'
 
-/** What reads of one connection may do beside reading: set watches, and tell of those that were missed. */
+/** The `ReadContext` of one connection, through which reads set watches and send missed events. */
 export class ConnectionWatches implements ReadContext {
   readonly session: Session
   readonly #owner: SessionOwner
@@ -40,7 +40,7 @@ export class ConnectionWatches implements ReadContext {
     this.#replies.notify(type, path)
   }
 
-  /** Of all watches that the connection has. */
+  /** Approximate memory of the connection's watches. */
   get bytes(): number {
     return this.#watches.bytesOf(this.#owner)
   }

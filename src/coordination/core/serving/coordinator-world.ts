@@ -1,9 +1,9 @@
 import type { World } from '../../../base/index.ts'
 
-/** What a coordinator needs of its host. */
+/** The environment that a coordinator needs from its host. */
 export interface CoordinatorWorld extends Pick<World, 'clock' | 'timers' | 'random'> {
-  /** Calls the action later, once what has arrived by now was heard. */
+  /** Runs the action after the pending I/O has been processed. */
   soon(action: () => void): void
-  /** The SHA-1 of the bytes in Base64: by it ACLs name whoever knows a password. */
+  /** Base64 SHA-1 of the bytes, for digest identities. */
   sha1(bytes: Uint8Array): string
 }

@@ -24,12 +24,12 @@ import { endedAtOnce, SessionExpiry } from './session-expiry.ts'
 import type { SessionOwner } from './session-owner.ts'
 
 const UTF8_BYTES_MAX = 3
-/** A server that has just started is not cut off: it looks for the others. */
+/** Time after the start in which a server is still connecting to its peers, and does not count as partitioned. */
 const STARTUP_GRACE_MS = 3_000
 
 /**
- * Everything that the connections of one server share: the machine, its watches, the proposals, and which session
- * belongs to which connection. What an applied entry did is handed to the connections that wait for it.
+ * The state that all connections of one server share: the machine, the watches, the proposer, and the connection of
+ * each session. It routes the effects of applied entries to the connections that wait for them.
  */
 export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   readonly machine: CoordinationMachine
@@ -41,11 +41,14 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   readonly outstanding: Outstanding
   readonly logins: Logins
   readonly proposer: Proposer
-  /** For whatever is written and copied within one call. */
+  /** Scratch buffer for data that is copied within one call. */
   readonly scratch: ByteWriter = new ByteWriter(256)
-  /** Entries, or parts of them, that this version could not apply, by reason: a newer version wrote them. */
+  /** Number of entries that this version could not fully apply because a newer one wrote them, by reason. */
   readonly ignoredEntries: Map<string, number> = new Map()
-  /** What clients ask after this moment is not answered: others may have decided without this server. */
+  /**
+   * End of the serving lease. Later requests are not answered, because the cluster may have moved on without this
+   * server.
+   */
   servesUntilMs: number = Number.POSITIVE_INFINITY
   readonly soon: CoordinatorWorld['soon']
   readonly sha1: CoordinatorWorld['sha1']
@@ -55,13 +58,13 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   readonly #version: string
   readonly #expiry: SessionExpiry
   readonly #reaper: Reaper
-  /** Absent where this server is the only one. */
+  /** Undefined on a standalone server. */
   #servingLease: ServingLease | undefined
-  /** Of this server, if it leads. */
+  /** The epoch in which this server leads, if it does. */
   #leaderEpoch: number | undefined
   readonly #owners = new Map<Session, SessionOwner>()
   readonly #startedMs: number
-  /** Connections that may only read, while this server is cut off. */
+  /** Read-only connections, accepted while this server is partitioned. */
   readonly #readers = new Set<SessionOwner>()
   readonly #joining: Joining
 
@@ -88,7 +91,7 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
     })
   }
 
-  /** Begins to serve; `isAlone`: no other server ever leads. */
+  /** Starts serving. `isAlone` is true for a standalone server. */
   start(isAlone: boolean): void {
     if (isAlone) this.leadershipChanged(this.#log.leaderEpoch)
     else {
@@ -109,16 +112,16 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
     return this.#world.clock.monotonicMs()
   }
 
-  // Who leads.
+  // Leadership.
 
-  /** Whoever leads decides which sessions end. All of them get their full time. */
+  /** Only the leader expires sessions. A new leader grants each session a full timeout. */
   leadershipChanged(leaderEpoch: number | undefined): void {
     if (leaderEpoch === this.#leaderEpoch) return
     this.#leaderEpoch = leaderEpoch
     this.#expiry.stop()
     this.#reaper.stop()
     if (leaderEpoch === undefined) return
-    // Another server may answer clients for so long before it notices.
+    // A follower may keep serving clients for the length of its lease.
     this.#expiry.start(this.machine.sessions(), this.#servingLease ? SERVING_LEASE_MS : 0)
     this.#reaper.start()
   }
@@ -142,7 +145,7 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
     this.proposer.stop()
   }
 
-  /** This server leads, and another one reports. */
+  /** Handles a member's session report on the leader. */
   reported(data: Uint8Array): void {
     const { server, sessionIds } = readReport(data)
     this.#expiry.reported(
@@ -151,7 +154,10 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
     )
   }
 
-  /** Another server's snapshot took the place of the state: whoever watched may have missed something. */
+  /**
+   * Closes all connections after a peer's snapshot has replaced the state, because their watches may have missed
+   * events.
+   */
   replaced(): void {
     this.leaseExpired()
     for (const reader of this.#readers) reader.dismiss()
@@ -222,23 +228,23 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
     if (session && this.#owners.get(session) === connection) this.#owners.delete(session)
   }
 
-  /** No further session is opened; those that are there may be resumed. */
+  /** True if no new session is accepted. Existing sessions can still be resumed. */
   get isFull(): boolean {
     return this.machine.sessionCount + this.#joining.size >= this.options.maxSessions
   }
 
-  /** What can grow the tree is refused at the door, before it is in the log. */
+  /** True if writes that can grow the tree are rejected, before they enter the log. */
   get isTreeFull(): boolean {
     return this.machine.tree.bytes >= this.options.maxTreeBytes
   }
 
-  /** If all watches together are too many, whoever has most of them loses them. */
+  /** Enforces `maxAllWatchBytes` by closing the connections with the largest watch sets. */
   boundWatches(): void {
     const { maxAllWatchBytes } = this.options
     while (this.watches.bytes > maxAllWatchBytes)
       this.watches
         .largestWatcher()!
-        .exceededWatchLimit(`those of all connections exceed maxAllWatchBytes, ${maxAllWatchBytes}`)
+        .exceededWatchLimit(`the watches of all connections exceed maxAllWatchBytes, ${maxAllWatchBytes}`)
   }
 
   touch(session: Session): void {
@@ -247,8 +253,8 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   }
 
   /**
-   * The session for a connection that may only read, because this server is cut off: the client's own, or one that is nowhere
-   * else. Undefined if the client wants more, or has seen more.
+   * Returns the session for a read-only connection to a partitioned server: the client's own, or a local one. Returns
+   * undefined if the client does not accept read-only mode or has seen a later zxid.
    */
   admitReader(connection: SessionOwner, request: ConnectRequest): Session | undefined {
     const isCutOff = this.nowMs() - this.#startedMs >= STARTUP_GRACE_MS
@@ -262,7 +268,7 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
     return session
   }
 
-  /** Proposes a new session or the take-over of one; ends in `welcome` or `turnAway`. */
+  /** Proposes to open or resume a session. Ends in `attach` or `denySession`. */
   join(connection: SessionOwner, request: ConnectRequest): void {
     const isNew = request.sessionId === 0n
     const sessionId = isNew ? this.#newSessionId() : request.sessionId
@@ -298,7 +304,7 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
     return writer.take()
   }
 
-  // What applied entries did.
+  // Effects of applied entries.
 
   changed(change: NodeChange): void {
     this.watches.changed(change)
@@ -357,12 +363,12 @@ export class Coordinator implements CoordinationOutput, ServingLeaseOwner {
   #settleJoin(session: Session, ticket: number): void {
     const connection = this.#joining.take(ticket, session.id)
     connection?.attach(session)
-    // One that was turned out meanwhile does not take it.
+    // A connection that was closed meanwhile does not attach the session.
     if (connection?.session === session) this.#owners.set(session, connection)
   }
 }
 
-/** A password of another length is nobody's. */
+/** A password of the wrong length becomes all zeros, which matches no session. */
 function passwordShown(password: Uint8Array | null): Uint8Array {
   const shown = new Uint8Array(PASSWORD_BYTES)
   if (password?.length === PASSWORD_BYTES) shown.set(password)

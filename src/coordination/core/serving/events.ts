@@ -4,42 +4,45 @@ import { writeEventFrame } from '../wire/watch-event.ts'
 import type { CoordinatorWorld } from './coordinator-world.ts'
 import type { SessionOwner } from './session-owner.ts'
 
-/** Packets that are written at once in one turn of the event loop: a few milliseconds. */
+/** Packets written directly in one event-loop tick, which takes a few milliseconds. */
 const AT_ONCE_MAX = 10_000
-/** After so many the count begins anew with the next turn. */
+/** Count from which a reset is scheduled for the next tick. */
 const COUNTED_FROM = 1_000
-/** So long watchers are told what waits; then other connections have their turn. */
+/** Time slice for delivering queued events before yielding to other connections. */
 const DELIVERY_MS_MAX = 5
-/** Watchers that had heard already, between two looks at the clock. */
+/** Up-to-date watchers that are skipped between two clock checks. */
 const PASSED_MAX = 100
-/** Whoever leaves more to wait by one write is not read until all have heard: so nobody writes faster than that. */
+/**
+ * A connection whose write queues more events is paused until they are delivered, so it cannot outpace the delivery.
+ */
 const LEFT_MAX = 1_000
-/** Events that may wait for their watchers; above, those who lag behind most are closed. About 50 MB. */
+/** Limit on queued events, about 50 MB. Above it, the watchers that lag most are closed. */
 const WAITING_MAX = 250_000
-/** The same for the characters of their paths. */
+/** Limit on the total length of their paths. */
 const WAITING_CHARS_MAX = 64 * 2 ** 20
 
 interface WaitingEvent {
   readonly firing: Firing<SessionOwner>
-  /** Of the paths of all that have waited before it. */
+  /** Total length of the paths of all events queued before this one. */
   readonly charsBefore: number
-  /** Once somebody was told. */
+  /** The encoded frame, cached at the first delivery. */
   frame: Uint8Array | undefined
 }
 
 /**
- * Tells watchers what happened: at once, unless many events meet many watchers. Then the events wait, and watchers are told
- * one after the other, between the requests of others. Whoever is about to be sent anything else hears of them before that.
+ * Delivers watch events. Normally it writes them at once. If many events meet many watchers, it queues them and
+ * delivers them in time slices, between other requests. A connection always receives its queued events before any other
+ * packet.
  */
 export class Events {
   readonly #world: Pick<CoordinatorWorld, 'clock' | 'soon'>
   readonly #scratch = new ByteWriter(256)
   readonly #waiting: WaitingEvent[] = []
-  /** How many of those that wait a watcher has heard of ahead of its turn, and all the others have. */
+  /** Number of queued events delivered to individual watchers ahead of the rest, and number delivered to all. */
   readonly #delivered = new Map<SessionOwner, number>()
   #deliveredToAll = 0
   #recipients: Iterator<SessionOwner | undefined, undefined> | undefined
-  /** Who left so many of them, and how many waited then. */
+  /** The paused writers, each with the queue length at which it was paused. */
   readonly #heldBack = new Map<SessionOwner, number>()
   #chars = 0
   #waitingBefore = 0
@@ -66,8 +69,8 @@ export class Events {
   }
 
   /**
-   * Whatever this one has not heard of. Called before anything else is sent to it, and before a request of its own changes
-   * what it watches or who it is.
+   * Delivers a watcher's queued events. Called before anything else is sent to it, and before its own request can
+   * change its watches or identities.
    */
   deliverTo(watcher: SessionOwner): void {
     const { length } = this.#waiting
@@ -82,7 +85,9 @@ export class Events {
     }
   }
 
-  /** All events of a write have been fired; its author may be the client of another server, or nobody. */
+  /**
+   * Called after all events of a write have fired. `author` is undefined unless the write came from a local connection.
+   */
   wrote(author: SessionOwner | undefined): void {
     const added = this.#waiting.length - this.#waitingBefore
     this.#waitingBefore = this.#waiting.length
@@ -121,7 +126,10 @@ export class Events {
     if (this.#waiting.length > 0) this.#schedule()
   };
 
-  /** Everybody who has not heard of an event, event by event; now and then nobody, so that somebody looks at the clock. */
+  /**
+   * Yields the watchers that are behind, event by event. Yields undefined now and then, so that the caller checks the
+   * clock.
+   */
   *#pendingRecipients(): Generator<SessionOwner | undefined, undefined> {
     let passed = 0
     for (; this.#deliveredToAll < this.#waiting.length; this.#deliveredToAll++)
@@ -135,7 +143,7 @@ export class Events {
     return !watcher.isClosed && (this.#delivered.get(watcher) ?? 0) <= this.#deliveredToAll
   }
 
-  /** Not only when all are told: while others go on writing, that may never be. */
+  /** Runs after every slice, because under steady writes the queue may never be fully delivered. */
   #dropDelivered(): void {
     const count = this.#deliveredToAll
     if (count === 0) return
@@ -151,11 +159,11 @@ export class Events {
     return this.#waiting.length - this.#deliveredToAll > WAITING_MAX || chars > WAITING_CHARS_MAX
   }
 
-  /** Nobody waits for the oldest event afterwards. */
+  /** Closes the watchers that have not received the oldest event. */
   #closeLaggards(): void {
     const laggards = [...recipientsOf(this.#waiting[this.#deliveredToAll]!.firing)]
     for (const watcher of laggards)
-      if (this.#isBehind(watcher)) watcher.exceededWatchLimit('too many events wait to be told')
+      if (this.#isBehind(watcher)) watcher.exceededWatchLimit('too many undelivered events')
     this.#deliveredToAll++
     this.#recipients = undefined
   }
@@ -167,13 +175,13 @@ export class Events {
   }
 }
 
-/** In packets; to look through a long ACL for everybody costs more than to write to them. */
+/** Cost in packets. Checking a long ACL for every watcher costs more than writing to them. */
 function costOf({ acl, lists }: Firing<SessionOwner>): number {
   const watchers = lists.reduce((sum, list) => sum + list.size, 0)
   return watchers * acl.entries.length
 }
 
-/** Takes out those that have nothing left, and returns them. */
+/** Subtracts `by` from each count. Removes and returns the connections that reach zero. */
 function countDown(counts: Map<SessionOwner, number>, by: number): readonly SessionOwner[] {
   const ended: SessionOwner[] = []
   for (const [connection, count] of counts)

@@ -2,14 +2,14 @@ import type { Zxid } from '../zxid.ts'
 import { type Inventory, LISTS } from './inventory.ts'
 import type { ServerStatistics } from './server-statistics.ts'
 
-/** Every command that a ZooKeeper server may be asked in four letters instead of a handshake. */
+/** ZooKeeper's four-letter commands, which a client may send instead of a handshake. */
 const WORDS: ReadonlySet<string> = new Set(
   'conf cons crst dirs dump envi gtmk hash isro mntr ruok srst srvr stat stmk wchc wchp wchs'.split(' '),
 )
 
 export const WORD_BYTES = 4
 
-/** What a server is to the others: `read-only` while it is cut off from them. */
+/** The server's role. It is `read-only` while partitioned from the cluster. */
 export type ServerMode = 'standalone' | 'leader' | 'follower' | 'read-only'
 
 export interface ServerReport {
@@ -21,7 +21,7 @@ export interface ServerReport {
   readonly nodeCount: number
   readonly ephemeralCount: number
   readonly watchCount: number
-  /** About what the nodes take in memory. */
+  /** Approximate memory of all nodes. */
   readonly treeBytes: number
   /** Entries of the log, or parts of them, that this version could not apply, by reason. */
   readonly ignoredEntries: ReadonlyMap<string, number>
@@ -36,7 +36,7 @@ export function wordAt(bytes: Uint8Array, start: number, end: number): string | 
   return WORDS.has(word) ? word : undefined
 }
 
-/** What is answered, in the lines that clients and monitors parse. */
+/** The responses, in the format that ZooKeeper's clients and monitors parse. */
 const ANSWERS: Readonly<Record<string, (report: ServerReport) => string>> = {
   ruok: () => 'imok',
   isro: ({ mode }) => (mode === 'read-only' ? 'ro' : 'rw'),
@@ -49,7 +49,7 @@ const ANSWERS: Readonly<Record<string, (report: ServerReport) => string>> = {
 export function answerWord(word: string, report: () => ServerReport, inventory: () => Inventory): string {
   const answer = ANSWERS[word]
   if (answer) return answer(report())
-  return LISTS[word]?.(inventory()) ?? `${word} is not there in this server.\n`
+  return LISTS[word]?.(inventory()) ?? `${word} is not supported by this server.\n`
 }
 
 function versionOf({ version }: ServerReport): string {
@@ -93,7 +93,7 @@ function monitored(report: ServerReport): string {
       [...ignoredEntries].map(([reason, count]) => [`ignored_${reason.replaceAll('-', '_')}`, count]),
     ),
     ...Object.fromEntries([...statistics.refused].map(([why, count]) => [`refused_${why}`, count])),
-    // Those of HOST_CONNECTION_CLOSED and HOST_CONNECTION_LOST parted as clients do; others were sent away.
+    // HOST_CONNECTION_CLOSED and HOST_CONNECTION_LOST are normal disconnects. The server closed the others.
     ...Object.fromEntries(
       [...statistics.ended].map(([code, count]) => [`ended_${code.toLowerCase()}`, count]),
     ),
@@ -103,7 +103,7 @@ function monitored(report: ServerReport): string {
     .join('')
 }
 
-/** First the version whose semantics these are: clients read it to know what they may ask for. */
+/** Starts with the compatible ZooKeeper version, from which clients infer the supported features. */
 function versionLine(version: string): string {
   return `3.8.0-fenbu-${version}, built on -`
 }

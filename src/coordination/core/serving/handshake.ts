@@ -11,21 +11,21 @@ import type { SessionOwner } from './session-owner.ts'
 
 const FRAME_LENGTH_BYTES = 4
 
-/** A connection whose first packet has come. */
+/** A connection whose first packet has arrived. */
 interface ConnectingClient extends SessionOwner {
-  /** It still waits for its session. */
+  /** True while it waits for its session. */
   readonly isJoining: boolean
 }
 
-/** The first packet of a connection and the answer to it: a four-letter word, a session, or none. */
+/** Handles the first packet of a connection: a four-letter word or a ConnectRequest. */
 export class Handshake {
-  /** This server is cut off from the others, and the client content with what it has. */
+  /** True if the server is partitioned and the client accepted read-only mode. */
   isReadOnly = false
   readonly #client: ConnectingClient
   readonly #connection: ClientLink
   readonly #coordinator: Coordinator
   readonly #replies: Replies
-  /** The client's handshake had the readOnly byte, and so must the answer. */
+  /** True if the request had the readOnly byte, which the response must then have too. */
   #knowsReadOnly = false
 
   constructor(client: ConnectingClient, connection: ClientLink, coordinator: Coordinator, replies: Replies) {
@@ -35,7 +35,7 @@ export class Handshake {
     this.#replies = replies
   }
 
-  /** Ends, now or later, with `welcome` or `turnAway` of the applicant, or with the end of its connection. */
+  /** Ends, now or later, in the client's `attach` or `denySession`, or by closing the connection. */
   begin(bytes: Uint8Array, start: number, end: number): void {
     const coordinator = this.#coordinator
     const word = end - start === WORD_BYTES ? wordAt(bytes, start, end) : undefined
@@ -54,20 +54,23 @@ export class Handshake {
   }
 
   grant({ timeoutMs, id, password }: Session): void {
-    // Nobody ends a session here while this server is cut off: whoever is silent is gone.
+    // A partitioned server cannot expire sessions, so it uses an idle timeout instead.
     this.#connection.established(this.isReadOnly ? timeoutMs : 0)
     this.#answer(timeoutMs, id, password)
   }
 
-  /** No such session, or not with that password: a time-out of 0 says so. */
+  /** Rejects an unknown session or a wrong password, which the protocol signals with a timeout of 0. */
   deny(): void {
     this.#answer(0, 0n, new Uint8Array(PASSWORD_BYTES))
     this.#refuse('session_or_password')
   }
 
-  /** Whoever has seen more than this server knows must not see less. It may only be late. */
+  /**
+   * A client that has seen a later zxid must not see older state. The server may only be lagging, so it catches up
+   * first.
+   */
   #catchUp({ password, ...rest }: ConnectRequest): void {
-    // The bytes are the connection's, which goes on using them.
+    // The password is copied because the connection reuses its read buffer.
     const request = { ...rest, password: password && new Uint8Array(password) }
     this.#coordinator.proposer.barrier((failure) => {
       if (!this.#client.isJoining) return
@@ -77,7 +80,7 @@ export class Handshake {
     })
   }
 
-  /** Without an answer, so that the client tries another server, unless it asked to be let in all the same. */
+  /** Closes without a response, so that the client tries another server, unless the client accepts read-only mode. */
   #whilePartitioned(request: ConnectRequest): void {
     const session = this.#coordinator.admitReader(this.#client, request)
     if (session === undefined) this.#refuse('server_cut_off')
@@ -88,10 +91,10 @@ export class Handshake {
     }
   }
 
-  /** Without an answer, like ZooKeeper when it has too many connections: the client tries another server, or later. */
+  /** Closes without a response, as ZooKeeper does with too many connections. The client retries elsewhere or later. */
   #tooManySessions(): void {
     const { maxSessions } = this.#coordinator.options
-    const what = `${this.#connection.remoteAddress} asks for a session, and there are ${maxSessions} (maxSessions)`
+    const what = `${this.#connection.remoteAddress} requested a session, but the limit is ${maxSessions} (maxSessions)`
     this.#connection.destroy(coordinationError('COORDINATION_TOO_MANY_SESSIONS', what))
   }
 

@@ -3,7 +3,7 @@ import type { Watches } from '../watches.ts'
 import { type ResolvedServerOptions, SESSION_TICKS } from './options.ts'
 import type { SessionOwner } from './session-owner.ts'
 
-/** All that a server has to do with, for the words that list it. Read while they are answered. */
+/** The live server state that the listing four-letter words read. */
 export interface Inventory {
   readonly options: ResolvedServerOptions
   readonly owners: Iterable<SessionOwner>
@@ -11,10 +11,10 @@ export interface Inventory {
   readonly watches: Watches<SessionOwner>
 }
 
-/** Longer lists end with how much they lack: they are made while nobody else is served. */
+/** Longer lists are truncated, because building them blocks the server. */
 const LINES_MAX = 10_000
 
-/** What the words say that list things, as ZooKeeper does. */
+/** The four-letter words that list connections, sessions and watches, in ZooKeeper's format. */
 export const LISTS: Readonly<Record<string, (inventory: Inventory) => string>> = {
   conf: ({ options: { tickMs } }) =>
     [

@@ -6,12 +6,12 @@ interface Joiner {
   readonly sessionId: bigint
 }
 
-/** Of one server. */
+/** Number of tickets per server. */
 const TICKETS_MAX = 2 ** 32
 
-/** The connections whose session is in the log, by the ticket that comes back with the outcome. */
+/** The connections whose connect or resume is in the log, by the ticket that routes the outcome back. */
 export class Joining {
-  /** The number of this server: others, and this one before its restart, have another. The high bits of its tickets. */
+  /** A random number that identifies this run of the server. It forms the high bits of its tickets. */
   readonly server: number
   readonly #joiners = new Map<number, Joiner>()
   #count = 0
@@ -20,7 +20,7 @@ export class Joining {
     this.server = random.uint32() % 2 ** 21
   }
 
-  /** Which server gave the ticket. */
+  /** The number of the server that issued the ticket. */
   static serverOf(ticket: number): number {
     return Math.floor(ticket / TICKETS_MAX)
   }
@@ -39,7 +39,7 @@ export class Joining {
     return this.#joiners.has(ticket)
   }
 
-  /** Should two servers have drawn the same number, nobody gets the session of somebody else. */
+  /** Also checks the session id, in case two servers have picked the same number. */
   take(ticket: number, sessionId: bigint): SessionOwner | undefined {
     const joiner = this.#joiners.get(ticket)
     if (joiner?.sessionId !== sessionId) return undefined

@@ -1,31 +1,38 @@
 import type { ProposalEnd } from '../../../consensus/index.ts'
 
 /**
- * `returned`: nobody took it, and nobody will unless it is proposed again, which may succeed soon: another server is about to
- * lead. `over`: it was applied by now, or was not taken either. `rejected`: it was not taken, and has no prospects.
+ * The outcome of a proposal.
+ * - `returned`: not accepted, but a retry may succeed soon, under a new leader.
+ * - `over`: either applied by now or never will be.
+ * - `rejected`: not accepted, and a retry would not help.
  */
 export type EntryEnd = ProposalEnd | { readonly type: 'returned' | 'over' }
 
-/** What the coordinator needs of the log that its machine is applied from. */
+/** The coordinator's interface to the replicated log. */
 export interface LogAccess {
-  /** Longest `data` that it takes. */
+  /** Maximum size of a proposal's data. */
   readonly maxEntryBytes: number
-  /** Rises with every change of leaders. */
+  /** Increases with every change of leader. */
   readonly epoch: number
-  /** The reign in which this server leads; undefined while it does not. */
+  /** The epoch in which this server leads. Undefined while it is not the leader. */
   readonly leaderEpoch: number | undefined
   /**
-   * Proposes an entry, once. `ended` is called once, after the entry was applied if it was committed; other ends mean that
-   * its commands must not be waited for. Returns false, and calls nobody, if it cannot be taken now and may be later.
+   * Proposes an entry, with no retry. `ended` is called once; for a committed entry, after it was applied. Returns
+   * false, without calling `ended`, if the log cannot accept it now but may later.
    */
   propose(data: Uint8Array, ended: (end: EntryEnd) => void): boolean
-  /** Proposes what this server decided as the leader of that reign: void if it is over. Nobody hears what came of it. */
+  /**
+   * Proposes a decision that this server made as the leader. It is dropped if that epoch has ended, and no outcome is
+   * reported.
+   */
   proposeAsLeader(leaderEpoch: number, data: Uint8Array): void
-  /** Calls `ready` once everything agreed by now is applied here, with a reason if that cannot be known. */
+  /**
+   * Calls `ready` once everything committed so far is applied here, or with the reason why that cannot be established.
+   */
   barrier(ready: (failure?: string) => void): void
   /**
-   * Tells the leader something that is in no log. `confirmed` is called once it has heard it, a majority has followed it
-   * since, and what was agreed by then is applied here; not at all if that fails.
+   * Sends unlogged data to the leader. `confirmed` is called once the leader has received it, a majority has confirmed
+   * the leadership, and everything committed by then is applied here. It is not called on failure.
    */
   reportToLeader(data: Uint8Array, confirmed: () => void): void
 }

@@ -1,51 +1,61 @@
 import { checkKnownOptions, invalidOption, optionError, wholeNumberOption } from '../../../base/index.ts'
 
+/** Limits and timeouts of the coordination service. */
 export interface CoordinationServerOptions {
   /**
-   * ZooKeeper's tick, ms. Default 2 000. Session time-outs are brought between 2 and 20 ticks, and a session ends up
-   * to one tick late. Smaller notices the dead sooner, and loses sessions to shorter stalls.
+   * ZooKeeper's `tickTime`, in ms. Default 2 000. Session timeouts are clamped to between 2 and 20 ticks, and a session
+   * expires up to one tick late. A smaller value detects crashed clients sooner, but loses sessions in shorter stalls.
    */
   readonly tickMs?: number
-  /** Requests that wait, of all connections; above, only those that take their answers are read, each up to its share. Default 10 000. */
+  /**
+   * Limit on the pending requests of all connections. Above it, the server reads only from connections that consume
+   * their replies, each up to an equal share. Default 10 000.
+   */
   readonly maxOutstanding?: number
-  /** Bytes of those requests. Default 16 MiB; more than the replica's `maxUnwrittenBytes` only waits elsewhere. */
+  /**
+   * Limit on the bytes of those requests. Default 16 MiB. A value above the replica's `maxUnwrittenBytes` only moves
+   * the queue.
+   */
   readonly maxOutstandingBytes?: number
-  /** Requests of one connection that wait for their turn; above, it is not read. Default 1 000. */
+  /** Limit on the pending requests of one connection, above which the server stops reading from it. Default 1 000. */
   readonly maxConnectionOutstanding?: number
-  /** Bytes of those requests. Default 4 MiB. */
+  /** Limit on the bytes of those requests. Default 4 MiB. */
   readonly maxConnectionOutstandingBytes?: number
-  /** Bytes of the paths that one connection watches; above, it is closed. Default 16 MiB. */
+  /** Limit on the memory of one connection's watches, in bytes, above which it is closed. Default 16 MiB. */
   readonly maxWatchBytes?: number
-  /** Bytes of the paths that all connections watch; above, the one with most of them is closed. Default 256 MiB. */
+  /**
+   * Limit on the memory of all watches, in bytes, above which the connection with the most is closed. Default 256 MiB.
+   */
   readonly maxAllWatchBytes?: number
-  /** Sessions; above, clients without one are closed until others end. Default 100 000, about 100 MB. */
+  /** Limit on sessions, above which clients that request a new one are disconnected. Default 100 000, about 100 MB. */
   readonly maxSessions?: number
   /**
-   * About the memory of all nodes, bytes; above, `create`, `setData`, `setACL` and `multi` are answered with
-   * `QUOTA_EXCEEDED` (-125) until nodes are deleted. Default 1 GiB. More than the process can hold ends it, and
-   * after a restart it ends again: the data is the same.
+   * Limit on the approximate memory of all nodes, in bytes. Above it, `create`, `setData`, `setACL` and `multi` fail
+   * with `QUOTA_EXCEEDED` (-125) until nodes are deleted. Default 1 GiB. A tree that outgrows memory crashes the
+   * server, and again after each restart.
    */
   readonly maxTreeBytes?: number
   /**
-   * `user:hash` of the user who may do everything: the hash is the Base64 of the SHA-1 of `user:password`, as
-   * ZooKeeper's `DigestAuthenticationProvider.superDigest`. Default '', nobody.
+   * `user:hash` of the superuser, as in ZooKeeper's `DigestAuthenticationProvider.superDigest`. The hash is the Base64
+   * SHA-1 of `user:password`. Default '', no superuser.
    */
   readonly superDigest?: string
   /**
-   * The users who are served, each as `user:hash` like `superDigest`, who is one of them. A connection must begin with
-   * the password of one, or is closed; so the server may listen beyond this machine. Default: everybody is served.
+   * The users that may connect, each as `user:hash`. The superuser may always connect. A connection that does not
+   * authenticate first is closed, so the server may listen on a non-loopback address. Default: no authentication is
+   * required.
    */
   readonly requireAuth?: readonly string[]
   /**
-   * Which four-letter words are answered, as ZooKeeper's `4lw.commands.whitelist`; `*` stands for all. Default: `ruok`, `isro`,
-   * `srvr`, `stat`, `mntr`, `envi`, `conf`, `wchs`. Anybody who can connect may ask: `cons`, `dump`, `wchc` and `wchp` tell of
-   * other clients, and take time where there are many.
+   * The allowed four-letter words, as in ZooKeeper's `4lw.commands.whitelist`; `*` allows all. Default: `ruok`, `isro`,
+   * `srvr`, `stat`, `mntr`, `envi`, `conf`, `wchs`. They need no authentication. `cons`, `dump`, `wchc` and `wchp`
+   * reveal other clients, and are slow if there are many.
    */
   readonly fourLetterWords?: readonly string[]
   /**
-   * How often containers and nodes with a time to live are looked through, ms: they go so much late. Default 60 000, as in
-   * ZooKeeper, whose clients count on containers that are empty for a moment. The search stops other work for less than a
-   * millisecond at a time, however many there are.
+   * Interval of the scan for expired containers and TTL nodes, in ms, and so their maximum delay. Default 60 000, as in
+   * ZooKeeper, whose clients rely on a briefly empty container surviving. The scan blocks the server for under a
+   * millisecond at a time.
    */
   readonly reapIntervalMs?: number
 }
@@ -68,7 +78,7 @@ export const COORDINATION_SERVER_DEFAULTS: ResolvedServerOptions = {
   reapIntervalMs: 60_000,
 }
 
-/** A session outlives its connection by at least and at most this many ticks. */
+/** Bounds of the session timeout, in ticks. */
 export const SESSION_TICKS = { MIN: 2, MAX: 20 } as const
 
 export function resolveServerOptions(options: CoordinationServerOptions = {}): ResolvedServerOptions {
@@ -97,13 +107,13 @@ export function resolveServerOptions(options: CoordinationServerOptions = {}): R
   }
 }
 
-/** An empty list would let everybody in. */
+/** An empty list is rejected because it would admit every client. */
 function users(given: readonly string[]): readonly string[] {
   if (Array.isArray(given) && given.length > 0 && given.every(isUser)) return [...given]
   throw noUser('requireAuth takes a list of one or more')
 }
 
-/** A password in the place of the hash would match nobody, which shows only on the day when that user is needed. */
+/** Validated here, because a password given instead of the hash would only be noticed when the superuser is needed. */
 function superUser(given: string): string {
   if (isUser(given)) return given
   throw noUser('superDigest takes')
@@ -113,12 +123,12 @@ function isUser(user: string): boolean {
   return /^[^:]+:[A-Za-z0-9+/]{27}=$/.test(user)
 }
 
-/** What was given is not shown: it may be a password. */
+/** The value is not shown, because it may be a password. */
 function noUser(what: string): Error {
   return optionError(
     'OPTION_INVALID',
     `coordination server: ${what} user:hash; ` +
-      'the hash is what this prints: printf user:password | openssl sha1 -binary | base64',
+      'compute the hash with: printf user:password | openssl sha1 -binary | base64',
   )
 }
 

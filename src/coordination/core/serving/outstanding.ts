@@ -1,25 +1,25 @@
 import type { ResolvedServerOptions } from './options.ts'
 
-/** A connection that can be kept from sending more. */
+/** A connection whose reading can be paused. */
 export interface Stallable {
   resumeReading(): void
 }
 
-/** Requests that wait. */
+/** Number and bytes of pending requests. */
 interface Load {
   readonly count: number
   readonly bytes: number
 }
 
 /**
- * The requests that wait, of all connections. Above the bound whoever sends one more is not read until half of
- * them are answered. That may never be, since requests also wait for clients that take no answers: so whoever
- * has been answered all of its own goes on, with an equal share of the bound.
+ * Backpressure over the pending requests of all connections. Above the limit, a connection that sends another request
+ * is paused until the total falls to half. That may never happen if some clients do not read their replies, so a
+ * connection with no pending requests of its own continues with an equal share of the limit.
  */
 export class Outstanding {
   readonly #options: ResolvedServerOptions
   readonly #stalled = new Set<Stallable>()
-  /** Those of them that go on with their share. */
+  /** The stalled connections that continue with their share. */
   readonly #sharing = new Set<Stallable>()
   #count = 0
   #bytes = 0
@@ -47,7 +47,7 @@ export class Outstanding {
     if (this.#stalled.size > 0 && this.#below(this, 0.5)) this.#release()
   }
 
-  /** True if the connection must stop reading; `readOn` is called when it may go on. */
+  /** Returns true if the connection must pause. `resumeReading` is called when it may continue. */
   stalls(connection: Stallable, own: Load): boolean {
     if (this.#below(this, 1)) return false
     this.#stalled.add(connection)

@@ -1,30 +1,30 @@
 import type { OperationKind } from '../operations/operation.ts'
 import type { Zxid } from '../zxid.ts'
 
-/** A request that waits for its turn: replies leave in the order of the requests. */
+/** A request whose reply must wait, because replies are sent in request order. */
 export interface PendingRequest {
   readonly xid: number
   readonly code: number
   readonly kind: OperationKind | 'unknown'
-  /** Of a write or close that may be applied: its number in the session's generation. 0 for others. */
+  /** For a write or close that may still be applied, its number in the session's generation. Otherwise 0. */
   number: number
-  /** What follows the header, where it is needed when the turn comes. */
+  /** The request's body, if it is needed to answer it later. */
   readonly request: Uint8Array
   readonly receivedMs: number
-  /** What it counts against the bounds. */
+  /** Size that counts against the limits. */
   readonly bytes: number
-  /** The result came before the turn did: a write's, or that of a sync. */
+  /** The result of a write or a sync that completed before the earlier requests were answered. */
   reply: PendingReply | undefined
 }
 
 export interface PendingReply {
-  /** Undefined for a sync: what is applied when its turn comes. */
+  /** Undefined for a sync, which reports the zxid at the time of its reply. */
   readonly zxid: Zxid | undefined
   readonly error: number
   readonly body: Uint8Array
 }
 
-/** First in, first out; a ring that grows. */
+/** A FIFO queue in a growable ring buffer. */
 export class PendingRequests {
   #ring: (PendingRequest | undefined)[] = new Array(16)
   #head = 0

@@ -3,43 +3,43 @@ import { CommandBatch } from '../commands.ts'
 import type { CoordinatorWorld } from './coordinator-world.ts'
 import type { LogAccess } from './log-access.ts'
 
-/** A batch does not grow beyond this by a further command; one large command may be a batch of its own. */
+/** Size at which a batch takes no further command. A larger command gets a batch of its own. */
 const BATCH_BYTES_MAX = 512 * 1024
-/** More than any command takes in an entry beside the client's request. */
+/** Upper bound on the size of a command without the client's request. */
 const COMMAND_BYTES_MAX = 64
-/** Entries that wait for room in the log; what comes on top of them is refused. */
+/** Limit on the proposals that wait for the log. Further ones are rejected. */
 const HELD_BYTES_MAX = 32 * 1024 * 1024
-/** How long a log that cannot take anything now is left alone. */
+/** Delay before a proposal that the log could not accept is retried. */
 const RETRY_MS = 10
-/** An entry that came back so often is refused: the leader is there, and does not want it. */
+/** Number of returns after which a proposal is rejected: a leader exists but keeps refusing it. */
 const RETURNS_MAX = 100
 
-/** Whoever has commands in a batch, and is told if they came to nothing. */
+/** The author of commands in a batch, which is notified if they fail. */
 export interface Proposing {
   /** The number of its next command. */
   readonly nextNumber: number
-  /** Whether it has not heard yet what became of its command `number`, and wants to. */
+  /** True if it still waits for the outcome of its command `number`. */
   awaits(number: number): boolean
-  /** Its commands from number `from` on were not taken by the log and never will be. */
+  /** Its commands from number `from` on were not accepted by the log and never will be. */
   proposalRefused(from: number): void
-  /** Nobody can tell what becomes of its commands; `reason` is for people. */
+  /** The outcome of its commands is unknown. `reason` is for error messages. */
   proposalFailed(reason: string): void
 }
 
-/** One entry of the log to be, and whose commands it holds: the first number of each. */
+/** A proposed log entry, with the first command number of each author. */
 interface Proposal {
   readonly data: Uint8Array
   readonly authors: Map<Proposing, number>
-  /** Where it stands among all. */
+  /** Position in the order of all proposals. */
   readonly sequence: number
-  /** How often the log gave it back. */
+  /** Number of times that the log has returned it. */
   returns: number
 }
 
 /**
- * Gathers the commands that arrive in one turn of the event loop into one proposal. Proposals that the log cannot take now,
- * or surely did not take, wait, and those behind them, since the commands of a connection are applied only in their order.
- * What may have been taken is never proposed again.
+ * Batches the commands of one event-loop tick into one proposal. A proposal that the log cannot accept now, or
+ * certainly did not accept, is retried, and later ones wait behind it, because a connection's commands must be applied
+ * in order. A proposal that may have been accepted is never retried.
  */
 export class Proposer {
   readonly #log: LogAccess
@@ -52,7 +52,7 @@ export class Proposer {
   #retry: Timer | undefined
   #nextSequence = 0
   #inFlight = 0
-  /** What the log gave back; it waits until nothing behind it is under way. */
+  /** Proposals that the log has returned. They are requeued once no later proposal is in flight. */
   #returned: Proposal[] = []
 
   constructor(log: LogAccess, world: Pick<CoordinatorWorld, 'timers' | 'soon'>) {
@@ -60,7 +60,7 @@ export class Proposer {
     this.#world = world
   }
 
-  /** The log takes nothing now: what is not urgent should come later. */
+  /** True while proposals are queued, so optional work should be postponed. */
   get isHeldBack(): boolean {
     return this.#held.length > 0 || this.#returned.length > 0
   }
@@ -70,7 +70,7 @@ export class Proposer {
     return requestBytes + COMMAND_BYTES_MAX <= this.#log.maxEntryBytes
   }
 
-  /** The batch, which is proposed after the current poll phase; append one command of `author` at once. */
+  /** Returns the batch, which is proposed after the current poll phase. Append one command of `author` at once. */
   batch(author: Proposing | undefined, requestBytes = 0): CommandBatch {
     const bytes = this.#batch.bytes + requestBytes + COMMAND_BYTES_MAX
     if (bytes > Math.min(BATCH_BYTES_MAX, this.#log.maxEntryBytes)) this.#propose()
@@ -82,13 +82,13 @@ export class Proposer {
     return this.#batch
   }
 
-  /** `barrier` of the log, behind everything that it has room for. */
+  /** Proposes the current batch, then requests the log's `barrier`. */
   barrier(ready: (failure?: string) => void): void {
     this.#propose()
     this.#log.barrier(ready)
   }
 
-  /** Refuses what waits. */
+  /** Rejects all queued proposals. */
   stop(): void {
     this.#refuse([])
   }
@@ -125,7 +125,7 @@ export class Proposer {
     return proposal
   }
 
-  /** False if it cannot be taken now. */
+  /** Returns false if the log cannot accept the proposal now. */
   #submit(proposal: Proposal): boolean {
     this.#inFlight++
     const isTaken = this.#log.propose(proposal.data, (end) => {
@@ -140,7 +140,7 @@ export class Proposer {
     return isTaken
   }
 
-  /** What came back goes before what has waited behind it. */
+  /** Puts the returned proposals in front of those that were held behind them. */
   #requeueReturned(): void {
     const returned = this.#returned.sort((one, other) => one.sequence - other.sequence)
     this.#returned = []
@@ -162,7 +162,7 @@ export class Proposer {
     }
   }
 
-  /** With everything behind it: the commands of a connection are applied only without a gap. */
+  /** Also rejects all later proposals, because a connection's commands must be applied without a gap. */
   #refuse(proposals: readonly Proposal[]): void {
     const batch = this.#takeBatch()
     const refused = [...proposals, ...this.#returned, ...this.#held, ...(batch ? [batch] : [])]
@@ -175,17 +175,17 @@ export class Proposer {
   }
 }
 
-/** If it had been applied, everybody would have heard. */
+/** True if an author still waits, which proves that the proposal was not applied. */
 function isAwaited({ authors }: Proposal): boolean {
   return [...authors].some(([author, from]) => author.awaits(from))
 }
 
-/** Not those who saw it applied: it is only the leader's word that got lost. */
+/** Skips authors that saw their commands applied: for them only the leader's response was lost. */
 function notifyFailed({ authors }: Proposal, reason: string): void {
   for (const [author, from] of authors) if (author.awaits(from)) author.proposalFailed(reason)
 }
 
-/** Each author once, with the first of its commands: being told, it may propose again. */
+/** Notifies each author once, with its first command, because it may propose again in the callback. */
 function notifyRefused(proposals: readonly Proposal[]): void {
   const authors = new Map<Proposing, number>()
   for (const proposal of proposals)

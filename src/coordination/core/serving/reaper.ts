@@ -3,12 +3,12 @@ import type { CoordinationMachine } from '../machine.ts'
 import type { Node } from '../tree/node.ts'
 import type { CoordinatorWorld } from './coordinator-world.ts'
 
-/** Nodes looked at in one turn: a fraction of a millisecond. */
+/** Nodes checked per tick, which takes a fraction of a millisecond. */
 const NODES_PER_TICK = 5_000
 
 /**
- * Finds containers that had children and have none, and TTL nodes that nobody wrote to for long enough, and proposes
- * their end. Whether it has come is decided again when that is applied, so a proposal too many does no harm.
+ * Scans for emptied containers and expired TTL nodes, and proposes their deletion. The condition is checked again when
+ * the entry is applied, so a superfluous proposal is harmless.
  */
 export class Reaper {
   readonly #world: Pick<CoordinatorWorld, 'clock' | 'timers'>
@@ -17,7 +17,7 @@ export class Reaper {
   readonly #propose: (path: string) => void
   #nodes: Iterator<Node> | undefined
   #timer: Timer | undefined
-  /** By so much replicated time is ahead of this server's clock, at least. */
+  /** Lower bound on how far replicated time is ahead of this server's clock. */
   #aheadMs = 0
 
   constructor(
@@ -57,7 +57,7 @@ export class Reaper {
     this.#timer = this.#world.timers.after(this.#nodes ? 0 : this.#intervalMs, () => this.#scan())
   }
 
-  /** Replicated time goes on with the clock of the leader; the last entry may be old, and tells only the least that it is. */
+  /** Replicated time advances with the leader's clock. The last entry may be old, so it gives only a lower bound. */
   #estimatedLeaseMs(): number {
     const nowMs = this.#world.clock.monotonicMs()
     this.#aheadMs = Math.max(this.#aheadMs, this.#machine.leaseMs - nowMs)

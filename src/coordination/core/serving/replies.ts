@@ -7,7 +7,7 @@ import type { ServerStatistics } from './server-statistics.ts'
 
 const FRAME_LENGTH_BYTES = 4
 
-/** The packets that leave over one connection. */
+/** Writes the outgoing packets of one connection. */
 export class Replies {
   readonly #connection: ClientLink
   readonly #statistics: ServerStatistics
@@ -26,7 +26,7 @@ export class Replies {
     this.#statistics.sent++
   }
 
-  /** A whole reply; the body only where `error` is 0. */
+  /** Writes a reply. The body is included only if `error` is 0. */
   reply(xid: number, zxid: Zxid, error: number, body?: Uint8Array): void {
     const { writer } = this.#connection
     const at = beginReply(writer, xid, zxid)
@@ -35,7 +35,7 @@ export class Replies {
     this.#statistics.replied(error)
   }
 
-  /** An event frame that is the same for all its watchers. */
+  /** Writes an encoded event that all its watchers share. */
   event(frame: Uint8Array): void {
     this.#statistics.sent++
     this.#connection.writer.bytes(frame)

@@ -1,6 +1,6 @@
 import { ERROR_CODE } from '../wire/error-code.ts'
 
-/** Why a client was refused something, as `mntr` shows it behind `zk_refused_`. */
+/** The reasons for refusing a client, which `mntr` shows with the prefix `zk_refused_`. */
 export type Refusal =
   | 'client_ahead'
   | 'credentials'
@@ -13,13 +13,13 @@ export type Refusal =
   | 'unknown_operation'
   | 'word'
 
-/** What `srvr` reports; counted since the server was opened. */
+/** The counters that `srvr` and `mntr` report, since the server was opened. */
 export class ServerStatistics {
-  /** Packets. */
+  /** Packet counts. */
   received = 0
   sent = 0
   connections = 0
-  /** Connections that ended, by the code of the reason. */
+  /** Number of closed connections, by error code. */
   readonly ended: Map<string, number> = new Map()
   readonly refused: Map<Refusal, number> = new Map()
   #answered = 0
@@ -27,7 +27,7 @@ export class ServerStatistics {
   #latencyMinMs = Number.POSITIVE_INFINITY
   #latencyMaxMs = 0
 
-  /** A request was answered, so long after it arrived. */
+  /** Records an answered request and its latency. */
   answered(latencyMs: number): void {
     this.sent++
     this.#answered++
@@ -40,7 +40,9 @@ export class ServerStatistics {
     this.refused.set(why, (this.refused.get(why) ?? 0) + 1)
   }
 
-  /** Other errors are ordinary answers, or counted where their connection is ended. */
+  /**
+   * Counts two errors as refusals. The others are ordinary replies, or are counted where their connection is closed.
+   */
   replied(error: number): void {
     if (error === ERROR_CODE.MARSHALLING) this.refuse('malformed_request')
     else if (error === ERROR_CODE.QUOTA_EXCEEDED) this.refuse('tree_full')

@@ -5,36 +5,36 @@ import type { CoordinatorWorld } from './coordinator-world.ts'
 import type { LogAccess } from './log-access.ts'
 
 /**
- * So long a server of a cluster serves its clients without a word from the leader, ms. Longer than the others need to elect
- * a new one, also where the old one hangs; and so stale its reads can be at most.
+ * Longest time for which a cluster member serves clients without contact with the leader, in ms. It exceeds the time to
+ * elect a new leader, even if the old one hangs, and it bounds the staleness of reads.
  */
 export const SERVING_LEASE_MS = 3_000
 const REPORT_MS = 250
 
-/** The coordinator, as far as it depends on who leads. */
+/** The coordinator's callbacks for leadership and for the lease. */
 export interface ServingLeaseOwner {
-  /** This server leads in that reign; undefined: it does not. Told again and again. */
+  /** Called periodically with the epoch in which this server leads, or undefined if it is not the leader. */
   leadershipChanged(leaderEpoch: number | undefined): void
-  /** Clients may be answered until then. */
+  /** Allows clients to be served until `untilMs`. */
   leaseRenewed(untilMs: number): void
-  /** Whose clients are connected here. */
+  /** The sessions whose clients are connected to this server. */
   connectedSessions(): Iterable<Session>
-  /** No leader was heard of for too long: clients have to go elsewhere. Told again and again. */
+  /** Called periodically while the lease is expired. Clients must move to another server. */
   leaseExpired(): void
 }
 
 /**
- * Keeps a server of a cluster in touch with its leader: says whom it heard from, so that their sessions live on, and learns
- * until when it may answer its clients. So no client that was answered takes its session for alive longer than the leader
- * does, whatever is cut off from whom.
+ * A cluster member's right to serve clients. The member periodically reports its active sessions to the leader, which
+ * keeps them alive, and each confirmed report renews the lease. So under any partition, no client believes its session
+ * to be alive for longer than the leader does.
  */
 export class ServingLease {
   readonly #world: Pick<CoordinatorWorld, 'clock' | 'timers'>
   readonly #log: LogAccess
   readonly #owner: ServingLeaseOwner
-  /** The number of this server. */
+  /** This server's random number; see `Joining`. */
   readonly #server: number
-  /** Whom the leader may not have heard of yet, and when this server last heard from them. */
+  /** Sessions whose activity the leader has not confirmed yet, with the time of their last packet. */
   readonly #touched = new Map<Session, number>()
   #untilMs = Number.NEGATIVE_INFINITY
   #epoch = 0
@@ -70,7 +70,7 @@ export class ServingLease {
     this.#touched.delete(session)
   }
 
-  /** Other objects are the sessions now; the leader still has to hear from whom this server has heard. */
+  /** Maps the unreported sessions to their new objects after a snapshot has replaced the state. */
   replaced(sessionOf: (id: bigint) => Session | undefined): void {
     const touched = [...this.#touched]
     this.#touched.clear()
@@ -83,7 +83,7 @@ export class ServingLease {
   readonly #tick = (): void => {
     const nowMs = this.#world.clock.monotonicMs()
     this.#owner.leadershipChanged(this.#log.leaderEpoch)
-    // A new leader does not know whose clients are here.
+    // A new leader does not know which sessions are connected here.
     if (this.#epoch !== this.#log.epoch)
       for (const session of this.#owner.connectedSessions()) this.touch(session)
     this.#epoch = this.#log.epoch

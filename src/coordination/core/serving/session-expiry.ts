@@ -4,21 +4,23 @@ import { SessionLeases } from '../session-leases.ts'
 import type { CoordinatorWorld } from './coordinator-world.ts'
 import { SERVING_LEASE_MS } from './serving-lease.ts'
 
-/** What the leader knows of a server that has clients. */
+/** The leader's record of a member that has clients. */
 interface ReportingServer {
-  /** When it last said whom it had heard from. */
+  /** Time of its last session report. */
   reportedMs: number
-  /** Whose clients are, or were, at it. */
+  /** The sessions that are or were connected to it. */
   readonly sessions: Set<Session>
 }
 
-/** Sessions that end with one entry of the log, and about how many ephemeral nodes with them: nobody is served meanwhile. */
+/**
+ * Limits on the sessions, and roughly on the ephemeral nodes, that one entry expires. Applying it blocks the server.
+ */
 const ENDED_MAX = 10_000
 const NODES_MAX = 20_000
 
 /**
- * Which of the sessions whose time is over end now; the others are named again a tick later. Those with few nodes come first,
- * so that nobody keeps them alive by having many.
+ * Selects the expired sessions to end now; the rest follow a tick later. Those with the fewest nodes come first, so
+ * that large sessions cannot keep small ones alive.
  */
 export function endedAtOnce(sessions: readonly Session[]): readonly Session[] {
   const fewestFirst = sessions.toSorted((one, other) => one.ephemerals.size - other.ephemerals.size)
@@ -30,13 +32,12 @@ export function endedAtOnce(sessions: readonly Session[]): readonly Session[] {
   return end === -1 ? fewestFirst : fewestFirst.slice(0, end)
 }
 
-/** A tick that comes later than this share of a tick after its time found the process asleep. */
+/** A tick that is late by more than this fraction of a tick means that the process was stalled. */
 const LATE_TICKS = 0.25
 
 /**
- * Finds, on the server that leads, the sessions whose clients have been silent for their whole time-out. Time during which
- * this process was stopped or busy is nobody's silence: it is taken out of the clock, and what arrived meanwhile is read
- * first. Nor is the silence of another server that of its clients.
+ * Finds expired sessions on the leader. Time in which this process was stalled is subtracted from the clock, and
+ * packets that arrived meanwhile are read first. A member's missing reports do not count against its clients either.
  */
 export class SessionExpiry {
   readonly #world: Pick<CoordinatorWorld, 'clock' | 'timers'>
@@ -61,8 +62,8 @@ export class SessionExpiry {
   }
 
   /**
-   * Grants every session its full time from now, and `graceMs` more, and begins to watch the time. So long a server that has
-   * not reported yet may go on answering clients.
+   * Starts the timer and grants every session a full timeout plus `graceMs`, the time for which a member that has not
+   * reported yet may still serve clients.
    */
   start(sessions: Iterable<Session>, graceMs: number): void {
     this.stop()
@@ -78,12 +79,12 @@ export class SessionExpiry {
     this.#servers.clear()
   }
 
-  /** Of no interest unless this server leads. */
+  /** Extends a session's lease. Has no effect unless this server is the leader. */
   touch(session: Session): void {
     if (this.#timer) this.#leases.touch(session, this.#nowMs())
   }
 
-  /** The session's client came to that server. */
+  /** Records that the session's client has connected to `server`. */
   joined(server: number, session: Session): void {
     if (!this.#timer) return
     const known = this.#servers.get(server)
@@ -91,7 +92,10 @@ export class SessionExpiry {
     this.#leases.touch(session, this.#nowMs() + (known ? 0 : this.#graceMs))
   }
 
-  /** A server said that it has heard from these, and by now from nobody else; at first it names all that are at it. */
+  /**
+   * Handles a member's report of the sessions that were active since its last one. The first report lists all its
+   * sessions.
+   */
   reported(server: number, sessions: readonly Session[]): void {
     if (!this.#timer) return
     const known = this.#servers.get(server) ?? { reportedMs: 0, sessions: new Set() }
@@ -115,7 +119,7 @@ export class SessionExpiry {
   #arm(): void {
     this.#dueMs = this.#world.clock.monotonicMs() + this.#tickMs
     this.#timer = this.#world.timers.after(this.#tickMs, () => {
-      // The sockets are read between a timer and the timer that it sets.
+      // A zero timer lets the event loop read the sockets before the tick.
       this.#timer = this.#world.timers.after(0, () => this.#tick())
     })
   }
@@ -128,14 +132,15 @@ export class SessionExpiry {
     if (expired.length > 0) this.#expire(expired)
   }
 
-  /** Until when it is known who was silent: the moment of the oldest report. */
+  /** The time up to which all session activity is known: that of the oldest report. */
   #knownUntilMs(): number {
     const nowMs = this.#nowMs()
     let knownMs = nowMs
     for (const [server, { reportedMs, sessions }] of this.#servers) {
       if (nowMs - reportedMs <= SERVING_LEASE_MS) knownMs = Math.min(knownMs, reportedMs)
       else {
-        // It serves nobody any more. Whom of its clients it answered last, nobody knows.
+        // The member's serving lease has expired. Its last contact with each client is unknown, so all get a full
+        // timeout.
         this.#servers.delete(server)
         for (const session of sessions) this.#leases.touch(session, nowMs)
       }

@@ -3,32 +3,31 @@ import type { Identities } from '../tree/acl-table.ts'
 import type { Zxid } from '../zxid.ts'
 import type { Stallable } from './outstanding.ts'
 
-/** A client's connection as the coordinator knows it: it asks for a session, owns it, watches, and hears what became of it all. */
+/** The coordinator's interface to a client connection, which owns a session and receives its replies and events. */
 export interface SessionOwner extends Stallable {
-  /** Undefined until `welcome`. */
+  /** Undefined until `attach`. */
   readonly session: Session | undefined
-  /** That of the session when it became this connection's; a later one belongs to another. */
+  /** The session's generation when it was attached. A later generation belongs to another connection. */
   readonly generation: number
-  /** First by its address, then by what it proved. */
+  /** The `ip` identity, followed by the authenticated ones. */
   readonly identities: Identities
-  /** The connection is closed. */
   readonly isClosed: boolean
-  /** The session is this connection's. */
+  /** Attaches the session and completes the handshake. */
   attach(session: Session): void
-  /** No such session, or not with that password. */
+  /** Rejects the handshake: the session is unknown or the password is wrong. */
   denySession(): void
-  /** The session ended or moved away: what is written still leaves. */
+  /** Closes the connection after flushing, because its session ended or moved. */
   dismiss(): void
   /** A write or close was applied, or failed; `body` is valid during the call only. */
   replied(number: number, zxid: Zxid, error: number, body: Uint8Array): void
-  /** The log did not take what was proposed for it, and nobody knows whether it will. */
+  /** Reports that the outcome of its proposal is unknown. */
   proposalFailed(reason: string): void
-  /** An event frame that is the same for all its watchers; valid during the call only. */
+  /** Sends an encoded event that all its watchers share. The frame is valid during the call only. */
   event(frame: Uint8Array): void
-  /** Whether it has to wait with further requests, because what it wrote woke too many. */
+  /** Pauses or resumes reading, for a connection whose write triggered too many events. */
   holdBack(isHeld: boolean): void
-  /** A line for people. */
+  /** The connection's line in `stat` and `cons`. */
   describe(): string
-  /** It has more watches than it may; `bound` says which bound. */
+  /** Closes the connection for exceeding the watch limit that `bound` describes. */
   exceededWatchLimit(bound: string): void
 }

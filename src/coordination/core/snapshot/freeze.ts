@@ -1,15 +1,15 @@
 import type { SessionState } from '../session.ts'
 import type { Node } from '../tree/node.ts'
 
-/** A snapshot under way: what it has not yet written is handed to it before it changes. */
+/** A snapshot in progress. Each record that it has not written yet is passed to it before the record changes. */
 export interface FrozenState {
   saveNode(node: Node): void
   saveSession(session: SessionState): void
 }
 
 /**
- * Copy on write by generation. A snapshot raises the generation; a record whose `frozen` equals it is in the
- * snapshot already or came after it, one whose `frozen` is lower must be saved before it changes.
+ * Copy-on-write by generation. A snapshot increments the generation. A record whose `frozen` equals it is already in
+ * the snapshot or was created later; a record with a lower value must be saved before it changes.
  */
 export class Freeze {
   generation = 0

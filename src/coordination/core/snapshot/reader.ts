@@ -12,8 +12,8 @@ import { ustring } from '../wire/jute.ts'
 import { RECORD, SNAPSHOT_MAGIC, SNAPSHOT_VERSION } from './format.ts'
 
 /**
- * Builds a state from the chunks of a `SnapshotWriter`, and hands it over when it is complete and its digest is
- * that of the state that was written.
+ * Builds a state from the chunks of a `SnapshotWriter`, and passes it to `loaded` once it is complete and its digest
+ * matches.
  */
 export class SnapshotReader implements SnapshotLoader {
   readonly #state: CoordinationState
@@ -39,7 +39,8 @@ export class SnapshotReader implements SnapshotLoader {
   }
 
   finish(): void {
-    if (this.#phase !== 'end') throw invalid(`the snapshot has no end: it stops in phase "${this.#phase}"`)
+    if (this.#phase !== 'end')
+      throw invalid(`the snapshot has no end record: it stops in phase "${this.#phase}"`)
     this.#phase = 'finished'
     this.#loaded(this.#state)
   }
@@ -53,11 +54,11 @@ export class SnapshotReader implements SnapshotLoader {
     else if (type === RECORD.ACL) this.#acls.push(this.#state.tree.acls.intern(aclList.read(reader)))
     else if (type === RECORD.HEADER) this.#header(reader)
     else if (type === RECORD.END) this.#end(reader)
-    else throw invalid(`no record has type ${type}`)
+    else throw invalid(`unknown record type ${type}`)
   }
 
   #header(reader: ByteReader): void {
-    if (reader.uint32() !== SNAPSHOT_MAGIC) throw invalid('the bytes are no coordination snapshot')
+    if (reader.uint32() !== SNAPSHOT_MAGIC) throw invalid('the data is not a coordination snapshot')
     const version = reader.uint8()
     if (version !== SNAPSHOT_VERSION)
       throw invalid(`the snapshot has version ${version}; this code reads version ${SNAPSHOT_VERSION}`)
@@ -77,27 +78,26 @@ export class SnapshotReader implements SnapshotLoader {
     session.nextNumber = nextNumber
     session.identities = idList.read(reader)
     session.identitiesHash = hashOfIdentities(session.identities)
-    if (this.#state.sessions.get(high, low) !== undefined)
-      throw invalid(`session ${session.id} is there twice`)
+    if (this.#state.sessions.get(high, low) !== undefined) throw invalid(`session ${session.id} occurs twice`)
     this.#state.sessions.add(session)
   }
 
   #node(reader: ByteReader): void {
     const path = ustring.read(reader)
     const acl = this.#acls[reader.uint32()]
-    if (acl === undefined) throw invalid(`node ${path} has an ACL that did not come before it`)
+    if (acl === undefined) throw invalid(`node ${path} refers to an ACL that has not been defined`)
     const creates = reader.int32()
     const expiry = reader.boolean()
       ? { ttlMs: reader.counter(), writtenLeaseMs: reader.counter() }
       : undefined
     const image = reader.bytes(reader.int32())
     if (!isValidPath(path) || !this.#state.tree.load({ path, acl, creates, expiry, image }))
-      throw invalid(`node ${path} is invalid, there twice, or has an image that contradicts itself`)
+      throw invalid(`node ${path} is invalid, occurs twice, or has an inconsistent image`)
   }
 
   #end(reader: ByteReader): void {
     const { tree, sessions } = this.#state
-    if (tree.missing !== undefined) throw invalid(`node ${tree.missing} is missing, and has children`)
+    if (tree.missing !== undefined) throw invalid(`node ${tree.missing} is missing, but has children`)
     for (const path of RESERVED_PATHS)
       if (tree.get(path) === undefined) throw invalid(`the reserved node ${path} is missing`)
     const expected = { nodes: reader.counter(), sessions: reader.counter(), digest: reader.uint32() }

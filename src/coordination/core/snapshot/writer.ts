@@ -8,12 +8,15 @@ import { aclList, idList } from '../wire/acl.ts'
 import { RECORD, SNAPSHOT_MAGIC, SNAPSHOT_VERSION } from './format.ts'
 import type { FrozenState } from './freeze.ts'
 
-/** A chunk is checked, written and loaded in one piece, and a few small deletions can hand in any amount. */
+/**
+ * Size at which a chunk is closed. A chunk is checksummed and loaded whole, and a few small deletes can save any amount
+ * of data.
+ */
 const FULL_CHUNK_BYTES = 64 * 1024
 
 /**
- * Writes the state as it was when this object was made, a chunk at a time, while the state goes on changing: what
- * is about to change and not yet written is handed in and written first.
+ * Writes the state as of this object's creation, a chunk at a time, while the state keeps changing. A record that is
+ * about to change is written first (see `Freeze`).
  */
 export class SnapshotWriter implements SnapshotCursor, FrozenState {
   readonly #state: CoordinationState
@@ -21,12 +24,12 @@ export class SnapshotWriter implements SnapshotCursor, FrozenState {
   readonly #sessions: Iterator<SessionState>
   readonly #nodes: Iterator<Node>
   readonly #acls = new Map<AclList, number>()
-  /** Chunks that come before what is pending. */
+  /** Closed chunks, which precede `#pending`. */
   readonly #full: Uint8Array[] = []
   #pending = new ByteWriter(4096)
-  /** What was handed out last is in it. */
+  /** The buffer of the chunk that was returned last. */
   #handedOut = new ByteWriter(4096)
-  /** Of the frozen state: by the time the end is written the present one has moved on. */
+  /** Counts of the frozen state. The live state has changed by the time the end record is written. */
   readonly #counts: { readonly nodes: number; readonly sessions: number; readonly digest: number }
   #phase: 'sessions' | 'nodes' | 'done' = 'sessions'
 
@@ -95,7 +98,7 @@ export class SnapshotWriter implements SnapshotCursor, FrozenState {
     idList.write(writer, session.identities)
   }
 
-  /** For one more record. */
+  /** Returns the writer for the next record. */
   #recordWriter(): ByteWriter {
     if (this.#pending.length >= FULL_CHUNK_BYTES) this.#full.push(this.#pending.copyAndReset())
     return this.#pending

@@ -3,20 +3,26 @@ import { type Acl, ANYONE, type Id, PERMISSION } from '../wire/acl.ts'
 import { type IpGrant, IpGrants } from './ip-grants.ts'
 import { parseIp, parseIpNetwork } from './ip-network.ts'
 
-/** Who a caller is beside anyone: `ip` by its address, `digest` by what it proved, `super` for all rights. */
+/**
+ * A caller's identities in addition to `world:anyone`: `ip` for its address, `digest` for its credentials, `super` for
+ * all rights.
+ */
 export type Identities = readonly Id[]
 
 export const SUPER: Id = { scheme: 'super', id: '' }
 
-/** What an entry takes beside its text, which is kept twice: in the entry and in the key. */
+/** Memory of an entry in addition to its text, which is stored twice: in the entry and in the key. */
 const ENTRY_OVERHEAD_BYTES = 100
-/** A longer list is no valid one: nobody is served while it is parsed and sorted. */
+/** Longest valid list. Parsing and sorting it blocks the server. */
 const ENTRIES_MAX = 1_000
-/** As many as a request can name one by one: `auth` makes up to 32 entries, 256 bytes each, of 16 bytes. */
+/**
+ * About as many entries as a request can list explicitly. A 16-byte `auth` entry expands to up to 32 entries of 256
+ * bytes.
+ */
 const ENTRIES_PER_TRANSACTION_MAX = 50_000
 /**
- * `auth` makes hundreds of bytes of each in a request, which no bound on requests can foresee: with it a list has at most
- * so many characters of names, and is no new one once all lists take so much memory.
+ * Limits on lists with `auth` entries, whose expansion the request size does not bound: the characters of names in one
+ * list, and the memory of all lists above which no new one is accepted.
  */
 const PROVED_CHARS_MAX = 64 * 1024
 const PROVED_TABLE_BYTES_MAX = 128 * 2 ** 20
@@ -25,21 +31,21 @@ const PROVED_TABLE_BYTES_MAX = 128 * 2 ** 20
 export class AclList {
   readonly entries: readonly Acl[]
   readonly key: string
-  /** What `world:anyone` may do: enough for nearly every caller. */
+  /** Permissions of `world:anyone`, which settle nearly every check. */
   readonly anyone: number
   readonly hash: number
-  /** About the memory it takes. */
+  /** Approximate memory used. */
   readonly bytes: number
-  /** Nodes that have it. */
+  /** Number of nodes with this list. */
   references = 0
   readonly #addresses: IpGrants | undefined
-  /** Permissions by digest: a small request can name thousands of lists, for a caller who is dozens of users. */
+  /** Permissions by digest. A small request can check thousands of lists for a caller with dozens of identities. */
   readonly #users = new Map<string, number>()
-  /** Who was checked last, and what he may do: one request can ask it tens of thousands of times. */
+  /** The last caller and its permissions, cached because one request can check the list tens of thousands of times. */
   #caller: Identities | undefined
   #allowed = 0
 
-  /** Its place in the table, as long as a node has it. */
+  /** Index in the table, valid while a node has this list. */
   number = 0
 
   constructor(entries: readonly Acl[], key: string) {
@@ -57,7 +63,7 @@ export class AclList {
     this.bytes = key.length * 4 + entries.length * ENTRY_OVERHEAD_BYTES
   }
 
-  /** Whether a caller has any of these permissions. */
+  /** True if the caller has any of these permissions. */
   permits(permission: number, identities: Identities): boolean {
     if ((this.anyone & permission) !== 0) return true
     if (identities !== this.#caller) {
@@ -78,13 +84,16 @@ export class AclList {
 /** Interned ACL lists: a million nodes share a handful. */
 export class AclTable {
   readonly #lists = new Map<string, AclList>()
-  /** Nodes name theirs by a number. A list that no node has stays until another takes its place: who deleted the node may ask. */
+  /**
+   * The lists by index. An unreferenced list stays until its slot is reused, because the deleting operation may still
+   * read it.
+   */
   readonly #byNumber: AclList[] = []
   readonly #freeNumbers: number[] = []
-  /** Of the lists with the one entry world:anyone, by its permissions. */
+  /** The lists with the single entry `world:anyone`, by permissions. */
   readonly #anyone = new Map<number, AclList>()
   #bytes = 0
-  /** Entries that the present transaction may still resolve; an operation by itself is bound by its list. */
+  /** Entries that the current multi may still resolve. A single operation is bounded by `ENTRIES_MAX`. */
   #entriesLeft = Number.POSITIVE_INFINITY
   readonly #seed: number
 
@@ -93,8 +102,8 @@ export class AclTable {
   }
 
   /**
-   * The list as a node may have it, duplicates dropped; undefined if it is not a valid one (-114). The scheme `auth`
-   * stands for what the caller has proved to be.
+   * Validates a list and drops its duplicates. Returns undefined if it is invalid (-114). The scheme `auth` expands to
+   * the caller's authenticated identities.
    */
   resolve(entries: readonly Acl[], caller: Identities): AclList | undefined {
     const [first] = entries
@@ -119,24 +128,24 @@ export class AclTable {
     return list.references > 0 || this.#bytes + list.bytes <= PROVED_TABLE_BYTES_MAX ? list : undefined
   }
 
-  /** An operation made of several begins, or is over. */
-  transaction(isUnderWay: boolean): void {
-    this.#entriesLeft = isUnderWay ? ENTRIES_PER_TRANSACTION_MAX : Number.POSITIVE_INFINITY
+  /** Marks the start or the end of a multi. */
+  transaction(isActive: boolean): void {
+    this.#entriesLeft = isActive ? ENTRIES_PER_TRANSACTION_MAX : Number.POSITIVE_INFINITY
   }
 
-  /** The one object for these entries; it stays in the table once a node has it. */
+  /** Returns the shared list for these entries. It enters the table when a node retains it. */
   intern(entries: readonly Acl[]): AclList {
     const unique = new Map(entries.map((entry) => [aclKey(entry), entry]))
     const key = [...unique.keys()].join('\n')
     return this.#lists.get(this.#indexKey(key)) ?? new AclList([...unique.values()], key)
   }
 
-  /** Keys that are compared one by one differ at their beginning. */
+  /** V8 compares very long keys one by one, so a hash prefix makes them differ early. */
   #indexKey(key: string): string {
     return key.length > HASHED_CHARS_MAX ? `${seededHash(key, this.#seed)}${key}` : key
   }
 
-  /** What nearly every node has, found without making a key. */
+  /** Fast path for the most common lists, which builds no key. */
   #forAnyone(entry: Acl): AclList {
     let list = this.#anyone.get(entry.permissions)
     if (list === undefined || list.references === 0) {
@@ -164,12 +173,12 @@ export class AclTable {
     this.#bytes -= list.bytes
   }
 
-  /** That of a node. */
+  /** The list with this index. */
   at(number: number): AclList {
     return this.#byNumber[number]!
   }
 
-  /** About the memory of all lists. */
+  /** Approximate memory of all lists. */
   get bytes(): number {
     return this.#bytes
   }
@@ -191,26 +200,26 @@ function isAnyone(entry: Acl): boolean {
   return entry.id.scheme === ANYONE.scheme && entry.id.id === ANYONE.id
 }
 
-/** For anyone, and of the permissions that there are: so of 32 kinds. */
+/** True for `world:anyone` with only defined permission bits, of which there are 32 combinations. */
 function isPlain(entry: Acl): boolean {
   return isAnyone(entry) && (entry.permissions & ~PERMISSION.ALL) === 0
 }
 
-/** A digest is `user:hash`. Other schemes than these need a provider that is not there. */
+/** A digest is `user:hash`. Other schemes need an authentication provider, which this server does not have. */
 function isAcceptable({ id }: Acl): boolean {
   if (id.scheme === 'digest') return hasTwoParts(id.id)
   if (id.scheme === 'ip') return parseIpNetwork(id.id) !== undefined
   return id.scheme === ANYONE.scheme && id.id === ANYONE.id
 }
 
-/** Two parts at the colons, where empty parts at the end do not count. */
+/** True if splitting at colons gives two parts, ignoring empty parts at the end. */
 function hasTwoParts(text: string): boolean {
   const parts = text.split(':')
   while (parts.length > 0 && parts.at(-1) === '') parts.pop()
   return parts.length === 2
 }
 
-/** What someone without ADMIN is shown: the hash of a digest is masked. */
+/** The entries as shown to a caller without ADMIN, with the digest hashes masked. */
 export function maskedEntries(entries: readonly Acl[]): readonly Acl[] {
   return entries.map((entry) =>
     entry.id.scheme === 'digest'
@@ -219,7 +228,7 @@ export function maskedEntries(entries: readonly Acl[]): readonly Acl[] {
   )
 }
 
-/** The name that people know an identity by. */
+/** The user name of an identity. */
 export function userOf({ scheme, id }: Id): string {
   return scheme === 'digest' ? id.split(':', 1)[0]! : id
 }

@@ -1,47 +1,47 @@
 import { assert } from '../../../base/index.ts'
 
-/** Addresses count in these: 31 bits for 32 GiB. */
+/** Unit of addresses, so that 31 bits cover 32 GiB. */
 const UNIT_BYTES = 16
 const UNIT_INTS = UNIT_BYTES / 4
 const PAGE_BITS = 14
 const IN_PAGE = 2 ** PAGE_BITS - 1
 const PAGE_BYTES_MAX = UNIT_BYTES * 2 ** PAGE_BITS
 const PAGE_BYTES_MIN = 1024
-/** Of so many pages or more a heap consists: a small one has small pages. */
+/** A new page has about this fraction of the heap's size, so a small heap has small pages. */
 const PAGES = 16
 /** Larger blocks have a page to themselves. */
 const SHARED_BYTES_MAX = PAGE_BYTES_MAX / 8
 const NO_BLOCK = -1
 
-/** Blocks of one size. */
+/** A page of equally sized blocks. */
 interface Page {
   readonly number: number
   readonly bytes: Uint8Array
   readonly ints: Int32Array
   readonly blockBytes: number
-  /** Blocks in use, the first free one that was in use before, and how many were ever. */
+  /** Number of blocks in use, head of the free list, and number of blocks ever used. */
   used: number
   free: number
   touched: number
 }
 
 /**
- * Memory for many small records that the garbage collector has nothing to do with: blocks by address, of some bytes more than
- * asked for. Pages without blocks in use are given back.
+ * A slab allocator for many small records, which keeps them out of the garbage collector's work. Block sizes are
+ * rounded up to size classes, and empty pages are released.
  */
 export class ByteHeap {
   readonly #pages: (Page | undefined)[] = []
   readonly #freeNumbers: number[] = []
-  /** Pages with room, by the size of their blocks in units. */
+  /** Pages with free blocks, by block size in units. */
   readonly #pagesWithSpace: (Set<Page> | undefined)[] = []
   #bytes = 0
 
-  /** Of all pages. */
+  /** Total size of all pages. */
   get bytes(): number {
     return this.#bytes
   }
 
-  /** The address of a block; what is in it is anything. */
+  /** Returns the address of an uninitialized block. */
   allocate(bytes: number): number {
     const blockBytes = blockBytesOf(bytes)
     const available = this.#pagesFor(blockBytes)
@@ -65,7 +65,8 @@ export class ByteHeap {
     page.free = (at * 4) / blockBytes
     page.used--
     available.add(page)
-    // One empty page stays: else every record that comes and goes would need a new one.
+    // One empty page is kept, so that a record that is repeatedly created and deleted does not allocate a page each
+    // time.
     if (page.used > 0 || (available.size === 1 && blockBytes <= SHARED_BYTES_MAX)) return
     available.delete(page)
     this.#pages[number] = undefined
@@ -73,7 +74,7 @@ export class ByteHeap {
     this.#bytes -= page.bytes.length
   }
 
-  /** The page that a block is in, as bytes and as numbers. */
+  /** The page that contains a block, as bytes and as int32 values. */
   bytesAt(address: number): Uint8Array {
     return this.#pages[address >>> PAGE_BITS]!.bytes
   }
@@ -103,7 +104,7 @@ export class ByteHeap {
   }
 }
 
-/** Where in its page a block begins: in its bytes, and in its numbers. */
+/** Offset of a block in its page, in bytes and in int32 values. */
 export function byteOffset(address: number): number {
   return (address & IN_PAGE) * UNIT_BYTES
 }
@@ -112,7 +113,7 @@ export function intOffset(address: number): number {
   return (address & IN_PAGE) * UNIT_INTS
 }
 
-/** How much a block for so many bytes has room for. Sizes are an eighth apart, so that other lengths can take its place. */
+/** The size class for `bytes`. Classes are an eighth apart, so that a block can be reused for similar lengths. */
 export function blockBytesOf(bytes: number): number {
   const step = Math.max(UNIT_BYTES, (1 << 28) >> Math.clz32(bytes - 1))
   return (bytes + step - 1) & -step

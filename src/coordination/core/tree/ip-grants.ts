@@ -1,12 +1,12 @@
 import type { IpNetwork } from './ip-network.ts'
 
-/** What an entry of a list allows to addresses. */
+/** The permissions that one ACL entry grants to a network. */
 export interface IpGrant {
   readonly permissions: number
   readonly network: IpNetwork
 }
 
-/** Addresses from `start` until before `end`. */
+/** The address range [start, end). */
 interface Span {
   readonly permissions: number
   readonly start: bigint
@@ -14,15 +14,15 @@ interface Span {
 }
 
 /**
- * What a list allows to addresses, as stretches in their order in which all may do the same: a small request can name
- * thousands of lists, of a thousand networks each.
+ * The `ip` entries of an ACL as sorted, disjoint ranges for binary search. A small request can check thousands of lists
+ * with a thousand networks each.
  */
 export class IpGrants {
-  /** Of several that begin at the same address the last counts. */
+  /** If several ranges start at the same address, the last one applies. */
   readonly #starts: bigint[] = []
   readonly #permissions: number[] = []
 
-  /** Two networks lie apart, or one within the other. */
+  /** Relies on any two networks being disjoint or nested. */
   constructor(grants: readonly IpGrant[]) {
     const around: Span[] = []
     const leave = (): void => this.#begin(around.pop()!.end, around.at(-1)?.permissions ?? 0)
@@ -35,7 +35,7 @@ export class IpGrants {
     while (around.length > 0) leave()
   }
 
-  /** The permissions of all networks that the address, of 4 or 16 bytes, lies in. */
+  /** The combined permissions of all networks that contain the address, which has 4 or 16 bytes. */
   of(address: Uint8Array): number {
     const number = numberOf(address)
     let [low, high] = [0, this.#starts.length]
@@ -63,7 +63,7 @@ function outerFirst(a: Span, b: Span): number {
   return Number(a.start - b.start || b.end - a.end)
 }
 
-/** The 1 in front keeps IPv4 and IPv6 apart. */
+/** The leading 1 keeps IPv4 and IPv6 apart. */
 function numberOf(address: Uint8Array): bigint {
   return address.reduce((number, byte) => (number << 8n) | BigInt(byte), 1n)
 }

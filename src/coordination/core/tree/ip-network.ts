@@ -1,12 +1,12 @@
-/** Addresses that an ACL names: `10.0.0.0/8`, `192.168.1.7`, `fd00::/8`. */
+/** A network in an ACL: `10.0.0.0/8`, `192.168.1.7`, `fd00::/8`. */
 export interface IpNetwork {
   /** 4 or 16 bytes. */
   readonly address: Uint8Array
-  /** How many of its bits count. */
+  /** Prefix length. */
   readonly bits: number
 }
 
-/** Undefined for what is neither an address nor a network. */
+/** Returns undefined unless the text is an address or a network. */
 export function parseIpNetwork(text: string): IpNetwork | undefined {
   const slash = text.indexOf('/')
   const address = parseIp(slash === -1 ? text : text.slice(0, slash))

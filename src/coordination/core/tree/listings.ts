@@ -1,17 +1,17 @@
-/** No client takes a longer reply, and nobody is served while it is made. */
+/** Longest list of children in a reply. No client accepts more, and building it blocks the server. */
 export const LISTING_BYTES_MAX: number = 64 * 2 ** 20
-/** Twice the longest list, so that there is always room for it beside others. */
+/** Twice the longest list, so that it always fits beside others. */
 const KEPT_BYTES_MAX = 2 * LISTING_BYTES_MAX
-/** What a list takes beside its bytes: a buffer, a view of it, a place in the table. */
+/** Memory of a cached list in addition to its bytes: a buffer, a view and a map entry. */
 const OVERHEAD_BYTES = 512
 
 /**
- * Names of children as a reply's vector, by node. Whoever may read makes them, on one server: so they are no part of the
- * memory of the tree, which refuses writes, and have a bound of their own.
+ * Cache of encoded child lists, by node. Any reader can fill it, on one server only, so it has its own limit and does
+ * not count towards the tree's memory, whose limit rejects writes.
  */
 export class Listings {
   readonly #kept = new Map<number, Uint8Array>()
-  /** Of lists that were refused as too long: each stands for MiB of the tree, so they are few. */
+  /** Lengths of the lists that were rejected as too long. They are few, because each takes megabytes of the tree. */
   readonly #lengths = new Map<number, number>()
   #bytes = 0
 
@@ -27,7 +27,7 @@ export class Listings {
     this.#lengths.set(node, bytes)
   }
 
-  /** Of a node that has none. Beyond the bound all others are forgotten: those in use come back. */
+  /** Caches the list of a node that has none cached. Above the limit the cache is cleared, and refills on demand. */
   keep(node: number, listing: Uint8Array): void {
     if (this.#bytes + bytesOf(listing) > KEPT_BYTES_MAX) {
       this.#kept.clear()

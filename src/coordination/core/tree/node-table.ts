@@ -4,31 +4,31 @@ import { hashText, seededHash } from '../hash.ts'
 import { ByteHeap, blockBytesOf, byteOffset, intOffset } from './byte-heap.ts'
 
 /**
- * A record, in the memory of the heap: these numbers, the path as UTF-8, and the node's image. Records name each other by ids,
- * which stay when a record moves; 0 is nobody.
+ * The int32 header fields of a node's record, which are followed by the path in UTF-8 and the node's image (data and
+ * Stat). Records refer to each other by id, which is stable when a record moves. Id 0 means no node.
  */
 export const FIELD = {
   PATH_BYTES: 0,
   IMAGE_BYTES: 1,
   PATH_HASH: 2,
-  /** Of the image's data with its length. */
+  /** Hash of the data and its length. */
   DATA_HASH: 3,
-  /** Its part in the digest at present. */
+  /** The node's current contribution to the digest. */
   HASH: 4,
   ACL: 5,
-  /** Children ever created: names sequential nodes; an int32 that goes on at its minimum. */
+  /** Number of children ever created, which numbers sequential nodes. An int32 that wraps around. */
   CREATES: 6,
-  /** The snapshot that it is already in, or that it came after. */
+  /** Snapshot generation; see `Freeze`. */
   FROZEN: 7,
   CHILDREN: 8,
   FIRST_CHILD: 9,
   PARENT: 10,
-  /** Brothers, in the order in which they came; before the first one is the last. */
+  /** Siblings in creation order. The first one's PREVIOUS is the last. */
   PREVIOUS: 11,
   NEXT: 12,
-  /** Next record whose path has a hash of the same bucket. */
+  /** Next record in the same hash bucket. */
   CHAINED: 13,
-  /** Of the path, for the index of this process alone. */
+  /** Seeded hash of the path, for this process's index only. */
   BUCKET_HASH: 14,
 } as const
 const HEAD_INTS = 15
@@ -37,12 +37,12 @@ const IDS_MIN = 16
 const NO_NODE = 0
 
 /**
- * The records of all nodes, by id and by path. Neither the collector of garbage nor a table that grows ever stops the server
- * for long, however many there are: records are bytes in pages, and the index grows by one bucket at a time (Litwin 1980).
+ * The records of all nodes, by id and by path. Neither garbage collection nor rehashing stalls the server, however
+ * large the tree: records are bytes in pages, and the index grows one bucket at a time (linear hashing, Litwin 1980).
  */
 export class NodeTable {
   readonly #heap = new ByteHeap()
-  /** By id. */
+  /** Record addresses by id. */
   #addresses = new Int32Array(IDS_MIN)
   readonly #freeIds: number[] = []
   #idsEnd = 1
@@ -50,7 +50,7 @@ export class NodeTable {
   /** The first record of each bucket. */
   #buckets = new Int32Array(IDS_MIN)
   #bucketCount = 8
-  /** Of a hash, as many bits as name all buckets. */
+  /** Mask of the hash bits that cover all buckets. */
   #mask = 7
   readonly #scratch = new ByteWriter(256)
   readonly #seed: number
@@ -63,17 +63,17 @@ export class NodeTable {
     return this.#size
   }
 
-  /** Ids are below this. */
+  /** Exclusive upper bound of the ids. */
   get idsEnd(): number {
     return this.#idsEnd
   }
 
-  /** Of memory, with what is free in it. */
+  /** Memory used, including free blocks. */
   get bytes(): number {
     return this.#heap.bytes + (this.#addresses.length + this.#buckets.length) * 4
   }
 
-  /** A record with that path and room for an image of so many bytes; nobody finds it before it is `add`ed. */
+  /** Allocates a record with space for an image of `imageBytes`. It is not indexed until `add`. */
   make(path: string, imageBytes: number): number {
     const scratch = this.#scratch
     scratch.reset()
@@ -92,14 +92,13 @@ export class NodeTable {
     return id
   }
 
-  /** The memory of a record that nobody finds any more. */
+  /** Frees a record that is no longer indexed. */
   release(id: number): void {
     this.#heap.free(this.#addresses[id]!)
     this.#addresses[id] = NO_ADDRESS
     this.#freeIds.push(id)
   }
 
-  /** Whether an id is in use. */
   isInUse(id: number): boolean {
     return this.#addresses[id] !== NO_ADDRESS
   }
@@ -114,7 +113,7 @@ export class NodeTable {
     this.#heap.intsAt(address)[intOffset(address) + field] = value
   }
 
-  /** Where the image is: `bytesOf(id)` from `imageAt(id)` on. */
+  /** The page that holds the record. The image starts at `imageAt(id)`. */
   bytesOf(id: number): Uint8Array {
     return this.#heap.bytesAt(this.#addresses[id]!)
   }
@@ -136,8 +135,8 @@ export class NodeTable {
   }
 
   /**
-   * Gives the record room for an image of another length, which ends with the same `tailBytes`; its other bytes are anything
-   * then. Returns the address of what it was before, if that is to be kept for `restore` or `forget`.
+   * Resizes the record's image, keeping its last `tailBytes`; the other bytes are undefined afterwards. With
+   * `keepsOld`, returns the address of the old record, for `restore` or `forget`.
    */
   resize(id: number, imageBytes: number, tailBytes: number, keepsOld: boolean): number | undefined {
     const before = this.#addresses[id]!
@@ -157,7 +156,7 @@ export class NodeTable {
     return keepsOld ? before : undefined
   }
 
-  /** Puts the record back to where it was, with its old path and image, and everything else as it is now. */
+  /** Reverts the record to the old path and image at `address`, keeping its current links and other header fields. */
   restore(id: number, address: number): void {
     const present = this.#addresses[id]!
     if (present === address) return
@@ -169,7 +168,7 @@ export class NodeTable {
     this.#addresses[id] = address
   }
 
-  /** What `resize` kept. */
+  /** Frees an old record that `resize` kept. */
   forget(address: number): void {
     this.#heap.free(address)
   }
@@ -182,14 +181,14 @@ export class NodeTable {
     return id
   }
 
-  /** Into the index. */
+  /** Adds the record to the path index. */
   add(id: number): void {
     this.#size++
     if (this.#size > this.#bucketCount) this.#split()
     this.#chain(id)
   }
 
-  /** Out of the index. */
+  /** Removes the record from the path index. */
   remove(id: number): void {
     const bucket = this.#bucketOf(this.get(id, FIELD.BUCKET_HASH))
     const next = this.get(id, FIELD.CHAINED)
@@ -203,7 +202,7 @@ export class NodeTable {
     this.set(before, FIELD.CHAINED, next)
   }
 
-  /** Puts a child at the end of its parent's list. */
+  /** Appends a child to its parent's list. */
   link(id: number, parent: number): void {
     const first = this.get(parent, FIELD.FIRST_CHILD)
     this.set(id, FIELD.PARENT, parent)
@@ -241,7 +240,7 @@ export class NodeTable {
     return bytes
   }
 
-  /** The names of the children: int32 count, then of each an int32 length and the bytes. */
+  /** The encoded names of the children: an int32 count, then an int32 length and the bytes of each name. */
   listing(parent: number): Uint8Array {
     const first = this.get(parent, FIELD.FIRST_CHILD)
     const nameAt = this.#nameAt(parent)
@@ -251,7 +250,7 @@ export class NodeTable {
     return writer.view()
   }
 
-  /** Children, their children, and so on: with a stack of its own, since a path has as many levels as fit into a packet. */
+  /** Counts all descendants. Iterative, because a path may have as many levels as fit in a packet. */
   countBelow(top: number): number {
     let count = 0
     const parents = [top]
@@ -263,7 +262,7 @@ export class NodeTable {
     return count
   }
 
-  /** Where in the path of a child its name begins. */
+  /** Offset of a child's name in its path. */
   #nameAt(parent: number): number {
     const parentBytes = this.get(parent, FIELD.PATH_BYTES)
     // The root ends with its slash.
@@ -295,7 +294,7 @@ export class NodeTable {
     this.#buckets[bucket] = id
   }
 
-  /** One bucket more: it takes its share of those of another. */
+  /** Adds one bucket and moves its share of the records from the bucket that it splits. */
   #split(): void {
     const added = this.#bucketCount++
     if (added > this.#mask) this.#mask = this.#mask * 2 + 1
@@ -316,7 +315,7 @@ export class NodeTable {
     const start = byteOffset(this.#addresses[id]!) + HEAD_BYTES
     let at = this.get(id, FIELD.PATH_BYTES) === length ? 0 : length
     while (at < length && bytes[start + at] === path.charCodeAt(at) && bytes[start + at]! < 0x80) at++
-    // Nearly always all of it is ASCII, and the same, since the hashes are.
+    // Fast path: the path is nearly always ASCII, and equal because the hashes are.
     return (at === length && length === this.get(id, FIELD.PATH_BYTES)) || this.pathOf(id) === path
   }
 }

@@ -8,29 +8,32 @@ import type { Zxid } from '../zxid.ts'
 import type { AclList, AclTable } from './acl-table.ts'
 import { FIELD, type NodeTable } from './node-table.ts'
 
-/** Bytes of the data's length in front of an image. */
+/** Size of the data length at the start of an image. */
 const LENGTH_BYTES = 4
 
-/** How a node goes by itself. */
+/** The expiry rule of a container or TTL node. */
 export interface ExpiryPolicy {
-  /** Of a container 0: it goes once it has no children, after it had some. Of a TTL node the time without new data, ms. */
+  /**
+   * For a TTL node, the time without a write after which it expires, in ms. 0 for a container, which expires once its
+   * last child is deleted.
+   */
   readonly ttlMs: number
-  /** Replicated time of its creation or its last new data; kept of TTL nodes only. */
+  /** Replicated time of the creation or the last write. Only used for TTL nodes. */
   writtenLeaseMs: number
 }
 
-/** Where nodes are kept, and what they refer to. */
+/** The node table and the other tables that nodes refer to. */
 export interface NodeContext {
   readonly table: NodeTable
   readonly acls: AclTable
   readonly sessions: Pick<SessionTable, 'get'>
-  /** By node. */
+  /** By node id. */
   readonly expiring: ReadonlyMap<number, ExpiryPolicy>
 }
 
 /**
- * One node, as long as one looks at it: what is kept is its record. Its data and figures are there as the body of its getData
- * reply (int32 length, data, Stat), so that answering is one copy.
+ * A short-lived view of one node's record. The data and Stat are stored as the body of a getData reply (int32 length,
+ * data, Stat), called the image, so that a read is one copy.
  */
 export class Node {
   readonly id: number
@@ -54,7 +57,7 @@ export class Node {
     return this.#context.acls.at(this.#table.get(this.id, FIELD.ACL))
   }
 
-  /** The session it ends with. */
+  /** The session that owns an ephemeral node. */
   get owner(): SessionState | undefined {
     if (!this.#isOwned()) return undefined
     const high = this.#get(STAT_OFFSET.EPHEMERAL_OWNER) >>> 0
@@ -73,7 +76,7 @@ export class Node {
     return this.#table.get(this.id, FIELD.CHILDREN)
   }
 
-  /** The snapshot that it is already in, or that it came after. */
+  /** Snapshot generation; see `Freeze`. */
   get frozen(): number {
     return this.#table.get(this.id, FIELD.FROZEN)
   }
@@ -90,7 +93,7 @@ export class Node {
     return this.#get(STAT_OFFSET.AVERSION)
   }
 
-  /** Whether it goes by itself at this replicated time. */
+  /** True if this container or TTL node has expired at the given replicated time. */
   isDue(leaseMs: number): boolean {
     const { expiry } = this
     if (expiry === undefined || this.childCount > 0) return false
@@ -103,7 +106,7 @@ export class Node {
     return this.#after(STAT_OFFSET.MZXID, zxid)
   }
 
-  /** True if a child came or went after `zxid`. */
+  /** True if a child was created or deleted after `zxid`. */
   childrenChangedAfter(zxid: Zxid): boolean {
     return this.#after(STAT_OFFSET.PZXID, zxid)
   }
@@ -112,7 +115,7 @@ export class Node {
     return this.#table.get(this.id, FIELD.IMAGE_BYTES)
   }
 
-  /** With its length, as Jute has it. */
+  /** Writes the path as a Jute string. */
   writePath(writer: ByteWriter): void {
     const [bytes, end] = [this.#table.get(this.id, FIELD.PATH_BYTES), this.#table.imageAt(this.id)]
     writer.int32(bytes)
@@ -129,7 +132,7 @@ export class Node {
     writer.range(this.#table.bytesOf(this.id), at, at + STAT_BYTES)
   }
 
-  /** Of a node that has nothing yet. */
+  /** Initializes the image of a new node. */
   begin(data: Uint8Array | null, { zxid, wallMs }: Stamp, owner: SessionState | undefined): void {
     const bytes = this.#table.bytesOf(this.id)
     this.#putData(data)
@@ -146,7 +149,9 @@ export class Node {
     this.#put(STAT_OFFSET.EPHEMERAL_OWNER + 4, owner.idLow)
   }
 
-  /** False if an image contradicts itself, or names an owner that is not there. */
+  /**
+   * Initializes the node from a snapshot's image. Returns false if the image is inconsistent or its owner is unknown.
+   */
   beginAs(image: Uint8Array): boolean {
     if (image.length < LENGTH_BYTES + STAT_BYTES) return false
     const bytes = this.#table.bytesOf(this.id)
@@ -158,7 +163,7 @@ export class Node {
     return this.owner !== undefined || !this.#isOwned()
   }
 
-  /** `keepsOld`: returns where the old data are, which somebody may want back. */
+  /** With `keepsOld`, returns the address of the old record, for a rollback. */
   replaceData(data: Uint8Array | null, { zxid, wallMs }: Stamp, keepsOld: boolean): number | undefined {
     const imageBytes = imageBytesOf(data)
     const moves = keepsOld || imageBytes !== this.imageBytes
@@ -181,7 +186,7 @@ export class Node {
     this.#put(STAT_OFFSET.AVERSION, -1)
   }
 
-  /** A child was created; `childrenChanged` follows. */
+  /** Counts a created child. `childrenChanged` must follow. */
   childCreated(): void {
     this.#table.set(this.id, FIELD.CREATES, (this.creates + 1) | 0)
   }
@@ -192,12 +197,12 @@ export class Node {
     putZxid(this.#table.bytesOf(this.id), this.#statAt() + STAT_OFFSET.PZXID, zxid)
   }
 
-  /** Old data come back with their hash: a few bytes of a request can touch a megabyte. */
+  /** The data is not hashed again, because a small request can touch a megabyte. The old record has the old hash. */
   restoreStat(stat: Uint8Array): void {
     this.#table.bytesOf(this.id).set(stat, this.#statAt())
   }
 
-  /** What this node adds to the digest: path, data, Stat, creates, ACL, how it goes by itself. */
+  /** The node's contribution to the digest: path, data, Stat, creates, ACL and expiry rule. */
   computeHash(): number {
     const [table, id, statAt] = [this.#table, this.id, this.#statAt()]
     const dataHash = table.get(id, FIELD.DATA_HASH) >>> 0
@@ -243,7 +248,7 @@ export class Node {
   }
 }
 
-/** What the image of a node with this data takes. */
+/** Size of the image of a node with this data. */
 export function imageBytesOf(data: Uint8Array | null): number {
   return LENGTH_BYTES + (data?.length ?? 0) + STAT_BYTES
 }

@@ -17,15 +17,15 @@ const CONFIG_PATH = '/zookeeper/config'
 const GENESIS: Stamp = { zxid: ZXID_ZERO, wallMs: 0, leaseMs: 0 }
 const NO_DATA = new Uint8Array(0)
 
-/** What a node ends with, if with anything. */
+/** The lifetime of a new node. Empty for a persistent one. */
 export interface Lifetime {
-  /** Its session. */
+  /** The session that owns an ephemeral node. */
   readonly owner?: SessionState
-  /** See `Mortality`. */
+  /** See `ExpiryPolicy`. */
   readonly ttlMs?: number
 }
 
-/** A node as a snapshot has it. */
+/** A node read from a snapshot. */
 export interface LoadedNode {
   readonly path: string
   readonly acl: AclList
@@ -35,8 +35,8 @@ export interface LoadedNode {
 }
 
 /**
- * All nodes by full path, the owners of the ephemeral ones, and the digest of it all. The methods that change it
- * check nothing: operations do. Between `begin` and `commit` every change can be taken back.
+ * The znode tree: all nodes by path, the owners of the ephemeral ones, and the digest. Its methods do not validate; the
+ * operations do. Changes between `begin` and `commit` can be rolled back.
  */
 export class Tree {
   readonly acls: AclTable
@@ -48,12 +48,12 @@ export class Tree {
   #digest = 0
   readonly #oldStats = new ByteWriter(0)
   #undo: UndoLog | undefined
-  /** Whoever deleted it still looks at it; 0 if there is none. */
+  /** The last deleted node, or 0. Its record is freed later, because the deleting operation still reads it. */
   #deleted = 0
   readonly #listings = new Listings()
-  /** How many nodes are below some, until any comes or goes. */
+  /** Cached descendant counts, valid until any node is created or deleted. */
   readonly #counts = new Map<number, number>()
-  /** Loaded before their parents, by the paths of those. */
+  /** Nodes that were loaded before their parent, by the parent's path. */
   readonly #orphans = new Map<string, number[]>()
 
   constructor(freeze: Freeze, sessions: NodeContext['sessions'], seed: number) {
@@ -63,7 +63,7 @@ export class Tree {
     this.#context = { table: this.#table, acls: this.acls, sessions, expiring: this.#expiring }
   }
 
-  /** The reserved nodes, as a new server has them. */
+  /** Creates the nodes that a new server starts with. */
   createReservedNodes(): void {
     for (const path of RESERVED_PATHS) {
       const node = this.#make(path, NO_DATA, GENESIS, undefined)
@@ -78,12 +78,15 @@ export class Tree {
     }
   }
 
-  /** Notes that a backup begins a new cluster here: as a change of the node that stands for the ensemble. */
+  /** Records a restore from a backup as a write to `/zookeeper/config`. */
   markRestored(stamp: Stamp): void {
     this.setData(this.get(CONFIG_PATH)!, NO_DATA, stamp)
   }
 
-  /** If so, any node may be older than it was at `seen`, which its own zxids do not tell. */
+  /**
+   * True if a restore followed `seen`. Any node may then be older than it was at `seen`, which its own zxids do not
+   * show.
+   */
   wasRestoredAfter(seen: Zxid): boolean {
     return this.get(CONFIG_PATH)!.changedAfter(seen)
   }
@@ -108,13 +111,13 @@ export class Tree {
     return this.#digest
   }
 
-  /** In no order; those that come while it is read may be left out. */
+  /** Iterates in no order. Nodes created meanwhile may be skipped. */
   *nodes(): Generator<Node> {
     for (let id = 1; id < this.#table.idsEnd; id++)
       if (id !== this.#deleted && this.#table.isInUse(id)) yield new Node(this.#context, id)
   }
 
-  /** Containers and TTL nodes; those that come while it is read are read, too. */
+  /** Iterates over the containers and TTL nodes, including those created meanwhile. */
   *expiringNodes(): Generator<Node> {
     for (const id of this.#expiring.keys()) yield new Node(this.#context, id)
   }
@@ -124,7 +127,7 @@ export class Tree {
     return new Node(this.#context, this.#table.get(node.id, FIELD.PARENT))
   }
 
-  /** The names of the children as a vector, kept until they change: lists are read far more often than they change. */
+  /** The encoded names of the children. Cached, because lists are read far more often than they change. */
   listing(node: Node): Uint8Array {
     let listing = this.#listings.of(node.id)
     if (listing === undefined) {
@@ -134,14 +137,14 @@ export class Tree {
     return listing
   }
 
-  /** False if the names of its children are too much for a reply, or for so many bytes of one. */
+  /** False if the encoded names of the children exceed `bytesMax`. */
   isListable(node: Node, bytesMax: number = LISTING_BYTES_MAX): boolean {
     const bytes = this.#listings.lengthOf(node.id) ?? this.#table.listingBytes(node.id)
     if (bytes > bytesMax) this.#listings.keepLength(node.id, bytes)
     return bytes <= bytesMax
   }
 
-  /** The nodes below, on all levels. Counted once: a few bytes ask for it, and a large tree takes long. */
+  /** The number of descendants. Cached, because the request is small and counting a large tree is slow. */
   countBelow(node: Node): number {
     let count = this.#counts.get(node.id)
     if (count === undefined) {
@@ -198,7 +201,7 @@ export class Tree {
     this.#rehash(node)
   }
 
-  /** From here on changes can be taken back. */
+  /** Starts a transaction that can be rolled back. */
   begin(): void {
     assert(this.#undo === undefined, 'one transaction at a time')
     this.#releaseDeleted()
@@ -212,7 +215,7 @@ export class Tree {
     for (const { node, isNew } of steps) if (!isNew) this.#table.release(node.id)
   }
 
-  /** Takes back everything since `begin`. */
+  /** Reverts all changes since `begin`. */
   rollback(): void {
     const { steps, savedNodes: saved } = this.#endTransaction()
     for (const { node, isNew, acl, expiry } of steps.reverse()) {
@@ -230,7 +233,10 @@ export class Tree {
     for (const [id, before] of saved) this.#restore(new Node(this.#context, id), before)
   }
 
-  /** False if it contradicts itself or what was loaded before. Children may come before their parents. */
+  /**
+   * Adds a node from a snapshot; children may precede their parents. Returns false if it is inconsistent or a
+   * duplicate.
+   */
   load({ path, acl, creates, expiry, image }: LoadedNode): boolean {
     if (this.#table.find(path) !== 0) return false
     const node = new Node(this.#context, this.#table.make(path, image.length), path)
@@ -264,7 +270,7 @@ export class Tree {
     return node
   }
 
-  /** The caller sees to its parent. */
+  /** The caller links the node to its parent. */
   #insert(node: Node, acl: AclList, expiry: ExpiryPolicy | undefined): void {
     node.frozen = this.#freeze.generation
     this.#table.add(node.id)
@@ -277,7 +283,7 @@ export class Tree {
     this.#forgetCounts()
   }
 
-  /** Also from its parent's list. Its record stays. */
+  /** Also unlinks the node from its parent. Its record is not freed. */
   #remove(node: Node): void {
     const { id, path, owner, acl } = node
     this.#digest = (this.#digest - this.#table.get(id, FIELD.HASH)) >>> 0
@@ -290,7 +296,7 @@ export class Tree {
     this.#forgetCounts()
   }
 
-  /** Clearing a map makes a new table, even if it was empty. */
+  /** Clearing a Map allocates a new table even if it is empty. */
   #forgetCounts(): void {
     if (this.#counts.size > 0) this.#counts.clear()
   }

@@ -2,7 +2,7 @@ import type { ByteWriter } from '../../../bytes/index.ts'
 import type { AclList } from './acl-table.ts'
 import type { ExpiryPolicy, Node } from './node.ts'
 
-/** A node that came or went, with what it loses when it goes. */
+/** A create or a delete, with the properties that a delete discards. */
 interface Step {
   readonly node: Node
   readonly isNew: boolean
@@ -10,26 +10,28 @@ interface Step {
   readonly expiry: ExpiryPolicy | undefined
 }
 
-/** What a node was before a transaction. */
+/** The state of a node before the transaction. */
 export interface SavedNode {
-  /** Where its record was while it had other data; undefined if they were not replaced. */
+  /** Address of its old record. Undefined unless its data was replaced. */
   address: number | undefined
-  /** Where its Stat is among those that were put aside. */
+  /** Offset of its old Stat in the shared buffer. */
   readonly statAt: number
   readonly creates: number
   readonly acl: AclList
   readonly writtenLeaseMs: number | undefined
 }
 
-/** How to take back what a transaction has done so far. */
+/** The information needed to roll back a multi. */
 export class UndoLog {
-  /** First one first. */
+  /** Oldest first. */
   readonly steps: Step[] = []
-  /** By node, of those that have changed. */
+  /** The saved state of each changed node, by id. */
   readonly savedNodes: Map<number, SavedNode> = new Map()
   readonly #stats: ByteWriter
 
-  /** `stats` is memory that one transaction after the other uses: an array for each Stat would cost more than its change. */
+  /**
+   * `stats` is reused by all transactions, because allocating an array for each Stat would cost more than the change.
+   */
   constructor(stats: ByteWriter) {
     this.#stats = stats
     stats.reset()
@@ -39,7 +41,7 @@ export class UndoLog {
     this.steps.push({ node, isNew, acl: node.acl, expiry: node.expiry })
   }
 
-  /** Before the node changes. */
+  /** Saves the node's state, once. Call it before the node changes. */
   save(node: Node): SavedNode {
     let saved = this.savedNodes.get(node.id)
     if (saved === undefined) {

@@ -1,9 +1,9 @@
 import { int, type JuteRecord, type JuteVector, lenientString, record, vector } from './jute.ts'
 
-/** What an ACL entry may allow; bits that add up. */
+/** The permission bits of an ACL entry. */
 export const PERMISSION = { READ: 1, WRITE: 2, CREATE: 4, DELETE: 8, ADMIN: 16, ALL: 31 } as const
 
-/** Whom it allows: `world:anyone`, `digest:user:hash`, `ip:10.0.0.0/8`. */
+/** An identity: `world:anyone`, `digest:user:hash`, `ip:10.0.0.0/8`. */
 export interface Id {
   readonly scheme: string
   readonly id: string
@@ -24,7 +24,7 @@ export const aclList: JuteVector<Acl> = vector(acl)
 
 export const ANYONE: Id = { scheme: 'world', id: 'anyone' }
 
-/** Everyone may do everything: the usual list. */
+/** ZooKeeper's OPEN_ACL_UNSAFE: all permissions for everyone. */
 export const OPEN_ACL: readonly Acl[] = [{ permissions: PERMISSION.ALL, id: ANYONE }]
 
 export const READ_ACL: readonly Acl[] = [{ permissions: PERMISSION.READ, id: ANYONE }]

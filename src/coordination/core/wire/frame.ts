@@ -22,7 +22,7 @@ export function frameBytes(
   if (length < 0 || length > maxPacketBytes)
     throw coordinationError(
       'COORDINATION_PACKET_TOO_LARGE',
-      `packet claims ${length} bytes; allowed: 0 to ${maxPacketBytes}`,
+      `packet declares ${length} bytes; allowed: 0 to ${maxPacketBytes}`,
     )
   return FRAME_HEADER_BYTES + length
 }

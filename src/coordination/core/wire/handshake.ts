@@ -20,7 +20,7 @@ export interface ConnectRequest extends ConnectRequestFields {
 
 interface ConnectResponseFields {
   readonly protocolVersion: number
-  /** Negotiated; 0 refuses: the session is unknown, expired, or not the caller's. */
+  /** The negotiated timeout. 0 rejects the session: it is unknown or expired, or the password is wrong. */
   readonly timeoutMs: number
   readonly sessionId: bigint
   readonly password: Uint8Array | null

@@ -2,7 +2,7 @@ import type { ByteWriter } from '../../../bytes/index.ts'
 import type { Zxid } from '../zxid.ts'
 import { boolean, int, type JuteRecord, long, record } from './jute.ts'
 
-/** Xids that no request counts up to; the packet's kind can be told from them. */
+/** Reserved xids, which identify the kind of packet. */
 export const RESERVED_XID = { NOTIFICATION: -1, PING: -2, AUTH: -4, SET_WATCHES: -8 } as const
 
 export interface RequestHeader {
@@ -50,7 +50,7 @@ export function endReply(writer: ByteWriter, at: number, error: number): void {
 const REPLY_ERROR_OFFSET = 16
 const REPLY_BODY_OFFSET = 20
 
-/** Stands before each operation of a multi and before each of its results; the last has `done` and nothing after. */
+/** Precedes each operation of a multi and each of its results. The last header has `done` set and no body. */
 export interface MultiHeader {
   readonly type: number
   readonly done: boolean

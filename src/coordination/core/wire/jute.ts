@@ -6,7 +6,7 @@ import { type ByteReader, type ByteWriter, bytesError } from '../../../bytes/ind
  */
 export interface JuteType<Value> {
   readonly name: string
-  /** The fewest bytes a value can take: bounds the items that a vector may claim to hold. */
+  /** Minimum encoded size of a value, which bounds the count that a vector may declare. */
   readonly minBytes: number
   read(reader: ByteReader): Value
   write(writer: ByteWriter, value: Value): void
@@ -72,7 +72,7 @@ export const long: JuteType<bigint> = {
   write: (writer, value) => writer.int64(value),
 }
 
-/** A time: signed 64 bits, ms since 1970. What no number holds exactly is refused. */
+/** A time in ms since 1970, as signed 64 bits. Values that are not safe integers are rejected. */
 export const milliseconds: JuteType<number> = {
   name: 'milliseconds',
   minBytes: 8,

@@ -1,26 +1,26 @@
 import { int, type JuteRecord, long, milliseconds, record } from './jute.ts'
 
-/** What a server knows of a node: 68 bytes. */
+/** The metadata of a node, as in ZooKeeper. */
 export interface Stat {
-  /** Transaction that created the node: rises over all nodes, so it serves as a fencing token. */
+  /** The zxid of the creation. It increases across all nodes, so it can serve as a fencing token. */
   readonly czxid: bigint
-  /** Transaction of the last change of the data. */
+  /** The zxid of the last write of the data. */
   readonly mzxid: bigint
-  /** Creation, by the wall clock of the server, ms since 1970; for display. */
+  /** Creation time by the server's wall clock, in ms since 1970. For display only. */
   readonly ctimeMs: number
-  /** Last change of the data, likewise. */
+  /** Time of the last write of the data, by the same clock. */
   readonly mtimeMs: number
-  /** Changes of the data since the creation; skips -1, which means "any" in a request. */
+  /** Number of writes of the data since the creation. It skips -1, which means "any" in a request. */
   readonly version: number
   /** 2 · (children ever created) − (children now). */
   readonly cversion: number
-  /** Changes of the ACL. */
+  /** Number of changes of the ACL. */
   readonly aversion: number
-  /** Session that the node ends with; 0 for a node that stays. */
+  /** Id of the session that owns an ephemeral node. 0 for other nodes. */
   readonly ephemeralOwner: bigint
   readonly dataLength: number
   readonly childCount: number
-  /** Transaction of the last creation or deletion of a child. */
+  /** The zxid of the last creation or deletion of a child. */
   readonly pzxid: bigint
 }
 
@@ -40,7 +40,7 @@ export const stat: JuteRecord<Stat> = record('Stat', {
 
 export const STAT_BYTES = 68
 
-/** Where each field of a serialized Stat begins: nodes keep theirs in this form. */
+/** Offsets of the fields in an encoded Stat, the form in which nodes store it. */
 export const STAT_OFFSET = {
   CZXID: 0,
   MZXID: 8,

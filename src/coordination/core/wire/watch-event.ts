@@ -12,7 +12,7 @@ export const EVENT_TYPE = {
 } as const
 export type EventType = (typeof EVENT_TYPE)[keyof typeof EVENT_TYPE]
 
-/** What happened to a node; its parent's `CHILDREN_CHANGED` follows from it. */
+/** The type of a change to a node. The parent's `CHILDREN_CHANGED` is derived from it. */
 export type ChangeType =
   | typeof EVENT_TYPE.CREATED
   | typeof EVENT_TYPE.DELETED
@@ -20,7 +20,7 @@ export type ChangeType =
 
 export const KEEPER_STATE = {
   DISCONNECTED: 0,
-  /** What a server sends with every event. */
+  /** The state that a server sends with every event. */
   SYNC_CONNECTED: 3,
   AUTH_FAILED: 4,
   CONNECTED_READ_ONLY: 5,
