@@ -23,20 +23,36 @@ export interface RealPostgres {
 }
 
 /** A real PostgreSQL on a free port of the loopback and a temporary folder. It refuses to run as root. */
-export async function startRealPostgres(settings: readonly string[] = []): Promise<RealPostgres> {
+export function startRealPostgres(settings: readonly string[] = []): Promise<RealPostgres> {
+  const initdb = ['--username', 'postgres', '--auth', 'trust', '--no-sync', '--locale', 'C.UTF-8']
+  return startFrom('initdb', initdb, settings)
+}
+
+/** A streaming replica of a running server. */
+export function startRealPostgresReplica({ url }: RealPostgres): Promise<RealPostgres> {
+  const backup = ['--dbname', url, '--write-recovery-conf', '--checkpoint', 'fast', '--no-sync']
+  return startFrom('pg_basebackup', backup, [])
+}
+
+/** Starts a server on a data directory that `program` has filled. */
+async function startFrom(
+  program: string,
+  programArgs: readonly string[],
+  settings: readonly string[],
+): Promise<RealPostgres> {
   const folder = await mkdtemp(join(tmpdir(), 'fenbu-postgres-'))
   const port = await freePort()
   const user = process.getuid?.() === 0 ? systemUser() : undefined
   if (user) await chown(folder, user.uid, user.gid)
-  execFileSync(
-    join(FOLDER, 'initdb'),
-    ['--pgdata', folder, '--username', 'postgres', '--auth', 'trust', '--no-sync', '--locale', 'C.UTF-8'],
-    { ...user, cwd: '/', stdio: 'ignore' },
-  )
+  execFileSync(join(FOLDER, program), ['--pgdata', folder, ...programArgs], {
+    ...user,
+    cwd: '/',
+    stdio: 'ignore',
+  })
   const args = ['-D', folder, '-p', String(port), '-h', '127.0.0.1', '-k', folder]
   args.push(...settings.flatMap((setting) => ['-c', setting]))
   const isReady = (output: string): boolean =>
-    output.includes('database system is ready to accept connections')
+    /database system is ready to accept (?:read.only )?connections/.test(output)
   const start = (): Promise<EngineProcess> => startEngine(join(FOLDER, 'postgres'), args, isReady, user)
   let running = await start()
   return {

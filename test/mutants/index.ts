@@ -3,6 +3,7 @@ import { CHECKER_MUTANTS } from './checkers.ts'
 import { CLUSTER_MUTANTS } from './cluster.ts'
 import { CONNECTION_MUTANTS } from './connection.ts'
 import { COORDINATION_MUTANTS } from './coordination.ts'
+import { DAL_MUTANTS } from './dal.ts'
 import { DECISION_MUTANTS } from './decisions.ts'
 import { GOVERNANCE_MUTANTS } from './governance.ts'
 import { ID_MUTANTS } from './id.ts'
@@ -43,4 +44,5 @@ export const MUTANTS: readonly Mutant[] = [
   ...TRANSACTION_MUTANTS,
   ...TRANSACTION_CORE_MUTANTS,
   ...TRANSACTION_SERVICE_MUTANTS,
+  ...DAL_MUTANTS,
 ]

@@ -58,8 +58,8 @@ class MssqlCompiler extends MssqlQueryCompiler {
     super.visitDataType(translatedType(node, TYPES))
   }
 
-  protected override getAutoIncrement(): string {
-    return 'identity'
+  protected override visitColumnDefinition(node: K.ColumnDefinitionNode): void {
+    super.visitColumnDefinition(node.autoIncrement ? { ...node, autoIncrement: false, identity: true } : node)
   }
 
   protected override appendImmediateValue(value: unknown): void {

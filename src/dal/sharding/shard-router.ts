@@ -9,6 +9,7 @@ import {
   dalError,
   type Flavor,
   isPlainRead,
+  keyColumnOf,
   type Layout,
   Merger,
   type Node,
@@ -146,6 +147,9 @@ export class ShardRouter implements Router {
     const { node, lastId } = await this.#withIds(query.query)
     const analysis = this.#analyse(query, node)
     await this.#catalog.load(analysis.tables).catch((error) => Promise.reject(withTables(error, analysis)))
+    // Fails for a table that does not exist, also if the plan would not need its key.
+    for (const { table } of analysis.occurrences)
+      if (!this.#catalog.has(table)) keyColumnOf(table, this.#catalog.catalog)
     return { ...this.#planned(query, analysis), lastId }
   }
 

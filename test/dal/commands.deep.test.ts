@@ -1,0 +1,4 @@
+import { commands } from './commands.ts'
+
+commands('postgres')
+commands('mariadb')

@@ -1,0 +1,132 @@
+// The command line and recovery from kill -9, with real processes on the built package.
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import { describe, expect, it } from 'vitest'
+import { databases, failure } from './databases.ts'
+import { contentsOf, twoFullSources } from './rebalance.ts'
+import { count, createTables, KEYS, TABLES } from './sharding.ts'
+
+/** Runs Node to its end, or kills it with SIGKILL when its stderr matches. */
+async function node(args, killAt?) {
+  const child = spawn(process.execPath, args)
+  const output = { stdout: '', stderr: '' }
+  child.stdout.on('data', (text) => (output.stdout += text))
+  child.stderr.on('data', (text) => {
+    output.stderr += text
+    if (killAt?.test(output.stderr)) child.kill('SIGKILL')
+  })
+  const [code, signal] = await once(child, 'close')
+  return { ...output, code, signal }
+}
+
+const fenbu = (args, killAt?) => node(['dist/cli/main.js', 'dal', ...args], killAt)
+
+/** Runs code that has `db`, `Migrator` and `die`. */
+function withDb(options, code) {
+  const program = `import { Kysely, Migrator } from 'kysely'
+    import { sharded } from '${pathToFileURL(resolve('dist/dal/index.js'))}'
+    const db = new Kysely({ dialect: sharded(${JSON.stringify(options)}) })
+    const die = () => process.kill(process.pid, 'SIGKILL')
+    ${code}
+    await db.destroy()`
+  return node(['--input-type=module', '--eval', program])
+}
+
+export function commands(engine) {
+  describe(`processes on ${engine}`, () => {
+    const made = databases(engine)
+    const configOf = (options, name) => {
+      const file = join(made.directory, name)
+      writeFileSync(file, `${name.endsWith('.json') ? '' : 'export default '}${JSON.stringify(options)}`)
+      return ['--config', file]
+    }
+
+    it('fenbu dal rebalance resumes after kill -9 in the copy and in the cleanup', async () => {
+      const { before, after, contents } = await twoFullSources(made, 3_000)
+      const command = ['rebalance', ...configOf(after, 'grown.json')]
+      for (const killAt of [/copy +\[#/, /clean +\[/]) {
+        expect(await fenbu(command, killAt)).toMatchObject({ signal: 'SIGKILL' })
+        expect((await failure(made.sharded(before).selectFrom('orders').selectAll())).code).toBe(
+          'DAL_REBALANCING',
+        )
+      }
+      expect(await fenbu(command)).toMatchObject({
+        code: 0,
+        stdout: expect.stringMatching(/orders: \d+ rows to ds2.orders_0, ds2.orders_1/),
+      })
+      expect(await contentsOf(made.sharded(after))).toEqual(contents)
+    })
+
+    it('fenbu dal explain prints the route and the SQL, explains a refusal, and runs nothing', async () => {
+      const options = { sources: await made.sources(), tables: TABLES, crossSourceWrites: 'best-effort' }
+      const db = made.sharded(options)
+      await createTables(db)
+      const explain = (query) => fenbu(['explain', ...configOf(options, 'shards.mjs'), query])
+      expect(
+        (await explain(`db.selectFrom('orders').select('id').where('user_id', '=', ${KEYS[2]})`)).stdout,
+      ).toMatch(
+        /^route: single\nds1: orders_0\n {2}select .id. from .orders_0. where .*\n {2}parameters: \[ 7 \]\n$/,
+      )
+      expect(await explain('sql`delete from orders`')).toMatchObject({
+        code: 1,
+        stderr: expect.stringContaining('DAL_RAW_SQL'),
+      })
+      expect(
+        (await explain(`db.insertInto('orders').values({ user_id: 1, id: 1 }).execute()`)).stderr,
+      ).toContain('leave that out')
+      expect(await count(db, 'orders')).toBe(0)
+    })
+
+    it('a migration resumes after kill -9 between its shards', async () => {
+      const options = { sources: await made.sources(), tables: { wide: { key: 'id', tablesPerSource: 4 } } }
+      // The process dies after a statement has run in ds1, before that is recorded.
+      const migrate = (when) =>
+        withDb(
+          options,
+          `const { Session } = await import('${pathToFileURL(resolve('dist/dal/engines/session.js'))}')
+          const { query } = Session.prototype
+          Session.prototype.query = async function (statement) {
+            const result = await query.call(this, statement)
+            if (${when}.test(statement.sql) && this.label === 'ds1') die()
+            return result
+          }
+          const up = async ({ schema }) => {
+            await schema.createTable('wide').addColumn('id', 'integer').execute()
+            await schema.alterTable('wide').addColumn('added', 'integer').execute()
+          }
+          const { error } = await new Migrator({ db, provider: { getMigrations: async () => ({ first: { up } }) } }).migrateToLatest()
+          if (error) throw error`,
+        )
+      for (const when of [/^create table .wide_1/, /^alter table .wide_2/])
+        expect(await migrate(when)).toMatchObject({ signal: 'SIGKILL' })
+      expect(await migrate(/^never/)).toMatchObject({ code: 0 })
+      expect(await made.sharded(options).selectFrom('wide').select('added').execute()).toEqual([])
+    })
+
+    if (engine !== 'postgres') return
+
+    it('a write to several sources is completed after kill -9 between their commits', async () => {
+      const options = { sources: await made.sources(), tables: TABLES }
+      const plain = made.sharded(options)
+      await createTables(plain)
+      const atomic = { ...options, transactions: { log: made.file(), leaseMs: 1_000 } }
+      const killed = await withDb(
+        atomic,
+        `const { Client } = (await import('pg')).default
+        const { query } = Client.prototype
+        let commits = 0
+        Client.prototype.query = function (statement, ...rest) {
+          if (!/^commit prepared/i.test(statement.text ?? statement)) return query.call(this, statement, ...rest)
+          return commits++ === 0 ? query.call(this, statement.text ?? statement).then(die) : new Promise(() => {})
+        }
+        await db.insertInto('orders').values(${JSON.stringify(KEYS.map((user_id) => ({ user_id, id: 1 })))}).execute()`,
+      )
+      expect([killed.signal, await count(plain, 'orders')]).toEqual(['SIGKILL', 2])
+      const db = made.sharded(atomic)
+      await expect.poll(() => count(db, 'orders')).toBe(4)
+    })
+  })
+}
