@@ -1,4 +1,3 @@
-export { failSpan } from './failed-span.ts'
 export { inspected } from './inspected.ts'
 export {
   type HistogramSample,
@@ -8,5 +7,4 @@ export {
   Metrics,
 } from './metrics.ts'
 export { ObserverFailures } from './observer-failures.ts'
-export { findOpenTelemetry, type OpenTelemetry, SDK } from './open-telemetry.ts'
 export { expose, prometheusText } from './prometheus.ts'

@@ -1,12 +1,7 @@
 import type { Attributes, Context, Span } from '@opentelemetry/api'
 import { isFenbuError } from '../../base/index.ts'
-import {
-  failSpan,
-  findOpenTelemetry,
-  ObserverFailures,
-  type OpenTelemetry,
-  SDK,
-} from '../../telemetry/index.ts'
+import { ObserverFailures } from '../../telemetry/index.ts'
+import { failSpan, findOpenTelemetry, type OpenTelemetry, SDK } from '../../telemetry/internal.ts'
 import { EMPTY_TABLE, type FieldTable } from '../core/index.ts'
 import type { Delivery } from './delivery.ts'
 import type { Envelope } from './outgoing-message.ts'

@@ -1,4 +1,5 @@
-import { ObserverFailures, SDK } from '../../telemetry/index.ts'
+import { ObserverFailures } from '../../telemetry/index.ts'
+import { SDK } from '../../telemetry/internal.ts'
 import type { CallTrace } from '../client/index.ts'
 import { type Metadata, NO_METADATA } from '../core/index.ts'
 import type { ConsumerSpan, ConsumerSpans, HandledCall, ProviderSpan, ProviderSpans } from './spans.ts'
