@@ -2,42 +2,42 @@ import { AsyncLocalStorage } from 'node:async_hooks'
 import { type Metadata, rpcError } from './core/index.ts'
 import type { ProviderSpan } from './telemetry/index.ts'
 
-/** The call that is being handled, as its handler sees it. */
+/** The call that a handler is serving. Returned by `currentCall()`. */
 export interface CurrentCall {
   readonly service: string
   readonly method: string
   readonly group: string
-  /** Version of the service that answers. */
+  /** Version of the service that serves the call. */
   readonly version: string
-  /** 1 for the first attempt of the caller, 2 for its first retry. */
+  /** Attempt number: 1 for the first attempt, 2 for the first retry. */
   readonly attempt: number
-  /** The caller declared that running the method twice does no harm. */
+  /** True if the caller declared the method idempotent. */
   readonly idempotent: boolean
   readonly metadata: Metadata
-  /** What the caller named this piece of work, to recognise it when it comes again; not checked by anybody. */
+  /** The caller's idempotency key, which identifies repeats of the same request. Its content is not validated. */
   readonly idempotencyKey: string | undefined
-  /** Whom the connection is authenticated as; undefined where nobody asked. */
+  /** The authenticated identity of the caller. Undefined if the server does not authenticate. */
   readonly principal: string | undefined
   /** Address of the caller, `host:port`. */
   readonly peer: string
-  /** Aborts when the caller gives up, its connection is lost, or the deadline passes. */
+  /** Aborts when the caller cancels, the connection is lost, or the deadline passes. */
   readonly signal: AbortSignal
-  /** When the caller stops waiting, on the clock of `performance.now()`, ms. */
+  /** The caller's deadline, in ms on the clock of `performance.now()`. */
   readonly deadline: number
-  /** Time left until the deadline, ms, not below 0. */
+  /** Returns the time left until the deadline, in ms, at least 0. */
   remainingMs(): number
 }
 
-/** A call that is made on behalf of another ends with it. */
+/** An outgoing call made by a handler. It is aborted together with the handler's call. */
 export interface DependentCall {
   abort(reason: unknown): void
 }
 
-/** The side of a handled call that calls made by its handler hold on to. */
+/** The current call as seen by the outgoing calls that its handler makes. */
 export interface AmbientCall extends CurrentCall {
-  /** The handler has returned: what it left running is on its own. */
+  /** True once the handler has returned. Work that it left running no longer inherits the deadline or cancellation. */
   readonly ended: boolean
-  /** How it is recorded; undefined where nobody records. */
+  /** The OpenTelemetry span of the call. Undefined if no SDK is registered. */
   readonly span: ProviderSpan | undefined
   attach(call: DependentCall): void
   detach(call: DependentCall): void
@@ -46,8 +46,8 @@ export interface AmbientCall extends CurrentCall {
 const storage = new AsyncLocalStorage<AmbientCall | undefined>()
 
 /**
- * The call that the running code handles, also after `await`. Calls made meanwhile inherit its deadline,
- * cancellation and trace context. Throws `RPC_NO_CURRENT_CALL` outside a handler.
+ * Returns the call that the running handler is serving, also after `await`. Calls made by the handler inherit its
+ * deadline, cancellation and trace context. Throws `RPC_NO_CURRENT_CALL` outside a handler.
  */
 export function currentCall(): CurrentCall {
   const call = storage.getStore()
@@ -65,13 +65,13 @@ export function runningCall(): CurrentCall | undefined {
   return call?.ended === false ? call : undefined
 }
 
-/** Runs `action` as if no call were being handled: for what is made on the way and outlives the call. */
+/** Runs `action` with no current call. Use it to create sockets and timers that outlive the call. */
 export function outsideCalls<Result>(action: () => Result): Result {
-  // Not `exit()`, which turns the storage off and on again, for all promises of the process.
+  // Not `exit()`, which disables and re-enables the storage for every promise in the process.
   return storage.getStore() === undefined ? action() : storage.run(undefined, action)
 }
 
-/** Runs `action(call)`, and what it awaits, with `call` as the current one. */
+/** Runs `action(call)`, and everything that it awaits, with `call` as the current call. */
 export function runInCall<Call extends AmbientCall, Result>(
   call: Call,
   action: (call: Call) => Result,

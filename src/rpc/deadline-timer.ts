@@ -2,10 +2,10 @@ import { outsideCalls } from './call-context.ts'
 import { type Deadline, DeadlineWheel, TICK_MS } from './core/index.ts'
 import type { RpcWorld } from './world.ts'
 
-/** A timer that fires this much late says that the process was busy or stopped. */
+/** A timer that fires this late indicates that the process was busy or suspended. */
 const LATE_MS = 50
 
-/** Drives a wheel of deadlines with one timer, which runs only while there are any. */
+/** Drives a deadline wheel with one timer, which runs only while the wheel has entries. */
 export class DeadlineTimer<Entry extends Deadline> {
   readonly #world: Pick<RpcWorld, 'clock' | 'timers'>
   readonly #wheel: DeadlineWheel<Entry>
@@ -37,7 +37,7 @@ export class DeadlineTimer<Entry extends Deadline> {
   readonly #set = (): void => void this.#world.timers.after(TICK_MS, this.#tick)
 
   readonly #tick = (): void => {
-    // Answers that arrived while this process was late are still unread: they are handled before anyone is timed out.
+    // After a stall, read the responses that have arrived before timing out any call.
     if (this.#world.clock.monotonicMs() - this.#expectedMs > LATE_MS) setImmediate(() => this.#expire())
     else this.#expire()
   }

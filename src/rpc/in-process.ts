@@ -1,12 +1,14 @@
 import type { Connection, ConnectionOptions } from '../host/index.ts'
 import type { Instance } from '../registry/index.ts'
 
-/** Makes connections to a server of this process, without a socket. Throws `HOST_CONNECT_FAILED` once it closes. */
+/**
+ * Opens a socketless connection to a server in this process. Throws `HOST_CONNECT_FAILED` once the server is closing.
+ */
 export type ConnectInProcess = (options: ConnectionOptions) => Connection
 
-/** Whatever clients of this process can reach directly; every `RpcServer` is one. */
+/** A server that clients in the same process can call directly. Every `RpcServer` is one. */
 export interface LocalServer {
-  /** How the instance is reached if it is this server, by its address and what is provided; undefined if it is not. */
+  /** Returns a connector if the instance's address and service are this server's, otherwise undefined. */
   inProcess(instance: Instance): ConnectInProcess | undefined
   /** True if the instance is this server, and it still accepts this process's calls although it is draining. */
   acceptsOwnCalls?(instance: Instance): boolean

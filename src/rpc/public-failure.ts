@@ -2,8 +2,8 @@ import { isFenbuError } from '../base/index.ts'
 import { DefinedError, declaredOutcome, type RemoteFailure } from './core/index.ts'
 
 /**
- * What the other side is told of an error that somebody's code threw. Undefined if it is not for others; one may throw
- * anything, also what throws when it is looked at.
+ * Returns the wire form of a `FenbuError` thrown by application code, or undefined for anything else, which must stay
+ * hidden. Safe even for values whose getters throw.
  */
 export function publicFailureOf(error: unknown): RemoteFailure | undefined {
   try {

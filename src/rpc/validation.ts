@@ -8,33 +8,33 @@ import {
   type StandardSchema,
 } from './core/index.ts'
 
-/** A value that fits, as its schema made it, or why it does not. */
+/** The result of validation: the schema's output value, or the issues. */
 export type Validation<Value> =
   | { readonly value: Value; readonly issues?: undefined }
   | { readonly issues: readonly Issue[] }
 
 type Eventual<Value> = Value | Promise<Value>
 
-/** Carries on with a value at once if it is there, so that schemas that do not wait cost no turn. */
+/** Like `then`, but synchronous for a plain value, so that synchronous schemas cost no microtask. */
 export function andThen<From, To>(value: Eventual<From>, next: (value: From) => Eventual<To>): Eventual<To> {
   return isPromise(value) ? Promise.resolve(value).then(next) : next(value)
 }
 
-/** A promise of any make: taken for a result, it would be one without issues. */
+/** Detects any thenable. Mistaken for a result, it would count as one without issues. */
 function isPromise<Value>(value: Eventual<Value>): value is Promise<Value> {
   return (
     typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function'
   )
 }
 
-/** Throws, or rejects with, what the schema does. */
+/** Validates a value. Errors that the schema throws propagate. */
 export function validate(schema: StandardSchema, value: unknown): Eventual<Validation<unknown>> {
   return andThen(schema['~standard'].validate(value), (result) =>
     result.issues === undefined ? result : { issues: bounded(result.issues) },
   )
 }
 
-/** One schema after the other, so that no promise is left behind when one of them throws. */
+/** Validates the arguments sequentially, so that no promise is left unhandled if a schema throws. */
 export function validateArguments(
   schemas: readonly StandardSchema[],
   args: readonly unknown[],
@@ -61,7 +61,10 @@ export function validateArguments(
   return from(0)
 }
 
-/** A schema that takes anything would let a function pass, and nobody would check what goes through that. */
+/**
+ * Rejects an undeclared function. A permissive schema would accept it, and its arguments and result would go
+ * unvalidated.
+ */
 function undeclared(schema: StandardSchema, argument: unknown): SchemaResult<unknown> | undefined {
   if (typeof argument !== 'function' || schema instanceof CallbackSchema) return undefined
   return { issues: [{ message: 'A function, which the definition does not declare by callback()' }] }
@@ -71,7 +74,7 @@ function tooMany(count: number): Issue {
   return { path: [count], message: `Takes at most ${count} argument${count === 1 ? '' : 's'}` }
 }
 
-/** A refusal without a reason is one all the same. */
+/** Truncates the issues. An empty list still means failure. */
 function bounded(issues: readonly SchemaIssue[], before: readonly number[] = []): Issue[] {
   const given = issues.length === 0 ? [{ message: 'Refused' }] : issues.slice(0, ISSUES_MAX)
   return given.map((issue) => boundedIssue(issue, before))

@@ -2,11 +2,11 @@ import type { Timers } from '../base/index.ts'
 import { type DialWorld, nodeDialWorld, nodeTimers } from '../host/index.ts'
 
 /**
- * What clients and servers of calls take from their surroundings; simulations give their own. All times of a call are
- * on its clock. The turns of the event loop (`setImmediate`) are no part of it: they order, and measure nothing.
+ * The clock, timers, randomness and network of RPC clients and servers, which simulations replace. All call times use
+ * this clock. `setImmediate` is not part of it, because it only orders work and measures nothing.
  */
 export interface RpcWorld extends DialWorld {
-  /** For what somebody waits for: these keep the process alive. */
+  /** Timers that keep the process alive, for calls in flight. */
   readonly timers: Timers
   /** A uniform integer below 2^32. */
   random(): number
@@ -15,6 +15,6 @@ export interface RpcWorld extends DialWorld {
 export const nodeRpcWorld: RpcWorld = {
   ...nodeDialWorld,
   timers: nodeTimers,
-  // Chooses instances and spreads moments; nothing that has to be hard to guess.
+  // Used only for load balancing and jitter, so it need not be cryptographically secure.
   random: () => Math.floor(Math.random() * 2 ** 32),
 }

@@ -9,14 +9,14 @@ interface ErrorInfo {
   readonly stack: string
 }
 
-/** Says of a span that it failed, and with what. `endMs`: wall clock; default now. */
+/** Marks a span as failed and records the error. `endMs` is wall-clock time, by default now. */
 export function failSpan(span: Span, error: unknown, endMs?: number): void {
   const info = infoOf(error)
   span.setStatus({ code: ERROR, ...(info !== undefined && { message: info.message }) })
   if (info !== undefined) span.recordException(info, endMs)
 }
 
-/** Anything may be thrown, also what throws when it is looked at. */
+/** Safe for any thrown value, even one whose getters throw. */
 function infoOf(error: unknown): ErrorInfo | undefined {
   try {
     if (!(error instanceof Error)) return undefined

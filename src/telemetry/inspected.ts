@@ -1,7 +1,7 @@
 import { inspect } from 'node:util'
 import { shownError } from '../base/index.ts'
 
-/** With its stack and causes; anything may have a getter that throws. */
+/** Formats an error with its stack and causes. Safe even if a getter throws. */
 export function inspected(error: unknown): string {
   try {
     return inspect(error)

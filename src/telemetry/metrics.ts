@@ -1,6 +1,6 @@
 import { checkFunction } from '../base/index.ts'
 
-/** Something that is measured, with all its values at one moment. */
+/** A metric with all its current samples. */
 export interface MetricFamily {
   /** Lower case with underscores; counters end in `_total`. */
   readonly name: string
@@ -11,7 +11,7 @@ export interface MetricFamily {
 
 export interface MetricSample {
   readonly labels: Readonly<Record<string, string>>
-  /** Of a counter or a gauge. */
+  /** The value of a counter or gauge. */
   readonly value?: number
   readonly histogram?: HistogramSample
 }
@@ -19,29 +19,29 @@ export interface MetricSample {
 export interface HistogramSample {
   /** Upper bounds, ascending. */
   readonly bounds: readonly number[]
-  /** Observations in each bucket alone, with one more for those above all bounds. */
+  /** Non-cumulative count of each bucket, and a last one for observations above all bounds. */
   readonly buckets: readonly number[]
   readonly sum: number
 }
 
-/** Asked when someone looks; it costs nothing before. */
+/** A function that returns current metrics. It runs only when they are scraped. */
 export type MetricSource = () => Iterable<MetricFamily>
 
-/** Label sets of one family that are shown; what is above them is summed up in one. */
+/** Maximum number of label sets per family. Further samples are summed under the label value `OTHER`. */
 const SAMPLES_MAX = 500
 
-/** Labels whose values nobody bounds: names that callers or operators choose. */
+/** Labels with unbounded cardinality: callers or operators choose their values. */
 const UNBOUNDED_LABELS: readonly string[] = ['service', 'group', 'version', 'method', 'instance', 'queue']
 const OTHER = 'OTHER'
 
 /**
- * What this process measures, from whoever adds it. Families of the same name are shown as one, samples with the same
- * labels as their sum.
+ * Collects metrics from several sources. Families with the same name are merged, and samples with the same labels are
+ * summed.
  */
 export class Metrics {
   readonly #sources = new Set<MetricSource>()
 
-  /** Returns what takes the source out again. */
+  /** Adds a source. Returns a function that removes it. */
   add(source: MetricSource): () => void {
     checkFunction('metrics', 'source', source)
     this.#sources.add(source)

@@ -2,8 +2,8 @@ import { shownError } from '../base/index.ts'
 import { inspected } from './inspected.ts'
 
 /**
- * What code of the application throws that only looks on: a listener, an SDK that records. It reaches no call and no
- * message; the first of it is told as a process warning, for it may come with every one.
+ * Contains the errors of an observer, such as a listener or an OpenTelemetry SDK, so that they cannot fail a call or a
+ * message. Only the first becomes a process warning, because the same error may occur on every call.
  */
 export class ObserverFailures {
   readonly #observer: string
@@ -17,14 +17,14 @@ export class ObserverFailures {
     if (this.#reported) return
     this.#reported = true
     process.emitWarning(
-      `${this.#observer} failed: ${shownError(error)}; what it looks at goes on without it, and further failures are not told`,
+      `${this.#observer} failed: ${shownError(error)}; the observed operation is unaffected, and further failures are not reported`,
       { type: 'FenbuObserverFailure', detail: inspected(error) },
     )
   }
 
   /**
-   * Runs the action within what the observer does around it. What the action throws is its caller's; what happens around
-   * it is not, and then the action runs without.
+   * Runs `action` inside the observer's wrapper. Errors of `action` propagate. If the wrapper throws before calling it,
+   * `action` runs without the wrapper.
    */
   around<Result>(observe: (action: () => Result) => Result, action: () => Result): Result {
     let begun = false

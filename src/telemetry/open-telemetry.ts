@@ -8,18 +8,21 @@ const SCHEMA_URL = 'https://opentelemetry.io/schemas/1.44.0'
 const SCOPE = 'fenbu'
 const PACKAGE = '@opentelemetry/api'
 
-/** Its samplers, processors and propagators are the application's: what they throw must reach nobody. */
+/** The observer's name in warnings. Samplers, processors and propagators are application code and may throw. */
 export const SDK = 'OpenTelemetry SDK'
 
 /** An SDK that the application has registered. */
 export interface OpenTelemetry {
   readonly api: Api
   readonly tracer: Tracer
-  /** Undefined if it takes no metrics. */
+  /** Returns undefined if no meter provider is registered. */
   histogram(name: string, description: string, boundsSeconds: readonly number[]): Histogram | undefined
 }
 
-/** Undefined where nobody records: then the API is not even loaded. An SDK that is registered later is not seen. */
+/**
+ * Returns the registered SDK, or undefined, in which case the API is usually not even loaded. An SDK that is registered
+ * later is not detected.
+ */
 export function findOpenTelemetry(): OpenTelemetry | undefined {
   const api = isApiInUse() ? loadApi() : undefined
   if (api === undefined) return undefined
@@ -45,7 +48,7 @@ export function findOpenTelemetry(): OpenTelemetry | undefined {
   }
 }
 
-/** Every copy of the API, whatever its version, keeps what was registered under a symbol of this name. */
+/** Every version of the API stores its registrations under a global symbol with this prefix. */
 function isApiInUse(): boolean {
   return Object.getOwnPropertySymbols(globalThis).some(({ description }) =>
     description?.startsWith('opentelemetry.js.api.'),

@@ -7,8 +7,8 @@ import {
 } from './metrics.ts'
 
 /**
- * What `sources` measure, such as `client.metrics` and `server.metrics`, in the text format of Prometheus: for a
- * process that answers `/metrics` itself, with the type `text/plain; version=0.0.4; charset=utf-8`.
+ * Formats metrics, such as `client.metrics` and `server.metrics`, in the Prometheus text format. Use it to serve
+ * `/metrics` yourself, with the content type `text/plain; version=0.0.4; charset=utf-8`.
  */
 export function prometheusText(...sources: readonly MetricSource[]): string {
   const metrics = new Metrics()
@@ -31,7 +31,7 @@ function linesOf(name: string, { labels, value, histogram }: MetricSample): stri
   return `${name}${labelText(labels)} ${numberText(value ?? 0)}\n`
 }
 
-/** Buckets are cumulative: each holds all that is not above its bound. */
+/** Prometheus buckets are cumulative: each counts all observations up to its bound. */
 function histogramLines(
   name: string,
   labels: MetricSample['labels'],

@@ -2,16 +2,16 @@ import { checkKnownOptions, shown } from '../../base/index.ts'
 import { type AnyServiceDefinition, errorsOf, InputInvalid, idempotentNames } from '../core/index.ts'
 import { CHOSEN_SERVICE_OPTIONS, type ServiceOptions } from './options.ts'
 
-/** What the definition says is not said again. */
+/** Options for a service made by `defineService`. The definition supplies `idempotent` and `errors`. */
 export type DefinedServiceOptions = Omit<ServiceOptions, 'idempotent' | 'errors'>
 
-/** A service and its options as they are when it is named. */
+/** A service name with its options. */
 export interface NamedService {
   readonly name: string
   readonly options: ServiceOptions
 }
 
-/** What `service` was given, by name or by definition. */
+/** Normalizes the arguments of `service()`, which takes a name or a definition. */
 export function namedService(service: string | AnyServiceDefinition, options: ServiceOptions): NamedService {
   if (
     typeof service === 'string' ||
@@ -33,7 +33,7 @@ export function namedService(service: string | AnyServiceDefinition, options: Se
   }
 }
 
-/** A version before a release is its own and no other. */
+/** A pre-release version matches only itself. */
 function compatibleRange(version: string): string {
   return /^[\d.]+$/.test(version) ? `^${version}` : version
 }

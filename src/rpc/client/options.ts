@@ -45,44 +45,43 @@ import {
 } from './policy-options.ts'
 
 export interface RpcClientOptions {
-  /** Says where the instances of services are. */
+  /** The registry that lists the instances of services. */
   readonly registry: Registry
-  /** For calls that say nothing else, ms. Default 1 000; 1 to 86 400 000. */
+  /** Default call timeout, in ms. Default 1 000; 1 to 86 400 000. */
   readonly timeoutMs?: number
-  /**
-   * How long a stream lives once it is open, for calls that say nothing else, ms. Default 3 600 000, an hour; 1 to
-   * 86 400 000.
-   */
+  /** Default maximum lifetime of an open stream, in ms. Default 3 600 000 (one hour); 1 to 86 400 000. */
   readonly streamTimeoutMs?: number
-  /** Default `messagepack`; `json` is for reading along. */
+  /** Default `messagepack`. `json` is readable in packet captures, but carries fewer types. */
   readonly codec?: CodecName
-  /** Time for TCP, TLS and HELLO, ms. Default 5 000. */
+  /** Timeout for TCP, TLS and HELLO together, in ms. Default 5 000. */
   readonly connectTimeoutMs?: number
-  /** Silence after which the peer is asked for a sign of life, ms. Default 30 000. */
+  /** Idle time after which the client sends a PING, in ms. Default 30 000. */
   readonly keepaliveMs?: number
-  /** Time for that sign, ms; then the connection is given up. Default 5 000. */
+  /** Time to wait for any response to a PING before closing the connection, in ms. Default 5 000. */
   readonly keepaliveTimeoutMs?: number
-  /** Longest frame in either direction, bytes. Default 4 MiB. */
+  /** Maximum message size in either direction, in bytes. Default 4 MiB. */
   readonly maxFrameBytes?: number
   /**
-   * Calls that wait for a connection to one address, and calls that wait for the first list of one service. Default
-   * 1 024; above it they fail at once.
+   * Maximum number of calls that wait for a connection to one address, or for the first instance list of one service.
+   * Default 1 024. Further calls fail with `RPC_QUEUE_FULL`.
    */
   readonly maxQueued?: number
   readonly tls?: TlsOptions
   /**
-   * The server of this process, or a function that says it once there is one. Calls to what it provides reach it
-   * without a socket, and are the same in everything else: arguments are copied, the client shows its credentials. A
-   * server that asks for client certificates is not reached so: only a handshake proves one. Default none.
+   * The RPC server of this process, or a function that returns it once it exists. Calls to its services bypass the
+   * network but otherwise behave the same: arguments are copied and the client authenticates. A server that requests
+   * client certificates is still called over TLS. Default none.
    */
   readonly server?: LocalServer | (() => LocalServer | undefined) | false
-  /** Rules that govern calls, applied as they change. Default none. The client does not close their source. */
+  /** Source of governance rules, which apply as soon as they change. Default none. The client does not close it. */
   readonly rules?: RuleSource
-  /** Shown to servers that ask who calls. Default none. */
+  /** Credentials for servers that require authentication. Default none. */
   readonly credentials?: ClientCredentials
-  /** Compresses bodies for servers that offer it; see the risk in docs/internals/rpc.md. Default off. */
+  /** Compresses messages if the server also enables it. Default off. See the security note in docs/internals/rpc.md. */
   readonly compression?: CompressionOptions
-  /** Hears of every finished call. Costs nothing unless given. What it throws is a process warning, once. */
+  /**
+   * Receives the trace of every finished call. Without it no trace is built. Its first error becomes a process warning.
+   */
   readonly onCallTrace?: (trace: CallTrace) => void
   /** @deprecated Use `onCallTrace`, which takes precedence. */
   readonly onJourney?: (trace: CallTrace) => void
@@ -193,38 +192,38 @@ function serverOption(where: string, server: RpcClientOptions['server']): Resolv
       where,
       'server',
       server,
-      'an RPC server of this process, a function that says it, or false',
+      'an RPC server of this process, a function that returns one, or false',
     )
   return () => server
 }
 
 export interface ServiceOptions<Name extends string = string> extends PolicyChoices {
   /**
-   * Deadline of a call, all attempts together, ms: until its answer, or until its stream is open. Default that of the
-   * client; 1 to 86 400 000.
+   * Timeout of a call over all attempts, until the response arrives or the stream opens, in ms. Defaults to the
+   * client's; 1 to 86 400 000.
    */
   readonly timeoutMs?: number
-  /** How long a stream lives once it is open, ms. Default that of the client; 1 to 86 400 000. */
+  /** Maximum lifetime of an open stream, in ms. Defaults to the client's; 1 to 86 400 000. */
   readonly streamTimeoutMs?: number
   /** Versions to call: `1.2.0`, `^1`, `1.2.x`, `*`. Default all. */
   readonly version?: string
-  /** Default `default`. */
+  /** The group of instances to call. Default `default`. */
   readonly group?: string
-  /** Further attempts where the retry rule allows them, 0 to 10. Default 2. */
+  /** Maximum number of retries, made only when retrying is safe. Default 2; 0 to 10. */
   readonly retries?: number
-  /** How an instance is chosen. Default `p2c`. */
+  /** Load-balancing strategy. Default `p2c`. */
   readonly loadBalance?: BalancerName
-  /** Sent with every call. */
+  /** Metadata sent with every call. */
   readonly metadata?: Metadata
   /**
-   * Methods that may run twice without harm in every version that `version` allows: they are retried also when it is
-   * unknown whether they ran, at any instance. Without this, each provider speaks for itself: a call that may have
-   * run at an instance that declares the method idempotent is retried only at instances that do, too.
+   * Methods that are idempotent in every version that `version` allows. They are retried on any instance even if they
+   * may have run. Without this option, the providers' declarations apply: a call that may have run on an instance that
+   * declares the method idempotent is retried only on instances that also do.
    */
   readonly idempotent?: readonly Name[]
-  /** Errors that arrive as their definitions make them. Default none: they are `RemoteError`s. */
+  /** Error definitions, used to rebuild typed errors. Default none: errors arrive as `RemoteError`. */
   readonly errors?: readonly AnyErrorDefinition[]
-  /** What is different for single methods. Default nothing. */
+  /** Policy overrides for individual methods. Default none. */
   readonly methods?: { readonly [Method in Name]?: PolicyChoices }
 }
 
@@ -239,7 +238,7 @@ export interface ResolvedServiceOptions {
   readonly errors: ErrorDeserializer | undefined
 }
 
-/** All but those that the definition of a service says itself. */
+/** The service options that a definition does not supply. */
 export const CHOSEN_SERVICE_OPTIONS: readonly (keyof ServiceOptions)[] = [
   'timeoutMs',
   'streamTimeoutMs',
@@ -260,7 +259,7 @@ export function resolveServiceOptions(
   client: Pick<ResolvedClientOptions, 'timeoutMs' | 'streamTimeoutMs'>,
 ): ResolvedServiceOptions {
   checkKnownOptions(where, options, SERVICE_OPTIONS)
-  if (options.metadata !== undefined) checkRecord(where, 'metadata', options.metadata, 'an object of texts')
+  if (options.metadata !== undefined) checkRecord(where, 'metadata', options.metadata, 'an object of strings')
   const { metadata = {}, errors } = options
   encodeMetadata(metadata)
   return {
@@ -280,7 +279,7 @@ function serviceChoices(where: string, options: ServiceOptions): ServiceChoices 
   const balancer = oneOfOption(where, 'loadBalance', options.loadBalance, BALANCER_DEFAULT, BALANCER_NAMES)
   const all = resolveChoices(where, options, defaultChoices(retries, balancer))
   const { methods: own = {} } = options
-  checkRecord(where, 'methods', own, 'an object of options by the names of methods')
+  checkRecord(where, 'methods', own, 'an object of options by method name')
   const methods = Object.entries<PolicyChoices | undefined>(own).map(([method, choices = {}]) => {
     const path = `${where}: methods.${method}`
     checkKnownOptions(path, choices, POLICY_CHOICES)
@@ -289,34 +288,34 @@ function serviceChoices(where: string, options: ServiceOptions): ServiceChoices 
   return { all, methods: new Map(methods) }
 }
 
-/** What one call, or all calls of a proxy made by `with`, do differently. */
+/** Options for one call, or for all calls of a proxy returned by `with`. */
 export interface CallOptions {
   readonly timeoutMs?: number
   readonly streamTimeoutMs?: number
   /** Aborting rejects the call, or ends its stream, with the signal's reason and cancels the handler. */
   readonly signal?: AbortSignal
   /**
-   * The same for every attempt at one piece of work: a provider runs the method once for it, and gives the same answer
-   * again while it remembers the key. The handler sees it as `currentCall().idempotencyKey`. Where the provider
-   * remembers durably, a call that may have run is retried as if the method were idempotent.
+   * Identifies one logical request across attempts. The provider runs the method once per key and replays the result
+   * while it keeps the key. If the provider stores keys durably, a call that may have run is retried as if the method
+   * were idempotent. The handler reads it as `currentCall().idempotencyKey`.
    */
   readonly idempotencyKey?: string
   /** Added to the metadata of the service. */
   readonly metadata?: Metadata
-  /** Whose call it is, for rate limits per key. */
+  /** The key for per-key rate limits, such as a user id. */
   readonly key?: string
-  /** With `loadBalance: 'consistent-hash'`, calls with the same one go to the same instance. */
+  /** With `loadBalance: 'consistent-hash'`, calls with the same hash key go to the same instance. */
   readonly hashKey?: string
   /**
-   * Calls of this proxy, and of those that are made from it, go to the instance that has answered the last of them, as long
-   * as that is listed and answers. Default false.
+   * Sends the calls of this proxy, and of proxies derived from it, to the instance that served the last one, as long as
+   * it is listed and responds. Default false.
    */
   readonly sticky?: boolean
-  /** False: a failure reaches the caller, whatever fallback the method has, and in `failsafe` and `failback` too. Default true. */
+  /** Set to false to receive errors despite a fallback or the `failsafe` and `failback` modes. Default true. */
   readonly fallback?: boolean
   /**
-   * The lane it belongs to: instances whose metadata has this `tag` take it, if there are any, and so it is with the
-   * calls that its handler makes. Default that of the call that is being handled; `false`: none.
+   * Routing tag (lane). Instances whose metadata has this `tag` serve the call if there are any, and the handler's own
+   * calls inherit it. Defaults to the tag of the current call; `false` for none.
    */
   readonly tag?: string | false
 }
@@ -326,7 +325,7 @@ export interface InvokeOptions extends CallOptions {
   readonly group?: string
   readonly retries?: number
   readonly loadBalance?: BalancerName
-  /** This method may run twice without harm, in every version that `version` allows. */
+  /** Declares the method idempotent in every version that `version` allows. */
   readonly idempotent?: boolean
 }
 
@@ -343,10 +342,10 @@ const CALL_OPTIONS = [
   'tag',
 ]
 
-/** Call options as they are used: one block of metadata, encoded once for all calls of a proxy. */
+/** Validated call options. The metadata is encoded once for all calls of a proxy. */
 export interface ResolvedCallOptions {
   readonly timeoutMs: number
-  /** The call itself says so, and no rule knows better. */
+  /** True if the call options set the timeout, which then overrides rules. */
   readonly timeoutGiven: boolean
   readonly streamTimeoutMs: number
   readonly signal: AbortSignal | undefined
@@ -356,7 +355,7 @@ export interface ResolvedCallOptions {
   readonly hashKey: string | undefined
   readonly sticky: Sticky | undefined
   readonly mayFallBack: boolean
-  /** Undefined: that of the call that is being handled. */
+  /** Undefined to inherit the tag of the current call. */
   readonly tag: string | false | undefined
 }
 
@@ -377,7 +376,7 @@ export function resolveCallOptions(
   },
 ): ResolvedCallOptions {
   checkKnownOptions(where, options, CALL_OPTIONS)
-  if (options.metadata !== undefined) checkRecord(where, 'metadata', options.metadata, 'an object of texts')
+  if (options.metadata !== undefined) checkRecord(where, 'metadata', options.metadata, 'an object of strings')
   const key = options.idempotencyKey
   const streamMs = streamTimeoutOption(where, options.streamTimeoutMs, defaults.streamTimeoutMs)
   const tag = (options.tag === false ? false : optionalText(where, 'tag', options.tag)) ?? defaults.tag
@@ -404,7 +403,7 @@ export function resolveCallOptions(
   }
 }
 
-/** Splits the options of a generic invocation. */
+/** Splits the options of `invoke` into service options and call options. */
 export function splitInvokeOptions(
   where: string,
   method: string,
@@ -441,7 +440,7 @@ function streamTimeoutOption(where: string, value: unknown, fallback: number): n
   return wholeNumberOption(where, 'streamTimeoutMs', value, fallback, 1, STREAM_TIMEOUT_MS_MAX)
 }
 
-/** What the calls of a sticky proxy share: who has answered last. */
+/** The instance that served the last call of a sticky proxy. */
 export interface Sticky {
   instanceId: string | undefined
 }

@@ -20,10 +20,10 @@ import {
 } from './policy-options.ts'
 import { Fallback } from './retry/fallback.ts'
 
-/** Methods with a policy of their own; a gateway may be asked for any name. */
+/** Maximum number of cached method policies. A gateway may receive arbitrary names. */
 const METHODS_REMEMBERED_MAX = 4096
 
-/** What governs the calls of one method, as it is now: options, rules over them, and the state of both. */
+/** The effective policy of one method: its options with rules applied, and their run-time state. */
 export interface MethodPolicy {
   readonly choices: ResolvedChoices
   readonly governance: ServiceGovernance<Instance>
@@ -31,14 +31,14 @@ export interface MethodPolicy {
   readonly permits: Permits | undefined
   readonly budget: RetryBudget | undefined
   readonly fallback: Fallback | undefined
-  /** How long calls take, where hedging wants to know. */
+  /** Call latencies. Kept only for hedging. */
   readonly latencies: LatencyHistogram | undefined
   readonly counters: MethodCounters
 }
 
 /**
- * The policies of one service as one kind of caller sees it. A limit, a bulkhead or a budget is shared by all methods
- * that have it from the same option or rule. Made when a method is first called, and anew when rules change.
+ * The method policies of one service target. Methods share a rate limit, bulkhead or retry budget if it comes from the
+ * same option or rule. A policy is built on the method's first call, and rebuilt when the rules change.
  */
 export class Policies {
   readonly #service: string
@@ -51,9 +51,9 @@ export class Policies {
   readonly #permits = new StateCache((options: ResolvedBulkheadOptions) => new Permits(options))
   readonly #budgets = new StateCache((options: ResolvedRetryBudgetOptions) => new RetryBudget(options))
   readonly #fallbacks = new StateCache((answer: FallbackAnswer) => new Fallback(answer))
-  /** One for each way of choosing instances that methods have. */
+  /** One for each combination of balancer and routing rules in use. */
   readonly #governances = new Map<string, ServiceGovernance<Instance>>()
-  /** The method of the call that an instance is being chosen for. */
+  /** The method for which an instance is being picked. */
   #choosingFor = ''
 
   constructor(service: string, group: string, chosen: ServiceChoices, book: RuleBook | undefined) {
@@ -72,7 +72,7 @@ export class Policies {
     return this.#methods
   }
 
-  /** Everyone who chooses instances here. */
+  /** All instance selectors in use. */
   get governances(): Iterable<ServiceGovernance<Instance>> {
     return this.#governances.values()
   }
@@ -86,14 +86,14 @@ export class Policies {
     return made
   }
 
-  /** A new list of instances. */
+  /** Applies a new instance list. */
   update(members: readonly Instance[]): void {
     this.#members = members
     this.#governance(this.#chosen.all)
     for (const governance of this.#governances.values()) governance.update(members)
   }
 
-  /** Other rules: they hold from the next call on. */
+  /** Applies new rules, from the next call on. */
   apply(book: RuleBook | undefined): void {
     this.#book = book
     const before = this.#methods
@@ -109,7 +109,7 @@ export class Policies {
     for (const key of this.#governances.keys()) if (!used.has(key)) this.#governances.delete(key)
   }
 
-  /** Before an instance is chosen for a call of this method. */
+  /** Must be called before picking an instance for this method, whose breakers then apply. */
   choosingFor(method: string): void {
     this.#choosingFor = method
   }
@@ -157,14 +157,14 @@ export class Policies {
   }
 }
 
-/** Methods that choose instances alike share what they learn of them. */
+/** Methods with the same key share one selector, and so its health and outlier state. */
 function selectionKey(choices: ResolvedChoices): string {
   const { balancer, routing } = choices
   const how = prefersLocal(choices) ? `local ${balancer}` : balancer
   return routing.length === 0 ? how : `${how} ${JSON.stringify(routing)}`
 }
 
-/** Whoever hashes wants the instance of the key. */
+/** With consistent hashing, the key decides the instance. */
 function prefersLocal({ local, balancer }: ResolvedChoices): boolean {
   return local === 'prefer' && balancer !== 'consistent-hash'
 }

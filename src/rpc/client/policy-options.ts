@@ -33,42 +33,45 @@ import {
   resolveRetryBudgetOptions,
 } from '../../governance/internal.ts'
 
-/** What becomes of a call whose attempt failed; a broadcast is an operation of its own. */
+/** The fault-tolerance mode, which decides what follows a failed attempt. `broadcast()` is a separate method. */
 export type ServiceMode = Exclude<(typeof CALL_MODES)[number], 'broadcast'>
 
 const SERVICE_MODES: readonly ServiceMode[] = CALL_MODES.filter((mode) => mode !== 'broadcast')
 
-/** What a caller gets instead of a failure. */
+/** The substitute that a caller receives instead of an error. */
 export type FallbackAnswer =
   | { readonly type: 'value'; readonly value: unknown }
-  /** The last good answer to the same arguments with the same `key` and metadata, of up to `entriesMax` (default 1 000), `maxAgeMs` old (default 60 000). */
+  /**
+   * The last successful result for the same arguments, `key` and metadata. Keeps up to `entriesMax` results (default 1
+   * 000) for `maxAgeMs` (default 60 000).
+   */
   | { readonly type: 'last-good'; readonly entriesMax?: number; readonly maxAgeMs?: number }
-  /** What the function returns; if it throws, that is the error of the call. */
+  /** The function's return value. If it throws, the call fails with that error. */
   | { readonly type: 'call'; readonly call: (error: unknown, args: readonly unknown[]) => unknown }
 
-/** What governs the calls of a service, or of one method of it. A rule that has a field decides that field. */
+/** Governance options for a service or one of its methods. A rule overrides the fields that it sets. */
 export interface PolicyChoices {
-  /** What follows a failed attempt. Default `failover`. */
+  /** Fault-tolerance mode. Default `failover`. */
   readonly mode?: ServiceMode
-  /** Attempts at once in mode `forking`, 2 to 10. Default 2. */
+  /** Number of parallel attempts in the `forking` mode. Default 2; 2 to 10. */
   readonly forks?: number
-  /** Idempotent methods only. Default off. */
+  /** Sends a second attempt if the first is slow. For idempotent methods only. Default off. */
   readonly hedge?: HedgeOptions | false
-  /** One rate limit or several, for all calls that the policy is about together. Default none. */
+  /** One or more rate limits, shared by all calls that this policy covers. Default none. */
   readonly limit?: LimitOptions | readonly LimitOptions[]
-  /** Default none. */
+  /** Limit on concurrent calls. Default none. */
   readonly bulkhead?: BulkheadOptions
-  /** One for each method at each instance. Default on; `false` turns it off. */
+  /** Circuit breaker, one for each method and instance. Default on; `false` turns it off. */
   readonly breaker?: BreakerOptions | false
-  /** Bounds further attempts of all calls of the service together. Default on; `false` turns it off. */
+  /** Limit on the retries of all calls of the service together. Default on; `false` turns it off. */
   readonly retryBudget?: RetryBudgetOptions | false
-  /** Answers in place of failures. A method's own errors are answers and pass. Default none. */
+  /** Substitute result for failed calls. Errors that the method itself throws still reach the caller. Default none. */
   readonly fallback?: FallbackAnswer
-  /** How important the calls are to a provider that must refuse some. Default `normal`. */
+  /** Priority of the calls when a provider sheds load. Default `normal`. */
   readonly priority?: Priority
   /**
-   * Whether the instance in this very process comes first, where `server` of the client says that there is one and
-   * nothing speaks against it, or is chosen like the others. Default `prefer`; with `consistent-hash` the key decides.
+   * `prefer` (the default) picks a healthy instance in this process first, if the client has the `server` option.
+   * `balance` treats it like any other. With `consistent-hash` the key decides.
    */
   readonly local?: LocalChoice
 }
@@ -77,7 +80,7 @@ export type LocalChoice = 'prefer' | 'balance'
 
 const LOCAL_CHOICES: readonly LocalChoice[] = ['prefer', 'balance']
 
-/** A policy, checked; what rules say is laid over it. */
+/** A validated policy. Rules are applied on top of it. */
 export interface ResolvedChoices {
   readonly mode: ServiceMode
   readonly forks: number
@@ -92,12 +95,12 @@ export interface ResolvedChoices {
   readonly retries: number
   readonly balancer: BalancerName
   readonly routing: readonly RoutingRule[]
-  /** Rules only. */
+  /** Set only by rules. */
   readonly timeoutMs: number | undefined
   readonly mock: { readonly value: unknown } | undefined
 }
 
-/** What the program chose for a service: for all methods, and for some of them. */
+/** The policies set in code: one for the service, and overrides by method. */
 export interface ServiceChoices {
   readonly all: ResolvedChoices
   readonly methods: ReadonlyMap<string, ResolvedChoices>
@@ -116,7 +119,7 @@ export const POLICY_CHOICES: readonly (keyof PolicyChoices)[] = [
   'local',
 ]
 
-/** What holds for a service that says nothing. */
+/** Returns the policy of a service without options. */
 export function defaultChoices(retries: number, balancer: BalancerName): ResolvedChoices {
   return {
     mode: CALL_MODE_DEFAULT as ServiceMode,
@@ -139,7 +142,7 @@ export function defaultChoices(retries: number, balancer: BalancerName): Resolve
 
 const NO_ROUTING: readonly RoutingRule[] = []
 
-/** Choices of a service or method over those that hold otherwise. */
+/** Validates the options of a service or method and applies them on top of `base`. */
 export function resolveChoices(
   where: string,
   choices: PolicyChoices,
@@ -169,7 +172,7 @@ export function resolveChoices(
   }
 }
 
-/** What rules say, field by field, over what the program chose. */
+/** Applies rules on top of the options, field by field. */
 export function withRules(choices: ResolvedChoices, rules: EffectiveRules): ResolvedChoices {
   const { limits, bulkhead, breaker, fallback, priority, retries, balancer, routing, timeoutMs, mock } = rules
   return {

@@ -4,8 +4,8 @@ import type { Call } from './call/call.ts'
 import type { CallOptions } from './options.ts'
 
 /**
- * A method that returns a promise is its own remote form: nothing is inferred from it, which keeps its overloads and
- * type parameters, and the compiler fast.
+ * The remote form of a method. One that returns a promise is left as it is, which preserves its overloads and type
+ * parameters and keeps compilation fast.
  */
 type RemoteMethod<Method> = Method extends (...args: never) => Promise<unknown>
   ? Method
@@ -21,34 +21,37 @@ type RemoteName<Name, Method> = Name extends LocalName | keyof object
     ? Name
     : never
 
-/** The methods of `T` as calls. Members that are not functions, private members and symbols are not there. */
+/** A typed proxy with the methods of `T`. Other properties, private members and symbols are omitted. */
 export type Client<T> = {
   readonly [Name in keyof T & string as RemoteName<Name, NonNullable<T[Name]>>]: RemoteMethod<
     NonNullable<T[Name]>
   >
 } & {
-  /** A proxy whose calls do something differently. */
+  /** Returns a proxy whose calls use these options. */
   with(options: CallOptions): Client<T>
 }
 
-/** What a proxy asks its client for. */
+/** The service behind a proxy. */
 export interface ProxyTarget {
   readonly name: string
-  /** What calls the method with these arguments. */
+  /** Returns a function that calls the method. */
   method(name: string): (args: readonly unknown[]) => Call<unknown>
   with(options: CallOptions): ProxyTarget
 }
 
 /**
- * An object whose members are made when first asked for. They become own properties, so that the proxy itself,
- * which is the prototype, is asked once for each method and not for each call.
+ * Creates an object whose methods are built on first access. They become own properties, so the `Proxy`, which is the
+ * prototype, is consulted once per method and not once per call.
  */
 export function makeProxy<T>(target: ProxyTarget): Client<T> {
   const prototype = new Proxy(Object.freeze({}), {
     get: (_none, name, receiver) => member(target, name, receiver as object),
     has: () => false,
     set: (_none, name) => {
-      throw rpcError('RPC_NOT_REMOTE', `${target.name}: ${shown(name)} cannot be set; a proxy only calls`)
+      throw rpcError(
+        'RPC_NOT_REMOTE',
+        `${target.name}: ${shown(name)} cannot be set; a service proxy is read-only`,
+      )
     },
   })
   const client = Object.create(prototype) as object
@@ -58,7 +61,7 @@ export function makeProxy<T>(target: ProxyTarget): Client<T> {
 
 function member(target: ProxyTarget, name: string | symbol, receiver: object): unknown {
   if (typeof name === 'symbol' || isLocalName(name)) return undefined
-  // What every object has stays local too: printing or comparing a proxy must not call anyone.
+  // Members of `Object.prototype` stay local too: printing or comparing a proxy must not make a call.
   if (name in Object.prototype) return Reflect.get(Object.prototype, name, receiver)
   const call = target.method(name)
   const method = (...args: unknown[]): Call<unknown> => call(args)

@@ -70,29 +70,28 @@ import { type Client, makeProxy, type ProxyTarget } from './proxy.ts'
 import { broadcast, type InstanceAnswer } from './retry/broadcast.ts'
 
 export interface CloseOptions {
-  /** Calls under way that take longer are cut off, ms. Default 10 000. */
+  /** Time that calls in flight get to finish, in ms. Default 10 000. */
   readonly timeoutMs?: number
 }
 
 const CLOSE_TIMEOUT_MS_DEFAULT = 10_000
-/** What answers and streams may hold while they are not whole or not read; servers choose theirs. */
+/** Memory budget for incomplete responses and unread stream messages, in bytes. Servers have an option for theirs. */
 const MESSAGE_BYTES_MAX: number = 256 * 1024 * 1024
 
-/** Calls services that a registry lists. */
+/** An RPC consumer: calls the services that a registry lists. */
 export interface RpcClient {
-  /** A typed proxy; made without I/O. */
+  /** Returns a typed proxy for a service. Does no I/O. */
   service<T extends object>(name: string, options?: ServiceOptions<MethodName<T>>): Client<T>
-  /** The same for a service that `defineService` made, in every version that is compatible with it. */
+  /** Returns a typed proxy for a service made by `defineService`. It calls all compatible versions. */
   service<const Methods extends MethodDefinitions>(
     service: ServiceDefinition<Methods>,
     options?: DefinedServiceOptions,
   ): Client<ServiceOf<Methods>>
-  /** Calls a method by name, for gateways and tools that have no type. */
+  /** Calls a method by name, for gateways and tools that have no types. */
   invoke(service: string, method: string, args?: readonly unknown[], options?: InvokeOptions): Call<unknown>
   /**
-   * Calls a method at every instance that is listed now, each once: for caches to be emptied and switches to be set.
-   * Resolves with all answers, failures too, in the order in which they came; who is not listed yet hears nothing.
-   * Rejects with `RPC_NO_INSTANCE` if there is nobody.
+   * Calls a method once on every instance that is listed now, for example to clear caches. Resolves with all results
+   * and errors, in arrival order. Rejects with `RPC_NO_INSTANCE` if none is listed.
    */
   broadcast(
     service: string,
@@ -101,21 +100,23 @@ export interface RpcClient {
     options?: InvokeOptions,
   ): Promise<readonly InstanceAnswer[]>
   readonly status: readonly ChannelStatus[]
-  /** How the methods that were called are governed: breakers, who is avoided, budgets, places. */
+  /** Governance state of the methods called so far: breakers, avoided instances, retry budgets and bulkheads. */
   readonly governance: readonly MethodGovernance[]
-  /** What this client measures, for `prometheusText`, or for the `metrics` of a server in the same process. */
+  /**
+   * The client's metrics. Pass them to `prometheusText`, or to the `metrics` option of a server in the same process.
+   */
   readonly metrics: MetricSource
-  /** Fails what waits, lets what is under way finish, and closes the connections; idempotent. */
+  /** Fails queued calls, lets calls in flight finish, and closes the connections. Idempotent. */
   close(options?: CloseOptions): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }
 
-/** Makes a client; connections are made by its calls. */
+/** Creates an RPC client. Connections are opened by the first calls. */
 export function createRpcClient(options: RpcClientOptions): RpcClient {
   return createRpcClientIn(nodeRpcWorld, options)
 }
 
-/** The same in a world of the caller's. */
+/** Creates a client on an injected clock, timers and network, for simulations. */
 export function createRpcClientIn(world: RpcWorld, options: RpcClientOptions): RpcClient {
   const resolved = resolveClientOptions(options)
   return new CallingClient(world, options.registry, resolved)
@@ -221,7 +222,7 @@ class CallingClient implements RpcClient {
   ): CalledMethod {
     const where = `${what}(${service}.${method})`
     if (typeof method !== 'string' || method.length === 0 || method.length > 80)
-      throw invalidOption(what, 'method', method, 'a text of 1 to 80 characters')
+      throw invalidOption(what, 'method', method, 'a string of 1 to 80 characters')
     if (!Array.isArray(args)) throw invalidOption(where, 'args', args, 'an array of arguments')
     const split = splitInvokeOptions(where, method, options)
     const resolved = this.#resolveService(service, split.service)
@@ -235,7 +236,7 @@ class CallingClient implements RpcClient {
     }
   }
 
-  /** Sends a call now; what is wrong with it rejects the call. */
+  /** Starts a call. Invalid input rejects the returned promise. */
   call(called: CalledMethod, args: readonly unknown[]): Call<unknown> {
     let invocation: Invocation | undefined
     const promise = new Promise<unknown>((resolve, reject) => {
@@ -266,7 +267,7 @@ class CallingClient implements RpcClient {
     const { choices } = policy
     const timeoutMs = options.timeoutGiven ? options.timeoutMs : (choices.timeoutMs ?? options.timeoutMs)
     const encoded = this.#encode(target, method, callbacks?.wireArgs ?? values)
-    // What cannot cross is refused before a span begins, which nobody would end.
+    // Validate the metadata before starting a span, which would otherwise never be ended.
     const own = encodeSent(callMetadata(options, inherited, choices.priority))
     const span = this.#startSpan(target, method, own.metadata)
     const { metadata, metadataBytes } = encodeSent(own, span?.carried)
@@ -330,12 +331,14 @@ class CallingClient implements RpcClient {
     })
   }
 
-  /** A call that nobody waits for, with a deadline of its own; how it ends is in its journey. */
+  /**
+   * Retries a call in the background with a new deadline. Its result appears only in its call trace and the metrics.
+   */
   #retryInBackground(request: Request): void {
     if (this.#closed !== undefined) return
     const nowMs = this.#world.clock.monotonicMs()
     const { target, method } = request
-    // With the trace of the attempts before.
+    // Keeps the trace context of the earlier attempts.
     const sent = { metadata: decodeMetadata(request.metadata), metadataBytes: request.metadata }
     const span = this.#startSpan(target, method, sent.metadata)
     const { metadata, metadataBytes } = encodeSent(sent, span?.carried)
@@ -371,12 +374,12 @@ class CallingClient implements RpcClient {
   #resolveService(name: string, options: ServiceOptions): ResolvedServiceOptions {
     if (this.#closed !== undefined) throw this.#closed
     if (typeof name !== 'string' || name.length === 0 || name.length > 80)
-      throw invalidOption('service', 'name', name, 'a text of 1 to 80 characters')
+      throw invalidOption('service', 'name', name, 'a string of 1 to 80 characters')
     return resolveServiceOptions(`service(${name})`, options, this.#options)
   }
 }
 
-/** The stream that the last argument is; undefined if it is none. */
+/** Returns the last argument if it is an async iterable. */
 function uploadOf(args: readonly unknown[]): AsyncIterable<unknown> | undefined {
   const last = args[args.length - 1]
   return typeof last === 'object' && last !== null && Symbol.asyncIterator in last
@@ -384,7 +387,7 @@ function uploadOf(args: readonly unknown[]): AsyncIterable<unknown> | undefined 
     : undefined
 }
 
-/** A service with its options, as a proxy calls it. */
+/** A service bound to its options: the target of a proxy. */
 class BoundService implements ProxyTarget {
   readonly name: string
   readonly #client: CallingClient
@@ -425,7 +428,7 @@ class BoundService implements ProxyTarget {
   }
 }
 
-/** What routing looks at; undefined in the common case, in which it looks at nothing. */
+/** Returns the input for routing, or undefined in the common case that no routing applies. */
 function routedCall(
   method: string,
   { metadata, hashKey, tag: own }: ResolvedCallOptions,

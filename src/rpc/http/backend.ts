@@ -2,7 +2,7 @@ import type { FenbuError } from '../../base/index.ts'
 import type { PeerCertificate } from '../../host/index.ts'
 import type { Metadata, RemoteFailure, ServiceDescription } from '../core/index.ts'
 
-/** What a request says of its call before its body. */
+/** The description of a call that is known before the request body is read. */
 export interface CallHead {
   readonly service: string
   readonly method: string
@@ -10,39 +10,41 @@ export interface CallHead {
   /** A range of versions, such as `^1.2`; `*` for all. */
   readonly version: string
   readonly metadata: Metadata
-  /** Time for the whole call, its body included, ms. */
+  /** Timeout of the whole call, including reading the body, in ms. */
   readonly timeoutMs: number
   readonly peer: string
   readonly principal: string | undefined
 }
 
-/** The messages of a call that answers with a stream. */
+/** The messages of a streaming response. */
 export interface AnswerStream {
-  /** Rejects with what the handler's iterator failed with. */
+  /** Rejects with the error of the handler's iterator. */
   next(): Promise<IteratorResult<unknown, unknown>>
-  /** How that crosses. */
+  /** Converts that error to its wire form. */
   failureOf(error: unknown): RemoteFailure
 }
 
-/** Told once of what became of a call: one of `result`, `failure` and `stream`; `failure` also after `stream`. */
+/**
+ * Receives the response of a call: exactly one of `result`, `failure` and `stream`. `failure` may also follow `stream`.
+ */
 export interface CallAnswer {
-  /** Throws what keeps the value from crossing. */
+  /** Throws if the value cannot be sent. */
   result(value: unknown): void
   failure(failure: RemoteFailure): void
   stream(messages: AnswerStream): void
 }
 
-/** A call that has its place among those in flight. */
+/** A call that has been admitted and counts as in flight. */
 export interface OpenedCall {
-  /** Arguments of so many bytes are about to be decoded. Throws `RPC_OVERLOADED`. */
+  /** Reserves memory for arguments that are about to be decoded. Throws `RPC_OVERLOADED`. */
   hold(bytes: number): void
-  /** The arguments are there: the handler starts. */
+  /** Starts the handler. */
   run(args: readonly unknown[]): void
-  /** Nobody takes the answer any more. A call that has not started never does. */
+  /** Cancels the call. If the handler has not started, it never will. */
   abandon(reason: FenbuError): void
 }
 
-/** What a request shows of who sends it. */
+/** The evidence of a request's identity. */
 export interface RequestCredentials {
   /** `host:port`. */
   readonly address: string
@@ -50,16 +52,19 @@ export interface RequestCredentials {
   readonly certificate: PeerCertificate | undefined
 }
 
-/** The process behind the door. */
+/** The provider behind the HTTP endpoint. */
 export interface Backend {
-  /** Whether every request has to say who sends it. */
+  /** True if every request must be authenticated. */
   readonly requiresAuthentication: boolean
-  /** Whom a request comes from, found out within `timeoutMs`. Rejects with `RPC_UNAUTHENTICATED`. */
+  /** Returns the principal of a request within `timeoutMs`. Rejects with `RPC_UNAUTHENTICATED`. */
   identify(credentials: RequestCredentials, timeoutMs: number): Promise<string | undefined>
   readonly draining: boolean
-  /** Throws a refusal: `RPC_DRAINING`, `RPC_OVERLOADED`, `RPC_NO_SUCH_SERVICE`, `RPC_NO_SUCH_METHOD`. */
+  /**
+   * Admits a call. Throws a rejection, such as `RPC_DRAINING`, `RPC_OVERLOADED`, `RPC_NO_SUCH_SERVICE` or
+   * `RPC_NO_SUCH_METHOD`.
+   */
   open(head: CallHead, answer: CallAnswer): OpenedCall
   services(): readonly ServiceDescription[]
-  /** In the text format of Prometheus. */
+  /** Returns the metrics in the Prometheus text format. */
   metrics(): string
 }

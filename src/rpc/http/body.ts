@@ -3,7 +3,7 @@ import { rpcError } from '../core/index.ts'
 import { codecNamed } from '../transport/codecs.ts'
 import { requestInvalid } from './request-invalid.ts'
 
-/** Bytes of bodies that have begun to arrive, of all requests of one door together. */
+/** Memory budget for the request bodies that one endpoint is receiving. */
 export class BodyBudget {
   readonly #bytesMax: number
   #bytes = 0
@@ -17,7 +17,7 @@ export class BodyBudget {
     if (this.#bytes + bytes > this.#bytesMax)
       throw rpcError(
         'RPC_OVERLOADED',
-        `bodies of ${this.#bytes + bytes} bytes are arriving; at most ${this.#bytesMax}`,
+        `request bodies being received total ${this.#bytes + bytes} bytes; maxBodyBytesTotal is ${this.#bytesMax}`,
       )
     this.#bytes += bytes
   }
@@ -28,8 +28,8 @@ export class BodyBudget {
 }
 
 /**
- * A page of another origin can send forms and plain text without being asked for, but not this type: its browser asks
- * first, and the answer is no unless `cors` says otherwise.
+ * Requires JSON, against cross-site request forgery. Browsers send forms and plain text cross-origin without a
+ * preflight, but not JSON, and the preflight fails unless `cors` allows the origin.
  */
 export function checkContentType({ headers }: IncomingMessage): void {
   const type = headers['content-type']?.split(';')[0]?.trim().toLowerCase()
@@ -41,7 +41,7 @@ function isEmpty(headers: IncomingMessage['headers']): boolean {
   return headers['transfer-encoding'] === undefined && (headers['content-length'] ?? '0') === '0'
 }
 
-/** Reads a body within its bounds. Rejects with `RPC_PAYLOAD_TOO_LARGE`, `RPC_OVERLOADED`, or when the peer is gone. */
+/** Reads a request body. Rejects with `RPC_PAYLOAD_TOO_LARGE` or `RPC_OVERLOADED`, or if the peer disconnects. */
 export async function readBody(
   request: IncomingMessage,
   bytesMax: number,
@@ -52,7 +52,7 @@ export async function readBody(
   const chunks: Uint8Array[] = []
   let bytes = 0
   try {
-    // Leaving early must not cost the request its answer.
+    // Leaving the loop early must not destroy the socket, which still has to carry the error response.
     for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Uint8Array>) {
       budget.take(chunk.length)
       bytes += chunk.length
@@ -65,7 +65,7 @@ export async function readBody(
   }
 }
 
-/** An array holds the arguments; anything else is the only one. No body, no argument. */
+/** A JSON array is the argument list, any other value is the only argument, and an empty body means none. */
 export function argumentsOf(body: Uint8Array): readonly unknown[] {
   if (body.length === 0) return []
   const value = codecNamed('json').decode(body, 0, body.length)
@@ -73,5 +73,5 @@ export function argumentsOf(body: Uint8Array): readonly unknown[] {
 }
 
 function tooLarge(bytes: number, bytesMax: number): Error {
-  return rpcError('RPC_PAYLOAD_TOO_LARGE', `a body of ${bytes} bytes; this server takes ${bytesMax}`)
+  return rpcError('RPC_PAYLOAD_TOO_LARGE', `the request body has ${bytes} bytes; maxBodyBytes is ${bytesMax}`)
 }

@@ -19,7 +19,10 @@ const METADATA_PREFIX = 'metadata-'
 
 const NAME_CHARS_MAX = 80
 
-/** Reads what a request for `/service/method` says before its body. Throws `RPC_REQUEST_INVALID`, `RPC_METADATA_INVALID`. */
+/**
+ * Parses the path and headers of a request for `/service/method`. Throws `RPC_REQUEST_INVALID` or
+ * `RPC_METADATA_INVALID`.
+ */
 export function readCallHead(
   request: IncomingMessage,
   url: URL,
@@ -58,7 +61,7 @@ function decoded(part: string): string {
   }
 }
 
-/** By query (`?version=^1`) or header (`Service-Version: ^1`). */
+/** Reads a selector from the query (`?version=^1`) or a header (`Service-Version: ^1`). */
 function chosen(url: URL, headers: IncomingHttpHeaders, name: 'group' | 'version'): string | undefined {
   return url.searchParams.get(name) ?? textOf(headers[`service-${name}`])
 }

@@ -5,7 +5,7 @@ import { requestInvalid } from './request-invalid.ts'
 
 const PREFLIGHT_SECONDS = '600'
 
-/** Lets pages of the listed origins read the answer. True if the origin is one of them. */
+/** Sets the CORS response headers. Returns true if the request's origin is allowed. */
 export function allowOrigin(
   { headers }: IncomingMessage,
   response: ServerResponse,
@@ -20,7 +20,7 @@ export function allowOrigin(
   return true
 }
 
-/** The question of a browser before it sends what a form could not. */
+/** Responds to a CORS preflight request. */
 export function answerPreflight({ headers }: IncomingMessage, response: ServerResponse): void {
   response.writeHead(204, {
     'access-control-allow-methods': 'GET, POST',

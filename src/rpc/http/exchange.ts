@@ -15,7 +15,7 @@ export interface ExchangeLimits {
   readonly responseLimits: ResponseLimits
 }
 
-/** One call over HTTP: a request in, one answer or a stream out. */
+/** One call over HTTP: reads the request and writes a single response or a stream. */
 export class Exchange implements CallAnswer {
   readonly #request: IncomingMessage
   readonly #response: ServerResponse
@@ -30,7 +30,7 @@ export class Exchange implements CallAnswer {
     response.once('close', () => this.#closed())
   }
 
-  /** Throws a refusal, at once or when the body is there. */
+  /** Throws if the call is rejected, before or after the body is read. */
   async run(backend: Backend, head: CallHead, budget: BodyBudget): Promise<void> {
     const call = backend.open(head, this)
     this.#call = call
@@ -46,16 +46,16 @@ export class Exchange implements CallAnswer {
 
   result(value: unknown): void {
     const bytes = jsonBytes(value)
-    const { answerBytesMax, responseLimits: taking } = this.#limits
+    const { answerBytesMax, responseLimits } = this.#limits
     if (bytes.length > answerBytesMax)
       throw rpcError(
         'RPC_PAYLOAD_TOO_LARGE',
-        `an answer of ${bytes.length} bytes; at most ${answerBytesMax}`,
+        `the result has ${bytes.length} bytes; the limit is ${answerBytesMax} (maxFrameBytes)`,
         {
           outcome: 'executed',
         },
       )
-    answerJson(this.#response, 200, bytes, taking)
+    answerJson(this.#response, 200, bytes, responseLimits)
   }
 
   failure(failure: RemoteFailure): void {
@@ -65,8 +65,8 @@ export class Exchange implements CallAnswer {
 
   stream(messages: AnswerStream): void {
     const format = streamFormatFor(this.#request.headers)
-    const { streamStallMs, answerBytesMax, responseLimits: taking } = this.#limits
-    this.#stream = new MessageStream(this.#response, format, streamStallMs, answerBytesMax, taking)
+    const { streamStallMs, answerBytesMax, responseLimits } = this.#limits
+    this.#stream = new MessageStream(this.#response, format, streamStallMs, answerBytesMax, responseLimits)
     this.#pump(messages, this.#stream).catch((error: unknown) => {
       const failure = messages.failureOf(error)
       this.failure(failure)
@@ -86,12 +86,12 @@ export class Exchange implements CallAnswer {
     }
   }
 
-  /** After the answer it means nothing; before it the caller has given up. */
+  /** Cancels the call if the client disconnected before the response. Has no effect afterwards. */
   #closed(): void {
     this.#call?.abandon(gone())
   }
 }
 
 function gone(): FenbuError {
-  return rpcError('RPC_CONNECTION_LOST', 'the HTTP caller closed its connection before the answer')
+  return rpcError('RPC_CONNECTION_LOST', 'the HTTP client closed its connection before the response')
 }

@@ -12,13 +12,13 @@ import { requestInvalid } from './request-invalid.ts'
 import { answer, answerJson, answerRefusal } from './response.ts'
 import type { ResponseLimits } from './response-limits.ts'
 
-/** Bounds that the door shares with the rest of its server. */
+/** Limits that the endpoint shares with the binary protocol. */
 export interface SharedLimits extends ResponseLimits {
   readonly maxFrameBytes: number
   readonly streamStallMs: number
 }
 
-/** The same services as JSON over HTTP/1.1. `docs/guide/http.md` says what is asked how. */
+/** Serves a provider's services as JSON over HTTP/1.1. `docs/guide/http.md` describes the requests. */
 export class HttpEndpoint {
   readonly #options: ResolvedHttpOptions
   readonly #backend: Backend
@@ -62,7 +62,7 @@ export class HttpEndpoint {
     return this.#listener!.address
   }
 
-  /** Sockets open now. */
+  /** Number of open sockets. */
   get connections(): number {
     return this.#listener!.open
   }
@@ -76,7 +76,7 @@ export class HttpEndpoint {
     response: ServerResponse,
     certificate: PeerCertificate | undefined,
   ): void {
-    // What goes wrong with either is told by the end of the exchange.
+    // The `close` event ends the exchange, so errors need no handling here.
     request.on('error', ignore)
     response.on('error', ignore)
     const { socket } = request
@@ -131,14 +131,15 @@ export class HttpEndpoint {
     await new Exchange(request, response, this.#limits).run(this.#backend, head, this.#bodies)
   }
 
-  /** `/health/live`: the process runs. `/health`, `/health/ready`: it takes calls. */
+  /** `/health/live` is the liveness probe. `/health` and `/health/ready` are the readiness probe. */
   #health({ pathname }: URL, response: ServerResponse): void {
     const { draining } = this.#backend
-    const { responseLimits: taking } = this.#limits
+    const { responseLimits } = this.#limits
     const state = draining ? 'draining' : 'serving'
-    if (pathname === '/health/live') answerJson(response, 200, JSON.stringify({ status: 'live' }), taking)
+    if (pathname === '/health/live')
+      answerJson(response, 200, JSON.stringify({ status: 'live' }), responseLimits)
     else if (pathname === '/health' || pathname === '/health/ready')
-      answerJson(response, draining ? 503 : 200, JSON.stringify({ status: state }), taking)
+      answerJson(response, draining ? 503 : 200, JSON.stringify({ status: state }), responseLimits)
     else throw requestInvalid(404, `${pathname}: there are /health, /health/ready and /health/live`)
   }
 
@@ -168,20 +169,23 @@ export class HttpEndpoint {
   }
 }
 
-/** Only paths: of `//a/b/c` or `http://a/b/c` a proxy in front and this server could mean different things. */
+/**
+ * Accepts only origin-form targets. A proxy and this server could interpret `http://a/b/c` differently, and `//a/b/c`
+ * is read as a path.
+ */
 function urlOf(request: IncomingMessage): URL {
   const { url = '' } = request
   try {
     if (!url.startsWith('/')) throw new TypeError('no path')
     return new URL(`http://localhost${url}`)
   } catch {
-    throw requestInvalid(400, `the target ${JSON.stringify(request.url)} is no path`)
+    throw requestInvalid(400, `the request target ${JSON.stringify(request.url)} is not a path`)
   }
 }
 
 function methodNotAllowed({ method }: IncomingMessage, response: ServerResponse): Error {
   response.setHeader('allow', 'GET, POST')
-  return requestInvalid(405, `${method}: this server takes GET and POST`)
+  return requestInvalid(405, `${method}: this server accepts only GET and POST`)
 }
 
 function ignore(): void {}

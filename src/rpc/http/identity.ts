@@ -15,12 +15,12 @@ export function credentialsOf(
   }
 }
 
-/** A page may point a name of its own at this machine; its browser then takes us for that page's server. */
+/** Checks the Host header against DNS rebinding, in which a web page points its own host name at this machine. */
 export function checkHost({ headers }: IncomingMessage, options: ResolvedHttpOptions): void {
   const name = (headers.host ?? '')
     .toLowerCase()
     .replace(/:\d+$/, '')
     .replace(/^\[(.*)\]$/, '$1')
   if (isLoopback(name) || name === options.host.toLowerCase() || options.hosts.includes(name)) return
-  throw requestInvalid(421, `this server is not called ${JSON.stringify(name)}; http.hosts lists its names`)
+  throw requestInvalid(421, `the Host ${JSON.stringify(name)} is not allowed; add it to http.hosts`)
 }

@@ -4,14 +4,14 @@ import { codecNamed } from '../transport/codecs.ts'
 
 const json = codecNamed('json')
 
-/** A value as JSON. Throws `RPC_VALUE_UNENCODABLE` for what JSON cannot say. */
+/** Encodes a value as JSON. Throws `RPC_VALUE_UNENCODABLE` if JSON cannot represent it. */
 export function jsonBytes(value: unknown): Buffer {
   const writer = new ByteWriter(256)
   json.encode(writer, value)
   return Buffer.from(writer.copyAndReset())
 }
 
-/** `{ code, message, outcome, details? }`; details that JSON cannot say stay behind. */
+/** Encodes `{ code, message, outcome, details? }`. Details that JSON cannot represent are omitted. */
 export function jsonFailure({ code, message, outcome, details }: RemoteFailure): string {
   const body = { code, message, outcome }
   if (details === undefined) return JSON.stringify(body)

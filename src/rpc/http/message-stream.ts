@@ -5,13 +5,13 @@ import { type RemoteFailure, rpcError } from '../core/index.ts'
 import { jsonBytes, jsonFailure } from './json.ts'
 import type { ResponseLimits } from './response-limits.ts'
 
-/** How the messages of a stream lie in a body. */
+/** The format of a stream in a response body. */
 export interface StreamFormat {
   readonly contentType: string
   message(value: unknown): string
   failure(failure: RemoteFailure): string
   end(): string
-  /** Means nothing: keeps proxies from taking a quiet stream for a dead one. */
+  /** Padding that keeps proxies from closing an idle stream. */
   readonly heartbeat: string
 }
 
@@ -37,10 +37,10 @@ export function streamFormatFor(headers: IncomingHttpHeaders): StreamFormat {
   return headers.accept?.includes('text/event-stream') ? EVENTS : NDJSON
 }
 
-/** Time between two signs of life of a quiet stream, ms. */
+/** Heartbeat interval, in ms. */
 const HEARTBEAT_MS = 15_000
 
-/** Writes a stream at the pace of who reads it. */
+/** Writes a stream to an HTTP response, with backpressure. */
 export class MessageStream {
   readonly #response: ServerResponse
   readonly #format: StreamFormat
@@ -76,7 +76,10 @@ export class MessageStream {
     })
   }
 
-  /** True once it may go on; false if nobody has taken anything for too long. Throws what keeps the value from crossing. */
+  /**
+   * Writes a message. Resolves to true when the next may follow, or false if the client stalled or disconnected. Throws
+   * if the value cannot be sent.
+   */
   async message(value: unknown): Promise<boolean> {
     const text = this.#format.message(value)
     const bytes = Buffer.byteLength(text)

@@ -8,35 +8,38 @@ import {
 import type { TlsOptions } from '../../host/index.ts'
 import { TIMEOUT_MS_MAX } from '../core/index.ts'
 
-/** Pages of which other origins may call, and read what comes back. */
+/** The web origins that may call the endpoint from a browser. */
 export interface CorsOptions {
   /** Such as `https://shop.example`; `*` for any, which never includes credentials. */
   readonly origins: readonly string[]
 }
 
-/** The HTTP-JSON door of a server: the same services for curl, browsers and other languages. */
+/** Options of the HTTP-JSON endpoint, which serves the same services to curl, browsers and other languages. */
 export interface HttpOptions {
-  /** Default 127.0.0.1; anything wider needs client certificates, the server's `authenticate`, or `insecure`. */
+  /**
+   * Address to listen on. Default 127.0.0.1. A non-loopback address needs client certificates, the server's
+   * `authenticate`, or `insecure`.
+   */
   readonly host?: string
   /** Default 0, a free port. */
   readonly port?: number
   readonly tls?: TlsOptions
-  /** Listens beyond this machine although nobody has to say who they are. Default false. */
+  /** Allows a non-loopback address without authentication. Default false. */
   readonly insecure?: boolean
-  /** Which pages of other origins may call. Default none. */
+  /** Origins that may call from a browser. Default none. */
   readonly cors?: CorsOptions
   /**
-   * Names by which this door is addressed, beside loopback names and addresses. Where nobody authenticates, requests
-   * for other names are refused, so that no page can reach it by a name of its own that it points here.
+   * Allowed `Host` names besides loopback names and `host`. Without authentication, requests for other names are
+   * rejected, which prevents DNS rebinding.
    */
   readonly hosts?: readonly string[]
-  /** Time for calls that name none, ms. Default 10 000. */
+  /** Timeout of calls that send none, in ms. Default 10 000. */
   readonly timeoutMs?: number
-  /** Longest body, bytes. Default 1 MiB. */
+  /** Maximum size of a request body, in bytes. Default 1 MiB. */
   readonly maxBodyBytes?: number
-  /** Bodies that are arriving, all together, bytes. Default 64 MiB. */
+  /** Maximum total size of the request bodies being received, in bytes. Default 64 MiB. */
   readonly maxBodyBytesTotal?: number
-  /** Sockets above this are closed at once; one peer may have a quarter. Default 1 000. */
+  /** Maximum number of sockets; further ones are closed at once. One peer may use a quarter. Default 1 000. */
   readonly maxConnections?: number
 }
 

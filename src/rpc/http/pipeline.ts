@@ -1,13 +1,13 @@
 import type { ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 
-/** Requests of one connection that are not answered yet: those above it, sent ahead, end the connection. */
+/** Maximum number of pipelined requests on one connection. Exceeding it closes the connection. */
 const REQUESTS_MAX = 32
 
 /**
- * The requests of one connection, each served when the one before it has been answered: a peer that asks ahead and
- * takes nothing must not make this process prepare all its answers. When the connection is gone, Node closes only the
- * first of the responses that wait; the others hear of it here.
+ * Serves the pipelined requests of one connection one at a time, so that a peer that sends ahead and never reads cannot
+ * make the server buffer all responses. When the socket closes, Node closes only the first pending response; this class
+ * closes the others.
  */
 export class Pipeline {
   readonly #waiting = new Map<ServerResponse, () => void>()
@@ -23,7 +23,7 @@ export class Pipeline {
     })
   }
 
-  /** Calls `serve`, now or when its turn has come; false if there are too many. */
+  /** Calls `serve` once the earlier responses have finished. Returns false if too many are pending. */
   add(response: ServerResponse, serve: () => void): boolean {
     if (this.#waiting.size >= REQUESTS_MAX) return false
     this.#waiting.set(response, serve)

@@ -1,10 +1,10 @@
 import type { FenbuError } from '../../base/index.ts'
 import { rpcError } from '../core/index.ts'
 
-/** Statuses of requests that are no call at all. */
+/** The HTTP status of each `RPC_REQUEST_INVALID` error. */
 const statuses = new WeakMap<FenbuError, number>()
 
-/** A request that cannot be a call, with the status that HTTP has for it. */
+/** Creates an `RPC_REQUEST_INVALID` error with a specific HTTP status. */
 export function requestInvalid(status: number, message: string): FenbuError {
   const error = rpcError('RPC_REQUEST_INVALID', message)
   statuses.set(error, status)

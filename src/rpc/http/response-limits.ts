@@ -1,9 +1,9 @@
 import type { Timers } from '../../base/index.ts'
 import type { MemoryBudget } from '../../host/index.ts'
 
-/** What bounds answers until their callers have taken them. */
+/** Memory budget and timers for responses that clients have not read yet. */
 export interface ResponseLimits {
-  /** Above it, those that were given longest ago go. */
+  /** Above this budget, the sockets with the oldest unread responses are closed. */
   readonly outgoing: MemoryBudget
   readonly upkeep: Timers
 }

@@ -8,16 +8,16 @@ import { requestStatus } from './request-invalid.ts'
 import type { ResponseLimits } from './response-limits.ts'
 import { statusOf } from './statuses.ts'
 
-/** Time for a peer to take an answer that does not fit into its buffers, ms. */
+/** Time that a client gets to read a response that exceeds the socket buffers, in ms. */
 const WRITE_TIMEOUT_MS = 60_000
 
-/** When to ask again a server that says nothing of it, such as one that drains, ms. */
+/** Default `Retry-After` of a 503 response, such as while draining, in ms. */
 const RETRY_AFTER_MS = 1_000
 
 /** Node joins what it could not write at once with the headers into one buffer, and keeps both. */
 const COPIES = 2
 
-/** Answers JSON, unless an answer was given. */
+/** Sends a JSON response, unless a response has been started. */
 export function answerJson(
   response: ServerResponse,
   status: number,
@@ -43,7 +43,7 @@ export function answer(
   })
   response.end(body)
   if (response.writableFinished) return
-  // The response of a request that was sent ahead has no socket of its own yet.
+  // The response to a pipelined request has no socket of its own yet.
   const destroy = (): void => void response.req.socket.destroy()
   const share = outgoing.share(destroy)
   const cut = upkeep.after(WRITE_TIMEOUT_MS, destroy)
@@ -54,7 +54,7 @@ export function answer(
   share.hold(COPIES * Buffer.byteLength(body))
 }
 
-/** A failed call, by the table of statuses. */
+/** Sends the error response of a failed call. */
 export function answerFailure(
   response: ServerResponse,
   failure: RemoteFailure,
@@ -68,14 +68,17 @@ export function answerFailure(
   answerJson(response, status, jsonFailure(failure), limits)
 }
 
-/** Whole seconds (RFC 9110 §10.2.3), rounded up: nobody comes too early. None where trying again makes no sense. */
+/** Returns `Retry-After` in whole seconds (RFC 9110 §10.2.3), rounded up. Undefined if retrying is pointless. */
 function retryAfterSeconds(status: number, details: unknown): number | undefined {
   if (status !== 429 && status !== 503) return undefined
   const afterMs = pushBackMs(details) ?? (status === 503 ? RETRY_AFTER_MS : Number.POSITIVE_INFINITY)
   return Number.isFinite(afterMs) ? Math.max(1, Math.ceil(afterMs / 1_000)) : undefined
 }
 
-/** A request that became no call. What of its body was not read is not waited for: the connection ends. */
+/**
+ * Sends the error response of a rejected request. If its body is incomplete, the connection is closed rather than
+ * drained.
+ */
 export function answerRefusal(response: ServerResponse, error: unknown, limits: ResponseLimits): void {
   if (!response.req.complete) response.setHeader('connection', 'close')
   if (error instanceof FenbuError) {

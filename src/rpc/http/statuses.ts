@@ -22,14 +22,14 @@ const STATUSES: Readonly<Record<string, number>> = {
   RPC_DEADLINE_EXCEEDED: 504,
 }
 
-/** What a code that is not in the table says: an error of the application, by what is known of the call. */
+/** Statuses of application errors, whose codes are not in the table, by outcome. */
 const STATUS_OF_OUTCOME: Readonly<Record<Outcome, number>> = {
   'not-executed': 409,
   executed: 500,
   unknown: 500,
 }
 
-/** A refusal by code; what ran and then failed is never blamed on the request. */
+/** Returns the HTTP status of an error. A call that ran never gets a 4xx status. */
 export function statusOf(code: string, outcome: Outcome): number {
   const known = Object.hasOwn(STATUSES, code) ? STATUSES[code] : undefined
   if (known === undefined || (outcome === 'executed' && known < 500)) return STATUS_OF_OUTCOME[outcome]

@@ -12,7 +12,9 @@ const GRPC_UNITS: Readonly<Record<string, number>> = {
   n: 1e-6,
 }
 
-/** The time that a request gives its call, ms: `timeout-ms`, `connect-timeout-ms`, or `grpc-timeout` such as `5S`. */
+/**
+ * Returns the timeout of a request, in ms, from `timeout-ms`, `connect-timeout-ms` or `grpc-timeout` (such as `5S`).
+ */
 export function timeoutOf(headers: IncomingHttpHeaders, defaultMs: number): number {
   const text = headers['timeout-ms'] ?? headers['connect-timeout-ms']
   if (text !== undefined) return checked(/^\d{1,10}$/.test(String(text)) ? Number(text) : 0, text)

@@ -11,7 +11,7 @@ import {
   retryAfterMsOf,
 } from '../../governance/internal.ts'
 
-/** The rate limits of one policy: a call passes all of them. */
+/** The rate limits of one policy. A call must pass all of them. */
 export class RateLimits {
   readonly #limits: readonly ResolvedLimitOptions[]
   readonly #limiters: readonly (Limiter | KeyedLimiter)[]
@@ -23,7 +23,10 @@ export class RateLimits {
     )
   }
 
-  /** How long the call has to wait for its turn, ms. Throws `GOVERNANCE_LIMITED`. */
+  /**
+   * Takes a token from each limiter and returns the delay before the call may start, in ms. Throws
+   * `GOVERNANCE_LIMITED`.
+   */
   take(nowMs: number, key: string, name: string): number {
     let waitMs = 0
     for (let i = 0; i < this.#limiters.length; i++) {
@@ -45,7 +48,7 @@ export class RateLimits {
   }
 }
 
-/** Places for calls under way, with the bounds that messages name. */
+/** A bulkhead together with its options, which the error messages quote. */
 export class Permits {
   readonly options: ResolvedBulkheadOptions
   readonly bulkhead: Bulkhead<Admission>
@@ -60,15 +63,18 @@ export class Permits {
   }
 }
 
-/** A call that may have to wait for its turn. */
+/** A call that may have to wait for admission. */
 export interface AdmissionWaiter {
-  /** Its turn has come, later than at once. */
+  /** Called when the call is admitted after waiting. */
   admitted(): void
 }
 
-/** What limits and places have given to one call, to be given back when it ends. Keeps no time: `dueMs` says when to ask. */
+/**
+ * One call's passage through the rate limits and the bulkhead, and the permit that it holds until it ends. It has no
+ * timer: the owner calls `due` at `dueMs`.
+ */
 export class Admission {
-  /** When `due` is to be called; monotonic ms. */
+  /** Time at which the owner must call `due`, in monotonic ms. */
   dueMs: number = Number.POSITIVE_INFINITY
   readonly #limits: RateLimits | undefined
   readonly #permits: Permits | undefined
@@ -88,7 +94,7 @@ export class Admission {
     this.#name = name
   }
 
-  /** True if the call may go on at once. Throws a `GovernanceRefusal`. */
+  /** Returns true if the call may start at once. Throws a `GovernanceRefusal`. */
   take(nowMs: number, key: string): boolean {
     const waitMs = this.#limits?.take(nowMs, key, this.#name) ?? 0
     if (waitMs === 0) return this.#enter(nowMs)
@@ -97,7 +103,7 @@ export class Admission {
     return false
   }
 
-  /** `dueMs` may have come. True if the call may go on now. Throws a `GovernanceRefusal`. */
+  /** Checks again at or after `dueMs`. Returns true if the call may start now. Throws a `GovernanceRefusal`. */
   due(nowMs: number): boolean {
     if (nowMs < this.dueMs) return false
     this.dueMs = Number.POSITIVE_INFINITY
@@ -105,10 +111,10 @@ export class Admission {
     if (this.#state !== 'queued') return false
     this.end()
     const { options } = this.#permits!
-    throw this.#permits!.refusal(this.#name, `no place became free within ${options.maxWaitMs} ms`)
+    throw this.#permits!.refusal(this.#name, `no bulkhead permit became free within ${options.maxWaitMs} ms`)
   }
 
-  /** The call is over, or gave up; idempotent. */
+  /** Releases the permit or leaves the queue. Idempotent. */
   end(): void {
     const state = this.#state
     this.#state = 'over'
@@ -129,13 +135,16 @@ export class Admission {
     }
     const { maxConcurrent, maxQueued, maxWaitMs } = permits.options
     if (!permits.bulkhead.queue(this))
-      throw permits.refusal(this.#name, `${maxConcurrent} calls are under way and ${maxQueued} waiting`)
+      throw permits.refusal(
+        this.#name,
+        `the bulkhead is full: ${maxConcurrent} calls are in flight and ${maxQueued} waiting`,
+      )
     this.#state = 'queued'
     this.dueMs = nowMs + maxWaitMs
     return false
   }
 
-  /** In a turn of its own: a chain of calls that end at once must not grow the stack. */
+  /** Notifies the waiter in a microtask, so that a chain of calls that end synchronously does not grow the stack. */
   #permitGranted(): void {
     this.#state = 'placed'
     this.dueMs = Number.POSITIVE_INFINITY

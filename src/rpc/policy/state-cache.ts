@@ -1,6 +1,6 @@
 /**
- * State made from options: the same options, the same state. When options are read anew (other rules), what says the
- * same as before keeps its state, so that a changed rule does not refill the buckets of another.
+ * Maps an options object to its run-time state. When rules are reloaded, equal options keep their state, so that
+ * changing one rule does not refill the token buckets of another.
  */
 export class StateCache<Options extends object, State> {
   readonly #make: (options: Options) => State
@@ -19,7 +19,7 @@ export class StateCache<Options extends object, State> {
     return state
   }
 
-  /** The state of `before` serves `after` if both say the same. */
+  /** Carries the state of `before` over to `after` if the two are equal. */
   keep(before: Options | undefined, after: Options | undefined): void {
     if (before === undefined || after === undefined || this.#states.has(after)) return
     const state = this.#states.get(before)
@@ -27,7 +27,7 @@ export class StateCache<Options extends object, State> {
       this.#states.set(after, state)
   }
 
-  /** Forgets what nobody refers to any more. */
+  /** Drops the state of all other options. */
   retain(options: Iterable<Options | undefined>): void {
     const kept = new Set(options)
     for (const known of this.#states.keys()) if (!kept.has(known)) this.#states.delete(known)

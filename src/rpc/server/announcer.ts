@@ -3,16 +3,16 @@ import type { InstanceDescription, Registration, Registry, WaitOptions } from '.
 import { DEDUPLICATED_METADATA, IDEMPOTENT_METADATA, type ProvidedService } from '../core/index.ts'
 import type { ProvideOptions } from './schema/provided-service.ts'
 
-/** What is said of one service beside what it is. */
+/** The `provide` options that go into the registration. */
 export type AnnounceOptions = Pick<ProvideOptions<object>, 'weight' | 'metadata'>
 
-/** Puts the services of a server into the registry. */
+/** Registers the services of a server in the registry. */
 export class Announcer {
   readonly #registry: Registry
   readonly #zone: string | undefined
-  /** Aborts, with the error to say so, once the server stops. */
+  /** Aborts with `RPC_CLOSED` when the server stops. */
   readonly #stop: AbortSignal
-  /** Services that the registry has not confirmed yet. */
+  /** Registrations that the registry has not confirmed yet. */
   readonly #announcing = new Set<Promise<unknown>>()
 
   constructor(registry: Registry, zone: string | undefined, stop: AbortSignal) {
@@ -21,12 +21,11 @@ export class Announcer {
     this.#stop = stop
   }
 
-  /** Those that the registry has not confirmed yet. */
   get announcing(): readonly Promise<unknown>[] {
     return [...this.#announcing]
   }
 
-  /** Rejects with what the registry says, or why the server stops. */
+  /** Registers a service. Rejects with the registry's error, or because the server is stopping. */
   async announce(
     provided: ProvidedService,
     at: Address,
@@ -45,7 +44,7 @@ export class Announcer {
   async #register(instance: InstanceDescription, wait: WaitOptions): Promise<Registration> {
     const registration = await this.#registry.register(instance, wait)
     if (!this.#stop.aborted) return registration
-    // Confirmed in the moment in which the server began to stop: nobody else knows of it.
+    // The server began to stop during registration, and its drain does not know this registration.
     await registration.deregister()
     throw this.#stop.reason
   }
@@ -68,13 +67,13 @@ function description(
   }
 }
 
-/** Consumers retry what the provider itself says may run twice. */
+/** Announces the idempotent methods, so that consumers may retry them. */
 function idempotentMetadata({ methods }: ProvidedService): Readonly<Record<string, string>> {
   const names = [...methods.values()].filter((method) => method.idempotent).map((method) => method.name)
   return names.length === 0 ? {} : { [IDEMPOTENT_METADATA]: names.join(',') }
 }
 
-/** Consumers retry calls with a key whose records outlive this process. */
+/** Announces a durable key store, so that consumers may retry calls with an idempotency key. */
 function deduplicatedMetadata({ deduplication }: ProvidedService): Readonly<Record<string, string>> {
   const announced = deduplication?.announced
   return announced === undefined ? {} : { [DEDUPLICATED_METADATA]: announced }

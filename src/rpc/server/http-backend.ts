@@ -1,4 +1,4 @@
-import type { Clock, FenbuError, Timer, Timers } from '../../base/index.ts'
+import { type Clock, type FenbuError, type Timers, withTimeout } from '../../base/index.ts'
 import { expose, inspected, type Metrics } from '../../telemetry/index.ts'
 import { runInCall } from '../call-context.ts'
 import {
@@ -31,7 +31,7 @@ import type { Invoker } from './call/invoker.ts'
 import { type CallOwner, ServerCall } from './call/server-call.ts'
 import type { ProviderState } from './provider-state.ts'
 
-/** What the HTTP door reaches of this process: the same invoker that the binary protocol calls. */
+/** Connects the HTTP endpoint to the provider, through the same invoker as the binary protocol. */
 export class HttpBackend implements Backend {
   readonly #world: RpcWorld
   readonly #invoker: Invoker
@@ -62,7 +62,7 @@ export class HttpBackend implements Backend {
     if (this.#authenticate === undefined) return certified
     const credential: Credential = token === undefined ? { type: 'none' } : { type: 'token', token }
     const ask = (): unknown => this.#authenticate!(credential, { address, certificate, certified })
-    const principal = await asked(ask, timeoutMs, this.#world.timers)
+    const principal = await runCheck(ask, timeoutMs, this.#world.timers)
     if (typeof principal === 'string' && principal !== '') return principal
     throw rpcError('RPC_UNAUTHENTICATED', 'send Authorization: Bearer and a token that this server accepts')
   }
@@ -110,23 +110,19 @@ export class HttpBackend implements Backend {
   }
 }
 
-/** A check that fails, or never answers, is one that was not passed; why stays here. */
-async function asked(check: () => unknown, timeoutMs: number, timers: Timers): Promise<unknown> {
-  let late: Timer | undefined
+/** Runs the `authenticate` hook. An error or a timeout is logged and counts as a rejection. */
+async function runCheck(check: () => unknown, timeoutMs: number, timers: Timers): Promise<unknown> {
   try {
-    const patience = new Promise((_, reject) => {
-      late = timers.after(timeoutMs, () => reject(new Error(`no answer within ${timeoutMs} ms`)))
+    return await withTimeout(timers, timeoutMs, Promise.resolve(check()), () => {
+      throw new Error(`no result within ${timeoutMs} ms`)
     })
-    return await Promise.race([check(), patience])
   } catch (error) {
     process.emitWarning('authenticate failed', { type: 'FenbuHandlerFailure', detail: inspected(error) })
     return undefined
-  } finally {
-    late?.cancel()
   }
 }
 
-/** One call that came over HTTP. */
+/** One call received over HTTP. */
 class HttpCall implements CallOwner, OpenedCall {
   readonly #clock: Clock
   readonly #invoker: Invoker
@@ -169,9 +165,13 @@ class HttpCall implements CallOwner, OpenedCall {
 
   expire(call: ServerCall): void {
     if (!this.#wanted) return
-    const error = rpcError('RPC_DEADLINE_EXCEEDED', `${call.service}.${call.method}: its time is over`, {
-      outcome: call.running ? 'unknown' : 'not-executed',
-    })
+    const error = rpcError(
+      'RPC_DEADLINE_EXCEEDED',
+      `${call.service}.${call.method}: the deadline has passed`,
+      {
+        outcome: call.running ? 'unknown' : 'not-executed',
+      },
+    )
     this.abandon(error)
     this.#answer.failure(failureOf(error))
   }
@@ -211,7 +211,7 @@ class HttpCall implements CallOwner, OpenedCall {
   }
 }
 
-/** What a handler's iterator gives, run as its call. The call ends with it. */
+/** Iterates a handler's stream in the context of its call, and ends the call with the stream. */
 class HandlerMessages implements AnswerStream {
   readonly #call: ServerCall
   readonly #source: AsyncIterable<unknown>
@@ -245,7 +245,7 @@ class HandlerMessages implements AnswerStream {
     return this.#invoker.failureOf(this.#call, error)
   }
 
-  /** Nobody wants the rest: the handler is told by `return`, and the call ends when that has settled. */
+  /** Cancels the stream with `return`. The call ends when that has settled. */
   stop(): void {
     if (this.#stopped) return
     this.#stopped = true

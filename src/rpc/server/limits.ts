@@ -1,29 +1,29 @@
 import { type FenbuError, optionError, TIMER_MS_MAX, wholeNumberOption } from '../../base/index.ts'
 
-/** Bounds of what peers can make a server do; above them calls are refused before they are decoded. */
+/** Limits on the resources that clients can use on a server. Calls above them are rejected before they are decoded. */
 export interface ServerLimits {
-  /** Handlers at once for one connection. Default 1 024. */
+  /** Maximum number of concurrent calls on one connection. Default 1 024. */
   readonly maxInFlight?: number
-  /** Handlers at once in this process. Default 10 000. */
+  /** Maximum number of concurrent calls on the server. Default 10 000. */
   readonly maxInFlightTotal?: number
   /**
-   * Arguments of calls that have not ended, all together, inflated, bytes. Default 64 MiB, or 16 times `maxFrameBytes`
-   * if that is more; one connection may hold half of it, so that it is 4 times `maxFrameBytes` at least. Decoded, they
-   * may take several times as much.
+   * Maximum total size of the encoded, uncompressed arguments of calls in flight, in bytes. Decoded values may take
+   * several times as much. Default 64 MiB, or 16 times `maxFrameBytes` if that is more. One connection may use half, so
+   * it must be at least 4 times `maxFrameBytes`.
    */
   readonly maxArgumentBytesTotal?: number
   /**
-   * Messages that came in pieces and are not whole, those of streams that nobody has read, and those that callers have
-   * not taken, each of the three kinds of all connections together, bytes. Default 256 MiB, or 64 times
-   * `maxFrameBytes` if that is more; 4 times that at least. Above it the connection that has held some for longest
-   * without getting on with any is closed.
+   * Memory budget for buffered messages over all connections, in bytes. It applies separately to incoming messages
+   * (incomplete or unread) and outgoing ones (not yet read by the client). Default 256 MiB, or 64 times `maxFrameBytes`
+   * if that is more; at least 4 times `maxFrameBytes`. Above it, the connection that has gone longest without progress
+   * is closed.
    */
   readonly maxMessageBytesTotal?: number
-  /** Longest frame in either direction, bytes. Default 4 MiB. */
+  /** Maximum message size in either direction, in bytes. Default 4 MiB. */
   readonly maxFrameBytes?: number
   /**
-   * Time that a stream waits for its consumer to take messages before it is ended with `RPC_STREAM_STALLED`, ms.
-   * Default 60 000. Too small ends streams of slow consumers, too large keeps handlers of those that are gone.
+   * Time that a stream waits for its consumer before it fails with `RPC_STREAM_STALLED`, in ms. Default 60 000. If it
+   * is too short, slow consumers lose their streams; if too long, handlers of dead consumers keep running.
    */
   readonly streamStallMs?: number
 }
@@ -39,10 +39,10 @@ export const SERVER_LIMITS: ResolvedServerLimits = {
   streamStallMs: 60_000,
 }
 
-/** Of bytes of all connections, for each byte of `maxFrameBytes`, as their defaults have it. */
+/** Minimum default of each total, as a multiple of `maxFrameBytes`. */
 const PER_FRAME_BYTE = { maxArgumentBytesTotal: 16, maxMessageBytesTotal: 64 } as const
 
-/** Below it, half of such a total, which is what one connection may hold of it, has no room for two of the longest frames. */
+/** One connection may use half of a total, and that half must hold two of the largest messages. */
 const PER_FRAME_BYTE_MIN = 4
 
 type Total = keyof typeof PER_FRAME_BYTE
@@ -71,6 +71,6 @@ export function resolveServerLimits(where: string, limits: ServerLimits): Resolv
 function tooSmall(where: string, name: Total, bytes: number, maxFrameBytes: number): FenbuError {
   return optionError(
     'OPTION_INVALID',
-    `${where}: ${name} is ${bytes}, and maxFrameBytes ${maxFrameBytes}: the longest calls would be refused for ever; raise ${name} to ${PER_FRAME_BYTE_MIN * maxFrameBytes} at least, or lower maxFrameBytes to ${Math.floor(bytes / PER_FRAME_BYTE_MIN)}`,
+    `${where}: ${name} is ${bytes}, and maxFrameBytes ${maxFrameBytes}: the largest calls would always be rejected; raise ${name} to ${PER_FRAME_BYTE_MIN * maxFrameBytes} at least, or lower maxFrameBytes to ${Math.floor(bytes / PER_FRAME_BYTE_MIN)}`,
   )
 }

@@ -29,27 +29,27 @@ import { OVERLOAD_RETRY_AFTER_MS } from '../policy/push-back.ts'
 import { StateCache } from '../policy/state-cache.ts'
 import type { ServerCall } from './call/server-call.ts'
 
-/** What governs all calls of a server. */
+/** Governance options for all calls of a server. */
 export interface ServerGovernanceOptions {
   /**
-   * As many calls of one method at a time as go well. Default on, far above what a healthy method has under way: it
-   * begins with 2 000 and falls to 100 at least; `false` turns it off.
+   * Adaptive concurrency limit for each method. On by default, starting at 2 000 with a minimum of 100, which is far
+   * above the concurrency of a healthy method. `false` turns it off.
    */
   readonly adaptive?: AdaptiveOptions | false
   /**
-   * Less important calls are refused while the event loop is late. Default on from a usual delay of 500 ms; `false`
-   * turns it off.
+   * Load shedding, which rejects low-priority calls while the event loop lags. On by default, from a median delay of
+   * 500 ms. `false` turns it off.
    */
   readonly shedding?: SheddingOptions | false
-  /** Rules that govern calls, applied as they change. Default none. The server does not close their source. */
+  /** Source of governance rules, which apply as soon as they change. Default none. The server does not close it. */
   readonly rules?: RuleSource
 }
 
-/** What governs the calls of one service that is provided; a rule that has a field decides that field. */
+/** Governance options for one provided service. A rule overrides the fields that it sets. */
 export interface ServiceGovernanceOptions {
-  /** One rate limit or several, for all calls of the service together. Default none. */
+  /** One or more rate limits, shared by all calls of the service. Default none. */
   readonly limit?: LimitOptions | readonly LimitOptions[]
-  /** Calls of the service under way at a time. Default no bound but those of the server. */
+  /** Limit on concurrent calls of the service. By default only the server's limits apply. */
   readonly bulkhead?: BulkheadOptions
 }
 
@@ -68,7 +68,7 @@ export const SERVER_SHEDDING_DEFAULTS: Readonly<Required<SheddingOptions>> = {
   windowMs: 10_000,
 }
 
-/** What holds for one method now. */
+/** The effective policy of one method. */
 interface ProviderPolicy {
   readonly book: RuleBook | undefined
   readonly limits: RateLimits | undefined
@@ -80,14 +80,14 @@ interface ProviderPolicy {
   readonly counters: AdmissionCounters
 }
 
-/** What became of the calls that came for one method; it lives longer than rules do. */
+/** Admission counters of one method. They survive rule changes. */
 interface AdmissionCounters {
-  /** Calls that had a rate limit or a bulkhead to pass. */
+  /** Calls checked against a rate limit or a bulkhead. */
   checked: number
-  /** Of these, refused by a limit or by the bulkhead. */
+  /** Calls rejected by a rate limit. */
   limited: number
   bulkheadFull: number
-  /** Refused because the process is late, or because more are under way than go well. */
+  /** Calls rejected by load shedding (`shed`) and by adaptive concurrency (`tooMany`). */
   shed: number
   tooMany: number
 }
@@ -100,29 +100,29 @@ interface Settings {
   readonly priority: Priority | undefined
 }
 
-/** How one method of this process is governed, for status. */
+/** Current governance state of a provided method. */
 export interface ProvidedMethodStatus {
   readonly service: string
   readonly group: string
   readonly method: string
-  /** Calls at a time that go well, and those under way. */
+  /** The adaptive concurrency limit, and the calls in flight under it. */
   readonly adaptive: { readonly limit: number; readonly inFlight: number } | undefined
   readonly bulkhead: { readonly running: number; readonly queued: number } | undefined
-  /** Calls that had a rate limit to pass, and those that were refused there; undefined without limits. */
+  /** Number of calls checked against the rate limits (`asked`) and rejected by them. Undefined without limits. */
   readonly limit: { readonly asked: number; readonly refused: number } | undefined
-  /** Calls that a rate limit or the bulkhead refused. */
+  /** Number of calls rejected by a rate limit or the bulkhead. */
   readonly refused: number
-  /** Calls that the bulkhead refused. */
+  /** Number of calls rejected by the bulkhead. */
   readonly bulkheadRefused: number
-  /** Calls that were refused because the event loop is late. */
+  /** Number of calls rejected by load shedding. */
   readonly shed: number
-  /** Calls that adaptive concurrency refused. */
+  /** Number of calls rejected by adaptive concurrency. */
   readonly tooMany: number
 }
 
 /**
- * Which calls a server takes, decided from their heads: load shedding, adaptive concurrency, rate limits, bulkhead, in
- * this order. Nothing is allocated for a call unless it may have to wait.
+ * Server-side admission control, applied before arguments are decoded: load shedding, adaptive concurrency, rate limits
+ * and bulkhead, in that order. It allocates for a call only if the call may have to wait.
  */
 export class ProviderGovernance {
   readonly #clock: Clock
@@ -167,26 +167,26 @@ export class ProviderGovernance {
   }
 
   /**
-   * Takes the call or throws a `GovernanceRefusal`; nothing of it but its head is known. `admitted` is told when the
-   * turn of a call that waits (`call.turn`) has come.
+   * Admits the call or throws a `GovernanceRefusal`. If the call has to wait (`call.waits`), `admitted` is called
+   * later.
    */
   start(call: ServerCall, admitted: (call: ServerCall) => void): void {
     const policy = this.#policyOf(call.provided)
-    const { adaptive, limits, permits: places, shedder, counters: figures, priority: ruled } = policy
+    const { adaptive, limits, permits, shedder, counters, priority: ruled } = policy
     const priority = ruled ?? priorityOf(call) ?? 'normal'
-    if (shedder !== undefined) this.#shed(shedder, call, priority, figures)
+    if (shedder !== undefined) this.#shed(shedder, call, priority, counters)
     if (adaptive !== undefined && !adaptive.acquire(priority)) {
-      figures.tooMany++
+      counters.tooMany++
       throw tooMany(call, adaptive, priority)
     }
     call.adaptive = adaptive
     call.shedder = shedder
-    if (limits !== undefined || places !== undefined) this.#requestAdmission(call, policy, admitted)
+    if (limits !== undefined || permits !== undefined) this.#requestAdmission(call, policy, admitted)
     call.governed = true
     this.#inFlight++
   }
 
-  /** The call has been answered, or its stream was opened: what it held is free; idempotent. */
+  /** Releases the call's permits when it has responded or opened its stream. Idempotent. */
   end(call: ServerCall, nowMs: number): void {
     if (!call.governed) return
     this.#release(call)
@@ -203,43 +203,43 @@ export class ProviderGovernance {
   }
 
   get status(): readonly ProvidedMethodStatus[] {
-    return [...this.#policies].map(([method, { adaptive, permits: places, limits, counters: figures }]) => ({
+    return [...this.#policies].map(([method, { adaptive, permits, limits, counters }]) => ({
       service: method.service.service,
       group: method.service.group,
       method: method.name,
       adaptive: adaptive && { limit: adaptive.limit, inFlight: adaptive.inFlight },
-      bulkhead: places && { running: places.bulkhead.running, queued: places.bulkhead.queued },
-      limit: limits && { asked: figures.checked, refused: figures.limited },
-      refused: figures.limited + figures.bulkheadFull,
-      bulkheadRefused: figures.bulkheadFull,
-      shed: figures.shed,
-      tooMany: figures.tooMany,
+      bulkhead: permits && { running: permits.bulkhead.running, queued: permits.bulkhead.queued },
+      limit: limits && { asked: counters.checked, refused: counters.limited },
+      refused: counters.limited + counters.bulkheadFull,
+      bulkheadRefused: counters.bulkheadFull,
+      shed: counters.shed,
+      tooMany: counters.tooMany,
     }))
   }
 
-  /** How late the event loop usually is, ms; undefined before it was measured. */
+  /** Median event-loop delay, in ms. Undefined before the first measurement. */
   get loopDelayMs(): number | undefined {
     return this.#loop?.at(this.#clock.monotonicMs())
   }
 
-  /** The turn of a call that waited did not come: what it held is free, and its wait says nothing of the method. */
+  /** Releases a call that was rejected after waiting. Its wait does not count as the method's latency. */
   refused(call: ServerCall, nowMs: number, refusal: unknown): void {
     this.#release(call)
     call.adaptive?.onEnd(nowMs, 0, 'ignored')
     count(this.#policyOf(call.provided).counters, refusal)
   }
 
-  #shed(shedder: LoadShedder, call: ServerCall, priority: Priority, figures: AdmissionCounters): void {
+  #shed(shedder: LoadShedder, call: ServerCall, priority: Priority, counters: AdmissionCounters): void {
     const nowMs = call.arrivedMs
-    // The median: one long pause (a collection, a large answer) makes no process overloaded, lasting work does.
+    // Use the median: one long pause, such as a garbage collection or a large response, is not overload.
     this.#loop ??= new LoopDelay(50, nowMs)
     const delayMs = this.#loop.at(nowMs)
     shedder.onEventLoopDelay(delayMs)
     if (shedder.admits(nowMs, this.#inFlight, priority)) return
-    figures.shed++
+    counters.shed++
     throw new GovernanceRefusal(
       'GOVERNANCE_OVERLOADED',
-      `${call.service}.${call.method}: the event loop is ${Math.round(delayMs)} ms late with ${this.#inFlight} calls under way; calls of ${priority} priority are shed`,
+      `${call.service}.${call.method}: the event loop is ${Math.round(delayMs)} ms late with ${this.#inFlight} calls in flight; calls of ${priority} priority are shed`,
       // By then the loop may have caught up.
       Math.max(OVERLOAD_RETRY_AFTER_MS, Math.round(delayMs)),
     )
@@ -247,13 +247,13 @@ export class ProviderGovernance {
 
   #requestAdmission(
     call: ServerCall,
-    { limits, permits: places, counters: figures }: ProviderPolicy,
+    { limits, permits, counters }: ProviderPolicy,
     admitted: (call: ServerCall) => void,
   ): void {
-    figures.checked++
+    counters.checked++
     const admission = new Admission(
       limits,
-      places,
+      permits,
       { admitted: () => admitted(call) },
       `${call.service}.${call.method}`,
     )
@@ -262,7 +262,7 @@ export class ProviderGovernance {
       call.admission = admission
     } catch (refusal) {
       call.adaptive?.onEnd(this.#clock.monotonicMs(), 0, 'ignored')
-      count(figures, refusal)
+      count(counters, refusal)
       throw refusal
     }
   }
@@ -281,19 +281,21 @@ export class ProviderGovernance {
     book: RuleBook | undefined,
     before: ProviderPolicy | undefined,
   ): ProviderPolicy {
-    const said = this.#settings(method, book)
-    this.#limits.keep(before?.settings.limits, said.limits)
-    this.#permits.keep(before?.settings.bulkhead, said.bulkhead)
-    const sameAdaptive = JSON.stringify(before?.settings.adaptive) === JSON.stringify(said.adaptive)
+    const settings = this.#settings(method, book)
+    this.#limits.keep(before?.settings.limits, settings.limits)
+    this.#permits.keep(before?.settings.bulkhead, settings.bulkhead)
+    const sameAdaptive = JSON.stringify(before?.settings.adaptive) === JSON.stringify(settings.adaptive)
     return {
       book,
-      settings: said,
-      limits: said.limits && this.#limits.of(said.limits),
-      permits: said.bulkhead && this.#permits.of(said.bulkhead),
+      settings,
+      limits: settings.limits && this.#limits.of(settings.limits),
+      permits: settings.bulkhead && this.#permits.of(settings.bulkhead),
       adaptive:
-        sameAdaptive && before ? before.adaptive : said.adaptive && new AdaptiveConcurrency(said.adaptive),
-      shedder: said.shedding ? new LoadShedder(said.shedding) : this.#shedder,
-      priority: said.priority,
+        sameAdaptive && before
+          ? before.adaptive
+          : settings.adaptive && new AdaptiveConcurrency(settings.adaptive),
+      shedder: settings.shedding ? new LoadShedder(settings.shedding) : this.#shedder,
+      priority: settings.priority,
       counters: before?.counters ?? { checked: 0, limited: 0, bulkheadFull: 0, shed: 0, tooMany: 0 },
     }
   }
@@ -312,19 +314,19 @@ export class ProviderGovernance {
   }
 }
 
-function count(figures: AdmissionCounters, refusal: unknown): void {
-  if (isFenbuError(refusal, 'GOVERNANCE_LIMITED')) figures.limited++
-  else figures.bulkheadFull++
+function count(counters: AdmissionCounters, refusal: unknown): void {
+  if (isFenbuError(refusal, 'GOVERNANCE_LIMITED')) counters.limited++
+  else counters.bulkheadFull++
 }
 
 function priorityOf({ metadata }: ServerCall): Priority | undefined {
-  const said = metadata[PRIORITY_KEY]
-  return said === undefined ? undefined : PRIORITIES.find((priority) => priority === said)
+  const given = metadata[PRIORITY_KEY]
+  return given === undefined ? undefined : PRIORITIES.find((priority) => priority === given)
 }
 
 function tooMany(call: ServerCall, { limit, inFlight }: AdaptiveConcurrency, priority: Priority): Error {
   return new GovernanceRefusal(
     'GOVERNANCE_OVERLOADED',
-    `${call.service}.${call.method}: ${inFlight} calls are under way, and it goes well with ${limit}; calls of ${priority} priority wait`,
+    `${call.service}.${call.method}: ${inFlight} calls are in flight and the adaptive limit is ${limit}; calls of ${priority} priority are rejected`,
   )
 }

@@ -9,24 +9,24 @@ import type { Invoker } from './call/invoker.ts'
 import type { ResolvedKeepaliveOptions } from './connection/connection-limits.ts'
 import type { ResolvedServerLimits } from './limits.ts'
 
-/** What its provider needs of a connection. */
+/** A connection as seen by its provider. */
 export interface ProviderConnection {
-  /** What it holds now. */
+  /** Current memory usage. */
   readonly load: MemoryUsage
-  /** Its client is told to go elsewhere. */
+  /** True if it may still make calls during the first phase of a drain. */
   readonly isExempt: boolean
   drain(): void
 }
 
-/** What messages of all connections of one provider may hold. */
+/** Memory budgets for the messages of all connections of a provider. */
 export interface MessageBudgets {
-  /** Not whole, or not read by handlers. */
+  /** Incomplete messages, and messages that handlers have not read. */
   readonly incoming: MemoryBudget
-  /** Not taken by callers. */
+  /** Messages that clients have not read. */
   readonly outgoing: MemoryBudget
 }
 
-/** What the connections of one provider share. */
+/** State shared by the connections of a provider. */
 export interface ProviderState {
   readonly world: RpcWorld
   readonly hello: Hello
@@ -39,7 +39,7 @@ export interface ProviderState {
   readonly authenticate: Authenticate | undefined
   readonly principalOf: PrincipalOf
   readonly compression: ResolvedCompressionOptions | undefined
-  /** What this process measures; who governs calls adds its own. */
+  /** The metric sources served at `/metrics`. */
   readonly metrics: Metrics
   drainMs: number
   /** Selects the connections that may still call during the first phase of a drain. */

@@ -43,30 +43,30 @@ import { serverMetrics } from './server-metrics.ts'
 
 export interface ProviderOptions {
   readonly limits: ResolvedServerLimits
-  /** Default `LIFE_LIMITS`. */
+  /** Default `KEEPALIVE_DEFAULTS`. */
   readonly life?: ResolvedKeepaliveOptions
-  /** Names this process in HELLO. Default random. */
+  /** Identifies this server in HELLO. Default random. */
   readonly instanceId?: string
-  /** Hears of handlers that failed with an error that is not for callers. Default: a process warning. */
+  /** Receives handler errors that are hidden from callers. By default they become process warnings. */
   readonly onHandlerFailure?: (failure: HandlerFailure) => void
-  /** Says who each client is. Default: whom its certificate speaks for, if it has one. */
+  /** Returns the principal of each client. Default: the principal of its certificate, if it has one. */
   readonly authenticate?: Authenticate
-  /** Whom a certificate speaks for. Default its first URI, else DNS name, e-mail address, common name. */
+  /** Maps a certificate to a principal. Default: its first URI, else DNS name, e-mail address or common name. */
   readonly principalOf?: PrincipalOf
-  /** Asked for every call, before its arguments are decoded. Default: every call may be made. */
+  /** Checks every call before its arguments are decoded. By default all calls are allowed. */
   readonly authorize?: Authorize
-  /** Whether callers may ask what is provided, by the service `fenbu.Reflection`. Default true. */
+  /** Enables the service `fenbu.Reflection`. Default true. */
   readonly reflection?: boolean
   readonly governance?: ServerGovernanceOptions
-  /** What else `/metrics` shows. Default nothing. */
+  /** Additional sources for `/metrics`. Default none. */
   readonly metrics?: readonly MetricSource[]
-  /** Default none: bodies cross as they are. */
+  /** Default off. */
   readonly compression?: ResolvedCompressionOptions
 }
 
 /**
- * The services of one process and the connections that call them, without a listener of its own: `service` goes
- * into any listener, alone or beside other protocols.
+ * The services of a server and the connections that call them. It has no listener: add `service` to any listener, alone
+ * or with other protocols.
  */
 export class Provider {
   readonly instanceId: string
@@ -77,7 +77,7 @@ export class Provider {
   readonly #governance: ProviderGovernance
   readonly #serving: ServingState
 
-  /** `world`: what it takes from its surroundings; the connections that it accepts take the same. */
+  /** `world` supplies the clock, timers and randomness, also for accepted connections. */
   constructor(options: ProviderOptions, world: RpcWorld = nodeRpcWorld) {
     this.#governance = new ProviderGovernance(world.clock, 'provider', options.governance ?? {})
     this.instanceId = options.instanceId ?? randomUUID()
@@ -113,13 +113,13 @@ export class Provider {
     }
   }
 
-  /** What this process measures as a server. */
+  /** The server's metrics. */
   readonly metrics: MetricSource = () => {
     const { invoker, services } = this.#state
     return serverMetrics(invoker, services, this.#governance, this.#connections(), this.load)
   }
 
-  /** Opens the HTTP-JSON door to the same services. */
+  /** Opens the HTTP-JSON endpoint for the same services. */
   async openHttp(options: HttpOptions): Promise<HttpEndpoint> {
     this.#http = await HttpEndpoint.open(options, new HttpBackend(this.#state), {
       ...this.#state.limits,
@@ -129,22 +129,22 @@ export class Provider {
     return this.#http
   }
 
-  /** Calls whose handlers have not ended. */
+  /** Number of calls whose handlers have not ended. */
   get inFlight(): number {
     return this.#state.invoker.inFlight
   }
 
-  /** What its connections hold. */
+  /** Memory held by its connections. */
   get load(): MemoryUsage {
     return totalUsage([...this.#state.connections].map((connection) => connection.load))
   }
 
-  /** How the methods that were called are governed. */
+  /** Governance state of the methods called so far. */
   get governance(): readonly ProvidedMethodStatus[] {
     return this.#governance.status
   }
 
-  /** Makes a service callable; throws what is wrong with it. */
+  /** Makes a service callable. Throws if it is invalid or already provided. */
   provide(
     service: string | AnyServiceDefinition,
     implementation: object,
@@ -163,7 +163,7 @@ export class Provider {
     return provided
   }
 
-  /** Whether just this is provided now. */
+  /** True if exactly this service, group and version is provided. */
   provides(service: string, group: string, version: string): boolean {
     return this.#state.services.has(service, group, version)
   }
@@ -174,14 +174,14 @@ export class Provider {
     this.#serving.changed()
   }
 
-  /** Whoever asks is told from now on that this server is about to stop; calls are taken until `drain`. */
+  /** Makes `fenbu.Health` report `draining`. Calls are still accepted until `drain`. */
   announceDrain(): void {
     this.#serving.drain()
   }
 
   /**
-   * Tells every client to go elsewhere; connections end when their calls have. New connections are told at once.
-   * Connections that `isExempt` selects keep working until the next call of this method.
+   * Sends GOAWAY to every client, including new ones. Connections close when their calls have finished. Those that
+   * `isExempt` selects keep working until the next call of this method.
    */
   drain(drainMs: number, isExempt?: (connection: Connection) => boolean): void {
     this.announceDrain()

@@ -5,6 +5,7 @@ import {
   stringOption,
   TIMER_MS_MAX,
   wholeNumberOption,
+  withTimeout,
 } from '../../base/index.ts'
 import { type Address, IN_PROCESS, Listener, nodeTimers } from '../../host/index.ts'
 import type { Instance, WaitOptions } from '../../registry/index.ts'
@@ -29,20 +30,20 @@ import type { AnyProvideOptions, ProvideOptions } from './schema/provided-servic
 import { type RpcServerOptions, resolveProviderOptions } from './server-options.ts'
 import { ProvidedServiceRegistration, type ServiceRegistration } from './service-registration.ts'
 
-/** Time that calls under way get when a server stops, ms. */
+/** Default time that calls in flight get to finish when a server stops, in ms. */
 export const DRAIN_TIMEOUT_MS_DEFAULT = 10_000
 
-/** Time that the registry gets to confirm what is provided, ms. */
+/** Default timeout for registration, in ms. */
 const PROVIDE_TIMEOUT_MS_DEFAULT = 10_000
 
-/** Time that the registry gets to tell consumers that this server drains, and later to forget it, ms. */
+/** Time limit for each registry update during a drain (marking as draining, deregistering), in ms. */
 const ANNOUNCE_MS_MAX = 1_000
 
 /** Minimum time for the last answers to be sent after `ownWork`, ms. */
 const LAST_ANSWERS_MS = 1_000
 
 export interface DrainOptions {
-  /** Calls that take longer are cut off, ms. Default 10 000. */
+  /** Time that calls in flight get to finish, in ms. Default 10 000. */
   readonly timeoutMs?: number
   /**
    * Other work of this process that may call its own services, such as message handlers. Until it has settled and the
@@ -52,38 +53,37 @@ export interface DrainOptions {
   readonly ownWork?: Promise<unknown>
 }
 
-/** Listens for calls of the services that it provides. */
+/** An RPC provider: listens for calls of the services that it provides. */
 export interface RpcServer extends LocalServer {
   readonly address: Address
-  /** Of the HTTP-JSON door; undefined without one. */
+  /** Address of the HTTP-JSON endpoint. Undefined without one. */
   readonly httpAddress: Address | undefined
   readonly instanceId: string
-  /** Calls whose handlers have not ended. */
+  /** Number of calls whose handlers have not ended. */
   readonly inFlight: number
-  /** How the methods that were called are governed. */
+  /** Governance state of the methods called so far. */
   readonly governance: readonly ProvidedMethodStatus[]
-  /** What this server measures, for `prometheusText`; the HTTP-JSON door shows it at `/metrics`. */
+  /** The server's metrics, for `prometheusText`. The HTTP-JSON endpoint serves them at `/metrics`. */
   readonly metrics: MetricSource
   /**
-   * Makes a service callable, and announces it in the registry. A plain object exposes its own functions, an
-   * instance of a class what `options.methods` lists. Rejects with `RPC_METHODS_INVALID`, `RPC_ALREADY_PROVIDED`,
-   * `RPC_CLOSED` when the server is closed meanwhile, or what the registry says, such as `REGISTRY_UNREACHABLE`;
-   * nothing stays provided then.
+   * Makes a service callable and registers it. A plain object exposes its own functions, and a class instance those in
+   * `options.methods`. Rejects with `RPC_METHODS_INVALID`, `RPC_ALREADY_PROVIDED`, `RPC_CLOSED` or a registry error
+   * such as `REGISTRY_UNREACHABLE`; the service is then not provided.
    */
   provide<T extends object>(
     service: string,
     implementation: T,
     options?: ProvideOptions<T>,
   ): Promise<ServiceRegistration>
-  /** The same for a service that `defineService` made: its arguments, answers and errors are checked on the way. */
+  /** Provides a service made by `defineService`. Its arguments, results and errors are validated. */
   provide<const Methods extends MethodDefinitions>(
     service: ServiceDefinition<Methods>,
     implementation: ImplementationOf<Methods>,
     options?: DefinedProvideOptions,
   ): Promise<ServiceRegistration>
   /**
-   * Stops without losing a call: announces that it drains, sends consumers elsewhere, finishes what is under way,
-   * deregisters, closes.
+   * Shuts down gracefully: marks the services as draining, sends consumers to other instances, finishes the calls in
+   * flight, deregisters and closes.
    */
   drain(options?: DrainOptions): Promise<void>
   /** The same as `drain()`; idempotent. */
@@ -91,7 +91,10 @@ export interface RpcServer extends LocalServer {
   [Symbol.asyncDispose](): Promise<void>
 }
 
-/** Opens an RPC server; rejects if the address is taken, wrong, or reaches further than its authentication. */
+/**
+ * Starts an RPC server. Rejects if the address is in use or invalid, or if it is not loopback and has neither
+ * authentication nor `insecure`.
+ */
 export async function createRpcServer(options: RpcServerOptions = {}): Promise<RpcServer> {
   const where = 'createRpcServer'
   const provided = resolveProviderOptions(where, options)
@@ -165,7 +168,7 @@ class ListeningServer implements RpcServer {
     return this.#provider.inFlight
   }
 
-  /** Who dials the address that this server is known by reaches it, or another that is known by the same. */
+  /** An instance is this server if it has the advertised address and a service that this server provides. */
   inProcess(instance: Instance): ConnectInProcess | undefined {
     if (this.#closing && !this.#awaitsOwnWork) return undefined
     if (this.#needsSocket || !this.#isSelf(instance)) return undefined
@@ -230,7 +233,8 @@ class ListeningServer implements RpcServer {
     this.#stop.abort(closed())
     this.#provider.announceDrain()
     const services = [...this.#services]
-    // Consumers that hear of it later are told by GOAWAY; a registry that is down must not keep a process from stopping.
+    // The wait is limited, so that a registry outage cannot block shutdown. GOAWAY reaches consumers that miss the
+    // update.
     await settledWithin(
       ANNOUNCE_MS_MAX,
       services.map((handle) => handle.registration?.update({ state: 'draining' })),
@@ -249,7 +253,7 @@ class ListeningServer implements RpcServer {
     const { clock } = nodeRpcWorld
     const dueMs = clock.monotonicMs() + timeoutMs
     const leftMs = (): number => Math.max(Math.ceil(dueMs - clock.monotonicMs()), 0)
-    // Over sockets, own calls look like any other; then only the registry sends other callers away.
+    // Over sockets, own calls cannot be identified, so only the registry sends other callers away.
     this.#provider.drain(timeoutMs, ({ remoteHost }) => this.#needsSocket || remoteHost === IN_PROCESS)
     await workDone
     await settledWithin(leftMs(), [this.#provider.idle()])
@@ -257,7 +261,7 @@ class ListeningServer implements RpcServer {
     return Math.max(leftMs(), Math.min(timeoutMs, LAST_ANSWERS_MS))
   }
 
-  /** Only a TLS handshake proves a client certificate, and with it the caller. */
+  /** A client certificate can be verified only by a TLS handshake. */
   get #needsSocket(): boolean {
     return this.#options.tls?.ca !== undefined
   }
@@ -280,7 +284,7 @@ class ListeningServer implements RpcServer {
         1,
         TIMER_MS_MAX,
       ),
-      // A signal of its own for each: many may wait, and a signal warns of many listeners.
+      // A separate signal for each call avoids Node's warning about many listeners.
       signal: AbortSignal.any(signal === undefined ? [stop] : [stop, signal]),
     }
   }
@@ -291,18 +295,12 @@ class ListeningServer implements RpcServer {
   }
 }
 
-/** Waits for all, at most so long. Failures are the registry's: a registration ends with its lease, too. */
+/** Waits until all promises settle, at most `maxMs`. Errors are ignored: a registration also ends with its lease. */
 async function settledWithin(
   maxMs: number,
   promises: readonly (Promise<unknown> | undefined)[],
 ): Promise<void> {
-  await new Promise<void>((resolve) => {
-    const timer = nodeTimers.after(maxMs, resolve)
-    void Promise.allSettled(promises).then(() => {
-      timer.cancel()
-      resolve()
-    })
-  })
+  await withTimeout(nodeTimers, maxMs, Promise.allSettled(promises), () => [])
 }
 
 function closed(): FenbuError {

@@ -5,7 +5,7 @@ import type { MemoryUsage } from '../transport/memory-usage.ts'
 import type { Invoker } from './call/invoker.ts'
 import type { ProvidedMethodStatus, ProviderGovernance } from './provider-governance.ts'
 
-/** What the server side of a process measures of itself. */
+/** Collects the metric families of a server. */
 export function serverMetrics(
   invoker: Invoker,
   services: ServiceTable,
@@ -16,13 +16,13 @@ export function serverMetrics(
   return [
     {
       name: 'fenbu_rpc_server_call_duration_seconds',
-      help: 'Time from the arrival of a call to the end of its handler, by how it ended.',
+      help: 'Time from the arrival of a call to the end of its handler, by result code.',
       type: 'histogram',
       samples: [...durations(services)],
     },
     {
       name: 'fenbu_rpc_server_refused_calls_total',
-      help: 'Calls that were refused before they began.',
+      help: 'Calls rejected before they began.',
       type: 'counter',
       samples: [...invoker.refusals].map(([code, value]) => ({ labels: { code }, value })),
     },
@@ -34,7 +34,7 @@ export function serverMetrics(
     },
     {
       name: 'fenbu_rpc_server_streams',
-      help: 'Calls in flight that are answered with a stream.',
+      help: 'Calls in flight that respond with a stream.',
       type: 'gauge',
       samples: [{ labels: {}, value: invoker.streams }],
     },
@@ -46,13 +46,13 @@ export function serverMetrics(
     },
     {
       name: 'fenbu_rpc_server_held_bytes',
-      help: 'What connections hold: requests of which pieces are missing, messages that no handler has read, answers that wait to be written.',
+      help: 'Memory held by connections: incomplete requests, unread stream messages and unwritten responses.',
       type: 'gauge',
       samples: heldSamples(load),
     },
     {
       name: 'fenbu_rpc_server_draining',
-      help: '1 while the server takes no new calls because it stops.',
+      help: '1 while the server is draining and accepts no new calls.',
       type: 'gauge',
       samples: [{ labels: {}, value: invoker.draining ? 1 : 0 }],
     },
@@ -79,49 +79,49 @@ function governanceMetrics(governance: ProviderGovernance): readonly MetricFamil
   return [
     {
       name: 'fenbu_rpc_server_event_loop_delay_seconds',
-      help: 'How late the event loop usually is, by which calls are shed.',
+      help: 'Median event loop delay, which drives load shedding.',
       type: 'gauge',
       samples: loopDelayMs === undefined ? [] : [{ labels: {}, value: loopDelayMs / 1000 }],
     },
     {
       name: 'fenbu_rpc_server_shed_calls_total',
-      help: 'Calls that were refused because the event loop is late.',
+      help: 'Calls rejected by load shedding.',
       type: 'counter',
       samples: status.map((method) => ({ labels: labelsOf(method), value: method.shed })),
     },
     {
       name: 'fenbu_rpc_server_adaptive_limit',
-      help: 'Calls at a time that go well.',
+      help: 'Current adaptive concurrency limit.',
       type: 'gauge',
       samples: adaptive.map((method) => ({ labels: labelsOf(method), value: method.adaptive!.limit })),
     },
     {
       name: 'fenbu_rpc_server_adaptive_in_flight',
-      help: 'Calls under way, of those that the adaptive limit bounds.',
+      help: 'Calls in flight under the adaptive concurrency limit.',
       type: 'gauge',
       samples: adaptive.map((method) => ({ labels: labelsOf(method), value: method.adaptive!.inFlight })),
     },
     {
       name: 'fenbu_rpc_server_adaptive_refused_calls_total',
-      help: 'Calls that were refused because more were under way than go well.',
+      help: 'Calls rejected by the adaptive concurrency limit.',
       type: 'counter',
       samples: adaptive.map((method) => ({ labels: labelsOf(method), value: method.tooMany })),
     },
     {
       name: 'fenbu_rpc_server_limit_calls_total',
-      help: 'Calls that came to a rate limit, by whether it let them through.',
+      help: 'Calls checked against a rate limit, by result.',
       type: 'counter',
       samples: limited.flatMap((method) => split(method, method.limit!.asked, method.limit!.refused)),
     },
     {
       name: 'fenbu_rpc_server_bulkhead_refused_calls_total',
-      help: 'Calls that found no place in a bulkhead.',
+      help: 'Calls rejected by a bulkhead.',
       type: 'counter',
       samples: withBulkhead.map((method) => ({ labels: labelsOf(method), value: method.bulkheadRefused })),
     },
     {
       name: 'fenbu_rpc_server_bulkhead_calls',
-      help: 'Calls that are in a bulkhead now; methods that share one show the same.',
+      help: 'Calls currently in a bulkhead; methods that share one report the same value.',
       type: 'gauge',
       samples: withBulkhead.flatMap((method) => [
         { labels: { ...labelsOf(method), state: 'running' }, value: method.bulkhead!.running },

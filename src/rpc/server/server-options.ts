@@ -29,37 +29,40 @@ export interface RpcServerOptions
     ConnectionLimits,
     KeepaliveOptions,
     ServerGovernanceOptions {
-  /** Where to listen. Default 127.0.0.1; anything wider needs client certificates, `authenticate` or `insecure`. */
+  /**
+   * Address to listen on. Default 127.0.0.1. A non-loopback address needs client certificates, `authenticate` or
+   * `insecure`.
+   */
   readonly host?: string
   /** Default 0, a free port. */
   readonly port?: number
-  /** Announces what is provided; without one callers must know the address. */
+  /** The registry in which services are registered. Without one, callers must know the address. */
   readonly registry?: Registry
-  /** The host that consumers are told, where it is not `host`, such as behind address translation. */
+  /** The host to register if it differs from `host`, such as behind NAT or in a container. */
   readonly advertiseHost?: string
-  /** The port that consumers are told. */
+  /** The port to register if it differs from the listening port. */
   readonly advertisePort?: number
   readonly zone?: string
   readonly tls?: TlsOptions
   readonly insecure?: boolean
   /**
-   * Says who each client is, from what it shows in the handshake: `sharedSecrets`, `bearerTokens`, or a function of
-   * yours. Default: whom its certificate speaks for, if it has one.
+   * Returns the principal of each client from its credentials: `sharedSecrets`, `bearerTokens` or your own function.
+   * Default: the principal of its certificate, if it has one.
    */
   readonly authenticate?: Authenticate
-  /** Whom a certificate speaks for. Default its first URI, else DNS name, e-mail address, common name. */
+  /** Maps a certificate to a principal. Default: its first URI, else DNS name, e-mail address or common name. */
   readonly principalOf?: PrincipalOf
-  /** Asked for every call, before its arguments are decoded. Default: every call may be made. */
+  /** Checks every call before its arguments are decoded. By default all calls are allowed. */
   readonly authorize?: Authorize
-  /** Compresses bodies for clients that ask for it, too; see the risk in docs/internals/rpc.md. Default off. */
+  /** Compresses messages if the client also enables it. Default off. See the security note in docs/internals/rpc.md. */
   readonly compression?: CompressionOptions
-  /** Whether callers may ask what is provided, by the service `fenbu.Reflection`; `fenbu describe` does. Default true. */
+  /** Enables the service `fenbu.Reflection`, which `fenbu describe` uses. Default true. */
   readonly reflection?: boolean
-  /** Opens a door for HTTP-JSON beside the binary protocol, such as `{ port: 8080 }`. Default none. */
+  /** Opens an HTTP-JSON endpoint in addition to the binary protocol, such as `{ port: 8080 }`. Default none. */
   readonly http?: HttpOptions
-  /** What the `/metrics` of that door shows beside what the server measures, such as `client.metrics`. Default nothing. */
+  /** Additional sources for that endpoint's `/metrics`, such as `client.metrics`. Default none. */
   readonly metrics?: readonly MetricSource[]
-  /** Hears of handlers that failed with an error that is not for callers. Default: a process warning. */
+  /** Receives handler errors that are hidden from callers. By default they become process warnings. */
   readonly onHandlerFailure?: (failure: HandlerFailure) => void
 }
 
@@ -92,7 +95,7 @@ const KNOWN: readonly (keyof RpcServerOptions)[] = [
   'rules',
 ]
 
-/** What the provider of a server is made of. Throws `INVALID_OPTION`. */
+/** Validates the server options and selects those of the provider. Throws `OPTION_INVALID` or `OPTION_UNKNOWN`. */
 export function resolveProviderOptions(where: string, options: RpcServerOptions): ProviderOptions {
   checkKnownOptions(where, options, KNOWN)
   const { advertiseHost, advertisePort, zone, registry } = options
@@ -141,10 +144,10 @@ function hooksOf(
   }
 }
 
-/** All zeros, in any form that a resolver takes. */
+/** Matches the wildcard address in every form that a resolver accepts. */
 const WILDCARD = /^(?:0+(?:\.0+){0,3}|[0:]*:[0:]*|::ffff:0\.0\.0\.0)$/i
 
-/** Nobody can call `0.0.0.0`; who listens there says where. */
+/** Consumers cannot connect to `0.0.0.0`, so a server that listens there needs `advertiseHost`. */
 function checkAdvertisable(where: string, host: unknown): void {
   if (typeof host === 'string' && WILDCARD.test(host))
     throw invalidOption(

@@ -1,20 +1,19 @@
 import type { Registration } from '../../registry/index.ts'
 import type { DedupeStatus, Deduplication, ProvidedService } from '../core/index.ts'
 
-/** A service that is being provided. */
+/** The handle of a provided service, returned by `provide`. */
 export interface ServiceRegistration {
   readonly service: string
   readonly group: string
   readonly version: string
-  /** Undefined without a registry. */
+  /** The entry in the registry. Undefined without a registry. */
   readonly registration: Registration | undefined
-  /** The idempotency keys that are known now; undefined with `deduplicate: false`. */
+  /** Size of the idempotency-key store. Undefined with `deduplicate: false`. */
   readonly deduplication: DedupeStatus | undefined
-  /** Deregisters, then refuses further calls; idempotent. */
+  /** Deregisters the service, then rejects further calls. Idempotent. */
   withdraw(): Promise<void>
 }
 
-/** Of a server with or without a registry. */
 export class ProvidedServiceRegistration implements ServiceRegistration {
   readonly service: string
   readonly group: string

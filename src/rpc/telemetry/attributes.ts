@@ -1,6 +1,6 @@
 import type { Attributes } from '@opentelemetry/api'
 
-/** Attributes of the conventions, each where it is set. */
+/** Attribute names from OpenTelemetry's semantic conventions. */
 export const ATTRIBUTE = {
   system: 'rpc.system.name',
   method: 'rpc.method',
@@ -10,7 +10,7 @@ export const ATTRIBUTE = {
   serverAddress: 'server.address',
   peerAddress: 'network.peer.address',
   peerPort: 'network.peer.port',
-  /** Beyond the conventions. */
+  /** fenbu's own attributes. */
   attempt: 'fenbu.attempt',
   attempts: 'fenbu.attempts',
   instance: 'fenbu.instance',
@@ -19,21 +19,21 @@ export const ATTRIBUTE = {
 } as const
 
 export const SYSTEM = 'fenbu'
-/** Instead of a name that nobody knows: such names are without number. */
+/** Replaces an unknown method name, to bound cardinality. */
 export const UNKNOWN_METHOD = '_OTHER'
 
 export function methodName(service: string, method: string): string {
   return `${service}/${method}`
 }
 
-/** `failed`: the caller got the failure, and nothing in its place. */
+/** `failed` is true if the caller received the error rather than a substitute. */
 export function resultAttributes(code: string, failed: boolean): Attributes {
   return failed
     ? { [ATTRIBUTE.statusCode]: code, [ATTRIBUTE.errorType]: code }
     : { [ATTRIBUTE.statusCode]: code }
 }
 
-/** Of `host:port`. */
+/** Returns the attributes of a `host:port` address. */
 export function peerAttributes(address: string): Attributes {
   const colon = address.lastIndexOf(':')
   const host = address.slice(0, colon)

@@ -1,10 +1,10 @@
 import type { Attributes } from '@opentelemetry/api'
 import { ATTRIBUTE, methodName, SYSTEM, UNKNOWN_METHOD } from './attributes.ts'
 
-/** Methods that appear by their names; a gateway may be asked for any name. */
+/** Maximum number of methods recorded by name. A gateway may receive arbitrary names. */
 const METHODS_MAX = 1_000
 
-/** What spans and metrics say of a method, made once. */
+/** The cached span name and attributes of a method. */
 export interface CalledMethod {
   /** `service/method`. */
   readonly original: string
@@ -12,7 +12,7 @@ export interface CalledMethod {
   readonly attributes: Attributes
 }
 
-/** The methods that consumers of this process call, as far as providers know them. */
+/** Caches the span names of called methods. Only methods that a provider recognizes count toward the limit. */
 export class CalledMethods {
   readonly #known = new Map<string, CalledMethod>()
 
@@ -21,13 +21,13 @@ export class CalledMethods {
     return this.#known.get(key) ?? this.#make(methodName(service, method), addressOf(service, group))
   }
 
-  /** Someone provides it: from now on it is named, while there is room. */
+  /** Caches a method that a provider recognized, up to the limit. */
   provided(service: string, group: string, method: string, called: CalledMethod): void {
     const key = `${group} ${service}/${method}`
     if (called.spanName === called.original && !this.#known.has(key)) this.#known.set(key, called)
   }
 
-  /** Nobody provides it. */
+  /** Returns the generic name for a method that no provider has. */
   unknown({ original }: CalledMethod, service: string, group: string): CalledMethod {
     return unknownMethod(original, addressOf(service, group))
   }
@@ -55,7 +55,7 @@ function unknownMethod(original: string, address: string): CalledMethod {
   }
 }
 
-/** What is asked for, in the registry: a service, and its group where it is not the default. */
+/** Returns the logical address: the service name, and its group unless that is the default. */
 function addressOf(service: string, group: string): string {
   return group === 'default' ? service : `${service}:${group}`
 }

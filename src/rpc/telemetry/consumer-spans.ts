@@ -8,12 +8,12 @@ import { GuardedConsumerSpans } from './guarded-spans.ts'
 import type { ConsumerSpan, ConsumerSpans } from './spans.ts'
 import { METADATA_GETTER } from './trace-metadata.ts'
 
-/** An attempt that did not end the call. */
+/** Span event for an attempt that did not succeed. */
 const ATTEMPT_EVENT = 'fenbu.attempt'
 
 const NOT_PROVIDED: readonly string[] = ['RPC_NO_SUCH_METHOD', 'RPC_NO_SUCH_SERVICE']
 
-/** Undefined where nobody records. */
+/** Returns undefined if no OpenTelemetry SDK is registered. */
 export function consumerSpans(): ConsumerSpans | undefined {
   const found = findOpenTelemetry()
   return found && new GuardedConsumerSpans(new RecordedCalls(found))
@@ -118,7 +118,7 @@ class RecordedCall implements ConsumerSpan {
   }
 }
 
-/** A caller that got something else instead saw no error; what the call itself came to is told all the same. */
+/** A call that returned a substitute keeps its status code but is not marked as an error. */
 function resultOf({ result, degraded }: CallTrace): Attributes {
   return resultAttributes(result === 'ok' ? OK_CODE : result, result !== 'ok' && degraded === undefined)
 }

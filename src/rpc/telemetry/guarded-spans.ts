@@ -4,7 +4,7 @@ import type { CallTrace } from '../client/index.ts'
 import { type Metadata, NO_METADATA } from '../core/index.ts'
 import type { ConsumerSpan, ConsumerSpans, HandledCall, ProviderSpan, ProviderSpans } from './spans.ts'
 
-/** A call whose span could not be started. */
+/** A no-op span, used if starting a real one threw. */
 const UNRECORDED: ConsumerSpan & ProviderSpan = {
   carried: NO_METADATA,
   run: (action) => action(),
@@ -12,7 +12,7 @@ const UNRECORDED: ConsumerSpan & ProviderSpan = {
   ended() {},
 }
 
-/** Records the calls that this process makes, as far as that works. */
+/** Wraps consumer spans, so that an error in the SDK cannot fail a call. */
 export class GuardedConsumerSpans implements ConsumerSpans {
   readonly #spans: ConsumerSpans
   readonly #failures: ObserverFailures = new ObserverFailures(SDK)
@@ -52,7 +52,7 @@ class GuardedConsumerSpan implements ConsumerSpan {
   }
 }
 
-/** Records the calls that this process handles, as far as that works. */
+/** Wraps provider spans, so that an error in the SDK cannot fail a call. */
 export class GuardedProviderSpans implements ProviderSpans {
   readonly #spans: ProviderSpans
   readonly #failures: ObserverFailures = new ObserverFailures(SDK)

@@ -6,7 +6,7 @@ import { GuardedProviderSpans } from './guarded-spans.ts'
 import type { HandledCall, ProviderSpan, ProviderSpans } from './spans.ts'
 import { METADATA_GETTER } from './trace-metadata.ts'
 
-/** Undefined where nobody records. */
+/** Returns undefined if no OpenTelemetry SDK is registered. */
 export function providerSpans(): ProviderSpans | undefined {
   const found = findOpenTelemetry()
   return found && new GuardedProviderSpans(new RecordedHandling(found))
@@ -31,7 +31,7 @@ class RecordedHandling implements ProviderSpans {
     active: boolean,
   ): ProviderSpan {
     const { api, tracer } = this.telemetry
-    // Connections outlive what was active when they were made.
+    // Start from the root context: the active one may date from when the connection was opened.
     const named = api.propagation.extract(api.ROOT_CONTEXT, metadata, METADATA_GETTER)
     const parent = active ? this.#closest(named) : named
     const name = methodName(service, method)
@@ -52,7 +52,10 @@ class RecordedHandling implements ProviderSpans {
     return new HandledSpan(this, attributes, span, api.trace.setSpan(parent, span), startMs)
   }
 
-  /** What is active, if that is a part of the trace that the caller named, or still goes on. */
+  /**
+   * Returns the active context if its span belongs to the caller's trace or, without a caller's trace, is still
+   * recording.
+   */
   #closest(named: Context): Context {
     const { trace, context } = this.telemetry.api
     const around = context.active()

@@ -1,34 +1,31 @@
 import type { CallTrace } from '../client/index.ts'
 import type { Metadata } from '../core/index.ts'
 
-/** One call of a consumer that is recorded, from the moment it is made. */
+/** The span of an outgoing call. */
 export interface ConsumerSpan {
-  /** What carries the trace on: travels with the call, beside its own metadata. */
+  /** The trace context to send in the call's metadata. */
   readonly carried: Metadata
-  /** The call is over; told once. `error`: what it failed with. */
+  /** Ends the span. Called once. `error` is the call's error, if any. */
   ended(trace: CallTrace, error: unknown): void
 }
 
-/** Records the calls that this process makes. */
+/** Creates spans for outgoing calls. */
 export interface ConsumerSpans {
-  /**
-   * `inherited`: metadata that may name the trace that the call belongs to, where no span is active. `startMs`: wall
-   * clock.
-   */
+  /** Starts a span. If no span is active, the parent is extracted from `inherited`. `startMs` is wall-clock time. */
   start(service: string, group: string, method: string, inherited: Metadata, startMs: number): ConsumerSpan
 }
 
-/** One call that is recorded while this process handles it. */
+/** The span of an incoming call. */
 export interface ProviderSpan {
-  /** Runs a part of the handler: what it calls and records belongs to this call. */
+  /** Runs handler code with this span active. */
   run<Result>(action: () => Result): Result
   /** The handler failed. */
   failed(error: unknown): void
-  /** The handler has ended, and its stream if there is one; told once. */
+  /** Ends the span after the handler and its stream have ended. Called once. */
   ended(code: string, durationMs: number): void
 }
 
-/** What is recorded of a call that a provider handles. */
+/** The fields of an incoming call that its span records. */
 export interface HandledCall {
   readonly service: string
   readonly method: string
@@ -37,11 +34,11 @@ export interface HandledCall {
   readonly peer: string
 }
 
-/** Records the calls that this process handles. */
+/** Creates spans for incoming calls. */
 export interface ProviderSpans {
   /**
-   * `startMs`: wall clock of its arrival. The trace that it belongs to is that of its metadata; with `active`, its
-   * parent is the span that is active now, if that belongs there.
+   * Starts a span in the trace that the metadata names. With `active`, the active span becomes its parent if it belongs
+   * to that trace. `startMs` is the wall-clock arrival time.
    */
   start(call: HandledCall, startMs: number, active: boolean): ProviderSpan
 }

@@ -18,7 +18,7 @@ const NODE_TYPES: HostTypes = {
   tagsBuffers: true,
 }
 
-/** Codecs keep buffers and caches but no state between messages: one of each serves the process. */
+/** Codecs keep buffers and caches but no state between messages, so the process shares one of each. */
 const CODECS: Readonly<Record<CodecName, Codec>> = {
   messagepack: messagePackCodec(NODE_TYPES),
   json: jsonCodec(),

@@ -1,15 +1,15 @@
 import { checkKnownOptions, wholeNumberOption } from '../../base/index.ts'
 
-/** Bodies are compressed where both sides ask for it; without this option nothing is. */
+/** Compression settings. Messages are compressed only if both client and server set this option. */
 export interface CompressionOptions {
   /**
-   * Arguments, results and messages of streams below this cross as they are, bytes. Default 1 024; 64 to 1 GiB. Too
-   * small costs more time than the network takes for what is saved.
+   * Arguments, results and stream messages below this size are sent uncompressed, in bytes. Default 1 024; 64 to 1 GiB.
+   * If it is too small, compressing costs more time than it saves on the network.
    */
   readonly thresholdBytes?: number
   /**
-   * From 1, fast, to 9, small. Default 1: records become a quarter of their size in MessagePack, a sixth in JSON; 6
-   * saves a tenth to a sixth of that again, and takes two to three times as long.
+   * Deflate level, from 1 (fastest) to 9 (smallest). Default 1, which shrinks typical records to a quarter in
+   * MessagePack and a sixth in JSON. Level 6 saves a further tenth to a sixth and takes two to three times as long.
    */
   readonly level?: number
 }
@@ -18,7 +18,7 @@ export type ResolvedCompressionOptions = Required<CompressionOptions>
 
 export const COMPRESSION_DEFAULTS: ResolvedCompressionOptions = { thresholdBytes: 1024, level: 1 }
 
-/** Undefined stays undefined: off. */
+/** Returns undefined if compression is off. */
 export function resolveCompressionOptions(
   where: string,
   options: CompressionOptions | undefined,

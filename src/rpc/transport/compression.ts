@@ -4,27 +4,27 @@ import { type CompressedBody, compressionInvalid, encodeCompressed, FRAGMENT_BYT
 import type { ResolvedCompressionOptions } from './compression-options.ts'
 import { schedulePoolJob } from './thread-pool.ts'
 
-/** Up to here a body is compressed on the spot, which takes less than a millisecond; above in the thread pool. */
+/** Bodies up to this size are compressed synchronously, in under a millisecond. Larger ones use the thread pool. */
 const PACK_NOW_BYTES_MAX: number = FRAGMENT_BYTES
-/** The same for inflating, which is several times faster. */
+/** The same limit for decompression, which is several times faster. */
 const UNPACK_NOW_BYTES_MAX: number = 256 * 1024
 /**
- * What the bodies of one connection that wait for the thread pool to inflate them may come to, inflated. Above it they
- * are inflated on the spot: that blocks for a moment, but a peer cannot make anything pile up.
+ * Limit on the decompressed size of the bodies that one connection has queued for the thread pool. Above it, bodies are
+ * decompressed synchronously: that blocks briefly, but a peer cannot grow the queue.
  */
 const UNPACKING_BYTES_MAX: number = 16 * 1024 * 1024
 
-/** Of zlib. */
+/** The minimum `chunkSize` of zlib. */
 const CHUNK_BYTES_MIN = 64
 
-/** Takes a body that is as it shall cross. */
+/** Receives a body in its wire form. */
 export type OnPacked = (bytes: Uint8Array, compressed: boolean) => void
 
-/** Takes what was in a body; `later`: not in the turn in which it was asked for. */
+/** Receives a decompressed body. `later` is true if the call is asynchronous. */
 export type OnUnpacked = (inflated: Uint8Array, later: boolean) => void
 export type OnFailure = (error: FenbuError, later: boolean) => void
 
-/** The bodies of one connection whose two sides asked for compression. */
+/** Compresses and decompresses the bodies of one connection that negotiated compression. */
 export class Compression {
   readonly #options: ResolvedCompressionOptions
   #unpackingBytes = 0
@@ -33,17 +33,20 @@ export class Compression {
     this.#options = options
   }
 
-  /** Worth the attempt. */
+  /** True if a body of this size reaches the threshold. */
   takes(bytes: number): boolean {
     return bytes >= this.#options.thresholdBytes
   }
 
-  /** The body as it crosses, of at most one fragment; undefined if it is not smaller for it. */
+  /** Compresses a body of at most one fragment synchronously. Returns undefined if it is better sent uncompressed. */
   packNow(body: Uint8Array): Uint8Array | undefined {
     return this.takes(body.length) ? this.#packed(body, deflateRawSync(body, this.#zlib)) : undefined
   }
 
-  /** Hands on the body as it crosses: at once if it is short, else when the thread pool has had it and it is `wanted`. */
+  /**
+   * Passes the wire form of a body to `take`: synchronously if it is small, otherwise from the thread pool if it is
+   * still `wanted`.
+   */
   pack(body: Uint8Array, wanted: () => boolean, take: OnPacked): void {
     const deliver = (packed: Uint8Array | undefined): void => take(packed ?? body, packed !== undefined)
     if (body.length <= PACK_NOW_BYTES_MAX || !this.takes(body.length)) {
@@ -54,7 +57,7 @@ export class Compression {
       if (!wanted()) return false
       deflateRaw(body, this.#zlib, (error, deflated) => {
         done()
-        // What cannot be compressed crosses as it is.
+        // If compression fails, send the body uncompressed.
         if (wanted()) deliver(error === null ? this.#packed(body, deflated) : undefined)
       })
       return true
@@ -63,8 +66,9 @@ export class Compression {
   }
 
   /**
-   * Hands on what is in a body that may lie in a receive buffer: at once if that is short, else when the thread pool
-   * has had it and it is `wanted`. `fail` hears of what does not inflate to what it says: `RPC_COMPRESSION_INVALID`.
+   * Decompresses a body, which may be a view of a receive buffer: synchronously if it is small, otherwise in the thread
+   * pool if it is still `wanted`. `fail` receives `RPC_COMPRESSION_INVALID` if the result does not have the declared
+   * length.
    */
   unpack(body: CompressedBody, wanted: () => boolean, take: OnUnpacked, fail: OnFailure): void {
     const { inflatedBytes } = body
@@ -74,7 +78,7 @@ export class Compression {
       else take(inflated, false)
       return
     }
-    // The receive buffer is used again meanwhile.
+    // Copy, because the receive buffer is reused.
     const bytes = new Uint8Array(body.bytes)
     this.#unpackingBytes += inflatedBytes
     const begin = (done: () => void): boolean => {
@@ -104,14 +108,14 @@ export class Compression {
   }
 }
 
-/** What `info: true` makes zlib return. */
+/** The result of zlib with `info: true`. */
 interface Inflated {
   readonly buffer: Uint8Array
-  /** `bytesWritten`: how much of the input it used. */
+  /** `bytesWritten` is the number of input bytes consumed. */
   readonly engine: { readonly bytesWritten: number }
 }
 
-/** One output buffer of the length that the body says, and no byte more: inflating stops there. */
+/** Options that allocate one output buffer and stop at the declared length. */
 function inflation(inflatedBytes: number): ZlibOptions {
   return {
     maxOutputLength: inflatedBytes,
@@ -129,16 +133,16 @@ function inflatedNow(body: CompressedBody): Uint8Array | FenbuError {
   }
 }
 
-/** Neither shorter than it says, nor with bytes behind its end. */
+/** Rejects output that is shorter than declared, and trailing input. */
 function whole(body: CompressedBody, { buffer, engine }: Inflated): Uint8Array | FenbuError {
   const { inflatedBytes, bytes } = body
   if (buffer.length === inflatedBytes && engine.bytesWritten === bytes.length) return buffer
   return compressionInvalid(
-    `${engine.bytesWritten} of ${bytes.length} bytes inflate to ${buffer.length}, not to ${inflatedBytes} as they say`,
+    `${engine.bytesWritten} of ${bytes.length} bytes inflate to ${buffer.length}, not to the declared ${inflatedBytes}`,
   )
 }
 
 function invalid({ bytes, inflatedBytes }: CompressedBody, cause: unknown): FenbuError {
   const why = cause instanceof Error ? cause.message : String(cause)
-  return compressionInvalid(`${bytes.length} bytes do not inflate to ${inflatedBytes}, as they say: ${why}`)
+  return compressionInvalid(`${bytes.length} bytes do not inflate to the declared ${inflatedBytes}: ${why}`)
 }

@@ -2,29 +2,29 @@ import { type BudgetShare, type Connection, hostError, type MemoryBudget } from 
 import type { Bodies, ReceiveWindow, SendQueue } from '../core/index.ts'
 import type { MemoryUsage } from './memory-usage.ts'
 
-/** Where the bytes of a line are. */
+/** The buffers of a multiplexer. */
 export interface BufferedBytes {
-  /** Came, and not whole. */
+  /** Incomplete requests or results. */
   readonly bodies: Bodies
-  /** Came, and not read. */
+  /** Unread stream messages. */
   readonly received: ReceiveWindow
-  /** Not written. */
+  /** Unwritten messages. */
   readonly queue: SendQueue
 }
 
 /**
- * What the messages of one connection hold of this process, and of the budgets that all connections share. Above a
- * budget the connection goes that has not got on with as much as it holds for longest: whoever reads, or is read, is not
- * given up for one who stalls.
+ * Charges the buffered messages of one connection to the memory budgets that all connections share. When a budget is
+ * exceeded, the connection that has gone longest without progress is closed, so a stalled peer cannot displace an
+ * active one.
  */
 export class MemoryAccounting {
   readonly #connection: Connection
   readonly #bytes: BufferedBytes
   readonly #incoming: BudgetShare
   readonly #outgoing: BudgetShare | undefined
-  /** Of bodies that are being compressed. */
+  /** Bytes of bodies that are being compressed. */
   #packing = 0
-  /** Of messages of streams that wait for credit. */
+  /** Bytes of stream messages that wait for credit. */
   #waiting = 0
 
   constructor(
@@ -44,28 +44,28 @@ export class MemoryAccounting {
     return { unfinishedBytes: bodies.bytes, unreadBytes: received.unread, queuedBytes: this.queuedBytes }
   }
 
-  /** Of all that is to be sent, and not written. */
+  /** Total of all unwritten bytes. */
   get queuedBytes(): number {
     return this.#bytes.queue.bytes + this.#packing + this.#waiting
   }
 
-  /** So many bytes more are being compressed, or fewer; `sends` counts them. */
+  /** Adjusts the bytes being compressed. The next `sends` charges them. */
   packs(byBytes: number): void {
     this.#packing += byBytes
   }
 
-  /** So many bytes more wait for the credit of their stream, or fewer. */
+  /** Adjusts the bytes that wait for stream credit. */
   waits(byBytes: number): void {
     this.#waiting += byBytes
     this.sends(0)
   }
 
-  /** The frames of a turn have come. */
+  /** Charges the incoming bytes after a batch of frames. */
   received(): void {
     if (!this.#connection.closed) this.#incoming.hold(this.#incomingBytes)
   }
 
-  /** Some of what came is whole or read. What came since the last turn is counted at its end. */
+  /** Records progress: a message was completed or read. Bytes of the current batch are charged when it ends. */
   consumed(): void {
     const before = this.#incoming.bytes
     if (before === 0) return
@@ -73,19 +73,19 @@ export class MemoryAccounting {
     this.#incoming.advance(before - this.#incoming.bytes)
   }
 
-  /** Nobody waits any more for some of what came, which is no step forward. */
+  /** Releases discarded bytes, which does not count as progress. */
   dropped(): void {
     this.#incoming.hold(Math.min(this.#incoming.bytes, this.#incomingBytes))
   }
 
-  /** What is to be sent has changed; so much of it was written. */
+  /** Updates the outgoing charge. `writtenBytes` counts as progress. */
   sends(writtenBytes: number): void {
     if (this.#outgoing === undefined || this.#connection.closed) return
     this.#outgoing.hold(this.queuedBytes)
     if (writtenBytes > 0) this.#outgoing.advance(writtenBytes)
   }
 
-  /** The connection is gone. */
+  /** Releases everything when the connection closes. */
   close(): void {
     this.#incoming.release()
     this.#outgoing?.release()
@@ -100,7 +100,7 @@ export class MemoryAccounting {
     this.#connection.destroy(
       hostError(
         'HOST_OVER_BUDGET',
-        `RPC connection to ${this.#connection.remoteAddress}: the messages of all peers together hold more than ${maxBytes} bytes, and those of this one the longest`,
+        `RPC connection to ${this.#connection.remoteAddress} closed: the buffered messages of all peers exceed ${maxBytes} bytes, and this one has stalled longest`,
       ),
     )
   }

@@ -1,10 +1,10 @@
-/** What connections hold for calls and streams, bytes. */
+/** Memory that connections hold for calls and streams, in bytes. */
 export interface MemoryUsage {
-  /** Requests or results of which pieces are missing. */
+  /** Requests or results that are not yet complete. */
   readonly unfinishedBytes: number
-  /** Messages of streams that nobody has read yet, with what each frame costs. */
+  /** Unread stream messages, including the overhead per frame. */
   readonly unreadBytes: number
-  /** Requests, results and messages that wait to be written, to be compressed before, or for the credit of their stream. */
+  /** Requests, results and stream messages that wait for writing, compression or credit. */
   readonly queuedBytes: number
 }
 

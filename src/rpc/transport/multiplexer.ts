@@ -20,44 +20,49 @@ import type { ResolvedCompressionOptions } from './compression-options.ts'
 import { MemoryAccounting } from './memory-accounting.ts'
 import type { MemoryUsage } from './memory-usage.ts'
 
-/** Bytes that long messages may have unsent: enough to keep the peer busy, little enough for others to overtake. */
+/**
+ * Limit on unsent bytes of large messages: enough to keep the peer busy, and few enough for small calls to overtake.
+ */
 const AHEAD_BYTES: number = 256 * 1024
-/** Bytes of long messages that leave in one turn of the event loop. */
+/** Bytes of large messages written in one event-loop iteration. */
 const TICK_BYTES: number = 128 * 1024
 
-/** Bounds and forms of messages, which all connections of one side share. */
+/** Settings and budgets shared by all connections of a client or server. */
 export interface MultiplexerOptions {
   readonly maxFrameBytes: number
-  /** Undefined: nothing is compressed. */
+  /** Undefined if compression is off. */
   readonly compression: ResolvedCompressionOptions | undefined
-  /** Of what came: parts of messages that are not whole, and messages that nobody has read. */
+  /** Budget for incomplete and unread incoming messages. */
   readonly incoming: MemoryBudget
-  /** Of what the peer has not taken. Undefined on the side whose callers hold those bytes anyway. */
+  /** Budget for unsent messages. Undefined on the client, whose callers hold those bytes anyway. */
   readonly outgoing: MemoryBudget | undefined
 }
 
-/** What both ends of a connection do with long messages and streams once they have shaken hands. */
+/**
+ * Interleaves the large messages and streams of one established connection, on the client or the server. It handles
+ * fragmentation, connection-level flow control, compression and memory accounting.
+ */
 export class Multiplexer {
   readonly codec: Codec
-  /** Longest message that this side takes. */
+  /** Largest message that this side accepts. */
   readonly maxMessageBytes: number
-  /** Longest message that the peer takes. */
+  /** Largest message that the peer accepts. */
   readonly peerMaxMessageBytes: number
   readonly features: number
-  /** Requests or results of the peer that are not whole. */
+  /** Incomplete requests or results from the peer. */
   readonly bodies: Bodies
   readonly #connection: Connection
   readonly #queue: SendQueue
   readonly #received: ReceiveWindow
   readonly #emptied: () => void
   readonly #compression: Compression | undefined
-  /** Bodies of calls that the thread pool compresses. */
+  /** Bodies that the thread pool is compressing, by call id. */
   readonly #packing = new Map<number, Uint8Array>()
   readonly #scratch = new ByteWriter(0)
   readonly #memory: MemoryAccounting
   #nextTick: NodeJS.Immediate | undefined
 
-  /** `emptied`: all that waited has been written. */
+  /** `emptied` is called when the send queue becomes empty. */
   constructor(
     connection: Connection,
     codec: Codec,
@@ -81,44 +86,44 @@ export class Multiplexer {
       this.#compression = new Compression(compression)
   }
 
-  /** Both sides carry streams. */
+  /** True if both sides support streams. */
   get streams(): boolean {
     return (this.features & FEATURE_BITS.streams) !== 0
   }
 
-  /** Nothing waits to be written. */
+  /** True if nothing waits to be written. */
   get idle(): boolean {
     return this.#queue.empty && this.#packing.size === 0
   }
 
-  /** What its messages hold now. */
+  /** Current memory usage. */
   get load(): MemoryUsage {
     return this.#memory.load
   }
 
-  /** Bytes that wait to be written, to be compressed before, or for credit. */
+  /** Bytes that wait for writing, compression or credit. */
   get queuedBytes(): number {
     return this.#memory.queuedBytes
   }
 
-  /** A message of a stream waits for credit, so many bytes more, or no longer does. */
+  /** Adjusts the bytes of stream messages that wait for credit. */
   waits(byBytes: number): void {
     this.#memory.waits(byBytes)
   }
 
-  /** The frames of a turn have been handled. */
+  /** Called after each batch of incoming frames. */
   batchEnd(): void {
     this.#memory.received()
     this.kick()
   }
 
-  /** The connection is gone. */
+  /** Called when the connection has closed. */
   close(): void {
     clearImmediate(this.#nextTick)
     this.#memory.close()
   }
 
-  /** A message that came in pieces is whole. */
+  /** Called when a fragmented body is complete. */
   finished(): void {
     this.#memory.consumed()
   }
@@ -130,7 +135,7 @@ export class Multiplexer {
     if (this.#scratch.length > this.peerMaxMessageBytes)
       throw rpcError(
         'RPC_PAYLOAD_TOO_LARGE',
-        `a message of ${this.#scratch.length} bytes; ${this.#connection.remoteAddress} takes ${this.peerMaxMessageBytes}`,
+        `a stream message has ${this.#scratch.length} bytes, but ${this.#connection.remoteAddress} accepts at most ${this.peerMaxMessageBytes}`,
         { outcome: 'executed' },
       )
     return this.#scratch.copyAndReset()
@@ -142,23 +147,23 @@ export class Multiplexer {
     this.#memory.sends(0)
   }
 
-  /** A body of so many bytes is worth the attempt. */
+  /** True if a body of this size should be compressed. */
   compresses(bytes: number): boolean {
     return this.#compression?.takes(bytes) === true
   }
 
-  /** A body of at most one fragment as it crosses; undefined if that is as it is. */
+  /** Compresses a body of at most one fragment. Returns undefined if it is to be sent uncompressed. */
   packNow(body: Uint8Array): Uint8Array | undefined {
     return this.#compression?.packNow(body)
   }
 
-  /** Hands on a message of a stream as it crosses, unless nobody wants it any more: at once, or later if it is long. */
+  /** Passes the wire form of a message to `take`: synchronously, or for a large one later if it is still `wanted`. */
   pack(message: Uint8Array, wanted: () => boolean, take: OnPacked): void {
     if (this.#compression === undefined) take(message, false)
     else this.#compression.pack(message, () => wanted() && !this.#connection.closed, take)
   }
 
-  /** Sends the arguments or the value of a call in pieces; `drop` stops it, also while it is being compressed. */
+  /** Sends arguments or a result in fragments. `drop` cancels it, also during compression. */
   sendBody(callId: number, body: Uint8Array, sent: () => void): void {
     this.#packing.set(callId, body)
     this.#memory.packs(body.length)
@@ -171,8 +176,8 @@ export class Multiplexer {
   }
 
   /**
-   * Inflates what came, of at most `maxMessageBytes`: hands it on at once, or later if it is long and still wanted.
-   * `fail` hears of a bomb, and of what is no compressed body.
+   * Decompresses a body of at most `maxMessageBytes`: synchronously, or for a large one later if it is still `wanted`.
+   * `fail` receives the error for a bomb or a malformed body.
    */
   unpack(
     body: Uint8Array,
@@ -193,7 +198,7 @@ export class Multiplexer {
     this.#compression!.unpack(read, wanted, take, fail)
   }
 
-  /** What the call still has to send is no longer wanted. */
+  /** Discards the unsent and incomplete messages of a call. */
   drop(callId: number): void {
     if (this.idle && this.bodies.empty) return
     if (this.#packing.size > 0) this.#packed(callId)
@@ -203,18 +208,18 @@ export class Multiplexer {
     this.#memory.sends(0)
   }
 
-  /** CREDIT of the connection came. Throws `RPC_PROTOCOL_VIOLATION`. */
+  /** Handles CREDIT for the connection. Throws `RPC_PROTOCOL_VIOLATION`. */
   granted(bytes: number): void {
     this.#queue.grant(bytes)
     this.kick()
   }
 
-  /** A DATA frame came, for whatever call. Throws `RPC_PROTOCOL_VIOLATION`. */
+  /** Charges a DATA frame to the connection window. Throws `RPC_PROTOCOL_VIOLATION`. */
   charge(cost: number): void {
     this.#received.charge(cost)
   }
 
-  /** What came is used up, or nobody wants it. */
+  /** Returns the connection credit of consumed or discarded data. */
   release(cost: number): void {
     const due = this.#received.release(cost)
     this.#memory.consumed()
@@ -226,11 +231,11 @@ export class Multiplexer {
     encodeFrame(this.#connection.writer, 'CREDIT', callId, 0, { bytes })
   }
 
-  /** Writes what may be written: when something was added, when the peer read, when its frames were handled. */
+  /** Writes queued fragments. Called when a message is added, the socket drains, or a batch of frames ends. */
   kick(): void {
     if (this.#queue.empty || this.#nextTick !== undefined || this.#connection.closed) return
     if (this.#connection.unsentBytes >= AHEAD_BYTES) this.#connection.flush()
-    // What the socket holds now will be told as `writable`.
+    // The `writable` event resumes writing.
     if (this.#connection.unsentBytes >= AHEAD_BYTES) return
     const writtenBytes = this.#write()
     if (writtenBytes >= TICK_BYTES && !this.#queue.empty) this.#nextTick = setImmediate(this.#onTick)
@@ -250,7 +255,7 @@ export class Multiplexer {
     this.kick()
   }
 
-  /** At most one turn's worth; returns how much, less if no more may be sent now. */
+  /** Writes fragments up to `TICK_BYTES` and returns the bytes written. */
   #write(): number {
     let bytes = 0
     while (bytes < TICK_BYTES) {

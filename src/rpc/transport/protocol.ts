@@ -1,5 +1,5 @@
 import type { Protocol } from '../../host/index.ts'
 import { frameLength } from '../core/index.ts'
 
-/** fenbu RPC as the one framed connection sees it. */
+/** The RPC framing, for the framed connection of `host`. */
 export const rpcProtocol: Protocol = { name: 'rpc', frameLength }

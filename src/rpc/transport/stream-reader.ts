@@ -1,9 +1,9 @@
 import { asExecuted, FRAMES, IncomingStream, type ReceivedMessage } from '../core/index.ts'
 import type { Multiplexer } from './multiplexer.ts'
 
-/** What the reading of a stream means for its call. */
+/** The call that a stream reader belongs to. */
 export interface ReaderOwner {
-  /** Nobody reads any more though the sender has not ended. */
+  /** The consumer stopped reading before the end of the stream. */
   stopped(): void
 }
 
@@ -15,11 +15,11 @@ interface Waiter {
 const DONE: IteratorReturnResult<undefined> = Object.freeze({ done: true, value: undefined })
 
 /**
- * A stream as it is read: messages wait here until they are asked for, which gives their sender credit for more. What
- * waits is bounded by that credit.
+ * The async iterator over an incoming stream. Messages are buffered until they are read, and reading returns credit to
+ * the sender, so flow control bounds the buffer.
  */
 export class StreamReader implements AsyncIterableIterator<unknown, undefined> {
-  /** Whole messages that arrived. */
+  /** Number of complete messages received. */
   received = 0
   readonly #multiplexer: Multiplexer
   readonly #callId: number
@@ -31,10 +31,10 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined> {
   #failure: { readonly error: unknown } | undefined
   #stopped = false
   #credited = true
-  /** The message that is being inflated, for whoever asked first. */
+  /** The message that is being decompressed for the first waiter. */
   #unpacking: ReceivedMessage | undefined
 
-  /** `before`: what the same reader read from in an attempt that gave nothing. */
+  /** `before` is the reader of an earlier attempt that delivered nothing. Its pending reads move here. */
   constructor(multiplexer: Multiplexer, callId: number, owner: ReaderOwner, before?: StreamReader) {
     this.#multiplexer = multiplexer
     this.#callId = callId
@@ -47,7 +47,7 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined> {
     return this
   }
 
-  /** One DATA frame, which the connection has been charged for. Throws `RPC_PROTOCOL_VIOLATION`. */
+  /** Handles a DATA frame that has been charged to the connection. Throws `RPC_PROTOCOL_VIOLATION`. */
   data(piece: Uint8Array, flags: number, cost: number): void {
     if (this.#stopped) {
       this.#multiplexer.release(cost)
@@ -59,19 +59,19 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined> {
     this.received++
     const waiter = this.#unpacking === undefined ? this.#waiters.shift() : undefined
     if (waiter !== undefined) this.#deliver(waiter, message)
-    // Of the receive buffer, which is used again; `slice()` of a Buffer would only point into it.
+    // Copy out of the receive buffer, which is reused. `slice()` of a Buffer would not copy.
     else if (message.bytes === piece) this.#queue.push({ ...message, bytes: new Uint8Array(piece) })
     else this.#queue.push(message)
   }
 
-  /** The sender has sent its last. Throws `RPC_PROTOCOL_VIOLATION`. */
+  /** Handles END. Throws `RPC_PROTOCOL_VIOLATION`. */
   end(): void {
     if (this.#stopped) return
     this.#stream.end()
     this.#finishWaiters()
   }
 
-  /** Nothing more comes; what is here can still be read, then it fails. */
+  /** Ends the stream with an error, which the consumer receives after the buffered messages. */
   fail(error: unknown): void {
     if (this.#stopped || this.#failure !== undefined) return
     this.#multiplexer.release(this.#stream.close())
@@ -79,16 +79,13 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined> {
     this.#finishWaiters()
   }
 
-  /** The call is over: nothing more comes, and what is here is not read any more. */
+  /** Ends the stream with an error and discards the buffered messages. */
   abort(error: unknown): void {
     this.#discard()
     this.fail(error)
   }
 
-  /**
-   * The call is over on its connection: what waits no longer counts there. It can be read as long as someone holds
-   * on to this.
-   */
+  /** Returns the credit of buffered messages to the connection, after the call has finished. They stay readable. */
   detach(): void {
     if (!this.#credited) return
     this.#credited = false
@@ -133,7 +130,9 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined> {
     else this.#decode(waiter, message, message.bytes)
   }
 
-  /** Messages wait as they crossed, which is what their credit counts: only the one that is asked for is inflated. */
+  /**
+   * Messages are buffered compressed, which is the size that flow control counts. Each is decompressed only when read.
+   */
   #unpack(waiter: Waiter, message: ReceivedMessage): void {
     this.#unpacking = message
     this.#multiplexer.unpack(
@@ -154,7 +153,7 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined> {
     )
   }
 
-  /** Whoever asked meanwhile, in turn. */
+  /** Serves the reads that queued up during decompression, in order. */
   #serveWaiters(): void {
     while (this.#unpacking === undefined && this.#waiters.length > 0) {
       const message = this.#take()
@@ -176,7 +175,7 @@ export class StreamReader implements AsyncIterableIterator<unknown, undefined> {
     this.#used(message)
   }
 
-  /** The message cannot be read: the stream ends with it. */
+  /** Ends the stream because a message cannot be decoded. */
   #refuse(waiter: Waiter, message: ReceivedMessage, error: unknown): void {
     this.#used(message)
     waiter.reject(asExecuted(error))

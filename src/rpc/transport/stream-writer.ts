@@ -2,23 +2,23 @@ import { OutgoingStream } from '../core/index.ts'
 import type { OnPacked } from './compression.ts'
 import type { Multiplexer } from './multiplexer.ts'
 
-/** What the sending of a stream means for its call. */
+/** The call that a stream writer belongs to. */
 export interface WriterOwner {
-  /** Runs code of the source as part of its call. */
+  /** Runs the source's code in the context of the call. */
   run<Result>(action: () => Result): Result
-  /** Its next message waits for credit, or no longer does. */
+  /** The next message started or stopped waiting for credit. */
   stalled(waiting: boolean): void
-  /** Everything was sent. */
+  /** All messages were sent. */
   ended(): void
-  /** The source failed, or a message cannot cross. */
+  /** The source threw, or a message cannot be encoded. */
   failed(error: unknown): void
-  /** The source runs no more, whatever it did: told once, last. */
+  /** The source has stopped running. Always called exactly once, last. */
   finished(): void
 }
 
 /**
- * A stream as it is sent: asks the source for one message at a time, the next when the one before has been written.
- * The source is somebody else's code, and may throw anything at any time, or never answer.
+ * Sends an async iterable as a stream. It pulls the next message only after the previous one is written. The source is
+ * application code, which may throw anything at any time, or never settle.
  */
 export class StreamWriter {
   readonly #multiplexer: Multiplexer
@@ -28,9 +28,9 @@ export class StreamWriter {
   readonly #stream: OutgoingStream
   #iterator: AsyncIterator<unknown> | undefined
   #pulling = false
-  /** The message that is on its way is compressed. */
+  /** True if the pending message is compressed. */
   #compressed = false
-  /** A source that has no `return` has given its last answer. */
+  /** Called when the last `next()` of a source without `return` settles. */
   #answered: () => void = () => {}
   #stopped = false
   #finished = false
@@ -59,7 +59,7 @@ export class StreamWriter {
     this.#pull()
   }
 
-  /** CREDIT of the stream came. Throws `RPC_PROTOCOL_VIOLATION`. */
+  /** Handles CREDIT for the stream. Throws `RPC_PROTOCOL_VIOLATION`. */
   granted(bytes: number): void {
     const message = this.#stream.grant(bytes)
     if (message === undefined) return
@@ -68,7 +68,7 @@ export class StreamWriter {
     this.#send(message)
   }
 
-  /** Nobody wants the rest: the source is told by its `return`. */
+  /** Cancels the stream and calls the source's `return`. */
   stop(): void {
     if (this.#stopped) return
     this.#stopped = true
@@ -135,7 +135,7 @@ export class StreamWriter {
     this.#finish()
   }
 
-  /** What fails by itself has nothing left to be told. */
+  /** A source that threw needs no `return`. */
   #failed(error: unknown): void {
     this.#stopped = true
     this.#owner.failed(error)
@@ -153,7 +153,7 @@ export class StreamWriter {
   readonly #return = (): unknown => {
     const iterator = this.#iterator!
     if (typeof iterator.return === 'function') return iterator.return()
-    // Without one, a source that was asked is waited for.
+    // Without `return`, wait for the pending `next()`.
     return this.#pulling ? new Promise<void>((resolve) => (this.#answered = resolve)) : undefined
   }
 
@@ -164,7 +164,7 @@ export class StreamWriter {
   }
 }
 
-/** Runs what is not ours and hears once what came of it, later, also if it throws at once. */
+/** Runs application code and reports its result or error exactly once, also if it throws synchronously. */
 function settle(action: () => unknown, ok: (value: unknown) => void, failed: (error: unknown) => void): void {
   try {
     Promise.resolve(action()).then(ok, failed)

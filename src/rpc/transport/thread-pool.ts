@@ -1,20 +1,19 @@
 /**
- * Jobs of this process that are with the thread pool at once. It has four threads: half of them are left to disks and
- * host names, whatever is to be compressed.
+ * Maximum number of compression jobs in libuv's thread pool. Two of its four threads stay free for disk I/O and DNS.
  */
 const RUNNING_MAX = 2
 
-/** Work for the thread pool. Whoever makes one bounds how many of them wait. */
+/** A job for the thread pool. The owner limits how many are queued. */
 export interface PoolJob {
-  /** Its turn has come. False if nobody wants it any more; otherwise `done` is called once, later. */
+  /** Starts the job, which calls `done` once, asynchronously. Returns false if the job is no longer needed. */
   begin(done: () => void): boolean
 }
 
-/** Whose jobs wait, in turn: a connection with many holds up no other. */
+/** Queued jobs by owner, served round-robin so that one busy connection does not delay others. */
 const waiting = new Map<object, PoolJob[]>()
 let running = 0
 
-/** Runs a job as soon as it is the turn of its owner; in the order in which that owner came with them. */
+/** Queues a job. The jobs of one owner start in order. */
 export function schedulePoolJob(owner: object, job: PoolJob): void {
   const jobs = waiting.get(owner)
   if (jobs === undefined) waiting.set(owner, [job])

@@ -7,7 +7,7 @@ interface Watched {
 
 const watched = new WeakMap<AbortSignal, Watched>()
 
-/** Ends the call when the signal aborts. One listener serves all calls of a signal: Node warns of more than ten. */
+/** Aborts the call when the signal aborts. All calls of a signal share one listener, because Node warns above ten. */
 export function watchSignal(signal: AbortSignal, call: DependentCall): void {
   const known = watched.get(signal)
   if (known !== undefined) {
@@ -23,7 +23,7 @@ export function watchSignal(signal: AbortSignal, call: DependentCall): void {
   signal.addEventListener('abort', listener, { once: true })
 }
 
-/** The call has ended; the last one takes the listener along. */
+/** Stops watching for a finished call. Removes the listener with the last call. */
 export function unwatchSignal(signal: AbortSignal, call: DependentCall): void {
   const known = watched.get(signal)
   if (known === undefined) return

@@ -1,21 +1,21 @@
 import type { ByteWriter } from '../../../bytes/index.ts'
 
-/** Up to here an array of its own lives on the JavaScript heap, which is the cheapest there is. */
+/** V8 keeps typed arrays up to this size on the JavaScript heap, where allocation is cheapest. */
 const OWN_BYTES_MAX = 64
-/** From here an allocation of its own no longer matters. */
+/** Above this size the cost of a separate allocation is negligible. */
 const POOLED_BYTES_MAX = 4 * 1024
 const POOL_BYTES = 64 * 1024
 
 /**
- * Copies of encoded arguments, kept until their calls are settled. Those of medium size are cut from larger blocks:
- * an allocation outside of the JavaScript heap costs more than the rest of a call. A block lives as long as the
- * longest call in it, so that at most one block is held for each call in flight.
+ * Allocates the copies of encoded arguments that calls keep until they settle. Medium-sized copies are cut from shared
+ * blocks, because an off-heap allocation costs more than the rest of a call. A block lives as long as its longest call,
+ * so each call in flight retains at most one block.
  */
 export class ArgumentCopies {
   #pool = new Uint8Array(0)
   #at = 0
 
-  /** What the writer holds; it starts over. */
+  /** Copies the writer's bytes and resets it. */
   take(writer: ByteWriter): Uint8Array {
     const length = writer.length
     if (length <= OWN_BYTES_MAX || length > POOLED_BYTES_MAX) return writer.copyAndReset()

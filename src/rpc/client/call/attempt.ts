@@ -10,44 +10,47 @@ import type { AttemptRecord } from '../monitoring/call-trace-recorder.ts'
 import type { CallerCallbacks } from './callbacks.ts'
 import { nameOf, type Request } from './request.ts'
 
-/** The call that an attempt is made for, as its attempts see it. */
+/** The call that an attempt belongs to. The attempt reports its events through this interface. */
 export interface AttemptedCall {
   readonly request: Request
-  /** The messages of the stream that the call was answered with. */
+  /** Reader of the response stream, if there is one. */
   readonly messages: StreamReader | undefined
   opened(attempt: Attempt, multiplexer: Multiplexer, callId: number, handlerMicros: number): void
   streamEnded(attempt: Attempt): void
   granted(attempt: Attempt, multiplexer: Multiplexer, callId: number, bytes: number): void
   uploadUnread(): void
   answered(attempt: Attempt, value: unknown, handlerMicros: number): void
-  /** The method's own error, or a value that cannot cross: never asked for again. */
+  /** The method threw, or a value could not be encoded or decoded. Never retried. */
   answeredError(attempt: Attempt, error: FenbuError, handlerMicros: number | undefined): void
-  /** Refused before the handler, so that another instance may take it. */
+  /** The server rejected the call before the handler ran, so another instance may take it. */
   refused(attempt: Attempt, error: FenbuError): void
   failed(attempt: Attempt, error: FenbuError, surelyNotRun: boolean, outcome: AttemptOutcome): void
 }
 
-/** Connections that may give one attempt back: a server that retires all of them must not keep a client busy. */
+/**
+ * Maximum number of times that one attempt is resent on a new connection. A server that retires every connection must
+ * not keep the client in a loop.
+ */
 const RESENDS_MAX = 3
 
 export type WithdrawReason = 'aborted' | 'deadline' | 'silent' | 'producerFailed'
 
 /**
- * One attempt of a call at one instance: where it was written, and whether the instance shows life. What happens to it
- * comes in from the connection as one of the methods below, and is told to the call until the attempt is over.
+ * One attempt of a call on one instance. It tracks where the request was written and whether the instance is
+ * responsive, and forwards connection events to the call until the attempt has finished.
  */
 export class Attempt implements ChannelCall {
   readonly attempt: number
   readonly instance: Instance
   readonly idempotent: boolean
   writtenAt = 0
-  /** When the instance is looked after; monotonic ms. */
+  /** Time of the next responsiveness check, in monotonic ms. */
   checkAtMs: number
-  /** When its stream was opened. */
+  /** Time at which its stream was opened, in monotonic ms. */
   openedMs: number | undefined
-  /** The provider answered with a stream. */
+  /** True if the provider responded with a stream. */
   streaming = false
-  /** Its answer is here, and being inflated. */
+  /** True if the response has arrived and is being decompressed. */
   arrived = false
   finished = false
   readonly record: AttemptRecord | undefined
@@ -55,14 +58,14 @@ export class Attempt implements ChannelCall {
   readonly #method: InstanceMethod
   readonly #ticket: BreakerTicket
   readonly #timeoutMs: number
-  /** Where it was written; undefined while it was not. */
+  /** The connection that the request was written to. Undefined until then. */
   #connection: CallConnection | undefined
   #callId = 0
-  /** When it could be sent; connecting is not the instance's latency. */
+  /** Start of the latency measurement. Time spent connecting does not count as the instance's latency. */
   #startMs: number
   #sending = false
   #resends = 0
-  /** The instance has shown no life since; monotonic ms. */
+  /** Start of the period in which nothing was received from the instance, in monotonic ms. */
   #idleSinceMs: number
   #probed = false
 
@@ -118,7 +121,7 @@ export class Attempt implements ChannelCall {
     return this.#connection !== undefined
   }
 
-  /** When the bytes of its answer came: reading them is not the instance's time. Monotonic ms. */
+  /** Arrival time of the response bytes, in monotonic ms. Decoding does not count as the instance's latency. */
   get answeredMs(): number {
     return this.#connection!.lastReceivedMs
   }
@@ -161,7 +164,7 @@ export class Attempt implements ChannelCall {
 
   opened(multiplexer: Multiplexer, callId: number, handlerMicros: number): void {
     if (this.streaming)
-      throw rpcError('RPC_PROTOCOL_VIOLATION', `RESULT of a stream for call ${callId}, which has one`)
+      throw rpcError('RPC_PROTOCOL_VIOLATION', `received a second stream RESULT for call ${callId}`)
     if (this.finished) return
     this.streaming = true
     this.#call.opened(this, multiplexer, callId, handlerMicros)
@@ -200,7 +203,7 @@ export class Attempt implements ChannelCall {
   }
 
   unsent(error: FenbuError, unreachable: boolean): void {
-    // Whom one instance does not let in, another should not be asked to.
+    // Credentials that one instance rejected are not tried on another.
     if (error.code === 'RPC_UNAUTHENTICATED') this.answeredError(error, undefined)
     else if (!this.finished) this.#call.failed(this, error, true, unreachable ? 'failed' : 'withdrawn')
   }
@@ -209,7 +212,7 @@ export class Attempt implements ChannelCall {
     if (!this.finished) this.#call.failed(this, error, false, 'failed')
   }
 
-  /** Takes it back, wherever it is. */
+  /** Cancels the attempt, whether it is queued or already written. */
   withdraw(reason: WithdrawReason): void {
     if (this.#connection !== undefined) this.#connection.cancel(this.#callId, reason)
     else this.instance.channel.unqueue(this)
@@ -221,8 +224,8 @@ export class Attempt implements ChannelCall {
   }
 
   /**
-   * Half of its share of the time has passed: the instance is asked for a sign of life. True at the end of the share
-   * without one: other calls avoid it.
+   * Runs every half of the per-attempt timeout. The first check without traffic sends a PING. The second marks the
+   * instance unhealthy, so that other calls avoid it, and returns true.
    */
   checkUnresponsive(nowMs: number): boolean {
     this.checkAtMs = nowMs + this.#timeoutMs / 2
@@ -244,15 +247,15 @@ export class Attempt implements ChannelCall {
     const silentMs = Math.round(nowMs - this.#idleSinceMs)
     return rpcError(
       'RPC_INSTANCE_SILENT',
-      `${nameOf(this.#call.request)}: ${this.instance.channel.name} gave no sign of life for ${silentMs} ms`,
+      `${nameOf(this.#call.request)}: ${this.instance.channel.name} was unresponsive for ${silentMs} ms`,
       { outcome: this.written ? 'unknown' : 'not-executed' },
     )
   }
 
-  /** Tells governance how it went; returns how long the instance took, ms. */
+  /** Reports the result to the circuit breaker and the call trace. Returns the instance's latency, in ms. */
   end(result: string, outcome: AttemptOutcome, handlerMicros: number | undefined, nowMs: number): number {
     this.finished = true
-    // How long a stream lives says nothing of how fast its provider answers.
+    // For a stream, latency ends when the stream opens: its lifetime does not measure the provider's speed.
     const durationMs = (this.openedMs ?? nowMs) - this.#startMs
     this.#method.breaker?.onEnd(nowMs, this.#ticket, breakerOutcome(outcome), durationMs)
     this.record?.ended(result, handlerMicros)
@@ -260,13 +263,16 @@ export class Attempt implements ChannelCall {
   }
 }
 
-/** What a final error says about the instance; without a handler's time it never reached one, or never left us. */
+/**
+ * Classifies a final error for governance. Without a handler time, the request never reached a handler or never left
+ * this process.
+ */
 export function outcomeOf(error: FenbuError, handlerMicros: number | undefined): AttemptOutcome {
   if (error.code === 'RPC_INTERNAL') return 'error'
   return handlerMicros === undefined ? 'withdrawn' : 'ok'
 }
 
-/** Connections and refusals have their own ways of keeping calls away. */
+/** The breaker ignores connection failures and rejections: health tracking and push-back handle those. */
 function breakerOutcome(outcome: AttemptOutcome): CallOutcome {
   if (outcome === 'ok') return 'success'
   return outcome === 'error' || outcome === 'late' ? 'failure' : 'ignored'

@@ -8,7 +8,10 @@ import { isIdempotentAt } from './request.ts'
 const NOTHING_TRIED: readonly Instance[] = []
 const NONE: readonly Attempt[] = []
 
-/** The attempts of one call: those under way, and who was tried in vain. What they are and how they end, it counts. */
+/**
+ * The attempts of one call. Picks an instance for each, tracks those in flight and the instances that failed, and
+ * reports to governance.
+ */
 export class Attempts {
   readonly #call: AttemptedCall
   readonly #recorder: CallTraceRecorder | undefined
@@ -23,17 +26,17 @@ export class Attempts {
     this.#count = call.request.earlier
   }
 
-  /** How many were begun. */
+  /** Number of attempts started. */
   get count(): number {
     return this.#count
   }
 
-  /** Under way; the newest if there are several. */
+  /** The newest attempt in flight. */
   get newest(): Attempt | undefined {
     return this.#newest
   }
 
-  /** Under way beside the newest. */
+  /** The other attempts in flight: hedges and forks. */
   get parallel(): readonly Attempt[] {
     return this.#parallel
   }
@@ -46,7 +49,7 @@ export class Attempts {
     return this.#tried
   }
 
-  /** When the first of those under way is looked after; monotonic ms. */
+  /** Time of the earliest responsiveness check of any attempt in flight, in monotonic ms. */
   get checkAtMs(): number {
     if (this.#newest === undefined) return Number.POSITIVE_INFINITY
     let atMs = this.#newest.checkAtMs
@@ -54,7 +57,9 @@ export class Attempts {
     return atMs
   }
 
-  /** The next one, not yet sent; undefined if there is no instance for it, or the breakers of all are open. */
+  /**
+   * Creates the next attempt without sending it. Returns undefined if no instance is eligible or all breakers are open.
+   */
   begin(
     nowMs: number,
     random: () => number,
@@ -65,7 +70,7 @@ export class Attempts {
     return again ?? this.#begin(nowMs, random, this.#tried, fits, false)
   }
 
-  /** A further one beside those under way, at an instance that has none of them. */
+  /** Creates a parallel attempt on an instance that has no attempt of this call in flight. */
   beginParallel(nowMs: number, random: () => number): Attempt | undefined {
     const { request } = this.#call
     const busy = this.running.map(({ instance }) => instance)
@@ -73,14 +78,14 @@ export class Attempts {
     return this.#begin(nowMs, random, [...this.#tried, ...busy], fits, true)
   }
 
-  /** How many forks begin at once, the first included; 1 if that one is over already. */
+  /** Number of forks to start, including the first attempt. 1 if the first has already finished. */
   get forkingWidth(): number {
     const first = this.#newest
     const { choices, governance } = this.#call.request.policy
     return first === undefined ? 1 : forkingWidth(choices.forks, governance.members.length, first.idempotent)
   }
 
-  /** How long the first may take before another begins beside it, ms; infinite where none may. */
+  /** Delay before a hedged attempt starts, in ms. Infinite if hedging is not allowed. */
   get hedgeDelayMs(): number {
     const first = this.#newest
     const { choices, latencies } = this.#call.request.policy
@@ -90,7 +95,7 @@ export class Attempts {
     return hedgeDelayMs({ delay: choices.hedge, idempotent }, latencies) ?? Number.POSITIVE_INFINITY
   }
 
-  /** Whether those under way are slow enough for one beside them. */
+  /** True if a hedged attempt may start now. */
   mayHedge(nowMs: number, deadlineMs: number): boolean {
     const busy = this.running
     if (busy.length === 0) return false
@@ -102,7 +107,7 @@ export class Attempts {
     return mayHedge(busy.length, untried, nowMs, deadlineMs, budget)
   }
 
-  /** Returns how long the instance took, ms. */
+  /** Records the end of an attempt and returns the instance's latency, in ms. */
   ended(
     attempt: Attempt,
     result: string,
@@ -126,19 +131,19 @@ export class Attempts {
     return durationMs
   }
 
-  /** Somebody else was faster; `winner` if it is still under way. */
+  /** Cancels the attempts that lost the race. Pass `winner` if it is still in flight. */
   withdrawOthers(winner: Attempt | undefined, nowMs: number): void {
     if (this.#newest === undefined || (this.#newest === winner && this.#parallel.length === 0)) return
     for (const attempt of this.running) {
       if (attempt === winner) continue
       attempt.withdraw('aborted')
       const tookMs = this.ended(attempt, 'withdrawn', 'withdrawn', undefined, nowMs)
-      // A slow one that was overtaken. Without those the percentile would sink with every hedge.
+      // Record the latency of an overtaken attempt too. Otherwise every hedge would lower the percentile.
       if (attempt.attempt < this.#count) this.#call.request.policy.latencies?.record(nowMs, tookMs)
     }
   }
 
-  /** Takes every one back, wherever it is. */
+  /** Cancels all attempts in flight. */
   withdrawAll(reason: WithdrawReason, result: string, outcome: AttemptOutcome, nowMs: number): void {
     for (const attempt of this.running) {
       attempt.withdraw(reason)

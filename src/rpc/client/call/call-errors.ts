@@ -4,38 +4,38 @@ import type { Attempt } from './attempt.ts'
 import { UNREAD_MS_MAX } from './open-stream.ts'
 import { nameOf, type Request } from './request.ts'
 
-/** No answer in time; `last`: the newest attempt that was under way. */
+/** The deadline passed without a response. `last` is the newest attempt that was in flight. */
 export function callTimedOut(request: Request, last: Attempt | undefined, mayHaveRun: boolean): FenbuError {
   const where = last ? ` by ${last.instance.channel.name} in attempt ${last.attempt}` : ''
   const limit =
     request.deadlineMs === request.parent?.deadline
-      ? 'in the time that is left of the call that made it'
+      ? 'within the remaining deadline of the parent call'
       : `within ${Math.round(request.timeoutMs)} ms (timeoutMs)`
   return deadlineExceeded(`${nameOf(request)} was not answered${where} ${limit}`, mayHaveRun)
 }
 
 export function streamTimedOut(request: Request, mayHaveRun: boolean): FenbuError {
-  const message = `${nameOf(request)}: its stream was open for longer than ${Math.round(request.streamTimeoutMs)} ms or the call that it was opened for`
+  const message = `${nameOf(request)}: the stream exceeded streamTimeoutMs (${Math.round(request.streamTimeoutMs)} ms) or the deadline of the parent call`
   return deadlineExceeded(message, mayHaveRun)
 }
 
 export function streamUnread(request: Request): FenbuError {
-  const message = `${nameOf(request)}: nobody read its stream within ${UNREAD_MS_MAX} ms`
+  const message = `${nameOf(request)}: the stream was not read within ${UNREAD_MS_MAX} ms`
   return rpcError('RPC_STREAM_UNREAD', message)
 }
 
 export function readerStopped(request: Request): FenbuError {
-  return rpcError('RPC_CANCELLED', `${nameOf(request)}: its caller stopped reading`)
+  return rpcError('RPC_CANCELLED', `${nameOf(request)}: the caller stopped reading`)
 }
 
-/** For who awaits it. */
+/** The error for a caller that awaits a streaming call. */
 export function isAStream(request: Request): FenbuError {
-  const message = `${nameOf(request)} answers with a stream: use for await instead of await`
+  const message = `${nameOf(request)} returns a stream: use for await instead of await`
   return rpcError('RPC_IS_A_STREAM', message)
 }
 
 export function notAStreamOnRetry(request: Request): FenbuError {
-  const message = `${nameOf(request)} answered with one value after a stream was lost`
+  const message = `${nameOf(request)} returned a single value when a lost stream was retried`
   return rpcError('RPC_NOT_A_STREAM', message)
 }
 

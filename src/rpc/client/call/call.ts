@@ -2,19 +2,19 @@ import { rpcError } from '../../core/index.ts'
 import type { StreamReader } from '../../transport/stream-reader.ts'
 
 /**
- * A call that was sent: a promise of its result, which can also be iterated where the method streams. Which of both
- * it is, the provider decides: iterating one value fails with `RPC_NOT_A_STREAM`, awaiting a stream with
- * `RPC_IS_A_STREAM`. It is one stream, however often it is iterated.
+ * A call in flight: a promise of the result that is also async-iterable, for streaming methods. The provider decides
+ * which form applies. Iterating a single value fails with `RPC_NOT_A_STREAM`, and awaiting a stream fails with
+ * `RPC_IS_A_STREAM`. All iterators of a call read the same stream.
  */
 export type Call<Result> = Promise<Result> & AsyncIterable<unknown>
 
-/** Where the messages of a call come from. */
+/** The source of a call's stream messages. */
 export interface StreamSource {
-  /** Undefined until the provider answered with a stream. */
+  /** Undefined until the provider responds with a stream. */
   readonly messages: StreamReader | undefined
-  /** Someone reads: the promise is no longer the only way to hear of a failure. */
+  /** The caller has started iterating, so failures also reach it through the iterator. */
   readingStarted(): void
-  /** Nobody reads before there was anything to read. */
+  /** The caller stopped iterating before the stream was opened. */
   stop(): void
 }
 
@@ -26,8 +26,8 @@ interface Sourced {
 }
 
 /**
- * Makes a call of a promise: one of the language itself with two properties more, since awaiting a subclass costs three
- * times as much. `source`: undefined for a call that was never made.
+ * Turns a native promise into a `Call` by adding two properties. Awaiting a Promise subclass would cost three times as
+ * much. `source` is undefined for a call that failed before it started.
  */
 export function asCall<Result>(promise: Promise<Result>, source: StreamSource | undefined): Call<Result> {
   const call = promise as Promise<Result> & Sourced
@@ -36,7 +36,7 @@ export function asCall<Result>(promise: Promise<Result>, source: StreamSource | 
   return call
 }
 
-/** Whoever may hear of the failure by reading need not await the call, too. */
+/** A caller that iterates receives the failure from the iterator and need not await the promise too. */
 export function suppressUnhandledRejection(call: Promise<unknown>): void {
   call.catch(() => {})
 }
@@ -75,6 +75,6 @@ class CallIterator implements AsyncIterator<unknown, undefined> {
       if (messages === undefined) throw error
       return messages.next()
     }
-    throw rpcError('RPC_NOT_A_STREAM', 'the method answers with one value: use await instead of for await')
+    throw rpcError('RPC_NOT_A_STREAM', 'the method returns a single value: use await instead of for await')
   }
 }

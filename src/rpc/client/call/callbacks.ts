@@ -23,25 +23,25 @@ import { publicFailureOf } from '../../public-failure.ts'
 
 type AnyFunction = (...args: unknown[]) => unknown
 
-/** The functions among the arguments of one call, by their place. The newest attempt of the call may call them. */
+/** The function arguments of one call, by argument index. Only the newest attempt may invoke them. */
 export class CallerCallbacks {
   /** `service.method`, for messages. */
   readonly name: string
   readonly #args: readonly unknown[]
   readonly #indexes: readonly number[]
-  /** They belong to whoever made the call, not to the connection that brings their arguments. */
+  /** Callbacks run in the caller's async context, not in that of the connection. */
   readonly #scope = new AsyncResource('FenbuCallbacks', { requireManualDestroy: false })
 
-  /** Undefined if there is none. Throws `RPC_VALUE_UNENCODABLE` for too many. */
+  /** Returns undefined if no argument is a function. Throws `RPC_VALUE_UNENCODABLE` if there are too many. */
   static from(service: string, method: string, args: readonly unknown[]): CallerCallbacks | undefined {
-    // Nearly all calls have none: nothing is made for them.
+    // Most calls have none; allocate nothing for them.
     if (!args.some(isFunction)) return undefined
     const name = `${service}.${method}`
     const indexes = args.flatMap((argument, index) => (isFunction(argument) ? [index] : []))
     if (indexes.length > FUNCTIONS_MAX)
       throw rpcError(
         'RPC_VALUE_UNENCODABLE',
-        `${name}: ${indexes.length} functions among the arguments; at most ${FUNCTIONS_MAX} may be`,
+        `${name}: ${indexes.length} arguments are functions; the limit is ${FUNCTIONS_MAX}`,
       )
     return new CallerCallbacks(name, args, indexes)
   }
@@ -52,7 +52,7 @@ export class CallerCallbacks {
     this.#indexes = indexes
   }
 
-  /** The arguments as they cross. */
+  /** The arguments in their wire form. */
   get wireArgs(): readonly unknown[] {
     return wireArguments(this.#args, this.#indexes)
   }
@@ -66,19 +66,22 @@ export class CallerCallbacks {
   }
 }
 
-/** The call that a callback is for, as its connection sees it. */
+/** The call that a CALLBACK frame addresses. */
 export interface CallbackTarget {
   readonly callbacks: CallerCallbacks | undefined
   readonly finished: boolean
 }
 
-/** The callbacks of one connection: bounded, run one after the other as they come, answered when they have ended. */
+/**
+ * Runs the callbacks of one connection. They start in arrival order, are limited in number, and each is answered by a
+ * REPLY frame.
+ */
 export class ConnectionCallbacks {
   readonly #connection: Connection
   readonly #codec: Codec
-  /** Functions that run, by call; those of calls that are over run on, and count no more. */
+  /** Number of running callbacks by call id. Callbacks of finished calls keep running but no longer count. */
   readonly #running = new Map<number, number>()
-  /** Calls whose answer has begun: no callback of them can follow. */
+  /** Calls whose response has started. No further CALLBACK is valid for them. */
   readonly #answered = new Set<number>()
   #total = 0
 
@@ -87,20 +90,20 @@ export class ConnectionCallbacks {
     this.#codec = codec
   }
 
-  /** A CALLBACK for a call, which may be settled. Throws `RPC_PROTOCOL_VIOLATION`. */
+  /** Handles a CALLBACK frame, possibly for a settled call. Throws `RPC_PROTOCOL_VIOLATION`. */
   called({ callId, fields }: Frame<'CALLBACK'>, call: CallbackTarget | undefined): void {
     if (call === undefined || call.finished) return
     const { callbacks } = call
     if (callbacks?.has(fields.index) !== true || this.#answered.has(callId))
       throw rpcError(
         'RPC_PROTOCOL_VIOLATION',
-        `CALLBACK of argument ${fields.index} for call ${callId}, where it is no function, or its handler has ended`,
+        `CALLBACK for argument ${fields.index} of call ${callId}: the argument is not a function, or the handler has ended`,
       )
     const running = this.#running.get(callId) ?? 0
     if (running >= CALLBACKS_PER_CALL_MAX || this.#total >= CALLBACKS_PER_CONNECTION_MAX)
       throw rpcError(
         'RPC_PROTOCOL_VIOLATION',
-        `${running} callbacks of call ${callId} are not answered, ${this.#total} of all; at most ${CALLBACKS_PER_CALL_MAX} and ${CALLBACKS_PER_CONNECTION_MAX} may be`,
+        `too many pending callbacks: ${running} for call ${callId} and ${this.#total} on the connection; the limits are ${CALLBACKS_PER_CALL_MAX} and ${CALLBACKS_PER_CONNECTION_MAX}`,
       )
     this.#running.set(callId, running + 1)
     this.#total++
@@ -108,7 +111,7 @@ export class ConnectionCallbacks {
     try {
       args = this.#codec.decode(fields.args, 0, fields.args.length)
       if (!Array.isArray(args))
-        throw rpcError('RPC_BODY_INVALID', 'the arguments of a callback are one array')
+        throw rpcError('RPC_BODY_INVALID', 'the arguments of a callback must be an array')
     } catch (error) {
       if (!(error instanceof FenbuError)) throw error
       const { code, message } = error
@@ -119,13 +122,13 @@ export class ConnectionCallbacks {
     void this.#run(callId, fields, call, callbacks, args as unknown[])
   }
 
-  /** The call is answered, if only in part: its handler calls nobody any more. */
+  /** The response has started, so the handler can invoke no more callbacks. */
   answered(callId: number): void {
     this.#count(callId)
     this.#answered.add(callId)
   }
 
-  /** The call is settled here. */
+  /** Drops the state of a settled call. */
   forget(callId: number): void {
     if (this.#running.size > 0) this.#count(callId)
     if (this.#answered.size > 0) this.#answered.delete(callId)
@@ -147,7 +150,7 @@ export class ConnectionCallbacks {
     let flags = 0
     let reply: FrameFields<'REPLY'>
     try {
-      // Not while the frames of this turn are handled: it may call, abort and close what it likes.
+      // Defer until this batch of frames is handled: the function may make calls, abort them or close the client.
       await undefined
       if (call.finished) return
       const value: unknown = await callbacks.run(index, args)
@@ -159,7 +162,7 @@ export class ConnectionCallbacks {
     this.#reply(callId, flags, reply)
   }
 
-  /** Throws what keeps the value from crossing, as something that was executed. */
+  /** Encodes a return value. An encoding error gets the outcome `executed`. */
   #encoded(value: unknown): Uint8Array {
     try {
       return encodeCallbackBody(this.#codec, value)
@@ -171,7 +174,7 @@ export class ConnectionCallbacks {
 
   #reply(callId: number, flags: number, fields: FrameFields<'REPLY'>): void {
     const running = this.#running.get(callId)
-    // Its call is over, and nobody waits for it.
+    // The call has finished, so the reply is not needed.
     if (running === undefined) return
     this.#running.set(callId, running - 1)
     this.#total--
@@ -181,7 +184,7 @@ export class ConnectionCallbacks {
 
 const FAILED = FRAMES.REPLY.flags.failed
 
-/** What the function returned cannot cross. */
+/** The return value of a callback cannot be encoded. */
 class Unencodable extends Error {
   readonly failure: RemoteFailure
 
@@ -191,7 +194,9 @@ class Unencodable extends Error {
   }
 }
 
-/** How an error of the caller's function crosses to the handler; what must not stays here, under an id. */
+/**
+ * Converts a callback's error for the handler. Errors other than `FenbuError` are logged here and sent as an id only.
+ */
 function failureOf(error: unknown, name: string): RemoteFailure {
   if (error instanceof Unencodable) return error.failure
   const publicFailure = publicFailureOf(error)
@@ -201,7 +206,7 @@ function failureOf(error: unknown, name: string): RemoteFailure {
     type: 'FenbuCallbackFailure',
     detail: inspected(error),
   })
-  const message = `a function that was passed to ${name} failed where it was passed (id ${id})`
+  const message = `a function that was passed to ${name} failed in the caller's process (id ${id})`
   return { code: 'RPC_CALLBACK_FAILED', outcome: 'unknown', message, details: undefined }
 }
 

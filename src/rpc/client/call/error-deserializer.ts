@@ -3,8 +3,8 @@ import { type AnyErrorDefinition, DefinedError, definitionsByCode, RemoteError }
 import { andThen, validate } from '../../validation.ts'
 
 /**
- * The errors that a consumer knows, by code. What comes from the wire is looked up here and names nothing else; an
- * error whose data its schema refuses stays the `RemoteError` that came.
+ * Rebuilds typed errors from the wire, using the definitions that the consumer knows. The code from the wire is only a
+ * key into that table. An error whose data fails its schema stays a `RemoteError`.
  */
 export class ErrorDeserializer {
   readonly #definitions: ReadonlyMap<string, AnyErrorDefinition>
@@ -14,7 +14,7 @@ export class ErrorDeserializer {
     this.#definitions = definitionsByCode(where, definitions)
   }
 
-  /** Hands the error on as its definition makes it: at once, unless its schema takes time. */
+  /** Passes the typed error to `deliver`: synchronously, unless the schema is asynchronous. */
   deserialize(error: unknown, deliver: (error: unknown) => void): void {
     const typed = this.#typed(error)
     if (typed instanceof Promise) void typed.then(deliver, () => deliver(error))
@@ -33,7 +33,7 @@ export class ErrorDeserializer {
   }
 }
 
-/** What the provider said, also where an earlier attempt of the call made the outcome unknown. */
+/** Returns the provider's error, also if it was wrapped because an earlier attempt made the outcome unknown. */
 function remoteOf(error: unknown): RemoteError | undefined {
   if (error instanceof RemoteError) return error
   if (!isFenbuError(error) || !(error.cause instanceof RemoteError)) return undefined

@@ -30,18 +30,18 @@ import { OpenStream } from './open-stream.ts'
 import { hasLiveArguments, nameOf, type Request } from './request.ts'
 import { Upload, type UploadingCall } from './upload.ts'
 
-/** What all invocations of a client share. */
+/** State shared by all invocations of a client. */
 export interface InvocationWorld extends Pick<RpcWorld, 'clock' | 'random'> {
   readonly deadlines: DeadlineTimer<Invocation>
-  /** Makes a call again for which nobody waits. */
+  /** Retries a call in the background, for the `failback` mode. */
   retryInBackground(request: Request): void
-  /** Streams that are open. */
+  /** Number of open streams. */
   streams: number
 }
 
 /**
- * One call of a consumer from the moment it is made until it is settled: its turn, its attempts, its one deadline.
- * Whatever happens to it comes in as one of the methods below; what follows a failed attempt is its mode's to say.
+ * The client-side state machine of one call, from start to settlement: admission, instance lookup, attempts and the
+ * single deadline. Each event is a method. The call mode decides what follows a failed attempt.
  */
 export class Invocation
   implements AttemptedCall, Deadline, DependentCall, ListWaiter, StreamSource, AdmissionWaiter, UploadingCall
@@ -50,7 +50,7 @@ export class Invocation
   slot = -1
   previous: Deadline | undefined
   next: Deadline | undefined
-  /** What the caller holds; undefined while it is being made. */
+  /** The promise that the caller holds. Undefined during construction. */
   promise: Promise<unknown> | undefined
   readonly request: Request
   readonly #world: InvocationWorld
@@ -59,12 +59,12 @@ export class Invocation
   readonly #recorder: CallTraceRecorder | undefined
   #admission: Admission | undefined
   readonly #attempts: Attempts
-  /** Made when an attempt fails, or the call without one. */
+  /** Created on the first failure. */
   #retryState: RetryState | undefined
   #stream: OpenStream | undefined
   #settled = false
   #awaitsList = false
-  /** When the next attempt begins after a push-back, or one beside a slow first one. */
+  /** Start times of the next retry after a push-back, and of the hedged attempt, in monotonic ms. */
   #retryAtMs: number = Number.POSITIVE_INFINITY
   #hedgeAtMs: number = Number.POSITIVE_INFINITY
   #upload: Upload | undefined
@@ -91,7 +91,7 @@ export class Invocation
     return this.#stream?.messages
   }
 
-  /** Where it lies now. */
+  /** The current deadline: that of the request, or of its stream once that is open. */
   get #deadlineMs(): number {
     return this.#stream === undefined ? this.request.deadlineMs : this.#stream.deadlineMs
   }
@@ -104,17 +104,17 @@ export class Invocation
     this.abort(readerStopped(this.request))
   }
 
-  /** Makes the first attempt: at once if its turn is now and the instances are known. */
+  /** Starts the call. The first attempt is sent synchronously if the call is admitted and the instances are known. */
   start(nowMs: number): void {
     this.#startMs = nowMs
     this.#followCancellation()
     if (this.#settled) return
-    const { choices, limits, permits: places } = this.request.policy
+    const { choices, limits, permits } = this.request.policy
     if (nowMs >= this.#deadlineMs) this.#timeOut()
     else if (choices.mock !== undefined) this.#resolveDegraded(choices.mock.value, 'mock', undefined)
-    else if (limits === undefined && places === undefined) this.#lookUp(nowMs)
+    else if (limits === undefined && permits === undefined) this.#lookUp(nowMs)
     else {
-      this.#admission = new Admission(limits, places, this, nameOf(this.request))
+      this.#admission = new Admission(limits, permits, this, nameOf(this.request))
       this.request.policy.counters.checked++
       if (this.#isAdmitted((admission) => admission.take(nowMs, this.request.key))) this.#lookUp(nowMs)
       else if (!this.#settled) this.#arm()
@@ -150,7 +150,7 @@ export class Invocation
   }
 
   streamEnded(attempt: Attempt): void {
-    // Whether or not anybody ever reads what is left, it takes no credit from others.
+    // Unread messages must not hold the connection's credit.
     this.messages?.detach()
     const nowMs = this.#now()
     this.#attempts.ended(attempt, 'ok', 'ok', undefined, nowMs)
@@ -203,7 +203,7 @@ export class Invocation
       if (this.#attempts.running.some(({ written }) => written)) this.#retry().ran()
       this.#attempts.withdrawOthers(undefined, nowMs)
     }
-    // Nobody asks again for it, but whoever runs beside may still answer.
+    // This error is not retried, but a parallel attempt may still succeed.
     if (this.#attempts.newest !== undefined) return
     if (outcome === 'error') this.#giveUp(error)
     else this.#fail(error)
@@ -223,7 +223,7 @@ export class Invocation
     this.#continue(attempt, error, surelyNotRun, true, undefined)
   }
 
-  /** The caller gave up, or the call on whose behalf this one was made ended. */
+  /** The caller cancelled, or the parent call was aborted. */
   abort(reason: unknown): void {
     if (this.#settled) return
     this.#attempts.withdrawAll('aborted', 'aborted', 'withdrawn', this.#now())
@@ -231,7 +231,7 @@ export class Invocation
     this.#fail(reason)
   }
 
-  /** A moment that was waited for has come. */
+  /** The timer of this call has fired. */
   due(): void {
     if (this.#settled) return
     const nowMs = this.#now()
@@ -259,7 +259,7 @@ export class Invocation
     for (const attempt of this.#attempts.parallel) this.#checkAttempt(attempt, nowMs)
   }
 
-  /** True if limits and bulkhead let the call go on now. */
+  /** True if the rate limits and the bulkhead admit the call now. */
   #isAdmitted(ask: (admission: Admission) => boolean): boolean {
     try {
       return ask(this.#admission!)
@@ -301,12 +301,12 @@ export class Invocation
     }
   }
 
-  /** Begins the next attempt; without an instance for it the call has failed. */
+  /** Starts the next attempt, or fails the call if no instance is available. */
   #next(nowMs: number): void {
     if (this.#settled) return
     const fits = this.#retryState?.candidates(nowMs)
     if (this.#send(this.#attempts.begin(nowMs, this.#world.random, fits), nowMs)) return
-    // Routing may leave only those that asked for patience.
+    // After routing, every remaining instance may be within its retry-after period.
     const retryAtMs = this.#retryState?.earliestRetryAtMs(nowMs) ?? Number.POSITIVE_INFINITY
     if (retryAtMs < this.#deadlineMs) {
       this.#retryAtMs = retryAtMs
@@ -326,7 +326,7 @@ export class Invocation
     if (this.#attempts.mayHedge(nowMs, this.#deadlineMs)) this.#beginParallel(nowMs)
   }
 
-  /** False if there is nobody to send it to. */
+  /** Returns false if there is no attempt to send. */
   #send(attempt: Attempt | undefined, nowMs: number): boolean {
     if (attempt === undefined) return false
     this.#stream?.reset()
@@ -340,12 +340,12 @@ export class Invocation
     return this.#retryState
   }
 
-  /** What the caller sent or was given cannot be taken back. */
+  /** True once stream messages were sent or received. The call cannot be retried then. */
   get #irrevocable(): boolean {
     return this.#upload?.started === true || (this.messages?.received ?? 0) > 0
   }
 
-  /** An attempt is over: the mode says what follows, once none is under way beside it. */
+  /** An attempt has failed. Once no parallel attempt is in flight, the call mode decides the next step. */
   #continue(
     attempt: Attempt,
     error: FenbuError,
@@ -361,7 +361,7 @@ export class Invocation
     this.#follow(retryState.stepAfter(attempt, surelyNotRun, again, pushBackMs, nowMs), error, nowMs)
   }
 
-  /** It failed without an attempt that could say so: no turn, no list, no instance, no time. */
+  /** Fails the call outside any attempt: not admitted, no list, no instance, or out of time. */
   #giveUp(error: unknown): void {
     if (this.#settled) return
     const nowMs = this.#now()
@@ -423,7 +423,7 @@ export class Invocation
     else this.#reject(error)
   }
 
-  /** The caller gets something else instead of a failure. */
+  /** Resolves the call with a substitute instead of an error. */
   #resolveDegraded(value: unknown, how: CallTrace['degraded'], error: unknown): void {
     this.#settle()
     this.#recorder?.degraded(how)
@@ -466,7 +466,7 @@ export class Invocation
     else this.abort(streamUnread(this.request))
   }
 
-  /** The caller reads no more: for the handler that is a cancellation, for the caller no failure. */
+  /** The caller stopped reading. The handler sees a cancellation, but the call counts as successful. */
   #unread(): void {
     if (this.#settled) return
     const nowMs = this.#now()
@@ -504,7 +504,7 @@ export class Invocation
     parent?.attach(this)
   }
 
-  /** Wakes at the next moment that anything of it is due. */
+  /** Sets the timer to the earliest pending event. */
   #arm(): void {
     let atMs = Math.min(this.#retryAtMs, this.#hedgeAtMs, this.#attempts.checkAtMs)
     if (this.#admission !== undefined) atMs = Math.min(atMs, this.#admission.dueMs)

@@ -2,15 +2,15 @@ import type { StreamReader } from '../../transport/stream-reader.ts'
 import type { Attempt } from './attempt.ts'
 import type { Request } from './request.ts'
 
-/** A stream that nobody has begun to read by then is ended, ms after it was opened. */
+/** Time after which an opened stream is cancelled if the caller has not started reading, in ms. */
 export const UNREAD_MS_MAX = 60_000
 
-/** A call of which a stream is open, from either side: how long it may live, and what it was answered with. */
+/** The stream state of a call with an upload or a response stream: its deadline and its reader. */
 export class OpenStream {
-  /** What the call is answered with; undefined while only its caller sends a stream. */
+  /** Reader of the response stream. Undefined while there is only an upload. */
   messages: StreamReader | undefined
   readonly #request: Request
-  /** Undefined while the newest attempt has opened none. */
+  /** Undefined until the newest attempt opens a stream. */
   #openedMs: number | undefined
   #deadlineMs: number
 
@@ -19,17 +19,17 @@ export class OpenStream {
     this.#deadlineMs = request.deadlineMs
   }
 
-  /** Of the newest attempt. */
+  /** True if the newest attempt has an open stream. */
   get open(): boolean {
     return this.#openedMs !== undefined
   }
 
-  /** Where the deadline of the call lies now: that of the request, until a stream is open. */
+  /** The current deadline: that of the request until a stream is open, then that of the stream. */
   get deadlineMs(): number {
     return this.#deadlineMs
   }
 
-  /** A stream of the attempt is open: from now on its life is bounded, not the time to the answer. */
+  /** Switches from the call's timeout to the stream's. */
   opened(attempt: Attempt, nowMs: number): void {
     if (this.#openedMs !== undefined) return
     this.#openedMs = nowMs
@@ -38,19 +38,19 @@ export class OpenStream {
     this.#deadlineMs = Math.min(nowMs + streamTimeoutMs, parent?.deadline ?? Number.POSITIVE_INFINITY)
   }
 
-  /** Another attempt begins, and has the time of the call. */
+  /** Restores the call's deadline for a new attempt. */
   reset(): void {
     this.#openedMs = undefined
     this.#deadlineMs = this.#request.deadlineMs
   }
 
-  /** When to look whether somebody reads, monotonic ms; `taken`: somebody does. */
+  /** Returns the time at which to check that the caller is reading, in monotonic ms. */
   checkAtMs(reading: boolean): number {
     if (this.messages === undefined || reading || this.#openedMs === undefined) return this.#deadlineMs
     return this.#openedMs + UNREAD_MS_MAX
   }
 
-  /** Tells the reader. */
+  /** Fails the reader with the error, in its typed form. */
   fail(error: unknown): void {
     const { messages } = this
     const fail = (failure: unknown): void => {

@@ -8,57 +8,57 @@ import type { CallerCallbacks } from './callbacks.ts'
 import type { ErrorDeserializer } from './error-deserializer.ts'
 import type { SentMetadata } from './sent-metadata.ts'
 
-/** A method as its callers name it: what all calls of it have in common. */
+/** The settings that all calls of one method through one proxy share. */
 export interface CalledMethod {
   readonly target: ServiceTarget
   readonly method: string
   readonly idempotent: boolean
   readonly options: ResolvedCallOptions
-  /** Makes typed errors of what the provider says. */
+  /** Rebuilds typed errors. */
   readonly errors: ErrorDeserializer | undefined
-  /** Goes to nobody else; undefined: to whom governance chooses. */
+  /** The only instance to call. Undefined lets governance pick. */
   readonly only: Instance | undefined
 }
 
-/** What is asked for, fixed when the call is made. */
+/** The immutable description of one call, fixed when it starts. */
 export interface Request {
   readonly target: ServiceTarget
   readonly policy: MethodPolicy
   readonly method: string
-  /** As the caller gave them. */
+  /** The arguments as the caller passed them. */
   readonly originalArgs: readonly unknown[]
-  /** Encoded at once, so that every attempt sends the same. */
+  /** The arguments, encoded at the start so that every attempt sends the same bytes. */
   readonly args: Uint8Array
-  /** What the caller says beside them. */
+  /** The caller's metadata, without this call's trace context. */
   readonly own: SentMetadata
-  /** The same as it crosses, with what carries a trace on. */
+  /** The encoded metadata, with the trace context. */
   readonly metadata: Uint8Array
   readonly idempotent: boolean
-  /** It has an idempotency key, and sends no stream, which no provider tells from another. */
+  /** True if the call has an idempotency key and no upload or callback, which providers cannot deduplicate. */
   readonly keyed: boolean
   readonly timeoutMs: number
-  /** Until the answer, or until a stream of the call is open. */
+  /** Deadline for the response or the opening of a stream, in monotonic ms. */
   readonly deadlineMs: number
-  /** How long a stream lives once it is open. */
+  /** Maximum lifetime of an open stream. */
   readonly streamTimeoutMs: number
-  /** What the caller sends as its last argument. */
+  /** The stream passed as the last argument. */
   readonly upload: AsyncIterable<unknown> | undefined
-  /** Those of the arguments that are functions. */
+  /** The function arguments. */
   readonly callbacks: CallerCallbacks | undefined
   readonly errors: ErrorDeserializer | undefined
   readonly signal: AbortSignal | undefined
-  /** The call that is being handled where this one was made. */
+  /** The call whose handler made this one. */
   readonly parent: AmbientCall | undefined
-  /** Whose call it is, for limits per key. */
+  /** The key for per-key rate limits. */
   readonly key: string
-  /** What routing looks at; undefined if nothing does. */
+  /** Input for routing. Undefined if no routing applies. */
   readonly routed: RoutedCall | undefined
   readonly sticky: Sticky | undefined
-  /** Another answer may be given instead of its failure. */
+  /** True if a substitute may be returned instead of an error. */
   readonly mayFallBack: boolean
-  /** Attempts that were made before, in the background. */
+  /** Number of attempts before this background retry. */
   readonly earlier: number
-  /** Goes to nobody else; one call of a broadcast. */
+  /** The only instance to call. Set by a broadcast. */
   readonly only: Instance | undefined
 }
 
@@ -67,12 +67,12 @@ export function nameOf({ target, method }: Request): string {
   return `${target.service}.${method}`
 }
 
-/** What it brings is read and called by one attempt at a time, for a caller that waits. */
+/** True if the call has an upload or callbacks. These allow only one attempt at a time, and no background retry. */
 export function hasLiveArguments({ upload, callbacks }: Request): boolean {
   return upload !== undefined || callbacks !== undefined
 }
 
-/** The caller or the instance says that running it twice does no harm. */
+/** True if the caller or the instance declares the method idempotent. */
 export function isIdempotentAt({ idempotent, method }: Request, instance: Instance): boolean {
   return idempotent || instance.declaresIdempotent(method)
 }

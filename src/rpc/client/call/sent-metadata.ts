@@ -15,8 +15,8 @@ export interface EncodedMetadata extends SentMetadata {
 }
 
 /**
- * The caller's own metadata wins over what the call that is being handled brought along. Most calls add nothing to that of
- * their options, which is encoded already.
+ * Merges the inherited metadata with the caller's, which takes precedence. Most calls inherit nothing and reuse the
+ * encoded metadata of their options.
  */
 export function callMetadata(
   options: ResolvedCallOptions,
@@ -29,8 +29,8 @@ export function callMetadata(
 }
 
 /**
- * As it crosses: with what carries a trace on, unless that does not fit beside it. Throws `RPC_METADATA_INVALID` if it
- * does not fit as it is.
+ * Encodes the metadata with the trace context `carried`, or without it if both exceed the limits. Throws
+ * `RPC_METADATA_INVALID` if the metadata alone does.
  */
 export function encodeSent(sent: SentMetadata, carried: Metadata = NO_METADATA): EncodedMetadata {
   if (carried !== NO_METADATA)

@@ -2,17 +2,20 @@ import { AsyncResource } from 'node:async_hooks'
 import type { Multiplexer } from '../../transport/multiplexer.ts'
 import { StreamWriter, type WriterOwner } from '../../transport/stream-writer.ts'
 
-/** What a stream of the caller means for its call. */
+/** The events that an upload reports to its call. */
 export interface UploadingCall {
   uploadEnded(): void
   uploadFailed(error: unknown): void
 }
 
-/** The stream that a caller gave as its last argument. Nothing of it is asked for before the handler takes the call. */
+/**
+ * Sends the stream that the caller passed as the last argument. The source is not read before the handler has accepted
+ * the call.
+ */
 export class Upload implements WriterOwner {
   readonly #source: AsyncIterable<unknown>
   readonly #call: UploadingCall
-  /** The source belongs to whoever made the call, not to the connection that asks it. */
+  /** The source runs in the caller's async context, not in that of the connection. */
   readonly #scope = new AsyncResource('FenbuUpload', { requireManualDestroy: false })
   #messages: StreamWriter | undefined
 
@@ -21,12 +24,12 @@ export class Upload implements WriterOwner {
     this.#call = call
   }
 
-  /** The source was asked for something: it cannot be sent again. */
+  /** True once the source has been read. The upload cannot be repeated then. */
   get started(): boolean {
     return this.#messages !== undefined
   }
 
-  /** CREDIT came; the first says that the handler takes the call. Throws `RPC_PROTOCOL_VIOLATION`. */
+  /** Handles CREDIT. The first one means that the handler has accepted the call. Throws `RPC_PROTOCOL_VIOLATION`. */
   granted(multiplexer: Multiplexer, callId: number, bytes: number): void {
     if (this.#messages !== undefined) {
       this.#messages.granted(bytes)
@@ -37,7 +40,7 @@ export class Upload implements WriterOwner {
     this.#messages.start()
   }
 
-  /** Nobody wants the rest. */
+  /** Stops reading the source. */
   stop(): void {
     this.#messages?.stop()
   }
@@ -46,7 +49,7 @@ export class Upload implements WriterOwner {
     return this.#scope.runInAsyncScope(action)
   }
 
-  /** How long a call may wait is its own deadline. */
+  /** An upload has no stall timeout; the call's deadline bounds it. */
   stalled(): void {}
 
   ended(): void {

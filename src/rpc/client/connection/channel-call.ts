@@ -4,7 +4,7 @@ import type { Multiplexer } from '../../transport/multiplexer.ts'
 import type { StreamReader } from '../../transport/stream-reader.ts'
 import type { CallerCallbacks } from '../call/callbacks.ts'
 
-/** A method as DEFINE names it, once for each connection. */
+/** The names of a method, sent once per connection in a DEFINE frame. */
 export interface DefinedMethod {
   /** Unique among the methods of a client. */
   readonly key: string
@@ -14,57 +14,57 @@ export interface DefinedMethod {
   readonly method: string
 }
 
-/** A connection, as a call that was written to it sees it. */
+/** The connection that a call was written to. */
 export interface CallConnection {
-  /** Monotonic ms of the last sign of life. */
+  /** Time at which bytes were last received, in monotonic ms. */
   readonly lastReceivedMs: number
-  /** The answer is no longer wanted. */
+  /** Cancels the call. */
   cancel(callId: number, reason: keyof typeof CANCEL_REASON): void
-  /** The stream that the caller sends has ended. */
+  /** Ends the caller's upload stream. */
   uploadEnded(callId: number): void
 }
 
-/** One attempt of a call, as the channel and its connections see it: what crosses, and what became of it. */
+/** One attempt as seen by the channel and its connections: the request to send, and the events to report. */
 export interface ChannelCall extends WrittenCall {
-  /** 1 for the first. */
+  /** Attempt number, from 1. */
   readonly attempt: number
-  /** The caller or the provider says that running it twice does no harm. */
+  /** True if the caller or the provider declares the method idempotent. */
   readonly idempotent: boolean
   readonly args: Uint8Array
   readonly metadata: Uint8Array
-  /** A stream follows the arguments. */
+  /** True if an upload stream follows the arguments. */
   readonly uploads: boolean
-  /** Functions of the caller. */
+  /** The function arguments, if any. */
   readonly callbacks: CallerCallbacks | undefined
-  /** On its connection; 0 while it was not written. */
+  /** Call id on its connection. 0 until the request is written. */
   readonly callId: number
-  /** Its answer is here, and being inflated. */
+  /** True if the response has arrived and is being decompressed. */
   arrived: boolean
-  /** Nobody wants to hear of it any more. */
+  /** True once the attempt has finished. Further events are ignored. */
   readonly finished: boolean
-  /** Time that the provider gets, ms. */
+  /** Returns the timeout to send to the provider, in ms. */
   remainingMs(nowMs: number): number
   sent(connection: CallConnection, callId: number, nowMs: number): void
   /**
-   * Its connection gave it back unread, and the instance goes on: it is the same attempt on another connection. A
-   * server that does this to one all the time refuses it.
+   * Resends the same attempt on another connection, after a retired connection returned it unprocessed. After too many
+   * resends the attempt fails with `refusal`.
    */
   resend(nowMs: number, refusal: FenbuError): void
-  /** The provider answers with a stream. Throws `RPC_PROTOCOL_VIOLATION` if it has done so before. */
+  /** The provider opened a response stream. Throws `RPC_PROTOCOL_VIOLATION` the second time. */
   opened(multiplexer: Multiplexer, callId: number, handlerMicros: number): void
-  /** Its stream, if this is its number and there is one. */
+  /** Returns the response stream, if there is one and `callId` matches. */
   streamAt(callId: number): StreamReader | undefined
   streamEnded(): void
-  /** Credit for what the caller sends. Throws `RPC_PROTOCOL_VIOLATION`. */
+  /** The server granted credit for the upload. Throws `RPC_PROTOCOL_VIOLATION`. */
   granted(multiplexer: Multiplexer, callId: number, bytes: number): void
   uploadUnread(): void
   answered(value: unknown, handlerMicros: number): void
-  /** The method's own error, or a value that cannot cross. */
+  /** The method threw, or a value could not be encoded or decoded. */
   answeredError(error: FenbuError, handlerMicros: number | undefined): void
-  /** Refused before the handler. */
+  /** The server rejected the call before the handler ran. */
   refused(error: FenbuError): void
-  /** It never left this process; `unreachable` if the instance is to blame. */
+  /** The request never left this process. `unreachable` is true if the instance is at fault. */
   unsent(error: FenbuError, unreachable: boolean): void
-  /** Its connection broke after it was written. */
+  /** The connection was lost after the request was written. */
   lost(error: FenbuError): void
 }

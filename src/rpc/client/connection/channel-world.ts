@@ -3,11 +3,11 @@ import type { Codec, Hello } from '../../core/index.ts'
 import type { RpcWorld } from '../../world.ts'
 import type { ResolvedClientOptions } from '../options.ts'
 
-/** What all channels of a client share. */
+/** State shared by all channels of a client. */
 export interface ChannelWorld extends RpcWorld {
   readonly options: ResolvedClientOptions
   readonly hello: Hello
   readonly codec: Codec
-  /** What answers and streams of all connections may hold while they are not whole or not read. */
+  /** Memory budget for incomplete responses and unread stream messages, over all connections. */
   readonly messages: MemoryBudget
 }

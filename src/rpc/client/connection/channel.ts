@@ -12,9 +12,9 @@ import type { Reached, Route } from './route.ts'
 export type ChannelState = 'idle' | 'connecting' | 'connected' | 'waiting'
 
 /**
- * Everything between this client and one address: at most one connection that takes calls, made when the first call
- * needs it and again after a loss while the address is listed; older ones that finish what they have; and the calls
- * that wait for a connection.
+ * A client's link to one address. It owns at most one connection that accepts calls, older connections that are
+ * finishing theirs, and the queue of calls that wait for a connection. It connects on the first call, and reconnects
+ * while the address is listed.
  */
 export class Channel implements ConnectionOwner, DiallerOwner {
   readonly health: Health = new Health()
@@ -22,13 +22,13 @@ export class Channel implements ConnectionOwner, DiallerOwner {
   readonly #world: ChannelWorld
   readonly #route: Route
   readonly #dialler: Dialler
-  /** Every connection that is not closed, whether it takes calls or not. */
+  /** All open connections, including those that accept no new calls. */
   readonly #connections = new Set<ClientConnection>()
-  /** In the order of their arrival. */
+  /** Queued calls, in arrival order. */
   readonly #waiting = new Map<ChannelCall, DefinedMethod>()
-  /** The connection that takes calls. */
+  /** The connection that accepts new calls. */
   #current: ClientConnection | undefined
-  /** Of the connection that was made last. */
+  /** True if the newest connection is in-process. */
   #reachedInProcess = false
   #listings = 0
   #used = false
@@ -46,19 +46,19 @@ export class Channel implements ConnectionOwner, DiallerOwner {
     return this.#current === undefined ? this.#dialler.state : 'connected'
   }
 
-  /** The server is in this process, and no socket in between, or will not be once there is a connection. */
+  /** True if the current connection, or else the next one, is in-process and has no socket. */
   get inProcess(): boolean {
     return this.#current === undefined ? this.#route.inProcess : this.#reachedInProcess
   }
 
-  /** Calls that were written and not settled. */
+  /** Number of calls written and not yet settled. */
   get inFlight(): number {
     let calls = 0
     for (const connection of this.#connections) calls += connection.inFlight
     return calls
   }
 
-  /** Calls that wait for a connection, or for room on it. */
+  /** Number of calls that wait for a connection or for capacity on it. */
   get waiting(): number {
     return this.#waiting.size
   }
@@ -67,25 +67,25 @@ export class Channel implements ConnectionOwner, DiallerOwner {
     return totalUsage([...this.#connections].map((connection) => connection.load))
   }
 
-  /** Nobody lists the address, and no call is under way. */
+  /** True if no instance is listed at this address and no call is queued or in flight. */
   get idle(): boolean {
     return this.#listings === 0 && this.#waiting.size === 0 && this.inFlight === 0
   }
 
-  /** An instance that was listed at this address. */
+  /** Records an instance that is listed at this address. */
   leadsTo(instance: Instance): void {
     this.#route.leadsTo(instance)
   }
 
-  /** An instance at this address came into a list, or left one. */
+  /** Counts an instance at this address that joined (1) or left (-1) a list. */
   listed(by: 1 | -1): void {
     this.#listings += by
   }
 
   /**
-   * Writes the call, or keeps it until there is a connection. An address that could not be reached is tried again
-   * for the call at once, but gives it back when that was only a moment ago: there may be other instances.
-   * Throws `RPC_QUEUE_FULL`, `RPC_PAYLOAD_TOO_LARGE`.
+   * Writes the call, or queues it until there is a connection. A call skips the reconnect backoff, unless the last
+   * connect failed a moment ago: then it fails at once, so that it can try another instance. Throws `RPC_QUEUE_FULL` or
+   * `RPC_PAYLOAD_TOO_LARGE`.
    */
   send(call: ChannelCall, method: DefinedMethod, nowMs: number): void {
     this.#used = true
@@ -106,12 +106,14 @@ export class Channel implements ConnectionOwner, DiallerOwner {
     this.#connect()
   }
 
-  /** Takes a waiting call back. */
+  /** Removes a call from the queue. */
   unqueue(call: ChannelCall): void {
     this.#waiting.delete(call)
   }
 
-  /** Looks after connections that are silent, also those that only finish what they have; about once a second. */
+  /**
+   * Pings idle connections, including retiring ones, and closes those that do not respond. Called about once a second.
+   */
   keepAlive(nowMs: number): void {
     this.#switchToInProcess()
     const { keepaliveMs, keepaliveTimeoutMs } = this.#world.options
@@ -120,17 +122,17 @@ export class Channel implements ConnectionOwner, DiallerOwner {
       if (!suspected && nowMs - connection.lastReceivedMs < keepaliveMs) continue
       if (connection.probe(nowMs, keepaliveTimeoutMs))
         connection.destroy(
-          rpcError('RPC_INSTANCE_SILENT', `${this.name} gave no sign of life for ${keepaliveTimeoutMs} ms`),
+          rpcError('RPC_INSTANCE_SILENT', `${this.name} was unresponsive for ${keepaliveTimeoutMs} ms`),
         )
     }
   }
 
-  /** Asks the peer for a sign of life now. */
+  /** Sends a PING now. */
   probe(): void {
     this.#current?.probe(this.#now(), this.#world.options.keepaliveTimeoutMs)
   }
 
-  /** Calls that wait fail; those under way get `timeoutMs` to finish. */
+  /** Fails the queued calls. Calls in flight get `timeoutMs` to finish. */
   async close(reason: FenbuError, timeoutMs: number): Promise<void> {
     this.#closed = reason
     this.#current = undefined
@@ -149,7 +151,7 @@ export class Channel implements ConnectionOwner, DiallerOwner {
     this.#reachedInProcess = inProcess
     const { codec, options, messages } = this.#world
     const { credentials } = options
-    // Between two ends of one process there is nothing to be saved by it.
+    // Compression gains nothing within one process.
     const compression = inProcess ? undefined : options.compression
     const hello = inProcess ? helloWithout(this.#world.hello, 'compression') : this.#world.hello
     const opened = new ClientConnection(connection, this, hello, codec, credentials, {
@@ -203,7 +205,7 @@ export class Channel implements ConnectionOwner, DiallerOwner {
 
   onRetired(connection: ClientConnection, returned: readonly ChannelCall[]): void {
     if (connection === this.#current) this.#current = undefined
-    const error = rpcError('RPC_DRAINING', `${this.name} retires one connection after the other`)
+    const error = rpcError('RPC_DRAINING', `${this.name} keeps retiring its connections`)
     const nowMs = this.#now()
     for (const call of returned) call.resend(nowMs, error)
     if (this.#waiting.size > 0) this.#connect()
@@ -215,7 +217,7 @@ export class Channel implements ConnectionOwner, DiallerOwner {
     else if (connection === this.#current) {
       this.#current = undefined
       this.health.failed(this.#now())
-      // Those that wait for room go on, also to an address that is no longer listed.
+      // Reconnect for queued calls even if the address is no longer listed.
       if ((this.#listings > 0 && this.#used) || this.#waiting.size > 0) this.#dialler.backOff()
     }
     this.#failLostCalls(reason, lost)
@@ -236,7 +238,7 @@ export class Channel implements ConnectionOwner, DiallerOwner {
       call.sent(connection, callId, nowMs)
       return true
     }
-    // Its table of methods or its numbers are used up: a fresh connection starts anew.
+    // The connection has run out of method ids or call ids, so replace it.
     this.#current = undefined
     connection.retire()
     return false
@@ -261,7 +263,7 @@ export class Channel implements ConnectionOwner, DiallerOwner {
     if (this.#current === undefined && this.#closed === undefined) this.#dialler.dial()
   }
 
-  /** The server of this process has come to be what is there: further calls need no socket. */
+  /** Retires the socket once the address turns out to be this process's own server. */
   #switchToInProcess(): void {
     const current = this.#current
     if (current === undefined || this.#reachedInProcess || !this.#route.inProcess) return

@@ -8,25 +8,25 @@ import { Channel, type ChannelState } from './channel.ts'
 import type { ChannelWorld } from './channel-world.ts'
 import { Route } from './route.ts'
 
-/** How often channels are looked after, ms. */
+/** Interval of keepalive checks and idle-channel cleanup, in ms. */
 const HOUSEKEEPING_MS = 1_000
 
-/** One address that calls went to. */
+/** Status of the client's link to one address. */
 export interface ChannelStatus extends MemoryUsage {
   /** `host:port`. */
   readonly address: string
   readonly state: ChannelState
-  /** The server is in this process, and no socket in between. */
+  /** True if the server is in this process and calls bypass the network. */
   readonly inProcess: boolean
-  /** Calls avoid it while there are others. */
+  /** True if the address is considered unhealthy. Calls avoid it while other instances are available. */
   readonly suspected: boolean
-  /** Calls that were sent there and are not settled. */
+  /** Number of calls sent and not yet settled. */
   readonly inFlight: number
-  /** Calls that wait for a connection, or for room on it. */
+  /** Number of calls that wait for a connection or for capacity on it. */
   readonly waiting: number
 }
 
-/** The channels of a client, one for each address that a list names, whatever services are there. */
+/** The channels of a client: one for each listed address, shared by all services at that address. */
 export class Channels {
   readonly #world: ChannelWorld
   readonly #channels = new Map<string, Channel>()
@@ -55,7 +55,7 @@ export class Channels {
     return instance.state === 'up' || this.#world.options.server()?.acceptsOwnCalls?.(instance) === true
   }
 
-  /** To an instance. */
+  /** Returns the channel to an instance, creating it if necessary. */
   to(instance: Instance): Channel {
     const address = formatAddress(instance)
     let channel = this.#channels.get(address)
@@ -74,7 +74,9 @@ export class Channels {
     this.#channels.clear()
   }
 
-  /** Where this process was busy, signs of life still lie unread: they count before anyone is judged. */
+  /**
+   * Runs the check after pending I/O. If this process was busy, unread PONGs must count before a peer is declared dead.
+   */
   readonly #afterReading = (): void => {
     this.#housekeeping = this.#scheduleHousekeeping()
     setImmediate(() => this.#runHousekeeping())
@@ -90,7 +92,7 @@ export class Channels {
     for (const [key, channel] of this.#channels) {
       if (channel.idle) {
         this.#channels.delete(key)
-        // Nothing is under way, so that this only ends the connection; nobody waits for that.
+        // No call is in flight, so this only closes the connection and need not be awaited.
         void channel.close(rpcError('RPC_CLOSED', `no instance at ${channel.name} is listed any more`), 0)
       } else channel.keepAlive(nowMs)
     }

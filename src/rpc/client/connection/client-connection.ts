@@ -36,28 +36,28 @@ import { ClientHandshake, type HandshakeOwner } from './client-handshake.ts'
 import type { ClientCredentials } from './credentials.ts'
 import { type AnsweredCalls, IncomingResults } from './incoming-results.ts'
 
-/** What a connection tells the channel that it belongs to. */
+/** The events that a connection reports to its channel. */
 export interface ConnectionOwner {
-  /** The handshake is over: calls may be written. */
+  /** The handshake is complete, and calls may be written. */
   onReady(connection: ClientConnection): void
-  /** Something arrived: the peer lives. */
+  /** Bytes arrived, so the peer is alive. */
   onAlive(): void
-  /** The server takes no more calls here; those given surely did not run. */
+  /** The server is draining. The `refused` calls did not run. */
   onGoAway(connection: ClientConnection, refused: readonly ChannelCall[]): void
-  /** The server goes on, this connection does not; those given surely did not run. */
+  /** The server retired this connection but keeps running. The `returned` calls did not run. */
   onRetired(connection: ClientConnection, returned: readonly ChannelCall[]): void
-  /** A call ended, so that another has room. */
+  /** The connection has capacity for another call. */
   onCapacity(connection: ClientConnection): void
   onClosed(connection: ClientConnection, reason: FenbuError, lost: LostCalls<ChannelCall>): void
 }
 
-/** What the messages of all connections of a client share. */
+/** Compression settings and memory budget, shared by all connections of a client. */
 export interface MessageOptions {
   readonly compression: ResolvedCompressionOptions | undefined
   readonly messages: MemoryBudget
 }
 
-/** The client's end of one connection: definitions, calls out, and who gets which frame. */
+/** The client side of one connection: defines methods, writes calls and dispatches incoming frames. */
 export class ClientConnection implements CallConnection, ConnectionHandler, HandshakeOwner, AnsweredCalls {
   readonly #connection: Connection
   readonly #owner: ConnectionOwner
@@ -74,7 +74,7 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
   #prefaceSeen = false
   #goingAway = false
   #pingedMs: number | undefined
-  /** What the server said when it went away. */
+  /** The message of the server's GOAWAY frame. */
   #goAwayMessage = ''
 
   constructor(
@@ -94,23 +94,23 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
     this.#messageOptions = messageOptions
   }
 
-  /** Sends the first words. */
+  /** Starts the handshake. */
   open(): void {
     this.#connection.start(this)
     this.#handshake.begin()
   }
 
-  /** The handshake is over. */
+  /** True once the handshake is complete. */
   get established(): boolean {
     return this.#agreement !== undefined
   }
 
-  /** Whether another call may be written now. */
+  /** True if another call may be written now. */
   get acceptsCalls(): boolean {
     return !this.#goingAway && !this.#calls.full && !this.#connection.choked
   }
 
-  /** Calls that were written and not settled. */
+  /** Number of calls written and not yet settled. */
   get inFlight(): number {
     return this.#calls.size
   }
@@ -124,8 +124,8 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
   }
 
   /**
-   * Writes a call and returns its id; 0 if this connection can name no further method or number no further call.
-   * Throws `RPC_PAYLOAD_TOO_LARGE`.
+   * Writes a call and returns its id, or 0 if the connection has run out of method ids or call ids. Throws
+   * `RPC_PAYLOAD_TOO_LARGE`.
    */
   send(call: ChannelCall, method: DefinedMethod, timeoutMs: number): number {
     const max = this.#agreement!.peerMaxFrameBytes
@@ -134,18 +134,22 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
     if (bytes > max)
       throw rpcError(
         'RPC_PAYLOAD_TOO_LARGE',
-        `a request of ${bytes} bytes; ${this.#connection.remoteAddress} takes ${max}`,
+        `the request has ${bytes} bytes, but ${this.#connection.remoteAddress} accepts at most ${max} (maxFrameBytes)`,
       )
     const methodId = this.#definitions.get(method.key) ?? this.#define(method)
     if (methodId === -1 || this.#calls.closing) return 0
     if (call.uploads && !this.#multiplexer!.streams)
-      throw rpcError('RPC_STREAMS_UNSUPPORTED', `${this.#connection.remoteAddress} takes no streams`, {
-        outcome: 'not-executed',
-      })
+      throw rpcError(
+        'RPC_STREAMS_UNSUPPORTED',
+        `${this.#connection.remoteAddress} does not support streams`,
+        {
+          outcome: 'not-executed',
+        },
+      )
     if (call.callbacks !== undefined && (this.#multiplexer!.features & FEATURE_BITS.callbacks) === 0)
       throw rpcError(
         'RPC_CALLBACKS_UNSUPPORTED',
-        `${this.#connection.remoteAddress} calls no functions of its callers`,
+        `${this.#connection.remoteAddress} does not support callbacks`,
       )
     const writer = this.#connection.writer
     const callId = this.#calls.open(call, this.#connection.writtenBytes)
@@ -177,7 +181,7 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
     this.settled()
   }
 
-  /** Asks for a sign of life; answers whether one has been missing for longer than `timeoutMs`. */
+  /** Sends a PING unless one is pending. Returns true if a pending PING is at least `timeoutMs` old. */
   probe(nowMs: number, timeoutMs: number): boolean {
     if (this.#pingedMs !== undefined && this.lastReceivedMs >= this.#pingedMs) this.#pingedMs = undefined
     if (this.#pingedMs !== undefined) return nowMs - this.#pingedMs >= timeoutMs
@@ -187,7 +191,7 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
     return false
   }
 
-  /** Takes no further calls; ends once those under way have. */
+  /** Stops accepting calls, and closes when those in flight have finished. */
   retire(): void {
     this.#goingAway = true
     if (this.#calls.size === 0) this.#connection.end()
@@ -221,7 +225,8 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
   }
 
   closed(reason: FenbuError): void {
-    // A connection that its peer ended goes on sending what was written; calls that never left are made elsewhere.
+    // A half-closed socket would keep sending buffered requests. Destroy it, because unsent calls are retried
+    // elsewhere.
     this.#connection.destroy()
     this.#multiplexer?.close()
     const lost = this.#calls.lost(this.#connection.statistics.bytesSent)
@@ -260,7 +265,7 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
   settle(callId: number): ChannelCall | undefined {
     const call = this.#calls.settle(callId)
     if (call === undefined && !this.#calls.issued(callId))
-      throw rpcError('RPC_PROTOCOL_VIOLATION', `an answer to call ${callId}, which was never made`)
+      throw rpcError('RPC_PROTOCOL_VIOLATION', `a response to call ${callId}, which was never made`)
     if (call !== undefined) this.#forget(callId)
     return call
   }
@@ -313,12 +318,12 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
   #streamOf(call: ChannelCall, callId: number): StreamReader {
     const stream = call.streamAt(callId)
     if (stream === undefined)
-      throw rpcError('RPC_PROTOCOL_VIOLATION', `a stream for call ${callId}, which has none`)
+      throw rpcError('RPC_PROTOCOL_VIOLATION', `a stream frame for call ${callId}, which has no stream`)
     return stream
   }
 
   #sendFragmented(call: ChannelCall, callId: number, args: Uint8Array): void {
-    // Before its last piece is written it surely does not run.
+    // The call cannot run before its last fragment is written.
     call.writtenAt = Number.MAX_SAFE_INTEGER
     const sent = (): void => {
       call.writtenAt = this.#connection.writtenBytes - 1
@@ -326,7 +331,7 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
     this.#multiplexer!.sendBody(callId, args, sent)
   }
 
-  /** What is under way of a call that is settled. */
+  /** Drops the buffered fragments and callbacks of a settled call. */
   #forget(callId: number): void {
     this.#multiplexer?.drop(callId)
     this.#callbacks.forget(callId)
@@ -335,7 +340,7 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
 
   #other(any: AnyFrame): void {
     if (!this.#handshake.permits(any.name))
-      throw rpcError('RPC_PROTOCOL_VIOLATION', `${any.name} before the handshake was over`)
+      throw rpcError('RPC_PROTOCOL_VIOLATION', `${any.name} before the handshake was complete`)
     const { agreement } = this.#handshake
     const frame = permittedFrame(
       any,
@@ -346,7 +351,7 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
     if (frame === undefined)
       throw rpcError(
         'RPC_FRAME_UNSUPPORTED',
-        `the server sent ${any.name}, of a feature that nobody announced`,
+        `the server sent ${any.name}, which belongs to a feature that was not negotiated`,
       )
     switch (frame.name) {
       case 'HELLO':
@@ -365,7 +370,7 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
       case 'GOAWAY':
         this.#goAwayMessage = frame.fields.message
         if (frame.fields.reason === GOAWAY_REASON.unauthenticated)
-          this.destroy(rpcError('RPC_UNAUTHENTICATED', 'the server turned this client away'))
+          this.destroy(rpcError('RPC_UNAUTHENTICATED', 'the server rejected the credentials of this client'))
         else this.#goAway(frame.fields.lastCallId, frame.fields.reason === GOAWAY_REASON.retired)
         return
       case 'MORE':
@@ -387,13 +392,13 @@ export class ClientConnection implements CallConnection, ConnectionHandler, Hand
         this.pending('CANCEL', frame.callId)?.uploadUnread()
         return
       default:
-        // Results take the short way.
+        // RESULT frames take the fast path in `frame`.
         frame satisfies Frame<'RESULT'>
     }
   }
 
   #error(frame: Frame<'ERROR'>): void {
-    // A malformed one closes the connection, with the call still on it.
+    // Decode first: a malformed frame closes the connection, and the call must still be pending then.
     const error = decodeError(frame.fields, this.#codec)
     const call = this.settle(frame.callId)
     if (call === undefined) return
@@ -416,7 +421,7 @@ function withGoAwayMessage(reason: FenbuError, goAwayMessage: string): FenbuErro
   return new FenbuError(
     reason.code,
     reason.outcome,
-    `${reason.message} (the server said: ${goAwayMessage})`,
+    `${reason.message} (GOAWAY from the server: ${goAwayMessage})`,
     {
       cause: reason,
     },

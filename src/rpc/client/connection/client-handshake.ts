@@ -13,14 +13,14 @@ import {
 } from '../../core/index.ts'
 import { type AuthAnswer, answerChallenge, type ClientCredentials, checkUnchallenged } from './credentials.ts'
 
-/** What a handshake tells its connection. */
+/** The events that a handshake reports to its connection. */
 export interface HandshakeOwner {
-  /** It is over: both sides agree, and the server admits this client. */
+  /** The handshake is complete: the protocol is negotiated and the server has admitted this client. */
   agreed(agreement: Agreement): void
   destroy(reason: FenbuError): void
 }
 
-/** The first words of a client: what both sides can do, and who it is where the server asks. */
+/** The client side of the handshake: negotiates version, codec and features, and authenticates if challenged. */
 export class ClientHandshake {
   readonly #connection: Connection
   readonly #hello: Hello
@@ -43,7 +43,7 @@ export class ClientHandshake {
     this.#owner = owner
   }
 
-  /** What both sides agreed, whether or not the server has admitted this client. */
+  /** The negotiated parameters, available even before the server has admitted this client. */
   get agreement(): Agreement | undefined {
     return this.#agreement
   }
@@ -53,13 +53,13 @@ export class ClientHandshake {
     encodeFrame(this.#connection.writer, 'HELLO', 0, 0, this.#hello)
   }
 
-  /** Whether the server may send such a frame now. */
+  /** True if the server may send this frame now. */
   permits(name: FrameName): boolean {
     if (this.#complete || name === 'HELLO' || name === 'GOAWAY') return true
     return this.#agreement !== undefined && (name === 'CHALLENGE' || name === 'ADMIT')
   }
 
-  /** Throws `RPC_PROTOCOL_VIOLATION`, and whatever keeps both from agreeing. */
+  /** Handles a handshake frame. Throws `RPC_PROTOCOL_VIOLATION` or a negotiation error. */
   frame(frame: Frame<'HELLO'> | Frame<'CHALLENGE'> | Frame<'ADMIT'>): void {
     if (frame.name === 'HELLO') this.#onHello(frame.fields)
     else if (frame.name === 'CHALLENGE') this.#challenge(new Uint8Array(frame.fields.nonce))
@@ -103,5 +103,5 @@ export class ClientHandshake {
 
 function withoutCredentials(cause: unknown): FenbuError {
   const why = cause instanceof Error ? cause.message : String(cause)
-  return rpcError('RPC_UNAUTHENTICATED', `this client has no credentials to show: ${why}`, { cause })
+  return rpcError('RPC_UNAUTHENTICATED', `this client could not obtain its credentials: ${why}`, { cause })
 }

@@ -10,12 +10,12 @@ import {
   secretBytes,
 } from '../../transport/challenge.ts'
 
-/** A value, or what gives it for each connection anew, so that it can be changed while clients run. */
+/** A value, or a function that returns it for each new connection, so that it can be rotated at run time. */
 type Rotating<Value> = Value | (() => Value | Promise<Value>)
 
-/** How a client says who it is, where a server asks. */
+/** Credentials for servers that require authentication: a shared secret or a bearer token. */
 export type ClientCredentials =
-  /** The secret itself never crosses, and the server proves that it has it, too. */
+  /** Mutual challenge-response: the secret is never sent, and the server must prove that it has it too. */
   | {
       readonly name: string
       /** At least 16 bytes. */
@@ -24,7 +24,7 @@ export type ClientCredentials =
   | {
       /** At most 16 384 bytes. */
       readonly token: Rotating<string>
-      /** Send it without TLS, where everyone on the way can read it and use it. Default false. */
+      /** Allows sending the token without TLS, where an eavesdropper can read and reuse it. Default false. */
       readonly plainText?: boolean
     }
 
@@ -33,7 +33,7 @@ const TOKEN_BYTES_MAX = 16 * 1024
 const NAME_BYTES_MAX = 255
 const NOTHING = new Uint8Array(0)
 
-/** Throws `OPTION_INVALID`, also for a token that would cross in plain text. */
+/** Throws `OPTION_INVALID`, also for a token that would be sent without TLS. */
 export function checkCredentials(credentials: ClientCredentials, tls: boolean): void {
   if (typeof credentials !== 'object' || credentials === null)
     throw invalidOption(WHERE, 'credentials', credentials, '{ name, secret } or { token }')
@@ -52,18 +52,18 @@ export function checkCredentials(credentials: ClientCredentials, tls: boolean): 
   checkKnownOptions(WHERE, credentials, ['name', 'secret'])
   const { name } = credentials
   if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > NAME_BYTES_MAX)
-    throw invalidOption(WHERE, 'name', name, `a text of 1 to ${NAME_BYTES_MAX} bytes`)
+    throw invalidOption(WHERE, 'name', name, `a string of 1 to ${NAME_BYTES_MAX} bytes`)
   if (typeof credentials.secret !== 'function') checkSecret(credentials.secret)
 }
 
-/** The answer to the challenge of a server, and what must come back. */
+/** The response to a server's challenge, and the check of the server's proof. */
 export interface AuthAnswer {
   readonly fields: FrameFields<'AUTH'>
-  /** Throws `RPC_UNAUTHENTICATED` unless the server has proved what it must. */
+  /** Throws `RPC_UNAUTHENTICATED` if the server's proof is required and wrong. */
   check(serverProof: Uint8Array): void
 }
 
-/** Throws `OPTION_INVALID`, `RPC_UNAUTHENTICATED`, and what a function of the credentials throws. */
+/** Builds the AUTH frame. Throws `OPTION_INVALID`, `RPC_UNAUTHENTICATED`, or the error of a credentials function. */
 export async function answerChallenge(
   credentials: ClientCredentials | undefined,
   serverNonce: Uint8Array,
@@ -95,7 +95,7 @@ export async function answerChallenge(
   }
 }
 
-/** Whoever holds a secret calls nobody who does not. Throws `RPC_UNAUTHENTICATED`. */
+/** A client with a secret must not call a server that sent no challenge. Throws `RPC_UNAUTHENTICATED`. */
 export function checkUnchallenged(credentials: ClientCredentials | undefined): void {
   if (credentials !== undefined && 'secret' in credentials)
     throw unauthenticated(
@@ -113,12 +113,17 @@ function current<Value extends string | Uint8Array>(given: Rotating<Value>): Val
 
 function checkToken(token: unknown): string {
   if (typeof token !== 'string' || token === '' || Buffer.byteLength(token) > TOKEN_BYTES_MAX)
-    throw invalidOption(WHERE, 'token', '(not shown)', `a text of 1 to ${TOKEN_BYTES_MAX} bytes`)
+    throw invalidOption(WHERE, 'token', '(not shown)', `a string of 1 to ${TOKEN_BYTES_MAX} bytes`)
   return token
 }
 
 function checkSecret(secret: unknown): Secret {
   if ((typeof secret === 'string' || secret instanceof Uint8Array) && secretBytes(secret) >= SECRET_BYTES_MIN)
     return secret
-  throw invalidOption(WHERE, 'secret', '(not shown)', `a text or bytes, at least ${SECRET_BYTES_MIN} of them`)
+  throw invalidOption(
+    WHERE,
+    'secret',
+    '(not shown)',
+    `a string or bytes, at least ${SECRET_BYTES_MIN} bytes long`,
+  )
 }

@@ -1,24 +1,24 @@
-import { type FenbuError, isFenbuError, type Timer } from '../../../base/index.ts'
+import { backoffMs, type FenbuError, isFenbuError, type Timer } from '../../../base/index.ts'
 import { outsideCalls } from '../../call-context.ts'
 import { type RpcErrorCode, rpcError } from '../../core/index.ts'
 import type { ChannelWorld } from './channel-world.ts'
 import type { Reached, Route } from './route.ts'
 
-/** First pause before connecting again, ms; each failure doubles it, and half of it is random. */
+/** Initial reconnect backoff, in ms. It doubles with each failure, and half of it is jitter. */
 const RECONNECT_MS_MIN = 50
 const RECONNECT_MS_MAX = 5_000
 
-/** What a dialler tells its channel. */
+/** The events that a dialler reports to its channel. */
 export interface DiallerOwner {
-  /** There is a connection; the owner says `succeeded` or `failed` when its handshake is over. */
+  /** A connection is open. The owner calls `succeeded` or `failed` when the handshake ends. */
   onConnection(reached: Reached): void
-  /** No connection, or no handshake on it. */
+  /** Connecting or the handshake failed. */
   onUnreachable(error: FenbuError): void
-  /** A pause is over: dial if anyone still wants to. */
+  /** The backoff has elapsed. The owner dials again if it still needs a connection. */
   onBackoffElapsed(): void
 }
 
-/** Makes connections to one address: one at a time, and with growing pauses while it fails. */
+/** Connects to one address, one attempt at a time, with exponential backoff after failures. */
 export class Dialler {
   readonly #route: Route
   readonly #world: ChannelWorld
@@ -40,11 +40,12 @@ export class Dialler {
     return this.#backoff === undefined ? 'idle' : 'waiting'
   }
 
-  /** Connects, unless it does already, pauses, or was closed. */
+  /** Connects, unless it is already connecting, backing off or closed. */
   dial(): void {
     if (this.#dialling || this.#backoff !== undefined || this.#abort.signal.aborted) return
     this.#dialling = true
-    // A socket keeps the context that it was made in: the handler that happens to call first must not be it.
+    // A socket keeps the async context in which it was created. That must not be the handler that happens to call
+    // first.
     outsideCalls(() => this.#route.connect(this.#abort.signal)).then(
       (reached) => this.#owner.onConnection(reached),
       (error: unknown) => this.failed(error),
@@ -66,12 +67,13 @@ export class Dialler {
     this.#owner.onUnreachable(error)
   }
 
-  /** Tells the owner after a pause. It keeps no process alive: calls that wait do that by their deadlines. */
+  /**
+   * Notifies the owner after the backoff. The timer is unref'd: the deadlines of queued calls keep the process alive.
+   */
   backOff(): void {
     if (this.#backoff !== undefined || this.#abort.signal.aborted) return
-    const lengthMs = Math.min(RECONNECT_MS_MIN * 2 ** this.#failures, RECONNECT_MS_MAX)
-    this.#failures++
-    const delayMs = lengthMs / 2 + (this.#world.random() / 0x1_0000_0000) * (lengthMs / 2)
+    const jitter = 1 - this.#world.random() / 2 ** 32
+    const delayMs = backoffMs(RECONNECT_MS_MIN, RECONNECT_MS_MAX, this.#failures++, jitter)
     outsideCalls(() => {
       this.#backoff = this.#world.upkeep.after(delayMs, () => {
         this.#backoff = undefined
@@ -81,8 +83,8 @@ export class Dialler {
   }
 
   /**
-   * A call is waiting: ends the pause. If the last attempt failed only a moment ago, its error is returned instead,
-   * so that the call looks elsewhere at once.
+   * Ends the backoff because a call is waiting. If the last connect failed a moment ago, returns its error instead, so
+   * that the call tries another instance at once.
    */
   skipBackoff(): FenbuError | undefined {
     if (this.#backoff === undefined) return undefined
@@ -100,7 +102,7 @@ export class Dialler {
   }
 }
 
-/** Disagreements: connecting again does not help. */
+/** Handshake failures that keep their own code, because reconnecting does not help. */
 const PERMANENT_FAILURES: readonly RpcErrorCode[] = [
   'RPC_VERSION_MISMATCH',
   'RPC_CODEC_MISMATCH',

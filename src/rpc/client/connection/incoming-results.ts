@@ -13,24 +13,27 @@ import {
 import type { Multiplexer } from '../../transport/multiplexer.ts'
 import type { ChannelCall } from './channel-call.ts'
 
-/** The calls of a connection, as their results see them. */
+/** The pending calls of a connection. */
 export interface AnsweredCalls {
-  /** The call that a frame is for; undefined if it is settled. Throws `RPC_PROTOCOL_VIOLATION` if it was never made. */
+  /**
+   * Returns the call that a frame addresses, or undefined if it is settled. Throws `RPC_PROTOCOL_VIOLATION` for an id
+   * that was never issued.
+   */
   pending(name: string, callId: number): ChannelCall | undefined
-  /** The answer of a call is here; undefined if it is settled. Throws `RPC_PROTOCOL_VIOLATION` if it was never made. */
+  /** Like `pending`, and removes the call because its response has arrived. */
   settle(callId: number): ChannelCall | undefined
-  /** Its place is free: another may be written. */
+  /** A call was settled, so another may be written. */
   settled(): void
-  /** The answer of a call that has functions has begun, and is not whole. */
+  /** The first fragment of the response to a call with callbacks has arrived. */
   answerBegun(callId: number): void
 }
 
-/** The results that arrive on one connection: whole ones on the short way, long ones piece by piece. */
+/** Handles the results of one connection: single frames on a fast path, fragmented ones by reassembly. */
 export class IncomingResults {
   readonly #calls: AnsweredCalls
   readonly #multiplexer: Multiplexer
   readonly #codec: Codec
-  /** Results that are not whole: what their first frame said of the handler's time. */
+  /** Handler time of each incomplete result, from its first frame, by call id. */
   readonly #partial = new Map<number, number>()
 
   constructor(calls: AnsweredCalls, multiplexer: Multiplexer, codec: Codec) {
@@ -39,14 +42,14 @@ export class IncomingResults {
     this.#codec = codec
   }
 
-  /** A RESULT, as its bytes. */
+  /** Handles the bytes of a RESULT frame. */
   frame(bytes: Uint8Array, start: number, end: number): void {
     const valueStart = resultValueStart(bytes, start, end)
     if (resultFlags(bytes, start) !== 0) this.#unfinished(bytes, start, valueStart, end)
     else this.#whole(frameCallId(bytes, start), resultHandlerMicros(bytes, start), bytes, valueStart, end)
   }
 
-  /** A further piece of one. */
+  /** Handles a further fragment of a result. */
   more({ callId, flags, fields }: Frame<'MORE'>): void {
     if (this.#calls.pending('MORE', callId) === undefined) return
     const multiplexer = this.#multiplexer
@@ -65,7 +68,7 @@ export class IncomingResults {
     else this.#whole(callId, handlerMicros, bytes, 0, bytes.length)
   }
 
-  /** Its call is settled. */
+  /** Drops the state of a settled call. */
   forget(callId: number): void {
     if (this.#partial.size > 0) this.#partial.delete(callId)
   }
@@ -94,7 +97,7 @@ export class IncomingResults {
     call.answered(value, handlerMicros)
   }
 
-  /** It is here, and the call is settled for its connection, also if inflating it takes until later. */
+  /** Settles the call on its connection at once, even if decompression finishes later. */
   #compressed(callId: number, handlerMicros: number, body: Uint8Array): void {
     const call = this.#calls.settle(callId)
     if (call === undefined) return
@@ -108,7 +111,7 @@ export class IncomingResults {
     this.#calls.settled()
   }
 
-  /** The first frame of a long result, that of a stream, or a result that is compressed. */
+  /** Handles a RESULT with flags: a stream, a first fragment or a compressed value. */
   #unfinished(bytes: Uint8Array, start: number, valueStart: number, end: number): void {
     const callId = frameCallId(bytes, start)
     const flags = resultFlags(bytes, start)

@@ -4,22 +4,25 @@ import type { ConnectInProcess } from '../../in-process.ts'
 import { rpcProtocol } from '../../transport/protocol.ts'
 import type { ChannelWorld } from './channel-world.ts'
 
-/** A connection, and whether it has no socket. */
+/** An open connection, and whether it is in-process. */
 export interface Reached {
   readonly connection: Connection
   readonly inProcess: boolean
 }
 
 /**
- * How the connections to one address are made: without a socket if the server of this process is there. Each is made
- * anew in this respect: servers come and go while the address is listed.
+ * Opens connections to one address: in-process if it is this process's server, otherwise over TCP. The choice is made
+ * for each connection, because servers start and stop while the address is listed.
  */
 export class Route {
   /** `host:port`. */
   readonly address: string
   readonly #host: Address
   readonly #world: ChannelWorld
-  /** What was listed there, the latest of each service: if our server provides any of it, it is what is there. */
+  /**
+   * The latest instance of each service listed at this address. If our server provides any of them, the address is
+   * ours.
+   */
   readonly #listed = new Map<string, Instance>()
 
   constructor(address: Address, world: ChannelWorld) {
@@ -28,7 +31,7 @@ export class Route {
     this.#world = world
   }
 
-  /** The next connection would have no socket. */
+  /** True if the next connection would be in-process. */
   get inProcess(): boolean {
     return this.#own() !== undefined
   }

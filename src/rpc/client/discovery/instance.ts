@@ -13,10 +13,10 @@ import type { Channel } from '../connection/channel.ts'
 import type { DefinedMethod } from '../connection/channel-call.ts'
 import { announcedRecords, type KeyRecords } from '../retry/retry-safety.ts'
 
-/** Names of methods that are remembered for one instance; a gateway may be asked for any name. */
+/** Maximum number of method names cached per instance. A gateway may receive arbitrary names. */
 const METHODS_REMEMBERED_MAX = 4096
 
-/** A method at one instance: how DEFINE names it there, and its breaker. */
+/** A method on one instance: its names for DEFINE, and its circuit breaker. */
 export class InstanceMethod implements DefinedMethod {
   readonly key: string
   readonly service: string
@@ -34,12 +34,12 @@ export class InstanceMethod implements DefinedMethod {
     this.method = method
   }
 
-  /** Undefined where breakers are off. */
+  /** Undefined if breakers are off. */
   get breaker(): Breaker | undefined {
     return this.#breaker
   }
 
-  /** Other options begin with a new breaker. */
+  /** Sets the breaker options. Changed options start a new breaker. */
   guardedBy(options: ResolvedBreakerOptions | undefined): void {
     if (options === this.#options) return
     this.#options = options
@@ -59,19 +59,19 @@ export class Instance implements Member {
   readonly channel: Channel
   readonly #service: string
   readonly #group: string
-  /** Methods that the provider itself declares safe to run twice. */
+  /** Methods that the provider declares idempotent. */
   readonly #idempotent: ReadonlySet<string>
   readonly #keyRecords: KeyRecords | undefined
   readonly #methods: Map<string, InstanceMethod>
 
-  /** `known`: the same instance as it was listed before; what was learned of it is kept. */
+  /** `known` is the previous entry of the same instance. Its load and breakers are kept. */
   constructor(listed: ListedInstance, channel: Channel, known: Instance | undefined, clock: Clock) {
     this.id = listed.id
     this.version = listed.version
     this.weight = listed.weight
     this.zone = listed.zone
     this.tags = listed.metadata
-    // A clock ahead of ours makes it as young as it can be: just seen.
+    // If the provider's clock is ahead of ours, the instance counts as just started.
     this.startedMs =
       known?.startedMs ?? clock.monotonicMs() - Math.max(0, clock.wallMs() - listed.registeredMs)
     this.load = known?.load ?? new Load()
@@ -91,13 +91,13 @@ export class Instance implements Member {
     return this.#idempotent.has(method)
   }
 
-  /** The durable records in which the key of a call is known while the call lasts; undefined if in none. */
+  /** Returns the id of the durable store that keeps an idempotency key for at least `lastsMs`, or undefined. */
   recordsOfKeys(lastsMs: number): string | undefined {
     const records = this.#keyRecords
     return records !== undefined && lastsMs <= records.ttlMs ? records.id : undefined
   }
 
-  /** Whether the breaker of the method would let a call through. */
+  /** True if the method's breaker would allow a call. */
   permits(method: string, nowMs: number): boolean {
     return this.#methods.get(method)?.breaker?.wouldPermit(nowMs) !== false
   }
@@ -106,12 +106,12 @@ export class Instance implements Member {
     return this.#methods.get(method)?.breaker?.stats(nowMs)
   }
 
-  /** How long until the breaker of the method lets a call through, ms. */
+  /** Returns the time until the method's breaker allows a call, in ms. */
   retryAfterMs(method: string, nowMs: number): number {
     return this.#methods.get(method)?.breaker?.retryAfterMs(nowMs) ?? 0
   }
 
-  /** `breaker`: its options; undefined for none. */
+  /** Returns the state of a method. `breaker` is undefined for no breaker. */
   methodNamed(method: string, breaker: ResolvedBreakerOptions | undefined): InstanceMethod {
     const named = this.#methods.get(method) ?? this.#remember(method)
     named.guardedBy(breaker)

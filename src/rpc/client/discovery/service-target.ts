@@ -16,23 +16,26 @@ import type { ServiceChoices } from '../policy-options.ts'
 import { Failback } from '../retry/failback.ts'
 import { Instance } from './instance.ts'
 
-/** Which instances of a service may be called, and how one is chosen. */
+/** The instance filter and the policies of a service target. */
 export interface TargetOptions {
   readonly service: string
   readonly group: string
   readonly range: VersionRange
   readonly choices: ServiceChoices
-  /** Calls that may wait for the first list. */
+  /** Maximum number of calls that wait for the first instance list. */
   readonly maxQueued: number
 }
 
-/** A call that waits for the first list; it is told once. */
+/** A call that waits for the first instance list. It is notified once. */
 export interface ListWaiter {
   listed(): void
   unlisted(reason: unknown): void
 }
 
-/** A service as one kind of caller sees it: the instances that fit its group and versions, kept up to date. */
+/**
+ * A service with one set of options. Watches the registry and keeps the instances that match its group and version
+ * range.
+ */
 export class ServiceTarget {
   readonly service: string
   readonly group: string
@@ -44,7 +47,7 @@ export class ServiceTarget {
   readonly #channels: Channels
   readonly #unsubscribe: () => void
   readonly #maxQueued: number
-  /** In the order of their arrival. */
+  /** Waiting calls, in arrival order. */
   readonly #waiting = new Set<ListWaiter>()
   #loading = false
   #closed: FenbuError | undefined
@@ -75,7 +78,7 @@ export class ServiceTarget {
     return this.#watch.current
   }
 
-  /** Keeps a call until there is a list; one question to the registry serves all. Throws `RPC_QUEUE_FULL`. */
+  /** Queues a call until the first list arrives. All calls share one registry request. Throws `RPC_QUEUE_FULL`. */
   awaitList(waiter: ListWaiter): void {
     if (this.#closed !== undefined) throw this.#closed
     if (this.#waiting.size >= this.#maxQueued)
@@ -88,12 +91,12 @@ export class ServiceTarget {
     if (!this.#loading) void this.#loadList()
   }
 
-  /** Takes a waiting call back. */
+  /** Removes a waiting call. */
   forget(waiter: ListWaiter): void {
     this.#waiting.delete(waiter)
   }
 
-  /** An instance for one attempt; undefined if none that fits takes calls. */
+  /** Picks an instance for one attempt. Returns undefined if none is eligible. */
   choose(
     { governance }: MethodPolicy,
     method: string,
@@ -107,7 +110,7 @@ export class ServiceTarget {
     return governance.pick(nowMs, random, tried, fits, routed)
   }
 
-  /** Who was avoided when that one was chosen, and why; for people. */
+  /** Lists the instances that were avoided when `chosen` was picked, with the reasons, for the call trace. */
   skippedInstances(
     { governance }: MethodPolicy,
     method: string,
@@ -123,7 +126,9 @@ export class ServiceTarget {
     })
   }
 
-  /** Why nobody takes a call of the method: every breaker is open, or else what is listed instead. */
+  /**
+   * Returns the error for a call without an eligible instance: all breakers are open, or no listed instance matches.
+   */
   noInstance({ governance }: MethodPolicy, method: string, nowMs: number): FenbuError {
     if (this.#closed !== undefined) return this.#closed
     const { members } = governance
@@ -146,7 +151,7 @@ export class ServiceTarget {
     const version = this.range.text === '*' ? 'any version' : `version ${this.range.text}`
     return rpcError(
       'RPC_NO_INSTANCE',
-      `no instance of service ${this.service} (${version}, group ${this.group}) takes calls; ` +
+      `no instance of service ${this.service} (${version}, group ${this.group}) accepts calls; ` +
         (others.length === 0
           ? 'the registry lists none: start a provider, or correct the name'
           : `listed: ${others.slice(0, 5).join(', ')}`),

@@ -8,12 +8,12 @@ import type { Channels } from '../connection/channels.ts'
 import type { ResolvedServiceOptions } from '../options.ts'
 import { ServiceTarget } from './service-target.ts'
 
-/** Targets of generic invocations that are kept: whoever asks for names may ask for any number of them. */
+/** Maximum number of cached targets for `invoke`, whose callers may pass arbitrary service names. */
 const INVOKED_TARGETS_MAX = 256
 
 /**
- * The services that a client watches: those of its proxies for good, those of generic invocations until many others
- * have been asked for since.
+ * The service targets of a client. Those of proxies are kept until the client closes, those of `invoke` in an LRU
+ * cache.
  */
 export class Targets {
   readonly #world: RpcWorld
@@ -32,7 +32,7 @@ export class Targets {
     this.#maxQueued = maxQueued
   }
 
-  /** For a proxy. */
+  /** Returns the target for a proxy. */
   bound(service: string, options: ResolvedServiceOptions): ServiceTarget {
     const key = keyOf(service, options)
     let target = this.#bound.get(key)
@@ -43,7 +43,7 @@ export class Targets {
     return target
   }
 
-  /** For one invocation by name. */
+  /** Returns the target for `invoke` or `broadcast`. */
   invoked(service: string, options: ResolvedServiceOptions): ServiceTarget {
     const key = keyOf(service, options)
     const target = this.#bound.get(key) ?? this.#invoked.get(key) ?? this.#make(service, options)
@@ -58,7 +58,7 @@ export class Targets {
     return [...this.#bound.values(), ...this.#invoked.values()]
   }
 
-  /** Other rules, for what is there and what comes. */
+  /** Applies new rules to existing and future targets. */
   apply(book: RuleBook | undefined): void {
     this.#book = book
     for (const target of this.all) target.policies.apply(book)
@@ -72,21 +72,24 @@ export class Targets {
 
   #make(service: string, options: ResolvedServiceOptions): ServiceTarget {
     const { group, range, choices } = options
-    // The registry may open connections for the watch: they belong to no call.
+    // The registry may open connections for the watch. They must not inherit the current call.
     const settings = { service, group, range, choices, maxQueued: this.#maxQueued }
     return outsideCalls(
       () => new ServiceTarget(this.#world, settings, this.#registry, this.#channels, this.#book),
     )
   }
 
-  /** A call to it that is at an instance goes on, and is only not retried any more; one that waits for a list fails. */
+  /**
+   * Evicts the least recently used target. Its calls in flight continue without retries; calls that wait for its list
+   * fail.
+   */
   #dropOldest(): void {
     for (const [key, target] of this.#invoked) {
       this.#invoked.delete(key)
       target.close(
         rpcError(
           'RPC_QUEUE_FULL',
-          `${INVOKED_TARGETS_MAX} other services were asked for while this call waited for the instances of ${target.service}`,
+          `${INVOKED_TARGETS_MAX} other services were invoked while this call waited for the instances of ${target.service}`,
         ),
       )
       return
@@ -98,7 +101,7 @@ function keyOf(service: string, { group, range, choices }: ResolvedServiceOption
   return JSON.stringify([service, group, range.text, choices.all, ...choices.methods], nameFunctions)
 }
 
-/** A fallback may be a function: the same one, the same name. */
+/** Replaces a fallback function by a stable number, so that it can be part of the key. */
 function nameFunctions(_key: string, value: unknown): unknown {
   if (typeof value !== 'function') return value
   let name = functionNames.get(value)

@@ -17,7 +17,7 @@ const traces = channel(CALL_TRACE_CHANNEL)
 
 type Mutable<T> = { -readonly [Key in keyof T]: T[Key] }
 
-/** Writes down one attempt while it happens. */
+/** Records one attempt. */
 export class AttemptRecord {
   readonly #clock: Clock
   readonly #startMs: number
@@ -48,7 +48,7 @@ export class AttemptRecord {
   }
 }
 
-/** Writes down one call while it happens. Made only if someone wants to know. */
+/** Records the trace of one call. Created only if there is a listener, a span or a channel subscriber. */
 export class CallTraceRecorder {
   readonly #clock: Clock
   readonly #listener: CallTraceListener | undefined
@@ -70,7 +70,7 @@ export class CallTraceRecorder {
     this.#trace = { ...trace, attempts: [] }
   }
 
-  /** Undefined while nobody listens. */
+  /** Returns undefined if the trace has no receiver. */
   static start(
     clock: Clock,
     listener: CallTraceListener | undefined,
@@ -102,7 +102,7 @@ export class CallTraceRecorder {
     })
   }
 
-  /** Limits and bulkhead have let it through, later than at once. */
+  /** The call was admitted after waiting for a rate limit or the bulkhead. */
   admitted(): void {
     this.#trace.waitedMs = this.#elapsedMs()
   }

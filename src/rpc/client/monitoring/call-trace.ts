@@ -4,86 +4,89 @@ import { ObserverFailures } from '../../../telemetry/index.ts'
 import type { Metadata } from '../../core/index.ts'
 import type { ServiceMode } from '../policy-options.ts'
 
-/** An instance that was passed over, and why: by its connection, its answers, its breaker, or because this call had tried it. */
+/**
+ * An instance that was skipped: because of its connection, outlier ejection or its breaker, or because this call had
+ * already tried it.
+ */
 export interface CallTraceSkip {
   readonly instanceId: string
   readonly reason: UnhealthyReason | 'tried'
 }
 
-/** One attempt of a call; times count from the moment of the call. */
+/** One attempt of a call. `startedMs` counts from the start of the call. */
 export interface CallTraceAttempt {
-  /** 1 for the first. */
+  /** Attempt number, from 1. */
   readonly attempt: number
   readonly instanceId: string
   /** `host:port`. */
   readonly address: string
-  /** The instance is in this process: no socket in between. */
+  /** True if the instance is in this process and the call bypassed the network. */
   readonly inProcess: boolean
   readonly version: string
   readonly startedMs: number
   readonly durationMs: number
-  /** Time until the request was written, such as for a connection; undefined if it never was. */
+  /** Time until the request was written, such as for connecting. Undefined if it was never written. */
   readonly sentAfterMs: number | undefined
-  /** Time in the handler as the provider says; the rest of the duration is network and queues. */
+  /** Handler time as reported by the provider. The rest of the duration is network and queueing. */
   readonly handlerMs: number | undefined
-  /** `ok`, or the code of the error; `withdrawn` if another attempt of the call was faster. */
+  /** `ok` or the error code. `withdrawn` if another attempt of the call finished first. */
   readonly result: string
-  /** Began beside another one that was under way: a hedge or a fork. */
+  /** True for a hedge or a fork: the attempt started while another was in flight. */
   readonly beside: boolean
   /** Instances that were avoided when this one was chosen. */
   readonly skipped: readonly CallTraceSkip[]
 }
 
-/** Where the list of instances came from. */
+/** The instance list that the call used. */
 export interface CallTraceLookup {
   readonly revision: number
   readonly source: 'live' | 'cached' | 'kept'
-  /** Instances that fit group and version and take calls. */
+  /** Number of instances that match group and version and accept calls. */
   readonly instances: number
   readonly durationMs: number
 }
 
-/** The stream that a call was answered with. */
+/** The response stream of a call. */
 export interface CallTraceStream {
-  /** Time until the provider opened it. */
+  /** Time until the provider opened the stream, in ms. */
   readonly openedAfterMs: number
-  /** Messages that arrived. */
+  /** Number of messages received. */
   readonly messages: number
 }
 
-/** What happened to one call, step by step. */
+/** The record of one finished call: admission, instance lookup, attempts and result. */
 export interface CallTrace {
   readonly service: string
   readonly method: string
   readonly group: string
-  /** The range of versions asked for. */
+  /** The requested version range. */
   readonly version: string
-  /** Wall clock of the call, ms. */
+  /** Start of the call, in ms since the Unix epoch. */
   readonly startedMs: number
   readonly durationMs: number
   readonly timeoutMs: number
   readonly idempotent: boolean
   readonly mode: ServiceMode
-  /** How long rate limits and the bulkhead made it wait. */
+  /** Time spent waiting for rate limits and the bulkhead, in ms. */
   readonly waitedMs: number
-  /** As the caller set it: joins this call to the request it belongs to (`traceparent`, `idempotency-key`). */
+  /** The metadata that was sent. `traceparent` and `idempotency-key` link the call to its request. */
   readonly metadata: Metadata
-  /** Undefined if there was no list in time. */
+  /** Undefined if no instance list arrived in time. */
   readonly lookup: CallTraceLookup | undefined
   readonly attempts: readonly CallTraceAttempt[]
-  /** What the caller was given instead of a failure, or of a call at all (`mock`). */
+  /** The kind of substitute that the caller received instead of an error, or instead of a real call (`mock`). */
   readonly degraded: 'fallback' | 'mock' | 'failsafe' | 'failback' | undefined
-  /** Undefined unless the provider answered with a stream; such a call ends with its stream. */
+  /** Defined if the provider responded with a stream. Such a call ends with its stream. */
   readonly stream: CallTraceStream | undefined
-  /** `ok`, or the code of the error (`aborted` if the signal's reason has none). */
+  /** `ok` or the error code. `aborted` if the signal's reason has no code. */
   readonly result: string
   readonly outcome: Outcome
 }
 
-/** Every finished call is published on this diagnostics channel as a `Journey` while anyone listens. */
+/** Name of the `node:diagnostics_channel` on which every finished call is published as a `CallTrace`. */
 export const CALL_TRACE_CHANNEL = 'fenbu:rpc:call'
 
-/** Someone who wants to know of every finished call of a client; what it throws reaches no call. */
+/** Wraps `onCallTrace`, so that its errors cannot fail a call. */
 export class CallTraceListener {
   readonly #listen: (trace: CallTrace) => void
   readonly #failures: ObserverFailures = new ObserverFailures('onCallTrace')

@@ -7,7 +7,7 @@ import type { MethodPolicy } from '../policies.ts'
 
 type Labels = MetricSample['labels']
 
-/** A method of a service that was called, with what governs it. */
+/** A method that has been called, with its policy. */
 interface CalledMethod {
   readonly target: ServiceTarget
   readonly method: string
@@ -17,7 +17,7 @@ interface CalledMethod {
 
 const BREAKER_STATES = ['closed', 'half-open', 'open'] as const
 
-/** What a client measures of itself and of those that it calls. */
+/** Collects the metric families of a client. */
 export function clientMetrics(
   targets: readonly ServiceTarget[],
   channels: readonly ChannelStatus[],
@@ -31,25 +31,25 @@ export function clientMetrics(
   return [
     {
       name: `${prefix}call_duration_seconds`,
-      help: 'Time from the moment of a call until its caller had an answer, all attempts together, by how it ended.',
+      help: 'Call duration as seen by the caller, over all attempts, by result code.',
       type: 'histogram',
       samples: methods.flatMap(({ policy, labels }) => [...durationSamples(policy.counters.calls, labels)]),
     },
     {
       name: `${prefix}retries_total`,
-      help: 'Attempts that were made after another one had failed.',
+      help: 'Attempts made after a failed attempt.',
       type: 'counter',
       samples: methods.map(({ policy, labels }) => ({ labels, value: policy.counters.retries })),
     },
     {
       name: `${prefix}parallel_attempts_total`,
-      help: 'Attempts that were made beside another one: hedges and forks.',
+      help: 'Parallel attempts: hedges and forks.',
       type: 'counter',
       samples: methods.map(({ policy, labels }) => ({ labels, value: policy.counters.parallel })),
     },
     {
       name: `${prefix}retry_budget`,
-      help: 'Retries that the budget allows now.',
+      help: 'Retries that the retry budget currently allows.',
       type: 'gauge',
       samples: methods.flatMap(({ policy: { budget }, labels }) =>
         budget === undefined ? [] : [{ labels, value: budget.balance(nowMs) }],
@@ -57,7 +57,7 @@ export function clientMetrics(
     },
     {
       name: `${prefix}degraded_calls_total`,
-      help: 'Calls that were answered with something else instead of a failure, by what that was.',
+      help: 'Calls that returned a substitute instead of an error, by kind of substitute.',
       type: 'counter',
       samples: methods.flatMap(({ policy, labels }) =>
         [...policy.counters.degraded].map(([how, value]) => ({ labels: { ...labels, how }, value })),
@@ -65,23 +65,23 @@ export function clientMetrics(
     },
     {
       name: `${prefix}limit_calls_total`,
-      help: 'Calls that came to a rate limit, by whether it let them through.',
+      help: 'Calls checked against a rate limit, by result.',
       type: 'counter',
-      samples: limited.flatMap(({ policy: { counters: figures }, labels }) =>
-        split(labels, figures.checked - figures.limited, figures.limited),
+      samples: limited.flatMap(({ policy: { counters }, labels }) =>
+        split(labels, counters.checked - counters.limited, counters.limited),
       ),
     },
     {
       name: `${prefix}bulkhead_calls_total`,
-      help: 'Calls that came to a bulkhead, by whether it let them through.',
+      help: 'Calls that reached a bulkhead, by result.',
       type: 'counter',
-      samples: withBulkhead.flatMap(({ policy: { counters: figures }, labels }) =>
-        split(labels, figures.checked - figures.limited - figures.bulkheadFull, figures.bulkheadFull),
+      samples: withBulkhead.flatMap(({ policy: { counters }, labels }) =>
+        split(labels, counters.checked - counters.limited - counters.bulkheadFull, counters.bulkheadFull),
       ),
     },
     {
       name: `${prefix}bulkhead_calls`,
-      help: 'Calls that are in a bulkhead now; methods that share one show the same.',
+      help: 'Calls currently in a bulkhead; methods that share one report the same value.',
       type: 'gauge',
       samples: withBulkhead.flatMap(({ policy, labels }) => {
         const { running, queued } = policy.permits!.bulkhead
@@ -93,19 +93,19 @@ export function clientMetrics(
     },
     {
       name: `${prefix}breakers`,
-      help: 'Breakers by state: one for each method at each instance.',
+      help: 'Circuit breakers by state, one for each method and instance.',
       type: 'gauge',
       samples: [...breakers(methods, nowMs)],
     },
     {
       name: `${prefix}breaker_openings_total`,
-      help: 'Times that breakers opened.',
+      help: 'Number of times that a circuit breaker opened.',
       type: 'counter',
       samples: [...openings(methods, nowMs)],
     },
     {
       name: `${prefix}attempts_in_flight`,
-      help: 'Attempts that are under way at an instance.',
+      help: 'Attempts in flight, by instance.',
       type: 'gauge',
       samples: targets.flatMap((target) =>
         target.policies.members.map(({ id, load }) => ({
@@ -116,19 +116,19 @@ export function clientMetrics(
     },
     {
       name: `${prefix}streams`,
-      help: 'Streams that are open.',
+      help: 'Open streams.',
       type: 'gauge',
       samples: [{ labels: {}, value: streams }],
     },
     {
       name: `${prefix}instances`,
-      help: 'Instances that are listed and fit, by why calls avoid them.',
+      help: 'Listed instances that match group and version, by health state.',
       type: 'gauge',
       samples: targets.flatMap((target) => [...instances(target, nowMs)]),
     },
     {
       name: `${prefix}ejections_total`,
-      help: 'Times that an instance was left out because it answered badly.',
+      help: 'Number of times that an instance was ejected as an outlier.',
       type: 'counter',
       samples: targets.flatMap((target) =>
         [...target.policies.governances].map(({ ejections }) => ({
@@ -139,7 +139,7 @@ export function clientMetrics(
     },
     {
       name: `${prefix}channels`,
-      help: 'Addresses that calls went to, by the state of the connection.',
+      help: 'Called addresses, by connection state.',
       type: 'gauge',
       samples: (['idle', 'connecting', 'connected', 'waiting'] as const).map((state) => ({
         labels: { state },
@@ -149,7 +149,7 @@ export function clientMetrics(
   ]
 }
 
-/** Those first that somebody answered: names that nobody knows are the ones to be summed up. */
+/** Lists methods that have succeeded first, so that unknown names are the ones summed up above the sample limit. */
 function calledMethods(targets: readonly ServiceTarget[]): readonly CalledMethod[] {
   const all = targets.flatMap((target) =>
     [...target.policies.methods].map(([method, policy]) => ({
@@ -192,7 +192,7 @@ function* openings(methods: readonly CalledMethod[], nowMs: number): Generator<M
     }
 }
 
-/** By connection and answers; breakers, which are a method's, have a family of their own. */
+/** Counts instances by connection health and outlier ejection. Breakers are per method and have their own family. */
 function* instances(target: ServiceTarget, nowMs: number): Generator<MetricSample> {
   const { members, governances } = target.policies
   const states = members.map((member) => {

@@ -3,34 +3,34 @@ import type { ServiceTarget } from '../discovery/service-target.ts'
 import type { MethodPolicy } from '../policies.ts'
 import type { ServiceMode } from '../policy-options.ts'
 
-/** One instance as the calls of one method see it. */
+/** Governance state of one instance, for one method. */
 export interface InstanceGovernance {
   readonly instanceId: string
   /** `host:port`. */
   readonly address: string
-  /** Why it is avoided now; undefined if it is not. */
+  /** The reason why calls currently avoid the instance. Undefined if they do not. */
   readonly avoided: UnhealthyReason | undefined
-  /** Undefined where breakers are off, or before the first call. */
+  /** State of the circuit breaker. Undefined if breakers are off, or before the first call. */
   readonly breaker: BreakerStats | undefined
-  /** Attempts of this client that are under way there. */
+  /** Number of this client's attempts in flight on the instance. */
   readonly inFlight: number
 }
 
-/** How the calls of one method that was called are governed now. */
+/** Current governance state of a method that this client has called. */
 export interface MethodGovernance {
   readonly service: string
   readonly group: string
   readonly method: string
   readonly mode: ServiceMode
   readonly instances: readonly InstanceGovernance[]
-  /** Further attempts that the budget allows now; undefined without one. */
+  /** Retries that the budget currently allows. Undefined without a budget. */
   readonly retriesLeft: number | undefined
   readonly bulkhead: { readonly running: number; readonly queued: number } | undefined
-  /** Calls that had rate limits to pass, and those that were refused there; undefined without limits. */
+  /** Number of calls checked against the rate limits (`asked`) and rejected by them. Undefined without limits. */
   readonly limit: { readonly asked: number; readonly refused: number } | undefined
-  /** Calls that a rate limit or the bulkhead refused. */
+  /** Number of calls rejected by a rate limit or the bulkhead. */
   readonly refused: number
-  /** Calls that wait to be made again in the background. */
+  /** Number of calls of the service that await a background retry. */
   readonly failback: number
 }
 
@@ -46,7 +46,7 @@ function methodGovernance(
   policy: MethodPolicy,
   nowMs: number,
 ): MethodGovernance {
-  const { choices, governance, budget, permits: places, limits, counters: figures } = policy
+  const { choices, governance, budget, permits, limits, counters } = policy
   target.policies.choosingFor(method)
   return {
     service: target.service,
@@ -61,9 +61,9 @@ function methodGovernance(
       inFlight: member.load.inFlight,
     })),
     retriesLeft: budget?.balance(nowMs),
-    bulkhead: places && { running: places.bulkhead.running, queued: places.bulkhead.queued },
-    limit: limits && { asked: figures.checked, refused: figures.limited },
-    refused: figures.limited + figures.bulkheadFull,
+    bulkhead: permits && { running: permits.bulkhead.running, queued: permits.bulkhead.queued },
+    limit: limits && { asked: counters.checked, refused: counters.limited },
+    refused: counters.limited + counters.bulkheadFull,
     failback: target.failback.waiting,
   }
 }

@@ -2,23 +2,23 @@ import { isFenbuError } from '../../../base/index.ts'
 import { MethodStatistics } from '../../core/index.ts'
 import type { CallTrace } from './call-trace.ts'
 
-/** What a client counts of one method. It lives longer than rules do. */
+/** The client's counters for one method. They survive rule changes. */
 export class MethodCounters {
-  /** How calls ended, as their callers saw it. */
+  /** Results and durations as seen by callers. */
   readonly calls: MethodStatistics = new MethodStatistics()
-  /** Attempts after another one had failed. */
+  /** Attempts made after a failed attempt. */
   retries = 0
-  /** Attempts beside another one, hedges and forks. */
+  /** Hedges and forks. */
   parallel = 0
-  /** Calls that had a rate limit or a bulkhead to pass. */
+  /** Calls checked against a rate limit or a bulkhead. */
   checked = 0
-  /** Of these, refused by a limit or by the bulkhead. */
+  /** Calls rejected by a rate limit. */
   limited = 0
   bulkheadFull = 0
-  /** Calls that got something else instead of a failure. */
+  /** Calls that returned a substitute instead of an error. */
   readonly degraded: Map<NonNullable<CallTrace['degraded']>, number> = new Map()
 
-  /** A limit or the bulkhead did not let a call through. */
+  /** Counts a rejection by a rate limit or the bulkhead. */
   refused(refusal: unknown): void {
     if (isFenbuError(refusal, 'GOVERNANCE_LIMITED')) this.limited++
     else this.bulkheadFull++

@@ -6,14 +6,14 @@ import type { Call } from '../call/call.ts'
 import type { Instance } from '../discovery/instance.ts'
 import type { ServiceTarget } from '../discovery/service-target.ts'
 
-/** What one instance answered. */
+/** The result of a broadcast call on one instance. */
 export type InstanceAnswer = {
   readonly instanceId: string
   /** `host:port`. */
   readonly address: string
 } & PromiseSettledResult<unknown>
 
-/** Everything a broadcast needs of the call that it repeats. */
+/** The call to broadcast. `at` sends it to one instance. */
 export interface BroadcastCall {
   readonly world: RpcWorld
   readonly target: ServiceTarget
@@ -23,7 +23,7 @@ export interface BroadcastCall {
   at(instance: Instance, timeoutMs: number): Call<unknown>
 }
 
-/** Calls a method at every instance that is listed when it begins. Rejects only if that cannot be said, or for none. */
+/** Calls a method on every instance that is listed at the start. Rejects only if the list is unavailable or empty. */
 export async function broadcast(call: BroadcastCall): Promise<readonly InstanceAnswer[]> {
   const { world, target, method, timeoutMs } = call
   const startMs = world.clock.monotonicMs()
@@ -46,13 +46,13 @@ async function answerOf(call: Call<unknown>, at: Instance, answers: Broadcast<In
   try {
     answers.onAnswer(at, await call)
   } catch (error) {
-    // Nobody will read it.
+    // Close the stream, which will never be read.
     if (isFenbuError(error, 'RPC_IS_A_STREAM')) await call[Symbol.asyncIterator]().return?.()
     answers.onFailure(at, error ?? new Error('rejected without a reason'))
   }
 }
 
-/** Waits for the first list of instances. */
+/** Waits for the first instance list. */
 function awaitInstanceList({ world, target, method, timeoutMs, signal }: BroadcastCall): Promise<void> {
   signal?.throwIfAborted()
   if (target.list !== undefined) return Promise.resolve()

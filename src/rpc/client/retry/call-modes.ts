@@ -10,15 +10,15 @@ import {
 } from '../../../governance/internal.ts'
 import type { ServiceMode } from '../policy-options.ts'
 
-/** A call whose last attempt failed, as modes look at it. */
+/** The input of a call mode after an attempt has failed. */
 export interface FailedCall {
   readonly policy: RetryPolicy
   readonly situation: RetrySituation
-  /** Calls of the service that wait to be made again in the background. */
+  /** Number of calls of the service that await a background retry. */
   readonly waiting: number
 }
 
-/** What follows when an attempt failed and none is under way beside it. */
+/** For each mode, the step that follows a failed attempt when no parallel attempt is in flight. */
 export const CALL_MODE_STEPS: Readonly<
   Record<ServiceMode, (failed: FailedAttempt, call: FailedCall) => NextStep>
 > = {
@@ -26,6 +26,6 @@ export const CALL_MODE_STEPS: Readonly<
   failfast: failfastStep,
   failsafe: failsafeStep,
   failback: (failed, { policy, waiting }) => failbackStep(failed, policy.idempotent, waiting),
-  // All forks began at once: when the last of them fails nobody is left.
+  // All forks start together, so the call fails with the last of them.
   forking: failfastStep,
 }

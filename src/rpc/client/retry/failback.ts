@@ -1,7 +1,7 @@
 import type { Timer, Timers } from '../../../base/index.ts'
 import { outsideCalls } from '../../call-context.ts'
 
-/** Calls that are made again later, for nobody who waits. Nothing is kept if this process ends. */
+/** Schedules the background retries of the `failback` mode. They live in memory and are lost when the process ends. */
 export class Failback {
   readonly #backgroundTimers: Timers
   readonly #timers = new Set<Timer>()
@@ -14,7 +14,7 @@ export class Failback {
     return this.#timers.size
   }
 
-  /** Runs `again` later. It keeps no process alive. */
+  /** Runs `retry` after `afterMs`. The timer does not keep the process alive. */
   schedule(afterMs: number, retry: () => void): void {
     const timer = outsideCalls(() =>
       this.#backgroundTimers.after(afterMs, () => {

@@ -4,10 +4,10 @@ import { IDEMPOTENCY_KEY, PRIORITY_KEY, STREAM_TIMEOUT_KEY } from '../../core/in
 import type { Request } from '../call/request.ts'
 import type { FallbackAnswer } from '../policy-options.ts'
 
-/** Longer arguments have no last good answer: they would be its key, bytes. */
+/** Largest arguments for which a last good result is cached, in bytes. The arguments are part of the cache key. */
 const KEY_BYTES_MAX = 4 * 1024
 
-/** What degraded calls are answered with. */
+/** Produces the substitute result of a failed call. */
 export class Fallback {
   readonly #answer: FallbackAnswer
   readonly #lastGood: LastGoodAnswers<unknown> | undefined
@@ -21,13 +21,13 @@ export class Fallback {
       )
   }
 
-  /** A good answer was given, which may serve later. */
+  /** Caches a successful result, for the `last-good` fallback. */
   keep(nowMs: number, request: Request, answer: unknown): void {
     if (this.#lastGood !== undefined && request.args.length <= KEY_BYTES_MAX)
       this.#lastGood.put(nowMs, keyOf(request), answer)
   }
 
-  /** Resolves with the answer, or rejects: with the error itself where there is none in its place. */
+  /** Resolves with the substitute. Rejects with the original error if there is none. */
   async answer(nowMs: number, request: Request, error: unknown): Promise<unknown> {
     if (this.#answer.type === 'value') return this.#answer.value
     if (this.#answer.type === 'call') return await this.#answer.call(error, request.originalArgs)
@@ -37,7 +37,7 @@ export class Fallback {
   }
 }
 
-/** Who calls on behalf of many must not give one of them what another one got: metadata says for whom. */
+/** The key includes the metadata, so that a gateway never returns one user's cached result to another. */
 function keyOf({ method, key, own, args }: Request): string {
   const metadata = Object.entries(own.metadata)
     .filter(([name]) => !PER_CALL_KEYS.includes(name))
@@ -46,7 +46,7 @@ function keyOf({ method, key, own, args }: Request): string {
   return `${JSON.stringify([method, key, metadata])}${bytes.toString('latin1')}`
 }
 
-/** Metadata that differs from call to call, or says how one is made: the answer is the same. */
+/** Metadata that varies between calls or only controls their delivery. It does not affect the result. */
 const PER_CALL_KEYS: readonly string[] = [
   'traceparent',
   'tracestate',

@@ -10,12 +10,12 @@ const CODES: readonly string[] = [
   'GOVERNANCE_OVERLOADED',
 ] satisfies readonly GovernanceRefusalCode[]
 
-/** What a provider's refusal says about trying there again; undefined if it says nothing. */
+/** Returns the retry-after period of a provider's rejection, in ms, or undefined if it has none. */
 export function pushBackOf(error: FenbuError): number | undefined {
   return error instanceof RemoteError ? pushBackMs(error.details) : undefined
 }
 
-/** A refusal of the provider's governance, as one of our own would be. */
+/** Converts a rejection by the provider's governance into a `GovernanceRefusal`, like a local one. */
 export function refusalOf(error: FenbuError): FenbuError {
   if (!isFenbuError(error) || !CODES.includes(error.code)) return error
   return new GovernanceRefusal(error.code as GovernanceRefusalCode, error.message, pushBackOf(error))

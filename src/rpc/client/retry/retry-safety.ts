@@ -1,6 +1,7 @@
 /**
- * Where a call may be made again after attempts that may have run: at instances that say, as all of those did, that the
- * method is idempotent; or at those that answer the call's key from the same durable records.
+ * Decides on which instances a call may be retried after attempts that may have run. An instance qualifies if it and
+ * all those earlier instances declare the method idempotent, or if they keep the call's idempotency key in the same
+ * durable store.
  */
 export class RetrySafety {
   readonly #ran: boolean
@@ -13,7 +14,7 @@ export class RetrySafety {
     this.#records = records
   }
 
-  /** An attempt may have run where the method is idempotent or not, and where the call's key is kept in `records`. */
+  /** Returns the state after an attempt that may have run. `records` is the id of that instance's key store. */
   after(idempotent: boolean, records: string | undefined): RetrySafety {
     const same = !this.#ran || this.#records === records
     return new RetrySafety(true, this.#idempotent && idempotent, same ? records : undefined)
@@ -25,7 +26,7 @@ export class RetrySafety {
   }
 }
 
-/** Records of keys that a provider announces. */
+/** The durable idempotency-key store that a provider announces. */
 export interface KeyRecords {
   readonly id: string
   readonly ttlMs: number
@@ -33,7 +34,7 @@ export interface KeyRecords {
 
 const ANNOUNCED = /^([A-Za-z0-9_-]{1,64}) ([1-9]\d{0,9})$/
 
-/** Reads `DEDUPLICATED_METADATA`; undefined for what says nothing, or nothing that we understand. */
+/** Parses `DEDUPLICATED_METADATA`. Returns undefined if it is absent or malformed. */
 export function announcedRecords(text: string | undefined): KeyRecords | undefined {
   const [, id, ttlMs] = ANNOUNCED.exec(text ?? '') ?? []
   return id === undefined ? undefined : { id, ttlMs: Number(ttlMs) }

@@ -16,15 +16,15 @@ const UNTRIED = new RetrySafety()
 const NO_PUSH_BACK: ReadonlyMap<Instance, number> = new Map()
 
 /**
- * What is known of a call that failed: whether it may have run, who asked for patience, and with that where it may be
- * made again and what follows. Most calls never have one.
+ * The retry state of a failed call: whether it may have run, and which instances sent a retry-after period. From that
+ * it derives the eligible instances and the next step. Successful calls never allocate one.
  */
 export class RetryState {
   readonly #request: Request
   readonly #attempts: Attempts
   #mayHaveRun = false
   #safety = UNTRIED
-  /** When those that refused the call may be asked again, monotonic ms. */
+  /** End of the retry-after period of each instance that rejected the call, in monotonic ms. */
   #notBefore: ReadonlyMap<Instance, number> = NO_PUSH_BACK
   #lastError: FenbuError | undefined
 
@@ -41,7 +41,7 @@ export class RetryState {
     return this.#lastError
   }
 
-  /** An attempt failed that nobody asks to be made again. */
+  /** Records that an attempt that will not be retried may have run. */
   ran(): void {
     this.#mayHaveRun = true
   }
@@ -54,17 +54,23 @@ export class RetryState {
     this.#lastError = error
   }
 
-  /** How long until one of those that were asked may be asked again, ms; undefined if none said. */
+  /**
+   * Records a push-back. Returns the time until the first retry-after period ends, in ms, or undefined if there is
+   * none.
+   */
   pushedBack(instance: Instance, pushBackMs: number | undefined, nowMs: number): number | undefined {
     if (pushBackMs !== undefined)
       this.#notBefore = new Map([...this.#notBefore, [instance, nowMs + pushBackMs]])
-    // Who says never speaks for the others, too.
+    // "Never retry" from one instance applies to all.
     if (pushBackMs === Number.POSITIVE_INFINITY) return pushBackMs
     if (this.#notBefore.size === 0) return undefined
     return Math.max(0, Math.min(...this.#notBefore.values()) - nowMs)
   }
 
-  /** Who may be asked now: those that may take it, without whoever asked for patience. Undefined for everybody. */
+  /**
+   * Returns a filter for the instances on which a retry is safe and no retry-after period is running. Undefined if all
+   * qualify.
+   */
   candidates(nowMs: number): ((member: Instance) => boolean) | undefined {
     const fits = this.#mayHaveRun ? (member: Instance) => this.#mayGoTo(member) : undefined
     if (this.#notBefore.size === 0) return fits
@@ -72,23 +78,23 @@ export class RetryState {
     return (member) => (fits === undefined || fits(member)) && !waits(member)
   }
 
-  /** When the first of those that asked for patience may be asked again; monotonic ms. */
+  /** Returns the end of the earliest running retry-after period, in monotonic ms. */
   earliestRetryAtMs(nowMs: number): number {
     return Math.min(...[...this.#notBefore.values()].filter((atMs) => atMs > nowMs))
   }
 
-  /** Somebody may take it who was not tried. */
+  /** True if an eligible instance has not been tried yet. */
   get untried(): boolean {
     const { members } = this.#request.policy.governance
     return members.some((member) => this.#mayGoTo(member) && !this.#attempts.tried.includes(member))
   }
 
-  /** Somebody may take a further attempt. */
+  /** True if any instance is eligible for a retry. */
   get possible(): boolean {
     return this.#possibleAfter(this.#safety)
   }
 
-  /** An attempt failed and none is under way beside it: its mode says what follows. */
+  /** Returns the mode's next step after a failed attempt, when no parallel attempt is in flight. */
   stepAfter(
     attempt: Attempt,
     surelyNotRun: boolean,
@@ -100,13 +106,13 @@ export class RetryState {
     return this.#step(failed, this.#isRetrySafe(attempt), again, nowMs)
   }
 
-  /** It failed without an attempt that could say so. */
+  /** Returns the mode's next step after a failure outside any attempt. */
   stepAtEnd(nowMs: number): NextStep {
     const failed = { attempt: Math.max(1, this.#attempts.count), surelyNotRun: !this.#mayHaveRun }
     return this.#step(failed, this.#request.idempotent, false, nowMs)
   }
 
-  /** Whether the call may go on elsewhere if this attempt, which is silent, is given up. */
+  /** True if the call could fail over if this unresponsive attempt were abandoned. */
   mayAbandon(attempt: Attempt, nowMs: number): boolean {
     const { budget, choices } = this.#request.policy
     const { written } = attempt
@@ -118,7 +124,7 @@ export class RetryState {
     return this.#possibleAfter(after) && (budget === undefined || budget.balance(nowMs) > 0)
   }
 
-  /** The last attempt surely did not run, and another one may have: then nobody knows. */
+  /** Changes the outcome `not-executed` to `unknown` if an earlier attempt may have run. */
   withOverallOutcome(error: unknown): unknown {
     if (!this.#mayHaveRun || !isFenbuError(error) || error.outcome !== 'not-executed') return error
     return new FenbuError(error.code, 'unknown', `${error.message} (another attempt may have run)`, {
@@ -138,7 +144,7 @@ export class RetryState {
     return this.#request.policy.governance.members.some((member) => this.#mayGoTo(member, after))
   }
 
-  /** A call that may have run goes only to those who say themselves that making it twice does no harm. */
+  /** A call that may have run goes only to instances on which running it again is safe. */
   #mayGoTo(instance: Instance, after: RetrySafety = this.#safety): boolean {
     const { only } = this.#request
     if (only !== undefined && instance !== only) return false
@@ -149,7 +155,10 @@ export class RetryState {
     return this.#safety.after(idempotent, this.#recordsAt(instance))
   }
 
-  /** It is idempotent where it was made, or its key is known there; attempts in the background begin without memory. */
+  /**
+   * True if the method is idempotent on that instance, or the instance stores the key. Keys count only in `failover`:
+   * background retries do not remember the store.
+   */
   #isRetrySafe({ instance, idempotent }: Attempt): boolean {
     const { mode } = this.#request.policy.choices
     return idempotent || (mode === 'failover' && this.#recordsAt(instance) !== undefined)

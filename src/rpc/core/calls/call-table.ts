@@ -1,18 +1,18 @@
-/** No number of a call. */
+/** Marks an empty slot. */
 const FREE = -1
 const SLOTS_MIN = 16
-/** Past this many, calls that share a slot go to a Map: a table never holds more slots for one call that lasts. */
+/** Maximum table size. Beyond it, colliding calls go to a Map, so one long call cannot grow the table without bound. */
 const SLOTS_MAX = 1024
 
 /**
- * Calls by their number. Numbers count up and most calls are short, so that the number itself, cut to the size of the
- * table, is a free slot: no hashing, and none of the rebuilding that a Map does when entries come and go.
+ * A map from call id to call. Ids increase and most calls are short, so the id modulo the table size is usually a free
+ * slot. That avoids hashing, and the rehashing that a Map does as entries come and go.
  */
 export class CallTable<Call> {
   #ids: number[] = new Array<number>(SLOTS_MIN).fill(FREE)
   #calls: (Call | undefined)[] = new Array<Call | undefined>(SLOTS_MIN).fill(undefined)
   #mask = SLOTS_MIN - 1
-  /** Calls whose slot was taken by one that lasts. */
+  /** Calls whose slot is occupied by a long-running call. */
   readonly #others = new Map<number, Call>()
   #size = 0
 
@@ -39,7 +39,7 @@ export class CallTable<Call> {
     return this.#others.size === 0 ? undefined : this.#others.get(id)
   }
 
-  /** Takes it out; true if it was there. */
+  /** Removes a call. Returns true if it was present. */
   delete(id: number): boolean {
     const slot = id & this.#mask
     if (this.#ids[slot] === id) {
@@ -50,7 +50,7 @@ export class CallTable<Call> {
     return true
   }
 
-  /** All of them, in the order of their numbers. */
+  /** Returns all calls in id order. */
   entries(): (readonly [id: number, call: Call])[] {
     const entries: (readonly [number, Call])[] = [...this.#others]
     for (const [slot, id] of this.#ids.entries()) if (id !== FREE) entries.push([id, this.#calls[slot]!])
@@ -69,7 +69,7 @@ export class CallTable<Call> {
     this.#calls[id & this.#mask] = call
   }
 
-  /** Numbers that differ in the smaller table differ in the larger one. */
+  /** Ids that do not collide in the smaller table do not collide in the larger one. */
   #double(): void {
     const [ids, calls] = [this.#ids, this.#calls]
     this.#ids = new Array<number>(ids.length * 2).fill(FREE)

@@ -12,57 +12,60 @@ import {
 } from '../errors/remote-failure.ts'
 import { FRAMES, type FrameFields } from '../wire/frames.ts'
 
-/** Arguments of a callback, and its answer: they go in one frame, and hold up nobody. */
+/** Maximum size of a callback's arguments or result. Each fits one frame, so it does not delay other calls. */
 export const CALLBACK_BYTES_MAX: number = FRAMES.CALLBACK.restBytesMax
-/** Functions among the arguments of one call. */
+/** Maximum number of function arguments in one call. */
 export const FUNCTIONS_MAX = 16
-/** Callbacks of one call that are not answered. */
+/** Maximum number of pending callbacks of one call. */
 export const CALLBACKS_PER_CALL_MAX = 64
-/** The same of all calls of a connection. */
+/** Maximum number of pending callbacks of one connection. */
 export const CALLBACKS_PER_CONNECTION_MAX = 512
 
 /**
- * The arguments of a call as they cross when some are functions: null in the place of each, and behind the last
- * argument the list of those places, which name the functions from now on.
+ * Returns the wire form of arguments that include functions. Each function is replaced by null, and the list of their
+ * indexes is appended. CALLBACK frames name a function by its index.
  */
 export function wireArguments(args: readonly unknown[], indexes: readonly number[]): readonly unknown[] {
   return [...args.map((argument, index) => (indexes.includes(index) ? null : argument)), indexes]
 }
 
-/** The opposite: `make` gives what stands in each place. Throws `RPC_BODY_INVALID`. */
+/** The inverse of `wireArguments`. `make` creates the function for an index. Throws `RPC_BODY_INVALID`. */
 export function argumentsWith(wireArgs: readonly unknown[], make: (index: number) => unknown): unknown[] {
   const args = wireArgs.slice(0, -1)
   const indexes: unknown = wireArgs.at(-1)
   if (!Array.isArray(indexes) || indexes.length === 0 || indexes.length > FUNCTIONS_MAX)
-    throw rpcError('RPC_BODY_INVALID', `arguments with 1 to ${FUNCTIONS_MAX} functions end with their places`)
+    throw rpcError(
+      'RPC_BODY_INVALID',
+      `arguments with functions must end with a list of 1 to ${FUNCTIONS_MAX} indexes`,
+    )
   let last = -1
   for (const index of indexes as unknown[]) {
     if (typeof index !== 'number' || !Number.isInteger(index) || index <= last || args[index] !== null)
-      throw rpcError('RPC_BODY_INVALID', 'the places of functions count up, and hold null')
+      throw rpcError('RPC_BODY_INVALID', 'the indexes of function arguments must ascend and point to null')
     args[index] = make(index)
     last = index
   }
   return args
 }
 
-/** The arguments of a callback, or its answer. Throws `RPC_VALUE_UNENCODABLE`, `RPC_PAYLOAD_TOO_LARGE`. */
+/** Encodes a callback's arguments or result. Throws `RPC_VALUE_UNENCODABLE` or `RPC_PAYLOAD_TOO_LARGE`. */
 export function encodeCallbackBody(codec: Codec, value: unknown): Uint8Array {
   const writer = new ByteWriter(64)
   codec.encode(writer, value)
   if (writer.length > CALLBACK_BYTES_MAX)
     throw rpcError(
       'RPC_PAYLOAD_TOO_LARGE',
-      `a callback with ${writer.length} bytes in one direction; at most ${CALLBACK_BYTES_MAX} go at once, more as a stream`,
+      `the arguments or result of a callback have ${writer.length} bytes; the limit is ${CALLBACK_BYTES_MAX}, so use a stream`,
     )
   return writer.take(0)
 }
 
-/** A REPLY with what the function returned. */
+/** Builds a REPLY with the function's return value. */
 export function returnedReply(callback: number, value: Uint8Array): FrameFields<'REPLY'> {
   return { callback, outcome: OUTCOMES.indexOf('executed'), code: '', message: '', value }
 }
 
-/** A REPLY with how it failed; without the details if those cannot cross. */
+/** Builds a REPLY with the function's error. Details that cannot be encoded are omitted. */
 export function failedReply(callback: number, failure: RemoteFailure, codec: Codec): FrameFields<'REPLY'> {
   let value: Uint8Array = NOTHING
   try {
@@ -79,7 +82,7 @@ export function failedReply(callback: number, failure: RemoteFailure, codec: Cod
   }
 }
 
-/** The error that a failed REPLY carries. Throws `RPC_FRAME_INVALID` for fields that no client writes. */
+/** Decodes the error of a failed REPLY. Throws `RPC_FRAME_INVALID` for malformed fields. */
 export function replyError(
   { outcome, code, message, value }: FrameFields<'REPLY'>,
   codec: Codec,

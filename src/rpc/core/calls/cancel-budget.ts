@@ -1,9 +1,12 @@
-/** Cancellations that one connection may send at once. */
+/** Burst size: the number of cancellations that one connection may send at once. */
 export const CANCELS_MAX = 10_000
-/** How many of them come back in a second. */
+/** Refill rate of the budget. */
 export const CANCELS_PER_SECOND = 1_000
 
-/** Counts cancellations of one connection: calling and cancelling in a loop is work for nothing. */
+/**
+ * A token bucket for the CANCEL frames of one connection. It stops a peer that wastes the server's time by calling and
+ * cancelling in a loop.
+ */
 export class CancelBudget {
   #left = CANCELS_MAX
   #atMs: number
@@ -12,7 +15,7 @@ export class CancelBudget {
     this.#atMs = nowMs
   }
 
-  /** False if there are too many. */
+  /** Returns false if the budget is exhausted. */
   take(nowMs: number): boolean {
     const back = ((nowMs - this.#atMs) * CANCELS_PER_SECOND) / 1000
     this.#left = Math.min(CANCELS_MAX, this.#left + Math.max(0, back))

@@ -2,28 +2,31 @@ import { assert } from '../../../base/index.ts'
 import { CALL_ID_MAX } from '../wire/frame-codec.ts'
 import { CallTable } from './call-table.ts'
 
-/** What a connection writes down on a call. */
+/** The field that a connection sets on a call. */
 export interface WrittenCall {
-  /** Where its frame starts in the stream of the connection, bytes. */
+  /** Offset of the call's frame in the connection's byte stream. */
   writtenAt: number
 }
 
-/** What a lost connection means for the calls on it. */
+/** The calls of a lost connection. */
 export interface LostCalls<Call> {
-  /** Their bytes never left this process: surely not run. */
+  /** Calls whose bytes never left this process. They did not run. */
   readonly unsent: readonly Call[]
-  /** They may or may not have run. */
+  /** Calls that may or may not have run. */
   readonly sent: readonly Call[]
 }
 
-/** The calls of one connection, seen from the client: who gets which answer, and who surely did not run. */
+/**
+ * The client's table of pending calls on one connection. It matches responses to calls, and determines which calls did
+ * not run after GOAWAY or a lost connection.
+ */
 export class ClientCalls<Call extends WrittenCall> {
   readonly #pending: CallTable<Call> = new CallTable<Call>()
   readonly #max: number
   #nextId = 1
   #lastAccepted = CALL_ID_MAX
 
-  /** `max`: calls that the server takes at once. */
+  /** `max` is the server's limit on concurrent calls. */
   constructor(max: number) {
     this.#max = max
   }
@@ -36,38 +39,38 @@ export class ClientCalls<Call extends WrittenCall> {
     return this.#pending.size >= this.#max
   }
 
-  /** No further call may be opened: the server goes away, or the numbers ran out. */
+  /** True if no call may be opened, after GOAWAY or when the ids have run out. */
   get closing(): boolean {
     return this.#lastAccepted !== CALL_ID_MAX || this.#nextId > CALL_ID_MAX
   }
 
-  /** Numbers a call whose frame is about to be written at `offset` of the stream. */
+  /** Assigns an id to a call whose frame will be written at `offset` of the byte stream. */
   open(call: Call, offset: number): number {
-    assert(!this.closing, 'calls are opened on connections that take them')
+    assert(!this.closing, 'a closing connection opens no calls')
     const id = this.#nextId++
     call.writtenAt = offset
     this.#pending.set(id, call)
     return id
   }
 
-  /** A call that is not settled. */
+  /** Returns a pending call. */
   get(callId: number): Call | undefined {
     return this.#pending.get(callId)
   }
 
-  /** The call that an answer or a cancellation is for; undefined if it is settled already. */
+  /** Removes and returns a call. Returns undefined if it is already settled. */
   settle(callId: number): Call | undefined {
     const call = this.#pending.get(callId)
     if (call !== undefined) this.#pending.delete(callId)
     return call
   }
 
-  /** Whether this number was ever given out here: an answer to another is a violation, a late one is not. */
+  /** True if this id was issued. A response to any other id is a protocol violation; a late response is not. */
   issued(callId: number): boolean {
     return callId < this.#nextId
   }
 
-  /** The server takes nothing above `lastAccepted`: the calls returned surely did not run. */
+  /** Handles GOAWAY: removes and returns the calls above `lastAccepted`, which did not run. */
   goAway(lastAccepted: number): Call[] {
     this.#lastAccepted = Math.min(this.#lastAccepted, lastAccepted, CALL_ID_MAX - 1)
     const refused: Call[] = []
@@ -79,7 +82,7 @@ export class ClientCalls<Call extends WrittenCall> {
     return refused
   }
 
-  /** The connection is gone after `sentBytes` bytes of the stream were handed to the operating system. */
+  /** Handles the loss of the connection after `sentBytes` bytes were handed to the operating system. */
   lost(sentBytes: number): LostCalls<Call> {
     const unsent: Call[] = []
     const sent: Call[] = []

@@ -1,8 +1,8 @@
 import { assert } from '../../../base/index.ts'
 
 /**
- * Something that is due at a time; it is in at most one wheel. The links are the entry's own fields, for the wheel alone:
- * they begin as `slot` -1 and nothing. No class to extend: making an instance of a derived class takes twice as long.
+ * An entry of at most one wheel. The list links are intrusive and belong to the wheel; initialize `slot` to -1 and the
+ * links to undefined. It is not a base class, because constructing a derived class takes twice as long.
  */
 export interface Deadline {
   dueMs: number
@@ -11,13 +11,13 @@ export interface Deadline {
   next: Deadline | undefined
 }
 
-/** Fineness of deadlines, ms: they fire up to this much late and never early. */
+/** Resolution of deadlines, in ms. They fire up to this much late, and never early. */
 export const TICK_MS = 8
 const SLOTS = 256
 
 /**
- * Deadlines of all calls of a process under one timer: adding and removing are a few assignments, since nearly
- * every deadline is removed again unused. Entries beyond one turn of the wheel stay in their slot until due.
+ * A hashed timing wheel that serves many call deadlines with one timer. Adding and removing are O(1), which matters
+ * because almost no deadline fires. Entries more than one revolution away stay in their slot until due.
  */
 export class DeadlineWheel<Entry extends Deadline> {
   readonly #slots: (Deadline | undefined)[] = new Array(SLOTS).fill(undefined)
@@ -35,7 +35,7 @@ export class DeadlineWheel<Entry extends Deadline> {
   add(entry: Entry, dueMs: number): void {
     assert(entry.slot === -1, 'a deadline is in one wheel at a time')
     entry.dueMs = dueMs
-    // A due time in the past waits for the next tick: `advance` never looks back.
+    // A time in the past fires on the next tick, because `advance` never revisits a tick.
     const tick = Math.max(Math.ceil(dueMs / TICK_MS), this.#tick + 1)
     const slot = tick % SLOTS
     const head = this.#slots[slot]
@@ -47,7 +47,7 @@ export class DeadlineWheel<Entry extends Deadline> {
     this.#size++
   }
 
-  /** Takes it out; nothing happens if it is not in. */
+  /** Removes the entry if it is in the wheel. */
   remove(entry: Entry): void {
     if (entry.slot === -1) return
     const { previous, next } = entry
@@ -60,7 +60,7 @@ export class DeadlineWheel<Entry extends Deadline> {
     this.#size--
   }
 
-  /** Takes out what is due at `nowMs`, in no particular order. */
+  /** Removes and returns the entries that are due at `nowMs`, in no particular order. */
   advance(nowMs: number): Entry[] {
     const target = Math.floor(nowMs / TICK_MS)
     const steps = Math.min(target - this.#tick, SLOTS)

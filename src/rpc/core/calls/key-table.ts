@@ -1,18 +1,18 @@
-/** What is known of one piece of work. */
+/** The stored state of one idempotency key. */
 export interface KeyEntry {
-  /** Of the arguments: the same work has the same. */
+  /** Digest of the arguments, which detects a key reused for another request. */
   readonly digest: string
-  /** Undefined while it is being done, or if whoever did it ended before it could say. */
+  /** The encoded result. Undefined while the call is running, or if its process died before storing the result. */
   readonly answer: Uint8Array | undefined
 }
 
-/** How a store of keys is at one moment. */
+/** Current size of an idempotency-key store. */
 export interface DedupeStatus {
-  /** Keys that are known. */
+  /** Number of stored keys. */
   readonly keys: number
-  /** Of keys and answers, about. */
+  /** Approximate size of keys and results, in bytes. */
   readonly bytes: number
-  /** Answers that were dropped before their time; none where there is an id. */
+  /** Number of results evicted before their TTL. Always 0 for a durable store. */
   readonly evicted: number
 }
 
@@ -23,12 +23,12 @@ interface Entry {
   bytes: number
 }
 
-/** What an entry takes beyond its key and answer, bytes: maps, objects, the digest. */
+/** Estimated overhead of an entry beyond its key and result, in bytes. */
 const ENTRY_BYTES = 256
 
 /**
- * Keys of work that was begun, and its answers, until their time is up. All have the same time to live, so that the
- * oldest is always the first to go. Who adds looks whether there is room.
+ * Idempotency keys and their results, in memory. All entries have the same TTL, so they expire in insertion order. The
+ * caller enforces size limits.
  */
 export class KeyTable {
   readonly #entries = new Map<string, Entry>()
@@ -43,7 +43,7 @@ export class KeyTable {
     return this.#entries.size
   }
 
-  /** Of keys and answers, about. */
+  /** Approximate size of keys and results. */
   get bytes(): number {
     return this.#bytes
   }
@@ -56,7 +56,7 @@ export class KeyTable {
     this.restore(key, digest, nowMs + this.#ttlMs)
   }
 
-  /** The same for one that was begun in an earlier life. */
+  /** Adds an entry with a given expiry time, as during recovery. */
   restore(key: string, digest: string, expiresMs: number): void {
     this.delete(key)
     const bytes = ENTRY_BYTES + 2 * key.length
@@ -64,7 +64,7 @@ export class KeyTable {
     this.#bytes += bytes
   }
 
-  /** Nothing happens if its time is up already. */
+  /** Stores a result. Does nothing if the key has expired. */
   answer(key: string, answer: Uint8Array): void {
     const entry = this.#entries.get(key)
     if (entry === undefined) return
@@ -81,7 +81,7 @@ export class KeyTable {
     this.#bytes -= entry.bytes
   }
 
-  /** Drops those whose time is up. */
+  /** Removes expired entries. */
   expire(nowMs: number): void {
     for (const [key, { expiresMs }] of this.#entries) {
       if (expiresMs > nowMs) return
@@ -89,7 +89,7 @@ export class KeyTable {
     }
   }
 
-  /** Drops the oldest that has its answer; false if there is none. */
+  /** Evicts the oldest entry that has a result. Returns false if there is none. */
   evict(): boolean {
     for (const [key, { answer }] of this.#entries) {
       if (answer === undefined) continue
@@ -99,7 +99,7 @@ export class KeyTable {
     return false
   }
 
-  /** The one that was begun first. */
+  /** Returns the oldest key. */
   oldest(): string | undefined {
     for (const key of this.#entries.keys()) return key
     return undefined

@@ -1,25 +1,25 @@
-/** Upper bounds of the buckets of durations, seconds: those that the RPC conventions of OpenTelemetry advise. */
+/** Upper bounds of the duration buckets, in seconds, as advised by OpenTelemetry's RPC conventions. */
 export const DURATION_BOUNDS_SECONDS: readonly number[] = [
   0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10,
 ]
 
 const BOUNDS_MICROS: readonly number[] = DURATION_BOUNDS_SECONDS.map((seconds) => seconds * 1e6)
 
-/** Codes that one method counts; errors of further ones are counted as `OTHER`. */
+/** Maximum number of error codes per method. Further codes are counted as `OTHER`. */
 const CODES_MAX = 32
 
 export const OK_CODE = 'OK'
 const OTHER_CODE = 'OTHER'
 
-/** Calls that ended with one code. */
+/** Statistics of the calls that ended with one code. */
 export interface CallStatistics {
   count: number
   sumMicros: number
-  /** Calls by duration: one number for each bound, and one for those above all. */
+  /** Call counts by duration: one for each bound, and one for longer calls. */
   readonly buckets: number[]
 }
 
-/** What became of the calls of one method. */
+/** Call counts and durations of one method, by result code. */
 export class MethodStatistics {
   readonly #ok: CallStatistics = noCalls()
   readonly #byCode = new Map<string, CallStatistics>([[OK_CODE, this.#ok]])
@@ -28,7 +28,7 @@ export class MethodStatistics {
     return this.#byCode
   }
 
-  /** A call ended. `code` may come from a handler, so that their number is bounded here. */
+  /** Records a finished call. Handlers choose `code`, so the number of codes is limited. */
   ended(code: string, micros: number): void {
     count(code === OK_CODE ? this.#ok : this.#of(code), micros)
   }

@@ -5,8 +5,8 @@ import { CallTable } from './call-table.ts'
 export type AdmitResult = 'accepted' | 'overloaded' | 'draining'
 
 /**
- * The calls of one connection, seen from the server. A call counts as in flight until its handler has ended, also
- * when it was cancelled long before: a peer that calls and cancels in a loop gets no more than its bound.
+ * The server's table of calls on one connection. A cancelled call counts as in flight until its handler ends, so a peer
+ * cannot exceed the limit by calling and cancelling in a loop.
  */
 export class ServerCalls<Call> {
   readonly #running: CallTable<Call> = new CallTable<Call>()
@@ -19,7 +19,7 @@ export class ServerCalls<Call> {
     this.#max = max
   }
 
-  /** Handlers that have not ended. */
+  /** Number of handlers that have not ended. */
   get inFlight(): number {
     return this.#inFlight
   }
@@ -28,21 +28,23 @@ export class ServerCalls<Call> {
     return this.#draining
   }
 
-  /** Admits a call or says why not. Throws `RPC_PROTOCOL_VIOLATION` unless ids only go up. */
+  /** Decides whether to accept a call. Throws `RPC_PROTOCOL_VIOLATION` unless ids increase. */
   admit(callId: number): AdmitResult {
     if (callId <= this.#lastCallId)
-      throw violation(`call id ${callId} after ${this.#lastCallId}: ids only go up`)
+      throw violation(`call id ${callId} after ${this.#lastCallId}: ids must increase`)
     this.#lastCallId = callId
     if (this.#draining) return 'draining'
     return this.#inFlight >= this.#max ? 'overloaded' : 'accepted'
   }
 
-  /** A call whose answer is still wanted. */
+  /** Returns a call that has neither ended nor been cancelled. */
   get(callId: number): Call | undefined {
     return this.#running.get(callId)
   }
 
-  /** Whether the client ever used this number: a frame for another is a violation, a late one is not. */
+  /**
+   * True if the client may have used this id. A frame for any other id is a protocol violation; a late frame is not.
+   */
   known(callId: number): boolean {
     return callId <= this.#lastCallId
   }
@@ -52,26 +54,26 @@ export class ServerCalls<Call> {
     this.#inFlight++
   }
 
-  /** The answer is no longer wanted; undefined if the call has ended or never was. */
+  /** Cancels and returns a call. Returns undefined if it has ended or never existed. */
   cancel(callId: number): Call | undefined {
     const call = this.#running.get(callId)
     this.#running.delete(callId)
     return call
   }
 
-  /** The handler has ended. True if its answer is still wanted. */
+  /** Records the end of a handler. Returns true if the response must still be sent. */
   finish(callId: number): boolean {
     this.#inFlight--
     return this.#running.delete(callId)
   }
 
-  /** From now on nothing is admitted. Returns the last call id that was. */
+  /** Stops accepting calls and returns the last call id seen. */
   drain(): number {
     this.#draining = true
     return this.#lastCallId
   }
 
-  /** The connection is gone: the calls whose answers nobody can receive. */
+  /** Removes and returns all calls, after the connection was lost. */
   abandon(): Call[] {
     const calls = this.#running.entries().map(([, call]) => call)
     this.#running.clear()

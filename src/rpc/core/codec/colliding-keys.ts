@@ -1,13 +1,13 @@
-/** So few keys are cheap whatever they are. */
+/** Up to this many keys are cheap even if they all collide. */
 const HARMLESS_KEYS = 512
-/** Of keys that nobody chose, far fewer share a bucket: about a dozen of a million. */
+/** Random keys stay far below this: about a dozen per bucket among a million. */
 const BUCKET_KEYS_MAX = 64
 
 /**
- * Whether numbers or bigints were chosen so that a Map or Set of them takes quadratic time: 30 000 such keys, 150 KB on
- * the wire, cost seconds. V8 hashes texts with a secret of the process, but numbers by a function that everyone knows
- * (`ComputeUnseededHash`, `ComputeLongHash`), and of a bigint only the lowest 64 bits. An engine that hashes
- * otherwise makes the check needless, never wrong. Every `step`th of the values is a key.
+ * Detects hash flooding: numbers or bigints chosen so that building a Map or Set takes quadratic time. 30 000 such keys
+ * (150 KB on the wire) cost seconds. V8 seeds its string hash, but hashes numbers with a public function
+ * (`ComputeUnseededHash`, `ComputeLongHash`), and only the low 64 bits of a bigint. On an engine with another hash the
+ * check is unnecessary but harmless. Every `step`th value is a key.
  */
 export function keysCollide(values: readonly unknown[], step: number): boolean {
   const count = values.length / step
@@ -41,7 +41,7 @@ function int32Hash(key: number): number {
   return hash ^ (hash >>> 16)
 }
 
-/** Of 64 bits, as two halves. */
+/** Hashes a 64-bit value given as two halves. */
 function longHash(high: number, low: number): number {
   // ~h + (h << 18)
   let a = (high << 18) | (low >>> 14)

@@ -6,8 +6,9 @@ import { functionInside } from './plain-value.ts'
 import { readText } from './text.ts'
 
 /**
- * JSON, for people and for other languages: what JSON cannot say is refused (bigint, Map, Set, bytes, NaN) instead of
- * being changed on the way; Date becomes text, as everywhere in JSON; undefined becomes null, -0 becomes 0.
+ * The JSON codec, for debugging and for other languages. Values that JSON cannot represent (bigint, Map, Set, bytes,
+ * NaN) are rejected rather than altered. As usual in JSON, a Date becomes a string, undefined becomes null and -0
+ * becomes 0.
  */
 export function jsonCodec(): Codec {
   return { name: 'json', encode: encodeJson, decode: decodeJson }
@@ -26,7 +27,7 @@ function encodeJson(writer: ByteWriter, value: unknown): void {
   writer.utf8(text)
 }
 
-/** `this` holds what is about to be written before its `toJSON()` was asked. */
+/** A replacer for `JSON.stringify`. `this[key]` is the value before `toJSON()`. */
 function refuseLossy(this: unknown, key: string, value: unknown): unknown {
   if (typeof value === 'function') throw functionInside()
   if (typeof value === 'symbol') throw notInJson('it has no symbols')
@@ -37,7 +38,7 @@ function refuseLossy(this: unknown, key: string, value: unknown): unknown {
   return value
 }
 
-/** Bytes and invalid dates say something of themselves that is not what they are. */
+/** Checks the original, because `toJSON()` disguises a Buffer and an invalid date. */
 function refuseLossyObject(original: object, converted: unknown): void {
   if (ArrayBuffer.isView(original)) throw notInJson('it has no bytes')
   if (converted === null && builtInTypeOf(original) === 'Date') throw notInJson('it has no invalid dates')
@@ -58,7 +59,7 @@ function decodeJson(bytes: Uint8Array, start: number, end: number): unknown {
   const problem = sizeProblem(text)
   if (problem) throw invalid(problem)
   try {
-    // The reviver walks every value, so it runs only for texts that could hide the key, escaped or not.
+    // A reviver visits every value, so use it only if the text could contain the key, plain or escaped.
     return text.includes('__proto__') || text.includes('\\u')
       ? JSON.parse(text, refusePrototype)
       : JSON.parse(text)
@@ -73,9 +74,12 @@ function refusePrototype(key: string, value: unknown): unknown {
   return value
 }
 
-/** Scans brackets outside texts: parsing a million of them would already cost seconds. */
+/**
+ * Checks depth and object count by scanning brackets outside strings. Parsing a million objects would already take
+ * seconds.
+ */
 function sizeProblem(text: string): string | undefined {
-  // So few characters cannot open and close more.
+  // A text this short cannot exceed the depth limit.
   if (text.length <= DEPTH_MAX * 2) return undefined
   let depth = 0
   let objects = 0
@@ -93,7 +97,7 @@ function sizeProblem(text: string): string | undefined {
 const QUOTE = 0x22
 const BACKSLASH = 0x5c
 
-/** Index of the quotation mark that closes the text opened at `open`. */
+/** Returns the index of the quotation mark that closes the string opened at `open`. */
 function endOfText(text: string, open: number): number {
   for (let close = text.indexOf('"', open + 1); close !== -1; close = text.indexOf('"', close + 1)) {
     let backslashes = 0

@@ -6,7 +6,7 @@ import type { HostTypes } from './host-types.ts'
 import { BIGINT_BYTES_MAX, EXTENSION, UINT32 } from './messagepack-format.ts'
 import { readText, TextCache } from './text.ts'
 
-/** Farther from 1970 there are no dates (ECMA-262 §21.4.1.1). */
+/** The largest time value of a Date (ECMA-262 §21.4.1.1). */
 const DATE_MS_MAX = 8.64e15
 const NANOSECONDS = 1_000_000_000
 
@@ -14,8 +14,8 @@ const LOADED_BYTES = new Uint8Array(8)
 const LOADED = new DataView(LOADED_BYTES.buffer)
 
 /**
- * Reads MessagePack from bytes of strangers: memory follows the bytes that are there, never a claimed length;
- * nesting and the number of objects are bounded; a key `__proto__` is refused, every other key becomes an own property.
+ * Decodes untrusted MessagePack. Allocation follows the bytes present, never a declared length. Depth and object count
+ * are limited. The key `__proto__` is rejected, and every other key becomes an own property.
  */
 export class MessagePackDecoder {
   readonly #host: HostTypes
@@ -30,7 +30,7 @@ export class MessagePackDecoder {
     this.#host = host
   }
 
-  /** The one value that fills [start, end). */
+  /** Decodes the single value that fills [start, end). */
   decode(bytes: Uint8Array, start: number, end: number): unknown {
     this.#bytes = bytes
     this.#at = start
@@ -119,7 +119,7 @@ export class MessagePackDecoder {
 
   #array(count: number, depth: number): unknown[] {
     this.#checkContainer(count, 1, depth)
-    // The arguments of most calls; a list that grows by itself begins with room for 17.
+    // Most calls have one argument. An array that grows by `push` starts with a capacity of 17.
     if (count === 1) return [this.#value(depth)]
     const values: unknown[] = []
     for (let i = 0; i < count; i++) values.push(this.#value(depth))
@@ -224,7 +224,7 @@ export class MessagePackDecoder {
     return new Set(members)
   }
 
-  /** The array inside an extension, which must fill it. */
+  /** Decodes the array inside an extension value, which it must fill exactly. */
   #nested(at: number, length: number, depth: number): unknown[] {
     this.#count(HEAVY_OBJECT_COST)
     const outerEnd = this.#end
@@ -260,7 +260,9 @@ export class MessagePackDecoder {
     return this.#load(this.#take(4), 4).getUint32(0)
   }
 
-  /** A view of `length` bytes, at most 8, until the next load: one on the message itself costs more than reading it. */
+  /**
+   * Copies up to 8 bytes into a shared view, valid until the next load. Creating a view of the message would cost more.
+   */
   #load(at: number, length: number): DataView {
     for (let i = 0; i < length; i++) LOADED_BYTES[i] = this.#bytes[at + i]!
     return LOADED
@@ -274,7 +276,7 @@ export class MessagePackDecoder {
   }
 }
 
-/** Milliseconds; what is shorter than one is cut off. */
+/** Converts a timestamp to whole milliseconds, rounding down. */
 function timeOf(seconds: number, nanoseconds: number): number {
   const ms = seconds * 1000 + Math.floor(nanoseconds / 1_000_000)
   if (nanoseconds >= NANOSECONDS || Math.abs(ms) > DATE_MS_MAX)

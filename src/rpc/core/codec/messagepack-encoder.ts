@@ -4,13 +4,13 @@ import type { HostTypes } from './host-types.ts'
 import { BIGINT_BYTES_MAX, EXTENSION, UINT32 } from './messagepack-format.ts'
 import { functionInside, plainRecord, refuseOpaque, unencodable } from './plain-value.ts'
 
-/** What the objects of the message that is being written count as. */
+/** Object cost of the message being encoded. */
 let objects = 0
 
 /** Appends `value` in MessagePack. Properties that are undefined are left out, as in JSON. */
 export function encodeMessage(writer: ByteWriter, value: unknown, host: HostTypes): void {
   const start = writer.length
-  // A `toJSON` may encode a message of its own meanwhile.
+  // A `toJSON` method may encode another message reentrantly.
   const outer = objects
   objects = 0
   try {
@@ -53,7 +53,7 @@ function encodeObject(writer: ByteWriter, value: object, host: HostTypes, depth:
   if (depth > DEPTH_MAX) throw unencodable(`nested deeper than ${DEPTH_MAX} levels, or a cycle`)
   objects += OBJECT_COST
   if (Array.isArray(value)) encodeArray(writer, value, host, depth)
-  // Most objects are: they need not be asked what else they could be.
+  // Fast path for plain objects, which are the most common.
   else if (isOrdinary(value)) encodeRecord(writer, value, host, depth)
   else if (host.isBuffer(value)) (host.tagsBuffers ? encodeBuffer : encodeBytes)(writer, value)
   else if (value instanceof Uint8Array) encodeBytes(writer, value)
@@ -79,7 +79,7 @@ function encodePlain(writer: ByteWriter, value: object, host: HostTypes, depth: 
     encodeRecord(writer, value as Record<string, unknown>, host, depth)
     return
   }
-  // What stands for it counts, not itself.
+  // Count the result of `toJSON()` instead of the object.
   objects -= OBJECT_COST
   encodeMessagePack(writer, record, host, depth)
 }
@@ -100,7 +100,7 @@ function encodeText(writer: ByteWriter, text: string): void {
     reserve(writer, needed)
     writer.utf8(text)
   }
-  // A shorter text never needs more than its guess, so the header is the larger of both.
+  // The UTF-8 length is never below the UTF-16 length, so the header can only grow.
   const header = Math.max(guess, needed)
   if (header === 1) writer.setUint8At(start, 0xa0 | length)
   else if (header === 2) {
@@ -116,7 +116,7 @@ function encodeText(writer: ByteWriter, text: string): void {
   }
 }
 
-/** A text of so many UTF-16 units fits the shortest form whatever they are: each becomes at most three bytes. */
+/** A string of up to this many UTF-16 units always fits a fixstr, because each takes at most three bytes. */
 const TINY_TEXT = 10
 
 function textHeaderBytes(length: number): number {
@@ -206,7 +206,7 @@ function encodeRecord(
   if (count !== keys.length) patchCount(writer, start, keys.length, count)
 }
 
-/** Corrects the header of a map of `written` entries, which keeps its size. */
+/** Corrects the count in a map header that was written for `written` entries. The header keeps its size. */
 function patchCount(writer: ByteWriter, start: number, written: number, count: number): void {
   if (written < 16) writer.setUint8At(start, 0x80 | count)
   else if (written < 0x1_0000) {
@@ -307,7 +307,7 @@ function encodeSet(writer: ByteWriter, set: ReadonlySet<unknown>, host: HostType
 
 const NESTED_HEADER_BYTES = 6
 
-/** An ext 32 header whose length is written afterwards, of an object with a list in it; returns where it starts. */
+/** Writes an ext 32 header whose length is filled in later, for a Map or Set. Returns its offset. */
 function beginNested(writer: ByteWriter, type: number): number {
   objects += HEAVY_OBJECT_COST
   const start = writer.length

@@ -16,5 +16,5 @@ export const EXTENSION = {
 
 export const UINT32 = 0x1_0000_0000
 
-/** A bigint of more bytes is refused in both directions: turning it into a number takes quadratic time. */
+/** Maximum size of a bigint, for encoding and decoding. Converting a longer one takes quadratic time. */
 export const BIGINT_BYTES_MAX = 1024

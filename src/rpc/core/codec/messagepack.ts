@@ -4,7 +4,7 @@ import type { HostTypes } from './host-types.ts'
 import { MessagePackDecoder } from './messagepack-decoder.ts'
 import { encodeMessage } from './messagepack-encoder.ts'
 
-/** The default codec. Everything plain survives, also bigint, Date, Map, Set, Uint8Array, Buffer and undefined. */
+/** The default codec. It preserves plain data, bigint, Date, Map, Set, Uint8Array, Buffer and undefined. */
 export function messagePackCodec(host: HostTypes): Codec {
   const decoder = new MessagePackDecoder(host)
   return {

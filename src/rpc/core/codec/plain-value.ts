@@ -4,7 +4,7 @@ import { rpcError } from '../errors/errors.ts'
 /** Types that the codec carries. One that reaches `plainRecord` was made in another realm, such as a `vm` context. */
 const CARRIED_TYPES: readonly string[] = ['Date', 'Map', 'Set']
 
-/** An object as the record that goes on the wire: its own `toJSON()` if it has one, else its own properties. */
+/** Returns the value to encode for an object: the result of `toJSON()` if it has one, otherwise the object itself. */
 export function plainRecord(value: object): unknown {
   const type = builtInTypeOf(value)
   if (CARRIED_TYPES.includes(type)) throw unencodable(`a ${type} of another realm has no form on the wire`)
@@ -30,16 +30,16 @@ export function unencodable(why: string): FenbuError {
   )
 }
 
-/** The same refusal, told with what it is about; any other error as it is. */
+/** Adds the name of the value to an `RPC_VALUE_UNENCODABLE` error. Returns other errors unchanged. */
 export function unencodableIn(what: string, error: unknown): unknown {
   if (!isFenbuError(error, 'RPC_VALUE_UNENCODABLE')) return error
   return rpcError(error.code, `${what} cannot be sent: ${error.message}`, { cause: error.cause })
 }
 
-/** Functions are taken out of the arguments of a call before; whoever meets one meets it elsewhere. */
+/** The error for a function that reaches a codec. Top-level function arguments are removed before encoding. */
 export function functionInside(): FenbuError {
   return rpcError(
     'RPC_VALUE_UNENCODABLE',
-    'a function crosses only as an argument of its own, not inside of another value nor as an answer: pass it beside that',
+    'a function can be sent only as a top-level argument, not inside another value or as a result; pass it as a separate argument',
   )
 }

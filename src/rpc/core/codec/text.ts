@@ -2,10 +2,10 @@ import { rpcError } from '../errors/errors.ts'
 
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** Texts up to this many bytes are decoded by hand: cheaper than a crossing into the decoder. */
+/** Strings up to this many bytes are decoded in JavaScript, which is cheaper than calling `TextDecoder`. */
 const SHORT_BYTES = 16
 
-/** `length` bytes of UTF-8 at `at`; ill-formed text is `RPC_BODY_INVALID`. */
+/** Decodes `length` bytes of UTF-8 at `at`. Throws `RPC_BODY_INVALID` if they are malformed. */
 export function readText(bytes: Uint8Array, at: number, length: number): string {
   if (length <= SHORT_BYTES) {
     const text = readShort(bytes, at, at + length)
@@ -19,10 +19,10 @@ export function readText(bytes: Uint8Array, at: number, length: number): string 
 }
 
 const CODES: number[] = new Array<number>(SHORT_BYTES).fill(0)
-/** One list for each length: a text is made at once, not unit by unit. */
+/** One array for each length, so that a string is built in one call. */
 const CODES_OF: number[][] = Array.from({ length: SHORT_BYTES + 1 }, (_, length) => new Array(length).fill(0))
 
-/** Sequences of one and three well-formed bytes (Latin, Chinese); undefined where the decoder must judge. */
+/** Decodes well-formed one- and three-byte sequences (ASCII, Chinese). Returns undefined for anything else. */
 function readShort(bytes: Uint8Array, start: number, end: number): string | undefined {
   let count = 0
   for (let i = start; i < end; i++) {
@@ -45,7 +45,7 @@ function readShort(bytes: Uint8Array, start: number, end: number): string | unde
 
 const CACHE_ENTRIES = 512
 
-/** Remembers short ASCII texts that come again and again, such as the keys of records. Bounded, overwrites. */
+/** A fixed-size cache of short ASCII strings that recur, such as record keys. A collision overwrites. */
 export class TextCache {
   readonly #texts: string[] = new Array<string>(CACHE_ENTRIES).fill('')
 

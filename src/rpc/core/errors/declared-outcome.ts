@@ -4,10 +4,9 @@ const declared = new WeakMap<object, Outcome>()
 const OUTCOMES: readonly Outcome[] = ['not-executed', 'executed', 'unknown']
 
 /**
- * Says on purpose what the caller of a handler may conclude from the error that the handler throws:
- * `throw declareOutcome(new FenbuError('SHOP_SOLD_OUT', 'not-executed', 'none left'), 'not-executed')`. Without it the
- * outcome that an error carries is not believed across processes: it speaks of the one operation that failed, not of
- * what the handler did before it. Returns the error.
+ * Declares the outcome that the caller sees when a handler throws this error, and returns the error: `throw
+ * declareOutcome(new FenbuError('SHOP_SOLD_OUT', 'not-executed', 'none left'), 'not-executed')`. Without it the caller
+ * sees `unknown`, because an error's own outcome describes one failed operation, not what the handler did before it.
  */
 export function declareOutcome<Failure extends FenbuError>(error: Failure, outcome: Outcome): Failure {
   if (!isFenbuError(error)) throw invalidOption('declareOutcome', 'error', error, 'a FenbuError')
@@ -17,7 +16,7 @@ export function declareOutcome<Failure extends FenbuError>(error: Failure, outco
   return error
 }
 
-/** What the method as a whole is known to have done; `unknown` unless its handler declared it. */
+/** Returns the outcome of the whole method: `unknown` unless the handler declared one. */
 export function declaredOutcome(error: FenbuError): Outcome {
   return declared.get(error) ?? 'unknown'
 }

@@ -53,8 +53,8 @@ export type RpcErrorCode =
 export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
   RPC_PREFACE_INVALID: {
     outcome: 'not-executed',
-    meaning: 'The first bytes of a connection are not those of this protocol.',
-    remedy: 'Check host and port: something else listens or calls there.',
+    meaning: 'The first bytes of a connection are not the fenbu RPC preface.',
+    remedy: 'Check host and port: the peer uses another protocol.',
   },
   RPC_VERSION_MISMATCH: {
     outcome: 'not-executed',
@@ -68,81 +68,87 @@ export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
   },
   RPC_FRAME_INVALID: {
     outcome: 'unknown',
-    meaning: 'A frame has an unknown type or fields that do not fit; the connection was closed.',
-    remedy: 'The peer is broken, hostile, or speaks another version.',
+    meaning: 'A frame has an unknown type or malformed fields. The connection was closed.',
+    remedy: 'Check the peer: it is faulty, malicious, or uses another protocol version.',
   },
   RPC_FRAME_UNSUPPORTED: {
     outcome: 'not-executed',
-    meaning: 'A frame type is reserved for a feature that this version does not have.',
+    meaning: 'A frame or flag belongs to a feature that was not negotiated.',
     remedy: 'Send such frames only after the peer announced the feature in its HELLO.',
   },
   RPC_PROTOCOL_VIOLATION: {
     outcome: 'unknown',
-    meaning: 'A frame came where the protocol does not allow it; the connection was closed.',
-    remedy: 'The peer is broken or hostile; the message names the rule.',
+    meaning: 'A frame arrived where the protocol does not allow it. The connection was closed.',
+    remedy: 'Check the peer: it is faulty or malicious. The message names the violated rule.',
   },
   RPC_DEFINITION_LIMIT: {
     outcome: 'not-executed',
-    meaning: 'A connection defined more methods than the server keeps for one connection.',
-    remedy: 'Open another connection for further methods, as the client of this library does by itself.',
+    meaning: 'A client defined more methods than the server allows on one connection.',
+    remedy: 'Open another connection for further methods. The fenbu client does this automatically.',
   },
   RPC_UNAUTHENTICATED: {
     outcome: 'not-executed',
-    meaning: 'One side did not prove to the other who it is, so that no call was made.',
+    meaning: 'The client or the server failed authentication, so the call was not made.',
     remedy:
-      'Check the credentials of the client and what the server accepts; the message says which side refused.',
+      "Compare the client's credentials with the server's authenticate option. The message says which side refused.",
   },
   RPC_UNAUTHORIZED: {
     outcome: 'not-executed',
-    meaning: 'The server knows who calls, and does not let that principal call this method.',
-    remedy: 'Call as someone who may, or change what authorize answers for this principal.',
+    meaning: "The server's authorize hook does not allow this principal to call this method.",
+    remedy: 'Use credentials that are allowed, or change the authorize hook.',
   },
   RPC_NO_INSTANCE: {
     outcome: 'not-executed',
-    meaning: 'The registry lists no instance of the service that fits version and group and takes calls.',
-    remedy: 'Start a provider, or correct service, version or group; the message says what is listed.',
+    meaning:
+      'The registry lists no instance of the service that matches version and group and accepts calls.',
+    remedy:
+      'Start a provider, or correct the service name, version or group. The message shows what is listed.',
   },
   RPC_UNREACHABLE: {
     outcome: 'not-executed',
-    meaning: 'No connection to the instance could be made.',
-    remedy: 'Check that the provider runs and that its registered address can be reached; see the cause.',
+    meaning: 'The client could not connect to the instance.',
+    remedy:
+      'Check that the provider is running and its registered address is reachable (advertiseHost). See the cause.',
   },
   RPC_CONNECTION_LOST: {
     outcome: 'unknown',
-    meaning: 'The connection broke while the call was under way.',
-    remedy: 'Call again if the method may run twice; declare it idempotent to have that done for you.',
+    meaning: 'The connection was lost while the call was in flight.',
+    remedy:
+      'Retry if the method is safe to run twice. Declare it idempotent to have the client retry automatically.',
   },
   RPC_INSTANCE_SILENT: {
     outcome: 'unknown',
-    meaning: 'The instance gave no sign of life while the call was under way, and the attempt was given up.',
-    remedy: 'The provider is frozen, blocks its event loop, or the network swallows its packets.',
+    meaning: 'The instance sent nothing and did not respond to a PING, so the attempt was abandoned.',
+    remedy:
+      'Check whether the provider is frozen or blocks its event loop, or the network drops its packets.',
   },
   RPC_DEADLINE_EXCEEDED: {
     outcome: 'unknown',
-    meaning: 'The call took longer than its deadline allows.',
-    remedy: 'Raise timeoutMs, or make the method faster; look at the journey of the call for the slow part.',
+    meaning: 'The call did not finish before its deadline.',
+    remedy:
+      'Raise timeoutMs or make the method faster. The call trace (onCallTrace) shows where the time went.',
   },
   RPC_CANCELLED: {
     outcome: 'unknown',
-    meaning: 'The caller no longer wants the answer.',
-    remedy: 'Nothing: a handler sees this as the reason of its signal.',
+    meaning: 'The caller cancelled the call.',
+    remedy: 'No action is needed. A handler sees this error as the reason of its signal.',
   },
   RPC_OVERLOADED: {
     outcome: 'not-executed',
-    meaning: 'The server has as many calls in flight as it allows, and refused this one before the handler.',
-    remedy: 'Call less at once, add providers, or raise maxInFlight.',
+    meaning: 'The server reached its limit on calls in flight or on their memory, and rejected the call.',
+    remedy: 'Reduce concurrency, add providers, or raise the limit that the message names.',
   },
   RPC_QUEUE_FULL: {
     outcome: 'not-executed',
     meaning:
-      'Too many calls wait for a connection to this address, for its answers, or for the first list of instances.',
+      'Too many calls are waiting for a connection, for capacity on it, or for the first instance list.',
     remedy:
-      'The registry or the provider is unreachable, or too slow for this load; call less at once or add providers.',
+      'The registry or the provider is unreachable or too slow. Reduce concurrency, add providers, or raise maxQueued.',
   },
   RPC_DRAINING: {
     outcome: 'not-executed',
-    meaning: 'The server is about to stop and takes no new calls.',
-    remedy: 'Call another instance, as the client of this library does by itself.',
+    meaning: 'The server is shutting down and accepts no new calls.',
+    remedy: 'Call another instance. The fenbu client does this automatically.',
   },
   RPC_NO_SUCH_SERVICE: {
     outcome: 'not-executed',
@@ -157,103 +163,105 @@ export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
   RPC_BODY_INVALID: {
     outcome: 'not-executed',
     meaning: 'Arguments or a result cannot be decoded.',
-    remedy: 'The sender is broken or hostile, or nests deeper than 64 levels.',
+    remedy: 'Check the sender: it is faulty or malicious, or the value is nested deeper than 64 levels.',
   },
   RPC_VALUE_UNENCODABLE: {
     outcome: 'not-executed',
-    meaning: 'A value has no form on the wire, such as a function, a promise or a cycle.',
+    meaning: 'A value cannot be serialized, such as a nested function, a promise or a cycle.',
     remedy: 'Pass plain data: objects, arrays, strings, numbers, bigint, Date, Map, Set, Uint8Array.',
   },
   RPC_INPUT_INVALID: {
     outcome: 'not-executed',
-    meaning: 'Arguments of a call do not fit the schemas of the method, which was not run.',
+    meaning: 'The arguments do not match the schemas of the method, which did not run.',
     remedy: 'Correct what the message names; InputInvalid.is(error) gives all issues with their paths.',
   },
   RPC_OUTPUT_INVALID: {
     outcome: 'executed',
-    meaning: 'A method ran, and its answer does not fit its schema; the answer stays at the provider.',
-    remedy:
-      'Look for the id of the message in the log of the provider, and correct the method or its schema.',
+    meaning: 'The method ran, but its result does not match its schema and was not sent.',
+    remedy: "Search the provider's log for the id in the message, and correct the method or its schema.",
   },
   RPC_PAYLOAD_TOO_LARGE: {
     outcome: 'not-executed',
-    meaning: 'A message is longer than the peer accepts.',
-    remedy: 'Send less at once, or raise maxFrameBytes at the receiver.',
+    meaning: 'A message is larger than the receiver accepts.',
+    remedy: 'Send smaller messages, use a stream, or raise maxFrameBytes on the receiver.',
   },
   RPC_COMPRESSION_INVALID: {
     outcome: 'not-executed',
     meaning:
-      'A compressed body does not inflate to what it says, or would inflate to a hundred times its size and more.',
-    remedy: 'The sender is broken or hostile; this library sends what compresses so well as it is.',
+      'A compressed body does not inflate to its declared size, or its compression ratio is above 100.',
+    remedy:
+      'Check the sender: it is faulty or malicious. fenbu sends such highly compressible bodies uncompressed.',
   },
   RPC_METADATA_INVALID: {
     outcome: 'not-executed',
-    meaning: 'The metadata of a call is malformed or above its bounds.',
-    remedy: 'Metadata is for a few short texts: at most 64 entries and 8 KiB.',
+    meaning: 'The metadata of a call is malformed or exceeds its limits.',
+    remedy: 'Send at most 64 string entries and 8 KiB of metadata.',
   },
   RPC_REQUEST_INVALID: {
     outcome: 'not-executed',
-    meaning: 'An HTTP request is no call: its path, method, type, host or a header says something else.',
+    meaning:
+      'An HTTP request is not a valid call: its path, method, content type, host or a header is wrong.',
     remedy: 'Send POST /service/method with Content-Type: application/json; the message names what is wrong.',
   },
   RPC_INTERNAL: {
     outcome: 'unknown',
-    meaning: 'The handler failed with an error that is not meant for callers.',
+    meaning: 'The handler threw an error other than a FenbuError, which is hidden from callers.',
     remedy:
-      'Look for the id of the message in the log of the provider; throw a FenbuError to tell callers more.',
+      "Search the provider's log for the id in the message. Throw a FenbuError to send callers a code and message.",
   },
   RPC_STREAMS_UNSUPPORTED: {
     outcome: 'executed',
-    meaning: 'A call needs a stream, and the other side has not announced that it carries streams.',
+    meaning: 'A call needs a stream, but the peer does not support streams.',
     remedy: 'Upgrade the older side, or use a method with single values.',
   },
   RPC_NOT_A_STREAM: {
     outcome: 'executed',
-    meaning: 'The answer of a method that returns one value was iterated.',
+    meaning: 'The caller iterated a call whose method returns a single value.',
     remedy: 'Use await instead of for await.',
   },
   RPC_IS_A_STREAM: {
     outcome: 'executed',
-    meaning: 'The answer of a method that streams was awaited like one value.',
+    meaning: 'The caller awaited a call whose method returns a stream.',
     remedy: 'Use for await instead of await; the same call can still be iterated.',
   },
   RPC_STREAM_STALLED: {
     outcome: 'executed',
-    meaning: 'A stream waited too long for its consumer to take messages, and the server ended it.',
+    meaning: 'The server ended a stream because its consumer read nothing for streamStallMs.',
     remedy: 'Read faster, end the stream instead of leaving it unread, or raise streamStallMs of the server.',
   },
   RPC_STREAM_UNREAD: {
     outcome: 'executed',
-    meaning: 'Nobody iterated a stream for a minute after it was opened, so the client ended it.',
-    remedy: 'Iterate what a streaming method returns, or do not call it.',
+    meaning: 'The client cancelled a stream that was not iterated within a minute of being opened.',
+    remedy: 'Iterate the result of a streaming method, or do not call it.',
   },
   RPC_CALLBACKS_UNSUPPORTED: {
     outcome: 'not-executed',
     meaning:
-      'A call brings a function to where none can be called, or brings none to a method that needs one.',
-    remedy: 'Call such methods over the binary protocol with a current version; HTTP takes values alone.',
+      'A call passes a function to a server without callback support, or omits a function that the method requires.',
+    remedy: 'Call such methods over the binary protocol with a current version. HTTP cannot carry functions.',
   },
   RPC_CALLBACK_INVALID: {
     outcome: 'executed',
-    meaning:
-      'What a function of a caller was given, or what it returned, does not fit the schema that callback() has for it.',
-    remedy: 'Read the cause of the error: it has the issues. The handler is at fault for what it gave.',
+    meaning: 'The arguments or the result of a callback do not match the schemas given to callback().',
+    remedy:
+      'The cause lists the issues. Fix the handler for wrong arguments, and the caller for a wrong result.',
   },
   RPC_CALLBACK_ENDED: {
     outcome: 'not-executed',
-    meaning: 'A function of a caller was called after the call that brought it had ended.',
+    meaning: 'A handler invoked a callback after its call had ended.',
     remedy:
-      'Call it before the handler returns, or return a stream that lives longer; await what it returns.',
+      'Invoke and await the callback before the handler returns, or return a stream to keep the call open.',
   },
   RPC_CALLBACK_LIMIT: {
     outcome: 'not-executed',
-    meaning: 'A handler called functions of its caller faster than they answer.',
-    remedy: 'Await what such a function returns before calling it again, or answer with a stream.',
+    meaning: 'A handler has too many pending callbacks.',
+    remedy: 'Await each callback before invoking the next, or return a stream.',
   },
   RPC_CALLBACK_FAILED: {
     outcome: 'unknown',
-    meaning: 'A function of a caller failed with an error that is not meant for others.',
-    remedy: 'Look for the id of the message in the log of the caller; throw a FenbuError to tell more.',
+    meaning: 'A callback threw an error other than a FenbuError, which is hidden from the handler.',
+    remedy:
+      "Search the caller's log for the id in the message. Throw a FenbuError to send a code and message.",
   },
   RPC_NOT_REMOTE: {
     outcome: 'not-executed',
@@ -262,7 +270,7 @@ export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
   },
   RPC_METHODS_INVALID: {
     outcome: 'not-executed',
-    meaning: 'What was given to provide() does not say which methods are remote.',
+    meaning: 'The arguments of provide() or defineService() do not specify a valid set of remote methods.',
     remedy: 'Give a plain object of functions, or list the methods of a class instance in options.methods.',
   },
   RPC_ALREADY_PROVIDED: {
@@ -273,22 +281,22 @@ export const RPC_ERRORS: ErrorTable<RpcErrorCode> = {
   RPC_NO_CURRENT_CALL: {
     outcome: 'not-executed',
     meaning: 'currentCall() was used outside a handler.',
-    remedy: 'Use it in a remote method or in what that method awaits.',
+    remedy: 'Call it in a remote method, or in code that the method awaits.',
   },
   RPC_KEY_REUSED: {
     outcome: 'not-executed',
-    meaning: 'An idempotency key came again with other arguments than the first time.',
-    remedy: 'Make a new key for each piece of work, and repeat a call with exactly the arguments it had.',
+    meaning: 'An idempotency key was reused with different arguments.',
+    remedy: 'Use a new key for each logical request, and retry with exactly the same arguments.',
   },
   RPC_KEY_UNANSWERED: {
     outcome: 'unknown',
     meaning:
-      'A call with this idempotency key was begun before, and how it ended is not known or was not kept.',
-    remedy: 'Look at what the method leaves behind whether it ran; a new key makes it run again.',
+      'A call with this idempotency key was started earlier, but its result is unknown or was not stored.',
+    remedy: "Check the method's effects to see whether it ran. A new key runs it again.",
   },
   RPC_KEYS_FULL: {
     outcome: 'not-executed',
-    meaning: 'The provider keeps as many idempotency keys as it may, and takes no new ones.',
+    meaning: "The provider's store of idempotency keys is full.",
     remedy: 'Raise maxEntries or maxBytes, lower ttlMs, or give keys only to calls that need them.',
   },
   RPC_CLOSED: {

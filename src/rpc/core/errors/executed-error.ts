@@ -1,10 +1,10 @@
 import { FenbuError } from '../../../base/index.ts'
 import { rpcError } from './errors.ts'
 
-/** Why a value that came back cannot be read: whatever was called ran, only what it gave is unreadable. */
+/** Gives a decoding error the outcome `executed`: the method ran, but its result is unreadable. */
 export function asExecuted(cause: unknown): FenbuError {
   if (cause instanceof FenbuError) return new FenbuError(cause.code, 'executed', cause.message, { cause })
-  return rpcError('RPC_BODY_INVALID', `what came cannot be decoded: ${String(cause)}`, {
+  return rpcError('RPC_BODY_INVALID', `the received value cannot be decoded: ${String(cause)}`, {
     outcome: 'executed',
     cause,
   })

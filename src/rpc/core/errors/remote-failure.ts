@@ -6,11 +6,11 @@ import { FRAMES, type FrameFields } from '../wire/frames.ts'
 import { rpcError } from './errors.ts'
 
 export const OUTCOMES: readonly Outcome[] = ['not-executed', 'executed', 'unknown']
-/** What an error code looks like. */
+/** The format of an error code. */
 export const ERROR_CODE: RegExp = /^[A-Z][A-Z0-9_]{0,99}$/
 export const MESSAGE_CHARS_MAX = 4096
 
-/** An error as it crosses the wire: never a stack, never a class name. */
+/** The wire form of an error. It never includes a stack or a class name. */
 export interface RemoteFailure {
   readonly code: string
   readonly outcome: Outcome
@@ -19,7 +19,7 @@ export interface RemoteFailure {
   readonly details: unknown
 }
 
-/** A failed call of another process: what its provider said, with the data it attached. */
+/** An error received from another process, with the data that it attached in `details`. */
 export class RemoteError extends FenbuError {
   readonly details: unknown
 
@@ -29,7 +29,7 @@ export class RemoteError extends FenbuError {
   }
 }
 
-/** Appends an ERROR frame. `elsewhere`: refused before the handler, another instance may take the call. */
+/** Appends an ERROR frame. `elsewhere` means that the handler did not run and another instance may take the call. */
 export function encodeError(
   writer: ByteWriter,
   callId: number,
@@ -53,7 +53,7 @@ export function encodeError(
   endFrame(writer, start)
 }
 
-/** Makes the error of the caller. Throws `RPC_FRAME_INVALID` for fields that no server writes. */
+/** Decodes an ERROR frame. Throws `RPC_FRAME_INVALID` for malformed fields. */
 export function decodeError(fields: FrameFields<'ERROR'>, codec: Codec): RemoteError {
   const outcome = OUTCOMES[fields.outcome]
   if (outcome === undefined || !ERROR_CODE.test(fields.code))

@@ -1,7 +1,7 @@
 import { ByteWriter } from '../../../bytes/index.ts'
 import { rpcError } from '../errors/errors.ts'
 
-/** A message that comes in fragments. Its memory grows with what has arrived, whatever the size of the fragments. */
+/** Reassembles a fragmented message. Memory grows with the bytes received, whatever the size of the fragments. */
 export class Assembly {
   readonly #writer = new ByteWriter(0)
   readonly #maxBytes: number
@@ -20,12 +20,12 @@ export class Assembly {
     if (length > this.#maxBytes)
       throw rpcError(
         'RPC_PROTOCOL_VIOLATION',
-        `a message in fragments of ${length} bytes so far; this side takes ${this.#maxBytes}`,
+        `a fragmented message has reached ${length} bytes; the limit is ${this.#maxBytes}`,
       )
     this.#writer.bytes(piece)
   }
 
-  /** The whole message. */
+  /** Returns the complete message. */
   take(): Uint8Array {
     return this.#writer.take(0)
   }

@@ -1,7 +1,7 @@
 import { rpcError } from '../errors/errors.ts'
 import { Assembly } from './assembly.ts'
 
-/** A body that arrived whole, as it crossed. */
+/** A complete body in its wire form. */
 export interface Body {
   readonly bytes: Uint8Array
   readonly compressed: boolean
@@ -9,13 +9,13 @@ export interface Body {
 
 interface Unfinished {
   readonly assembly: Assembly
-  /** Undefined before the first piece. */
+  /** Undefined before the first fragment. */
   compressed: boolean | undefined
 }
 
 /**
- * Requests and results of one connection that arrive in MORE frames. Their sender begins one only if all of it fits
- * into the bound, so that what is begun can always end.
+ * Reassembles the requests or results of one connection that arrive in MORE frames. The sender starts a body only if
+ * all of it fits within the limit, so every started body can complete.
  */
 export class Bodies {
   readonly #unfinished = new Map<number, Unfinished>()
@@ -28,12 +28,12 @@ export class Bodies {
     this.#maxBytes = maxBytes
   }
 
-  /** None is under way. */
+  /** True if no body is incomplete. */
   get empty(): boolean {
     return this.#unfinished.size === 0
   }
 
-  /** Bytes of all that are not whole. */
+  /** Total size of the incomplete bodies, in bytes. */
   get bytes(): number {
     return this.#bytes
   }
@@ -48,21 +48,24 @@ export class Bodies {
     this.#add(assembly, first)
   }
 
-  /** The next piece; returns the whole if it was the last. Throws `RPC_PROTOCOL_VIOLATION`. */
+  /** Adds a fragment, and returns the body if it was the last. Throws `RPC_PROTOCOL_VIOLATION`. */
   add(callId: number, piece: Uint8Array, fragment: boolean, compressed = false): Body | undefined {
     const unfinished = this.#unfinished.get(callId)
     if (unfinished === undefined)
-      throw rpcError('RPC_PROTOCOL_VIOLATION', `MORE for call ${callId}, which is whole`)
+      throw rpcError('RPC_PROTOCOL_VIOLATION', `MORE for call ${callId}, whose body is already complete`)
     unfinished.compressed ??= compressed
     if (unfinished.compressed !== compressed)
-      throw rpcError('RPC_PROTOCOL_VIOLATION', `a body of call ${callId} of which only some is compressed`)
+      throw rpcError(
+        'RPC_PROTOCOL_VIOLATION',
+        `the body of call ${callId} mixes compressed and uncompressed fragments`,
+      )
     this.#add(unfinished.assembly, piece)
     if (fragment) return undefined
     this.drop(callId)
     return { bytes: unfinished.assembly.take(), compressed }
   }
 
-  /** Nobody waits for it any more. */
+  /** Discards the incomplete body of a call. */
   drop(callId: number): void {
     const unfinished = this.#unfinished.get(callId)
     if (unfinished === undefined) return

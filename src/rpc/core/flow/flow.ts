@@ -1,34 +1,37 @@
-/** No call may take longer, whatever its caller wrote, ms: a day. */
+/** Maximum call timeout, in ms (one day). Larger values from a peer are capped. */
 export const TIMEOUT_MS_MAX: number = 86_400_000
 
-/** Messages are cut into frames of this size, so that others come between them. */
+/** Fragment size. Large messages are split so that other calls can interleave. */
 export const FRAGMENT_BYTES: number = 64 * 1024
 
-/** Credit of a stream when it is opened, bytes. An upload has it only once the server grants it. */
+/** Flow-control window of a stream, in bytes. An upload starts at 0 until the server grants it. */
 export const STREAM_WINDOW_BYTES: number = 256 * 1024
 
-/** What each DATA frame costs beyond its bytes: a message of one byte takes memory, too. */
+/** Credit charged for each DATA frame on top of its payload, because even a one-byte message takes memory. */
 export const FRAME_COST_BYTES = 64
 
-/** No message costs a stream more: credit is returned by half windows, so that this much always comes back. */
+/**
+ * Maximum that one message is charged to its stream. Credit returns in half windows, so this much always becomes
+ * available.
+ */
 export const STREAM_COST_MAX: number = STREAM_WINDOW_BYTES / 2
 
 const CONNECTION_WINDOW_MIN: number = 1024 * 1024
 
 /**
- * Credit of all streams of a connection together, and as much again for requests and results that are not whole yet:
- * four of the longest messages that the receiver takes.
+ * Returns the connection window: four of the receiver's largest messages. All streams share it, and incomplete requests
+ * and results have a second window of the same size.
  */
 export function connectionWindowBytes(receiverMaxFrameBytes: number): number {
   return Math.max(CONNECTION_WINDOW_MIN, 4 * receiverMaxFrameBytes)
 }
 
-/** What a message costs the connection: the frames that `SendQueue` cuts it into. */
+/** Returns the connection credit that a message needs, including the frames that `SendQueue` splits it into. */
 export function messageCost(bytes: number): number {
   return bytes + FRAME_COST_BYTES * Math.max(1, Math.ceil(bytes / FRAGMENT_BYTES))
 }
 
-/** What a message that cost the connection so much costs its stream. */
+/** Returns the stream credit that a message with this connection cost needs. */
 export function streamCost(cost: number): number {
   return Math.min(cost, STREAM_COST_MAX)
 }

@@ -3,27 +3,27 @@ import { Assembly } from './assembly.ts'
 import { FRAME_COST_BYTES, STREAM_WINDOW_BYTES, streamCost } from './flow.ts'
 import { ReceiveWindow } from './receive-window.ts'
 
-/** A whole message of a stream, not yet decoded. */
+/** A complete stream message, not yet decoded. */
 export interface ReceivedMessage {
   readonly bytes: Uint8Array
   readonly compressed: boolean
-  /** What it cost the connection. */
+  /** The connection credit that it holds. */
   readonly cost: number
 }
 
-/** What a DATA frame costs its connection. */
+/** Returns the connection credit that a DATA frame needs. */
 export function frameCost(bytes: number): number {
   return bytes + FRAME_COST_BYTES
 }
 
-/** The receiving side of one stream: what its sender may still send, and the message that is not whole yet. */
+/** The receiving side of one stream: enforces its flow-control window and reassembles fragmented messages. */
 export class IncomingStream {
   readonly #window = new ReceiveWindow(STREAM_WINDOW_BYTES)
   readonly #maxMessageBytes: number
   #assembly: Assembly | undefined
-  /** The message that is arriving is compressed. */
+  /** True if the incomplete message is compressed. */
   #compressed = false
-  /** Cost of the message that is arriving, to the connection. */
+  /** Connection credit held by the incomplete message. */
   #cost = 0
   #ended = false
 
@@ -31,20 +31,20 @@ export class IncomingStream {
     this.#maxMessageBytes = maxMessageBytes
   }
 
-  /** The sender has sent its last. */
+  /** True after END or `close`. */
   get ended(): boolean {
     return this.#ended
   }
 
   /**
-   * One DATA frame; returns the message that it completes, which may share the memory of the frame. Throws
+   * Handles a DATA frame. Returns the message that it completes, which may be a view of the frame. Throws
    * `RPC_PROTOCOL_VIOLATION`.
    */
   receive(piece: Uint8Array, fragment: boolean, compressed = false): ReceivedMessage | undefined {
     if (this.#ended) throw rpcError('RPC_PROTOCOL_VIOLATION', 'DATA after END')
     if (this.#cost === 0) this.#compressed = compressed
     else if (this.#compressed !== compressed)
-      throw rpcError('RPC_PROTOCOL_VIOLATION', 'a message of which only some is compressed')
+      throw rpcError('RPC_PROTOCOL_VIOLATION', 'a message mixes compressed and uncompressed fragments')
     const cost = this.#cost + frameCost(piece.length)
     this.#window.charge(streamCost(cost) - streamCost(this.#cost))
     this.#cost = cost
@@ -59,7 +59,7 @@ export class IncomingStream {
     return { bytes, compressed, cost }
   }
 
-  /** The consumer is done with a message. Returns the credit to give back to the stream now. */
+  /** Marks a message as consumed. Returns the stream credit to grant now. */
   taken({ cost }: ReceivedMessage): number {
     return this.#window.release(streamCost(cost))
   }
@@ -71,7 +71,7 @@ export class IncomingStream {
     this.#ended = true
   }
 
-  /** Forgets the message that is not whole; returns what it cost the connection. */
+  /** Discards the incomplete message and returns the connection credit that it held. */
   close(): number {
     const cost = this.#cost
     this.#assembly = undefined

@@ -2,12 +2,12 @@ import { assert } from '../../../base/index.ts'
 import { messageCost, STREAM_WINDOW_BYTES, streamCost } from './flow.ts'
 import { SendWindow } from './send-window.ts'
 
-/** The sending side of one stream: its credit, and the one message that waits for more of it. */
+/** The sending side of one stream: its credit, and at most one message that waits for more. */
 export class OutgoingStream {
   readonly #window: SendWindow
   #held: Uint8Array | undefined
 
-  /** `available`: the credit that it begins with. */
+  /** `available` is the initial credit. */
   constructor(available: number) {
     this.#window = new SendWindow(STREAM_WINDOW_BYTES, available)
   }
@@ -21,7 +21,10 @@ export class OutgoingStream {
     return this.#window.available
   }
 
-  /** True if the message may be sent now; else it is kept, and no other may be offered before `grant` returned it. */
+  /**
+   * Returns true if the message may be sent now. Otherwise it is held, and no other may be offered until `grant`
+   * returns it.
+   */
   offer(message: Uint8Array): boolean {
     assert(this.#held === undefined, 'one message of a stream waits at a time')
     if (this.#spend(message)) return true
@@ -29,7 +32,7 @@ export class OutgoingStream {
     return false
   }
 
-  /** CREDIT came. Returns the message that may be sent now. Throws `RPC_PROTOCOL_VIOLATION`. */
+  /** Handles CREDIT. Returns the held message if it may now be sent. Throws `RPC_PROTOCOL_VIOLATION`. */
   grant(bytes: number): Uint8Array | undefined {
     this.#window.grant(bytes)
     const held = this.#held
@@ -38,7 +41,7 @@ export class OutgoingStream {
     return held
   }
 
-  /** It has ended: nothing waits any more. */
+  /** Discards the held message. */
   close(): void {
     this.#held = undefined
   }

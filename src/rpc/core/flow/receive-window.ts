@@ -1,12 +1,12 @@
 import { assert } from '../../../base/index.ts'
 import { rpcError } from '../errors/errors.ts'
 
-/** The same credit as its receiver counts it, who gives it back by half windows. */
+/** The receiver's side of a flow-control window. It returns credit once half of the window has been consumed. */
 export class ReceiveWindow {
   readonly #windowBytes: number
-  /** Received and not given back. */
+  /** Credit that the sender has used and not yet regained. */
   #outstanding = 0
-  /** Of those, what the consumer is done with. */
+  /** The consumed part of `#outstanding`. */
   #released = 0
 
   constructor(windowBytes: number) {
@@ -17,7 +17,7 @@ export class ReceiveWindow {
     return this.#outstanding
   }
 
-  /** Received, and the consumer is not done with it. */
+  /** Bytes received and not yet consumed. */
   get unread(): number {
     return this.#outstanding - this.#released
   }
@@ -32,10 +32,10 @@ export class ReceiveWindow {
     this.#outstanding += cost
   }
 
-  /** The consumer is done with so much. Returns what to give back now. */
+  /** Marks bytes as consumed. Returns the credit to grant now. */
   release(cost: number): number {
     this.#released += cost
-    assert(this.#released <= this.#outstanding, 'credit is given back once')
+    assert(this.#released <= this.#outstanding, 'credit is released once')
     if (this.#released * 2 < this.#windowBytes) return 0
     const due = this.#released
     this.#outstanding -= due

@@ -4,14 +4,14 @@ import { FRAMES } from '../wire/frames.ts'
 import { FRAGMENT_BYTES, FRAME_COST_BYTES, messageCost } from './flow.ts'
 import { SendWindow } from './send-window.ts'
 
-/** A message on its way out: the body of a request or result (`MORE`), or one of a stream (`DATA`). */
+/** An outgoing message: the body of a request or result (`MORE`), or a stream message (`DATA`). */
 export interface OutgoingMessage {
   readonly callId: number
   readonly type: 'DATA' | 'MORE'
   readonly bytes: Uint8Array
   /** Default false. */
   readonly compressed?: boolean
-  /** Its last frame has been written. */
+  /** Called when its last frame has been written. */
   sent(): void
 }
 
@@ -20,14 +20,14 @@ interface Sending extends OutgoingMessage {
 }
 
 /**
- * The messages of one connection, cut into fragments that are written in turn, one of each call, so that a long one
- * never holds up the others. A message begins only when all of it fits into what the receiver takes, and in the order
- * of their arrival: what is begun can always end. At most one message of a call is here at a time.
+ * Splits the outgoing messages of one connection into fragments and writes them round-robin by call, so that a large
+ * message does not block others. Messages start in arrival order, and only when all of a message fits the receiver's
+ * window, so every started message can complete. Each call has at most one message in the queue.
  */
 export class SendQueue {
-  /** Bytes of bodies that may be under way; given back by the last fragment of each. */
+  /** Window for request and result bodies. The last fragment of a body releases its share. */
   readonly #bodies: SendWindow
-  /** Credit of the connection for messages of streams; given back by the receiver. */
+  /** Connection window for stream messages. The receiver replenishes it. */
   readonly #credit: SendWindow
   readonly #waiting = { DATA: new Map<number, OutgoingMessage>(), MORE: new Map<number, OutgoingMessage>() }
   readonly #sending = new Map<number, Sending>()
@@ -42,12 +42,12 @@ export class SendQueue {
     return this.#sending.size + this.#waiting.DATA.size + this.#waiting.MORE.size === 0
   }
 
-  /** Of all messages that are not written whole. */
+  /** Bytes not yet written. */
   get bytes(): number {
     return this.#bytes
   }
 
-  /** Credit of the connection that is left. */
+  /** Remaining connection credit. */
   get credit(): number {
     return this.#credit.available
   }
@@ -57,12 +57,12 @@ export class SendQueue {
     this.#bytes += message.bytes.length
   }
 
-  /** CREDIT of the connection. Throws `RPC_PROTOCOL_VIOLATION`. */
+  /** Handles CREDIT for the connection. Throws `RPC_PROTOCOL_VIOLATION`. */
   grant(bytes: number): void {
     this.#credit.grant(bytes)
   }
 
-  /** Writes one fragment; false if there is none that may be sent. */
+  /** Writes one fragment. Returns false if none may be sent. */
   writeNext(writer: ByteWriter): boolean {
     this.#begin('MORE', this.#bodies)
     this.#begin('DATA', this.#credit)
@@ -74,7 +74,7 @@ export class SendQueue {
     return false
   }
 
-  /** The message of a call is no longer wanted; what it has not used is free again. */
+  /** Discards the message of a call and releases its unused credit. */
   drop(callId: number): void {
     for (const waiting of [this.#waiting.DATA, this.#waiting.MORE]) {
       const message = waiting.get(callId)

@@ -1,7 +1,7 @@
 import { assert } from '../../../base/index.ts'
 import { rpcError } from '../errors/errors.ts'
 
-/** Credit that the receiver gave, as its sender counts it: never below 0, never above the whole window. */
+/** The sender's side of a flow-control window. Its credit stays between 0 and the window size. */
 export class SendWindow {
   readonly #windowBytes: number
   #available: number

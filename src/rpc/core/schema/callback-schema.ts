@@ -8,17 +8,17 @@ import {
 } from '../../../base/index.ts'
 import type { ImplementationOf, ServiceOf } from './method-definition.ts'
 
-/** A function that the callers of a method pass, as schemas define it. */
+/** The schemas of a function that callers pass to a method. */
 export interface CallbackDefinition {
-  /** A schema for each argument that the handler gives it. Default none. */
+  /** One schema for each argument that the handler passes to the function. Default none. */
   readonly input?: readonly StandardSchema[]
-  /** Of what the function returns. Without it the handler gets nothing, whatever that is. */
+  /** Schema of the return value. Without it the handler receives undefined. */
   readonly output?: StandardSchema
-  /** Calls may come without it. Default false. */
+  /** True if callers may omit the function. Default false. */
   readonly optional?: boolean
 }
 
-/** For the caller it is a method that he implements; for the handler one that he calls. */
+/** The caller implements the function, and the handler calls it like a remote method. */
 type FunctionSchema<Definition extends CallbackDefinition> = StandardSchema<
   PassedFunction<Definition> | NothingIf<Definition>,
   ServiceOf<{ readonly it: Definition }>['it'] | NothingIf<Definition>
@@ -34,9 +34,9 @@ type NothingIf<Definition extends CallbackDefinition> = Definition extends { rea
   : never
 
 /**
- * Stands among the schemas of `input` where callers of a defined service pass a function. What the handler gives it and
- * what it returns are checked at the provider, like arguments and answers; what does not fit is `RPC_CALLBACK_INVALID`
- * for the handler.
+ * Declares a function argument among the `input` schemas of a defined service. The provider validates the arguments
+ * that the handler passes to the function and the value that it returns. On a mismatch the handler gets
+ * `RPC_CALLBACK_INVALID`.
  *
  * ```ts
  * const prices = defineService('price', {
@@ -51,7 +51,7 @@ export function callback<const Definition extends CallbackDefinition>(
   return new CallbackSchema(definition) as unknown as FunctionSchema<Definition>
 }
 
-/** Checks that there is a function; whoever has it checks what goes through it. */
+/** Validates only that the value is a function. `checkedFunction` validates its arguments and result. */
 export class CallbackSchema implements StandardSchema {
   readonly input: readonly StandardSchema[]
   readonly output: StandardSchema | undefined
@@ -81,7 +81,7 @@ export class CallbackSchema implements StandardSchema {
   }
 }
 
-/** A function cannot bring another one, nor can an answer. */
+/** False for `callback()`: neither a result nor a callback's argument can be a function. */
 export function isValueSchema(schema: unknown): schema is StandardSchema {
   return isStandardSchema(schema) && !(schema instanceof CallbackSchema)
 }

@@ -12,12 +12,15 @@ import {
 import { declareOutcome } from '../errors/declared-outcome.ts'
 import { ERROR_CODE, OUTCOMES } from '../errors/remote-failure.ts'
 
-/** An error with a type of its own, on both sides: made by its definition, told apart by it or by `code`. */
+/**
+ * A typed error made by a `defineError` definition, on the provider or the consumer. Identify it with the definition's
+ * `is`, or by `code`.
+ */
 export class DefinedError<Code extends string = string, Data = unknown> extends FenbuError<Code> {
   readonly data: Data
   readonly #definition: AnyErrorDefinition
 
-  /** Definitions make them; one made by hand declares no outcome. */
+  /** Call the definition instead. An error constructed directly declares no outcome. */
   constructor(
     definition: AnyErrorDefinition & { readonly code: Code },
     outcome: Outcome,
@@ -30,7 +33,7 @@ export class DefinedError<Code extends string = string, Data = unknown> extends 
     this.#definition = definition
   }
 
-  /** What made it. */
+  /** The definition that made this error. */
   get definition(): AnyErrorDefinition {
     return this.#definition
   }
@@ -38,19 +41,18 @@ export class DefinedError<Code extends string = string, Data = unknown> extends 
 
 export interface DefineErrorOptions<Schema extends StandardSchema | undefined = undefined> {
   /**
-   * What a caller may conclude of the whole method when it throws this: `not-executed` if it did nothing. Default
-   * `unknown`.
+   * Outcome of the whole method when it throws this error: `not-executed` if it has had no effect. Default `unknown`.
    */
   readonly outcome?: Outcome
-  /** Of the data, which it checks at the provider and again at the consumer, and must not turn into another type. */
+  /** Schema of the error's data. Both provider and consumer validate with it, so it must not change the type. */
   readonly data?: Schema
 }
 
-/** Of one error that is thrown. */
+/** Options for one thrown error. */
 export interface DefinedErrorOptions {
-  /** Where the thrower knows more than the definition. */
+  /** Overrides the definition's outcome. */
   readonly outcome?: Outcome
-  /** Stays in this process. */
+  /** The cause, which is not sent to the caller. */
   readonly cause?: unknown
 }
 
@@ -58,14 +60,14 @@ type DataArguments<Data> = undefined extends Data
   ? [data?: Data, options?: DefinedErrorOptions]
   : [data: Data, options?: DefinedErrorOptions]
 
-/** Makes errors of one kind, and tells them apart: `throw OutOfStock('only 3 left', { left: 3 })`. */
+/** Creates and recognizes errors of one kind: `throw OutOfStock('only 3 left', { left: 3 })`. */
 export interface ErrorDefinition<Code extends string, Data> {
-  /** The error, to be thrown. A handler that throws it declares its outcome. */
+  /** Creates the error. Its outcome is declared, so the caller sees it. */
   (message: string, ...rest: DataArguments<Data>): DefinedError<Code, Data>
   readonly code: Code
   readonly outcome: Outcome
   readonly schema: StandardSchema<unknown, Data> | undefined
-  /** True for what this definition made, here or from the answer of a provider. */
+  /** True for an error made by this definition, locally or from a provider's response. */
   is(error: unknown): error is DefinedError<Code, Data>
 }
 
@@ -78,13 +80,14 @@ export interface AnyErrorDefinition {
   is(error: unknown): error is DefinedError
 }
 
-/** What a definition makes. */
+/** The error type of a definition. */
 export type ErrorOf<Definition extends AnyErrorDefinition> = ReturnType<Definition>
 
 /**
- * Defines an error that crosses with its code, message, data and outcome, and that a consumer that knows the
- * definition gets as the same type. With the type of the data alone, give the code as a type too where a union is
- * told apart by it: `defineError<{ left: number }, 'SHOP_OUT_OF_STOCK'>('SHOP_OUT_OF_STOCK')`. Throws `OPTION_INVALID`.
+ * Defines an error that is sent with its code, message, data and outcome. A consumer that knows the definition receives
+ * the same type. If you give the data as a type argument instead of a schema, give the code too, so that it can
+ * discriminate a union: `defineError<{ left: number }, 'SHOP_OUT_OF_STOCK'>('SHOP_OUT_OF_STOCK')`. Throws
+ * `OPTION_INVALID`.
  *
  * ```ts
  * import { defineError } from 'fenbu/rpc'

@@ -1,23 +1,23 @@
 import type { SchemaIssue, SchemaResult, StandardSchema } from '../../../base/index.ts'
 import { defineError, type ErrorDefinition } from './error-definition.ts'
 
-/** Issues that one refusal lists. */
+/** Maximum number of issues in one error. */
 export const ISSUES_MAX = 16
 
-/** Steps of a path. */
+/** Maximum number of segments in a path. */
 const PATH_LENGTH_MAX = 16
 
-/** Characters of a message and of a step. */
+/** Maximum length of a message or a path segment. */
 const ISSUE_TEXT_CHARS_MAX = 200
 
-/** What is wrong at one place. */
+/** One validation issue. */
 export interface Issue {
-  /** From the outermost value: the place of the argument, then keys. */
+  /** Path to the invalid value: the argument index, then keys. */
   readonly path: readonly (string | number)[]
   readonly message: string
 }
 
-/** Why the arguments of a call were refused. */
+/** The data of an `InputInvalid` error. */
 export interface InputIssues {
   /** At most 16. */
   readonly issues: readonly Issue[]
@@ -28,8 +28,8 @@ const issuesSchema: StandardSchema<InputIssues> = {
 }
 
 /**
- * The arguments of a call do not fit the schemas of its method, which did not run. Services by definition know it;
- * others get it as `RPC_INPUT_INVALID` with the same `details`.
+ * The error for arguments that do not match the method's schemas. The method did not run. Proxies of defined services
+ * receive this type; other callers receive `RPC_INPUT_INVALID` with the same data in `details`.
  */
 export const InputInvalid: ErrorDefinition<'RPC_INPUT_INVALID', InputIssues> = defineError(
   'RPC_INPUT_INVALID',
@@ -39,7 +39,7 @@ export const InputInvalid: ErrorDefinition<'RPC_INPUT_INVALID', InputIssues> = d
   },
 )
 
-/** An issue of a library within bounds. A symbol of a path is not for the wire. */
+/** Truncates a schema library's issue to the limits, and converts symbols in its path to strings. */
 export function boundedIssue({ message, path = [] }: SchemaIssue, before: readonly number[] = []): Issue {
   const steps = path.map((step) => (typeof step === 'object' ? step.key : step)).map(boundedStep)
   return {
@@ -48,7 +48,7 @@ export function boundedIssue({ message, path = [] }: SchemaIssue, before: readon
   }
 }
 
-/** `[0].items[3].name: Expected string`. */
+/** Formats an issue, such as `[0].items[3].name: Expected string`. */
 export function issueText({ path, message }: Issue): string {
   const place = path.map((step) => (typeof step === 'number' ? `[${step}]` : `.${step}`)).join('')
   return place === '' ? message : `${place}: ${message}`
@@ -58,7 +58,7 @@ function boundedStep(key: PropertyKey): string | number {
   return typeof key === 'number' ? key : String(key).slice(0, ISSUE_TEXT_CHARS_MAX)
 }
 
-/** From a provider that may say anything. */
+/** Validates issues received from a provider, which is untrusted. */
 function readIssues(value: unknown): SchemaResult<InputIssues> {
   const issues: unknown = (value as { readonly issues?: unknown } | null | undefined)?.issues
   if (!Array.isArray(issues) || issues.length > ISSUES_MAX || !issues.every(isIssue))

@@ -5,33 +5,33 @@ import type { AnyErrorDefinition, ErrorOf } from './error-definition.ts'
 export interface MethodDefinition {
   /** A schema for each argument, in order. Default none: the method takes no argument. */
   readonly input?: readonly StandardSchema[]
-  /** Of the answer. Without it the method answers nothing, whatever its implementation returns. */
+  /** Schema of the result. Without it the caller receives undefined, whatever the implementation returns. */
   readonly output?: StandardSchema
-  /** Of each message, instead of `output`, where the method streams. */
+  /** Schema of each message of a streaming method. Excludes `output`. */
   readonly stream?: StandardSchema
-  /** Errors that callers can tell apart with their data. Others cross as well, as `RemoteError`. */
+  /** Errors that callers receive as typed errors with their data. Others arrive as `RemoteError`. */
   readonly errors?: readonly AnyErrorDefinition[]
-  /** Running it twice does no harm, so callers retry it. Default false. */
+  /** True if the method is safe to run twice, so that callers may retry it. Default false. */
   readonly idempotent?: boolean
 }
 
 export type MethodDefinitions = Readonly<Record<string, MethodDefinition>>
 
-/** The service as its callers see it: what they pass is checked, what they get was. */
+/** The caller's view of a service: arguments have the schemas' input types, and results their output types. */
 export type ServiceOf<Methods extends MethodDefinitions> = {
   readonly [Name in keyof Methods]: (
     ...args: CallArguments<Inputs<Methods[Name]>>
   ) => CallAnswer<Methods[Name]>
 }
 
-/** The service as it is implemented: what comes in was checked, what goes out will be. */
+/** The implementation's view of a service: arguments have the schemas' output types, and results their input types. */
 export type ImplementationOf<Methods extends MethodDefinitions> = {
   readonly [Name in keyof Methods]: (
     ...args: HandlerArguments<Inputs<Methods[Name]>>
   ) => HandlerAnswer<Methods[Name]>
 }
 
-/** The union of the errors that a method declares, told apart by `code`. */
+/** The union of the errors that a method declares, discriminated by `code`. */
 export type ErrorsOf<Method extends MethodDefinition> = Method extends {
   readonly errors: readonly (infer Definition extends AnyErrorDefinition)[]
 }
@@ -48,7 +48,7 @@ type Taken<Schema> = Schema extends StandardSchema ? InputOf<Schema> : never
 
 type Given<Schema> = Schema extends StandardSchema ? OutputOf<Schema> : never
 
-/** Arguments at the end that may be undefined may be left out. */
+/** Trailing arguments that accept undefined are optional. */
 type CallArguments<Schemas extends readonly StandardSchema[]> = Schemas extends readonly [
   ...infer Before extends readonly StandardSchema[],
   infer Last extends StandardSchema,

@@ -15,22 +15,22 @@ import { type AnyErrorDefinition, DefinedError } from './error-definition.ts'
 import type { ErrorsOf, MethodDefinition, MethodDefinitions } from './method-definition.ts'
 
 export interface DefineServiceOptions<Methods extends MethodDefinitions> {
-  /** Three numbers. Providers announce it; consumers call it and what is compatible (`^1.2.0`). Default `1.0.0`. */
+  /** Semantic version. Providers register it, and consumers call compatible versions (`^1.2.0`). Default `1.0.0`. */
   readonly version?: string
   readonly methods: Methods
 }
 
-/** A service as both sides know it, whatever its methods. */
+/** A service definition with any methods. */
 export interface AnyServiceDefinition {
   readonly name: string
   readonly version: string
   readonly methods: MethodDefinitions
 }
 
-/** A service that is defined by schemas: its types and what is checked at its boundary in one value. */
+/** A service defined by schemas, which give both its TypeScript types and its run-time validation. */
 export interface ServiceDefinition<Methods extends MethodDefinitions> extends AnyServiceDefinition {
   readonly methods: Methods
-  /** True for an error that the method is declared to throw; such errors are told apart by their `code`. */
+  /** True if the method declares this error. Narrows it to a union discriminated by `code`. */
   declares<Name extends keyof Methods & string>(
     method: Name,
     error: unknown,
@@ -38,9 +38,9 @@ export interface ServiceDefinition<Methods extends MethodDefinitions> extends An
 }
 
 /**
- * Defines a service by schemas of any library that follows Standard Schema. `provide(orders, implementation)` takes
- * implementations that fit it and checks every argument and every answer; `service(orders)` gives typed proxies.
- * Throws `OPTION_INVALID`, `OPTION_UNKNOWN` and `RPC_METHODS_INVALID`.
+ * Defines a service with the schemas of any Standard Schema library. `provide(orders, implementation)` type-checks the
+ * implementation and validates every argument and result. `service(orders)` returns a typed proxy. Throws
+ * `OPTION_INVALID`, `OPTION_UNKNOWN` or `RPC_METHODS_INVALID`.
  *
  * ```ts
  * import { defineService } from 'fenbu/rpc'
@@ -57,7 +57,7 @@ export function defineService<const Methods extends MethodDefinitions>(
   options: DefineServiceOptions<Methods>,
 ): ServiceDefinition<Methods> {
   if (typeof name !== 'string' || name.length === 0 || name.length > 80)
-    throw invalidOption('defineService', 'name', name, 'a text of 1 to 80 characters')
+    throw invalidOption('defineService', 'name', name, 'a string of 1 to 80 characters')
   const where = `defineService(${shown(name)})`
   checkKnownOptions(where, options, ['version', 'methods'])
   const version = checkVersion(where, stringOption(where, 'version', options.version, '1.0.0'))
@@ -84,12 +84,12 @@ export function errorsOf(methods: Iterable<MethodDefinition>): readonly AnyError
   return [...new Set([...methods].flatMap((method) => method.errors ?? []))]
 }
 
-/** Names of the methods that may run twice. */
+/** Returns the names of the idempotent methods. */
 export function idempotentNames(methods: MethodDefinitions): readonly string[] {
   return Object.keys(methods).filter((name) => methods[name]!.idempotent === true)
 }
 
-/** Throws `OPTION_INVALID` where one code has two definitions. */
+/** Indexes definitions by code. Throws `OPTION_INVALID` if a code has two. */
 export function definitionsByCode(
   where: string,
   definitions: readonly AnyErrorDefinition[],

@@ -2,24 +2,27 @@ import type { StandardSchema } from '../../../base/index.ts'
 import type { ProvidedMethod, ProvidedService } from '../services/service-table.ts'
 import { CallbackSchema } from './callback-schema.ts'
 
-/** What a method answers with; `unknown` where neither a definition nor a generator says it: the handler decides at each call. */
+/**
+ * The result kind of a method. `unknown` if it has no definition and is not an async generator: the handler then
+ * decides on each call.
+ */
 export type MethodKind = 'value' | 'stream' | 'unknown'
 
 export interface MethodDescription {
   readonly name: string
   readonly idempotent: boolean
   readonly kind: MethodKind
-  /** Of the schemas, where the service has a definition. */
+  /** Argument schemas. Like `output` and `errors`, present only for a defined service. */
   readonly input?: readonly SchemaDescription[]
   readonly output?: SchemaDescription
   readonly errors?: readonly string[]
 }
 
-/** The library that checks a value, and the JSON Schema where it can tell one. */
+/** The name of the schema library, and the JSON Schema if the library can produce one. */
 export interface SchemaDescription {
   readonly vendor: string
   readonly jsonSchema?: unknown
-  /** Where the caller passes a function: what that is given, and what it returns. */
+  /** For a function argument: the schemas of its arguments and result. */
   readonly callback?: { readonly input: readonly SchemaDescription[]; readonly output?: SchemaDescription }
 }
 
@@ -30,7 +33,7 @@ export interface ServiceDescription {
   readonly methods: readonly MethodDescription[]
 }
 
-/** What a provider says of a service to those who ask: names and shapes, nothing of its implementation. */
+/** Describes a service for reflection: names and schemas, and nothing of the implementation. */
 export function describeService({ service, group, version, methods }: ProvidedService): ServiceDescription {
   return { service, group, version, methods: [...methods.values()].map(describeMethod) }
 }
@@ -49,7 +52,7 @@ function describeMethod({ name, idempotent, definition, streams }: ProvidedMetho
   }
 }
 
-/** Standard JSON Schema: schemas of some libraries can say themselves what they take. */
+/** Standard JSON Schema, which some schema libraries implement. */
 interface SelfDescribing {
   readonly jsonSchema?: Readonly<
     Record<'input' | 'output', (options: { readonly target: string }) => unknown>
@@ -71,7 +74,7 @@ function describeSchema(schema: StandardSchema, side: 'input' | 'output'): Schem
     const jsonSchema = standard.jsonSchema?.[side]({ target: 'draft-2020-12' })
     return jsonSchema === undefined ? { vendor } : { vendor, jsonSchema }
   } catch {
-    // A transformation, or a type that JSON has not.
+    // The schema has a transform, or a type that JSON lacks.
     return { vendor }
   }
 }

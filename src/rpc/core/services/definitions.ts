@@ -3,19 +3,21 @@ import type { FrameFields } from '../wire/frames.ts'
 import { findMethod, unknownMethod } from './method-lookup.ts'
 import type { ProvidedMethod, ServiceTable } from './service-table.ts'
 
-/** Methods that one connection may name. */
+/** Maximum number of methods that one connection may define. */
 export const DEFINITIONS_MAX = 1024
-/** Characters of the names that this process has not: they are kept for when it has, and cost memory until then. */
+/**
+ * Limit on the total length of names that match no provided method. They are kept in case the method is provided later.
+ */
 const UNKNOWN_CHARS_MAX = 32_768
 
 interface Definition {
   readonly fields: FrameFields<'DEFINE'>
-  /** The table's revision that `method` was looked up in. */
+  /** Revision of the service table in which `method` was looked up. */
   revision: number
   method: ProvidedMethod | undefined
 }
 
-/** Method ids of one connection: names travel once, then two bytes stand for them. */
+/** The method ids of one connection. DEFINE sends the names once; calls then carry a two-byte id. */
 export class Definitions {
   readonly #table: ServiceTable
   readonly #definitions: Definition[] = []
@@ -25,7 +27,7 @@ export class Definitions {
     this.#table = table
   }
 
-  /** Ids come in order from 0. Throws what closes the connection. */
+  /** Handles DEFINE. Ids must be consecutive from 0. An error closes the connection. */
   define(fields: FrameFields<'DEFINE'>): void {
     if (fields.methodId !== this.#definitions.length)
       throw rpcError(
@@ -45,11 +47,11 @@ export class Definitions {
     if (this.#unknownChars > UNKNOWN_CHARS_MAX)
       throw rpcError(
         'RPC_DEFINITION_LIMIT',
-        `definitions of methods that are not here, of ${this.#unknownChars} characters; at most ${UNKNOWN_CHARS_MAX}`,
+        `definitions of unknown methods total ${this.#unknownChars} characters; the limit is ${UNKNOWN_CHARS_MAX}`,
       )
   }
 
-  /** The method behind an id. Throws `RPC_NO_SUCH_SERVICE` or `RPC_NO_SUCH_METHOD`. */
+  /** Returns the method of an id. Throws `RPC_NO_SUCH_SERVICE` or `RPC_NO_SUCH_METHOD`. */
   resolve(methodId: number): ProvidedMethod {
     const definition = this.#definitions[methodId]
     if (definition === undefined)
@@ -63,7 +65,7 @@ export class Definitions {
   }
 }
 
-/** The same names in the texts of this process instead of those that the peer sent. */
+/** Replaces the peer's strings by this process's equal ones, so that they take no memory per connection. */
 function ownTexts({ service, name }: ProvidedMethod, fields: FrameFields<'DEFINE'>): FrameFields<'DEFINE'> {
   return { ...fields, service: service.service, group: service.group, method: name }
 }

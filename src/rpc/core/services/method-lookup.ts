@@ -3,7 +3,7 @@ import { rpcError } from '../errors/errors.ts'
 import type { ProvidedMethod, ServiceTable } from './service-table.ts'
 import { VersionRange } from './version-range.ts'
 
-/** A method by the names that a peer wrote. */
+/** The names of a method as sent by a peer. */
 export interface MethodNames {
   readonly service: string
   readonly group: string
@@ -12,13 +12,13 @@ export interface MethodNames {
   readonly method: string
 }
 
-/** The method that a peer means, in the highest version that fits; undefined if there is none. */
+/** Finds the method in the highest matching version. Returns undefined if there is none. */
 export function findMethod(table: ServiceTable, names: MethodNames): ProvidedMethod | undefined {
   const range = VersionRange.tryParse(names.version)
   return range && table.find(names.service, names.group, range)?.methods.get(names.method)
 }
 
-/** Why `findMethod` found none: `RPC_NO_SUCH_SERVICE` or `RPC_NO_SUCH_METHOD`. */
+/** Returns the error for a failed `findMethod`: `RPC_NO_SUCH_SERVICE` or `RPC_NO_SUCH_METHOD`. */
 export function unknownMethod(table: ServiceTable, names: MethodNames): FenbuError {
   const { service, group, version, method } = names
   const range = VersionRange.tryParse(version)

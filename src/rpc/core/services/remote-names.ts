@@ -1,20 +1,20 @@
-/** Names of the functions among the members of a service. */
+/** The names of the function members of a service. */
 export type MethodName<T> = {
   [Name in keyof T]-?: NonNullable<T[Name]> extends (...args: never[]) => unknown ? Name : never
 }[keyof T] &
   string
 
-/** Never remote, so that proxies can be awaited, chained and turned into JSON like any object. */
+/** Names that are never remote methods, so that proxies can be awaited, chained and serialized like any object. */
 export const LOCAL_NAMES = ['then', 'catch', 'finally', 'with', 'toJSON'] as const
 
 export type LocalName = (typeof LOCAL_NAMES)[number]
 
-/** Where a provider lists its idempotent methods in the metadata of its registration, separated by commas. */
+/** Registration metadata key under which a provider lists its idempotent methods, separated by commas. */
 export const IDEMPOTENT_METADATA = 'idempotent'
 
 /**
- * Where a provider says that calls with an idempotency key run at most once, also after a crash, in the metadata of its
- * registration: the id of the records and how long they are kept, ms (`5f2a… 600000`).
+ * Registration metadata key under which a provider announces durable deduplication: keyed calls run at most once, even
+ * across a crash. The value is the store id and the TTL in ms (`5f2a… 600000`).
  */
 export const DEDUPLICATED_METADATA = 'deduplicated'
 

@@ -4,28 +4,28 @@ import { rpcError } from '../errors/errors.ts'
 import type { MethodDefinition } from '../schema/method-definition.ts'
 import { compareVersions, type VersionRange } from './version-range.ts'
 
-/** Names of services that every server has begin so; nobody else provides one. */
+/** Name prefix that is reserved for built-in services. */
 export const BUILT_IN_PREFIX = 'fenbu.'
 
 /** A remote method as the server runs it. */
 export interface ProvidedMethod {
   readonly name: string
   readonly service: ProvidedService
-  /** The caller and the provider agree that running it twice does no harm. */
+  /** True if the provider declares the method idempotent. */
   readonly idempotent: boolean
   readonly run: (...args: unknown[]) => unknown
   readonly statistics: MethodStatistics
-  /** Calls that bring no function are refused. */
+  /** True if calls without a function argument are rejected. */
   readonly needsFunction?: boolean
-  /** It is known to answer with a stream: a generator says so itself. */
+  /** Set if the method is known to stream, such as an async generator. */
   readonly streams?: true
-  /** Where the service was provided by a definition. */
+  /** Present for a defined service. */
   readonly definition?: MethodDefinition
 }
 
-/** How the calls of a service are told from those that came before. */
+/** The deduplication state of a service. */
 export interface Deduplication {
-  /** What `DEDUPLICATED_METADATA` says of it; undefined if the records end with this process. */
+  /** The value of `DEDUPLICATED_METADATA`. Undefined if the store is not durable. */
   readonly announced: string | undefined
   readonly status: DedupeStatus
 }
@@ -34,17 +34,17 @@ export interface ProvidedService {
   readonly service: string
   readonly group: string
   readonly version: string
-  /** Looked up by names from the wire; holds nothing but what was provided. */
+  /** Looked up by untrusted names, so it is a Map that holds only the provided methods. */
   readonly methods: ReadonlyMap<string, ProvidedMethod>
   readonly deduplication?: Deduplication
 }
 
-/** Services of one process by (name, group, version); several versions and groups live beside each other. */
+/** The provided services by name, group and version. Several groups and versions of a service can coexist. */
 export class ServiceTable {
   readonly #services = new Map<string, ProvidedService[]>()
   #revision = 0
 
-  /** Counts changes: who remembers what `find` said asks again when it moved. */
+  /** Increases with every change, to invalidate cached results of `find`. */
   get revision(): number {
     return this.#revision
   }
@@ -82,12 +82,12 @@ export class ServiceTable {
     return best
   }
 
-  /** All but the built-in ones, by name. */
+  /** Returns all services except the built-in ones. */
   all(): readonly ProvidedService[] {
     return [...this.#services.values()].flat().filter(({ service }) => !service.startsWith(BUILT_IN_PREFIX))
   }
 
-  /** One of them, or a built-in one, in every group and version. */
+  /** Returns every group and version of a service, which may be built-in. */
   named(service: string): readonly ProvidedService[] {
     return this.#services.get(service) ?? []
   }
@@ -96,7 +96,7 @@ export class ServiceTable {
     return this.#services.has(service)
   }
 
-  /** What is there under a name, for the message of a refusal. */
+  /** Lists the provided versions and groups of a service, for an error message. */
   describe(service: string): string {
     const versions = this.#services.get(service) ?? []
     return versions.length === 0

@@ -5,15 +5,15 @@ const RANGE = /^(\^?)(\d{1,9})(?:\.(\d{1,9}|x))?(?:\.(\d{1,9}|x))?$/
 
 interface Version {
   readonly numbers: Triple
-  /** `-rc.1`: comes before the release, and is taken only by who names it exactly. */
+  /** A suffix such as `-rc.1`. It sorts before the release and matches only exactly or `*`. */
   readonly suffix: string
 }
 
 type Triple = readonly [major: number, minor: number, patch: number]
 
 /**
- * Which versions of a service a consumer takes: `1.2.0` that one alone; `^1`, `^1.2`, `^1.2.3` from there up to the
- * next major (below 1.0.0 up to the next minor); `1`, `1.x`, `1.2`, `1.2.x` that line; `*` all.
+ * The versions of a service that a consumer accepts. `1.2.0` is exact. `^1`, `^1.2` and `^1.2.3` extend to the next
+ * major version (below 1.0.0, to the next minor). `1`, `1.x`, `1.2` and `1.2.x` match that prefix. `*` matches all.
  */
 export class VersionRange {
   readonly text: string
@@ -26,7 +26,7 @@ export class VersionRange {
     this.#below = below
   }
 
-  /** Throws `OPTION_INVALID` for what is no range. */
+  /** Throws `OPTION_INVALID` for a malformed range. */
   static parse(where: string, text: string | undefined): VersionRange {
     const range = VersionRange.tryParse(text === undefined ? '*' : String(text))
     if (range === undefined) throw invalidRange(where, text)
@@ -55,7 +55,7 @@ export class VersionRange {
   }
 }
 
-/** Positive if `a` is the later version; what is no version comes first. */
+/** Returns a positive number if `a` is later. Malformed versions sort first. */
 export function compareVersions(a: string, b: string): number {
   const left = parseVersion(a)
   const right = parseVersion(b)

@@ -3,8 +3,8 @@ import { ByteReader, ByteWriter } from '../../../bytes/index.ts'
 import { rpcError } from '../errors/errors.ts'
 
 /**
- * A body that is compressed: `u8 algorithm | u32 inflated bytes | what the algorithm made of it`. Its length is said
- * in front, so that a receiver refuses before it inflates, and knows what to reserve.
+ * A compressed body: `u8 algorithm | u32 inflated length | compressed bytes`. The length comes first, so that the
+ * receiver can reject the body or reserve memory before inflating.
  */
 export interface CompressedBody {
   readonly algorithm: CompressionAlgorithm
@@ -12,19 +12,22 @@ export interface CompressedBody {
   readonly bytes: Uint8Array
 }
 
-/** `deflate` is that of RFC 1951, without a header; who announces the feature has it. */
+/** `deflate` is raw RFC 1951. Every peer with the `compression` feature supports it. */
 export const COMPRESSION_ALGORITHMS = { deflate: 1 } as const
 export type CompressionAlgorithm = keyof typeof COMPRESSION_ALGORITHMS
 
-/** Up to here a body may be as much smaller on the wire as it likes, bytes. */
+/** Bodies up to this inflated size may have any compression ratio. */
 export const INFLATION_FREE_BYTES: number = 1024 * 1024
-/** Above that, its inflated bytes for each byte on the wire: what promises more is a bomb. */
+/** Maximum compression ratio of larger bodies. A higher one is treated as a decompression bomb. */
 export const INFLATION_RATIO_MAX = 100
 
 const HEAD_BYTES = 5
 const NAMES = Object.keys(COMPRESSION_ALGORITHMS) as CompressionAlgorithm[]
 
-/** Undefined if the body is not smaller for it, or so much that a receiver would take it for a bomb: it goes plain. */
+/**
+ * Returns undefined if the body did not shrink, or shrank so much that the receiver would reject it. It is then sent
+ * uncompressed.
+ */
 export function encodeCompressed({
   algorithm,
   inflatedBytes,
@@ -40,8 +43,8 @@ export function encodeCompressed({
 }
 
 /**
- * What the receiver may inflate: bytes share the memory of the body. Throws `RPC_COMPRESSION_INVALID` for a bomb and
- * for what is no compressed body, `RPC_PAYLOAD_TOO_LARGE` above `inflatedBytesMax`.
+ * Parses and checks the header. The returned bytes are a view of `body`. Throws `RPC_COMPRESSION_INVALID` for a bomb or
+ * a malformed body, and `RPC_PAYLOAD_TOO_LARGE` above `inflatedBytesMax`.
  */
 export function decodeCompressed(body: Uint8Array, inflatedBytesMax: number): CompressedBody {
   if (body.length < HEAD_BYTES) throw compressionInvalid(`a compressed body of ${body.length} bytes`)
@@ -54,11 +57,11 @@ export function decodeCompressed(body: Uint8Array, inflatedBytesMax: number): Co
   if (inflatedBytes > inflatedBytesMax)
     throw rpcError(
       'RPC_PAYLOAD_TOO_LARGE',
-      `a compressed message of ${inflatedBytes} bytes once inflated; this side takes ${inflatedBytesMax}`,
+      `a compressed message inflates to ${inflatedBytes} bytes; the limit is ${inflatedBytesMax}`,
     )
   if (isBomb(inflatedBytes, body.length))
     throw compressionInvalid(
-      `${body.length} bytes that say they inflate to ${inflatedBytes}: above ${INFLATION_FREE_BYTES} at most ${INFLATION_RATIO_MAX} for each`,
+      `${body.length} bytes declare an inflated size of ${inflatedBytes}; above ${INFLATION_FREE_BYTES} bytes the ratio may be at most ${INFLATION_RATIO_MAX}`,
     )
   return { algorithm, inflatedBytes, bytes: reader.bytes(reader.remaining) }
 }

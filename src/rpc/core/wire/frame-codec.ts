@@ -136,7 +136,7 @@ export function decodeFrame(bytes: Uint8Array, start: number, end: number): AnyF
   }
 }
 
-/** The rules of the header that hold for every frame. */
+/** Checks the flags and the call id against the frame table. */
 function checkHeader(frame: CompiledFrame, flags: number, callId: number): void {
   if ((flags & ~frame.flagMask) !== 0)
     throw invalid(

@@ -9,12 +9,12 @@ type LiveName<Sender extends Side> = {
   [Name in FrameName]: (typeof FRAMES)[Name] extends { from: Sender | 'both'; state: 'live' } ? Name : never
 }[FrameName]
 
-/** A frame that this side may send in some version that there is. */
+/** A frame that this side may send in some protocol version. */
 export type FrameFrom<Sender extends Side> = Extract<AnyFrame, { name: LiveName<Sender> }>
 
 /**
- * What the table says of a frame that `sender` sent. Undefined if it, or one of its flags, belongs to a feature or
- * version that this connection has not. Throws `RPC_PROTOCOL_VIOLATION` if it is not for that side to send.
+ * Checks a received frame against the frame table. Returns undefined if the frame or one of its flags needs a feature
+ * or version that was not negotiated. Throws `RPC_PROTOCOL_VIOLATION` if `sender` may not send it.
  */
 export function permittedFrame<Sender extends Side>(
   frame: AnyFrame,
@@ -24,7 +24,7 @@ export function permittedFrame<Sender extends Side>(
 ): FrameFrom<Sender> | undefined {
   const { from, state, since, feature }: FrameSpec = FRAMES[frame.name]
   if (from !== 'both' && from !== sender)
-    throw rpcError('RPC_PROTOCOL_VIOLATION', `${frame.name} is not for a ${sender} to send`)
+    throw rpcError('RPC_PROTOCOL_VIOLATION', `a ${sender} may not send ${frame.name}`)
   const agreed =
     (feature === undefined || (features & FEATURE_BITS[feature]) !== 0) &&
     (frame.flags === 0 || (frame.flags & ~agreedFlags(frame.name, features)) === 0)

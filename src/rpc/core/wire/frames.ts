@@ -1,4 +1,4 @@
-/** How a field lies in the body of a frame; integers are big-endian, texts UTF-8. */
+/** The wire type of a frame field. Integers are big-endian, and text is UTF-8. */
 export type FieldType =
   | 'u8'
   | 'u16'
@@ -11,33 +11,33 @@ export type FieldType =
   | 'bytes8'
   /** u16 length, then that many bytes. */
   | 'bytes16'
-  /** Exactly eight bytes that only their sender understands. */
+  /** Exactly eight opaque bytes. */
   | 'opaque8'
   /** Everything up to the end of the frame; only as the last field. */
   | 'rest'
 
-/** What both sides must have announced in HELLO before a frame of it may be sent. */
+/** An optional feature. Both sides must announce it in HELLO before its frames may be sent. */
 export type FeatureName = 'streams' | 'authentication' | 'compression' | 'callbacks' | 'buffers'
 
 export interface FrameSpec {
   readonly type: number
-  /** Who may send it. */
+  /** The side that may send the frame. */
   readonly from: 'client' | 'server' | 'both'
-  /** `connection`: the call id is 0. `call`: it is not. `either`: 0 speaks of the whole connection. */
+  /** `connection`: the call id is 0. `call`: it is not. `either`: id 0 addresses the whole connection. */
   readonly scope: 'connection' | 'call' | 'either'
   /** The protocol version that introduced it. */
   readonly since: number
-  /** `reserved`: type and fields are fixed, and version 1 refuses it. */
+  /** `reserved`: the type and fields are assigned, but version 1 rejects the frame. */
   readonly state: 'live' | 'reserved'
-  /** Only where both sides announced it. */
+  /** The feature that the frame requires. */
   readonly feature?: FeatureName
   /** Bits of the flags byte; all others are 0. */
   readonly flags: Readonly<Record<string, number>>
-  /** Flags that may be set only where both sides announced a feature. */
+  /** The feature that each flag requires. */
   readonly flagFeatures?: Readonly<Record<string, FeatureName>>
-  /** In the order of the wire. */
+  /** The fields in wire order. */
   readonly fields: Readonly<Record<string, FieldType>>
-  /** The longest `rest`; without it the frame as a whole is the bound. */
+  /** Maximum size of the `rest` field. By default only the frame size is limited. */
   readonly restBytesMax?: number
 }
 
@@ -273,19 +273,19 @@ export interface Frame<Name extends FrameName> {
 
 export type AnyFrame = { [Name in FrameName]: Frame<Name> }[FrameName]
 
-/** Why the caller no longer wants an answer; `unread`: why the server wants no more of an upload. */
+/** Reasons of a CANCEL frame. The server sends `unread` to stop an upload; the client sends the others. */
 export const CANCEL_REASON = { aborted: 1, deadline: 2, silent: 3, producerFailed: 4, unread: 5 } as const
 
-/** Why a server goes away. */
+/** Reasons of a GOAWAY frame. */
 export const GOAWAY_REASON = {
   draining: 1,
   versionMismatch: 2,
   codecMismatch: 3,
   violation: 4,
   unauthenticated: 5,
-  /** The connection ends, the server goes on: what was not taken is sent again on another connection. */
+  /** Only this connection ends. The client resends unaccepted calls on a new one. */
   retired: 6,
 } as const
 
-/** How a client says who it is. */
+/** Authentication methods of an AUTH frame. */
 export const AUTH_METHOD = { none: 0, token: 1, secret: 2 } as const

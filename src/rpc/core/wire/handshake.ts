@@ -1,7 +1,7 @@
 import { rpcError } from '../errors/errors.ts'
 import type { FeatureName, FrameFields } from './frames.ts'
 
-/** The protocol versions that this code speaks. */
+/** The supported protocol versions. */
 export const PROTOCOL_VERSION_MIN = 1
 export const PROTOCOL_VERSION_MAX = 1
 
@@ -14,13 +14,13 @@ export const FEATURE_BITS: Readonly<Record<FeatureName, number>> = {
   buffers: 0x10,
 }
 
-/** No side may take only shorter frames. */
+/** The smallest `maxFrameBytes` that a server may announce. */
 const FRAME_BYTES_MIN = 64
 
-/** Everything that this code has. */
+/** All supported features. */
 export const FEATURES: number = Object.values(FEATURE_BITS).reduce((all, bit) => all | bit, 0)
 
-/** The features of a side that has those of this list switched off. */
+/** Returns the feature bits without the listed features. */
 export function featuresWithout(off: readonly FeatureName[]): number {
   return off.reduce((left, name) => left & ~FEATURE_BITS[name], FEATURES)
 }
@@ -30,33 +30,33 @@ export type CodecName = keyof typeof CODEC_IDS
 
 export type Hello = FrameFields<'HELLO'>
 
-/** The same words of a side that has not this feature. */
+/** Returns a copy of HELLO without the feature. */
 export function helloWithout(hello: Hello, feature: FeatureName): Hello {
   return { ...hello, features: hello.features & ~FEATURE_BITS[feature] }
 }
 
-/** What both sides hold to, computed alike on both from the two HELLOs. */
+/** The negotiated parameters. Each side computes them from the two HELLO frames. */
 export interface Agreement {
   readonly version: number
   readonly codec: CodecName
   readonly features: number
-  /** Longest frame that the peer takes, length field included. */
+  /** Largest frame that the peer accepts, including the length field. */
   readonly peerMaxFrameBytes: number
-  /** Calls that the peer takes at once on this connection. */
+  /** The peer's limit on concurrent calls on this connection. */
   readonly peerMaxInFlight: number
   readonly peerMaxDefinitions: number
 }
 
-/** A server that takes no call is none, and connecting to it again and again is work for nothing. */
+/** Rejects a server whose limits allow no call. The client would otherwise reconnect to it endlessly. */
 function checkServer({ maxInFlight, maxDefinitions, maxFrameBytes }: Hello): void {
   if (maxInFlight === 0 || maxDefinitions === 0 || maxFrameBytes < FRAME_BYTES_MIN)
     throw rpcError(
       'RPC_PROTOCOL_VIOLATION',
-      `a server that takes ${maxInFlight} calls of ${maxDefinitions} methods in frames of ${maxFrameBytes} bytes; at least 1, 1 and ${FRAME_BYTES_MIN}`,
+      `the server allows ${maxInFlight} calls, ${maxDefinitions} methods and frames of ${maxFrameBytes} bytes; the minimums are 1, 1 and ${FRAME_BYTES_MIN}`,
     )
 }
 
-/** The highest common version and the first codec of the client that the server has too. */
+/** Negotiates the highest common version, and the first of the client's codecs that the server supports. */
 export function agree(own: Hello, peer: Hello, side: 'client' | 'server'): Agreement {
   const version = Math.min(own.versionMax, peer.versionMax)
   if (version < own.versionMin || version < peer.versionMin || peer.versionMin > peer.versionMax)
@@ -83,7 +83,7 @@ export function agree(own: Hello, peer: Hello, side: 'client' | 'server'): Agree
   }
 }
 
-/** Long bodies that are compressed go in MORE frames: without those nothing is. */
+/** Compression requires `streams`, because large compressed bodies are sent in MORE frames. */
 function usableFeatures(common: number): number {
   return (common & FEATURE_BITS.streams) === 0 ? common & ~FEATURE_BITS.compression : common
 }

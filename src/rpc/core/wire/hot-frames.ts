@@ -5,8 +5,8 @@ import { rpcError } from '../errors/errors.ts'
 import { beginFrame, encodeFrame, endFrame, HEADER_BYTES } from './frame-codec.ts'
 import { FRAMES } from './frames.ts'
 
-// CALL and RESULT, the two frames of every call, without an object of fields in between. A test holds them to the
-// table: the bytes are those of `encodeFrame`, and what `decodeFrame` refuses is refused here.
+// Fast paths for CALL and RESULT, the two frames of every call, that allocate no object of fields. A test checks that
+// they write the same bytes as `encodeFrame` and reject the same input as `decodeFrame`.
 
 const FLAGS_AT = 5
 const CALL_ID_AT = 6
@@ -55,8 +55,8 @@ export function encodeResult(
 }
 
 /**
- * A RESULT without a value: that of a stream, or one whose value follows in MORE frames. Or one with a value that is
- * compressed.
+ * Writes a RESULT with a flag: one that opens a stream, one whose value follows in MORE frames, or one with a
+ * compressed value.
  */
 export function encodeResultHead(
   writer: ByteWriter,
@@ -77,7 +77,7 @@ export function frameCallId(bytes: Uint8Array, start: number): number {
   return uint32(bytes, start + CALL_ID_AT)
 }
 
-/** A window on the CALL frame that is being handled: one for each connection, moved from frame to frame. */
+/** A flyweight over the CALL frame being handled. Each connection has one and moves it from frame to frame. */
 export class CallView {
   callId = 0
   flags = 0
@@ -106,28 +106,28 @@ export class CallView {
     return (this.flags & FRAMES.CALL.flags.idempotent) !== 0
   }
 
-  /** A stream of messages follows, as the last argument. */
+  /** True if an upload stream follows as the last argument. */
   get upload(): boolean {
     return (this.flags & FRAMES.CALL.flags.upload) !== 0
   }
 
-  /** The arguments go on in MORE frames. */
+  /** True if the arguments continue in MORE frames. */
   get fragment(): boolean {
     return (this.flags & FRAMES.CALL.flags.fragment) !== 0
   }
 
-  /** Some of its arguments are functions of the caller. */
+  /** True if some arguments are functions. */
   get callbacks(): boolean {
     return (this.flags & FRAMES.CALL.flags.callbacks) !== 0
   }
 
-  /** Its arguments are a compressed body. */
+  /** True if the arguments are compressed. */
   get compressed(): boolean {
     return (this.flags & FRAMES.CALL.flags.compressed) !== 0
   }
 }
 
-/** Where the value of a RESULT starts. Throws `RPC_FRAME_INVALID`. */
+/** Returns the offset of the value in a RESULT. Throws `RPC_FRAME_INVALID`. */
 export function resultValueStart(bytes: Uint8Array, start: number, end: number): number {
   if (
     end - start < VALUE_AT ||

@@ -2,39 +2,39 @@ import { FenbuError } from '../../../base/index.ts'
 import { ByteReader, ByteWriter } from '../../../bytes/index.ts'
 import { rpcError } from '../errors/errors.ts'
 
-/** Short texts that travel beside the arguments: trace context, tenant, locale. */
+/** Short strings sent with a call, such as trace context, tenant or locale. */
 export type Metadata = Readonly<Record<string, string>>
 
 export const METADATA_BYTES_MAX: number = 8 * 1024
 export const METADATA_ENTRIES_MAX = 64
 
-/** Where the lane of a call travels, so that the calls made for it stay in the lane. */
+/** Metadata key of the routing tag, which keeps downstream calls in the same lane. */
 export const TAG_KEY = 'routing-tag'
 
-/** What a handler's own calls carry on without being told: W3C Trace Context and Baggage, and the lane. */
+/** Keys that a handler's own calls inherit: W3C Trace Context and Baggage, and the routing tag. */
 export const INHERITED_KEYS: readonly string[] = ['traceparent', 'tracestate', 'baggage', TAG_KEY]
 
-/** Where a caller's name for one piece of work travels. */
+/** Metadata key of the idempotency key. */
 export const IDEMPOTENCY_KEY = 'idempotency-key'
 
-/** Where the importance of a call travels, for providers that must refuse some: `high`, `normal` or `low`. */
+/** Metadata key of the priority for load shedding: `high`, `normal` or `low`. */
 export const PRIORITY_KEY = 'priority'
 
-/** Where the life of a stream travels that is not the default, ms. */
+/** Metadata key of a non-default stream timeout, in ms. */
 export const STREAM_TIMEOUT_KEY = 'stream-timeout-ms'
 
 export const STREAM_TIMEOUT_MS_DEFAULT: number = 60 * 60 * 1000
-/** No stream lives longer. */
+/** Maximum stream timeout. */
 export const STREAM_TIMEOUT_MS_MAX: number = 24 * 60 * 60 * 1000
 
-/** How long a stream of this call may live once it is open, ms: never infinite, whatever the caller wrote. */
+/** Returns the stream timeout of a call, in ms. It is always finite, whatever the peer sent. */
 export function streamTimeoutMs(metadata: Metadata): number {
   const text = metadata[STREAM_TIMEOUT_KEY]
   if (text === undefined || !/^[1-9]\d{0,8}$/.test(text)) return STREAM_TIMEOUT_MS_DEFAULT
   return Math.min(Number(text), STREAM_TIMEOUT_MS_MAX)
 }
 
-/** Asked for several keys in every call: without a prototype from the beginning it would be a slow hash table. */
+/** Every call reads keys from it. `Object.create(null)` would create a slow dictionary-mode object. */
 export const NO_METADATA: Metadata = Object.freeze(Object.setPrototypeOf({}, null) as Metadata)
 const NO_BYTES = new Uint8Array(0)
 
@@ -54,7 +54,7 @@ export function encodeMetadata(metadata: Metadata): Uint8Array {
 
 function encodeEntry(writer: ByteWriter, key: string, value: unknown): void {
   if (typeof value !== 'string')
-    throw invalid(`the value of ${JSON.stringify(key)} is a ${typeof value}, not a text`)
+    throw invalid(`the value of ${JSON.stringify(key)} is a ${typeof value}, not a string`)
   if (key.length === 0 || key === '__proto__') throw invalid(`a key ${JSON.stringify(key)}`)
   if (key.length > METADATA_BYTES_MAX || value.length > METADATA_BYTES_MAX)
     throw invalid(`an entry above ${METADATA_BYTES_MAX} bytes`)
@@ -95,7 +95,9 @@ export function decodeMetadata(bytes: Uint8Array): Metadata {
   return metadata
 }
 
-/** The trace context of a call that is being handled, and its lane if `lane`, for the calls made on its behalf. */
+/**
+ * Returns the metadata that a handler's own calls inherit: the trace context, and the routing tag if `lane` is true.
+ */
 export function inheritedMetadata(metadata: Metadata, lane: boolean): Metadata {
   if (metadata === NO_METADATA) return NO_METADATA
   const inherited: Record<string, string> = Object.create(null)

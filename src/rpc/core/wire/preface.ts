@@ -12,10 +12,10 @@ export const PREFACE: Uint8Array = Uint8Array.of(0x46, 0x4e, 0x42, 0x52, 0x50, 0
 
 const MAGIC_BYTES = 6
 const MAGIC_AS_LENGTH = 0x464e4252
-/** Above this no honest peer sends; the limit of a connection lies below. */
+/** No valid frame is longer. Each connection has a lower limit of its own. */
 const LENGTH_MAX = 0x4000_0000
 
-/** Length of the frame or preface at `start`, 0 while four bytes are not there. */
+/** Returns the length of the frame or preface at `start`, or 0 if fewer than four bytes have arrived. */
 export function frameLength(bytes: Uint8Array, start: number, end: number): number {
   if (end - start < LENGTH_BYTES) return 0
   const length =
@@ -31,13 +31,13 @@ export function frameLength(bytes: Uint8Array, start: number, end: number): numb
   return length + LENGTH_BYTES
 }
 
-/** Whether the first bytes of a connection are the preface; undefined while they do not yet say. */
+/** True if a connection starts with the preface. Undefined if too few bytes have arrived to decide. */
 export function isPreface(bytes: Uint8Array): boolean | undefined {
   for (let i = 0; i < Math.min(bytes.length, MAGIC_BYTES); i++) if (bytes[i] !== PREFACE[i]) return false
   return bytes.length >= MAGIC_BYTES ? true : undefined
 }
 
-/** Throws unless [start, end) is the preface of a framing that this side speaks. */
+/** Throws unless [start, end) is the preface of a supported framing version. */
 export function checkPreface(bytes: Uint8Array, start: number, end: number): void {
   if (end - start !== PREFACE.length || isPreface(bytes.subarray(start, end)) !== true)
     throw rpcError(

@@ -13,38 +13,38 @@ import {
   secretBytes,
 } from '../../transport/challenge.ts'
 
-/** What a client shows in the handshake. */
+/** The credential that a client presents in the handshake. */
 export type Credential =
-  /** Nothing: it has nothing to show, or is too old to be asked. */
+  /** The client has no credentials, or its version does not support authentication. */
   | { readonly type: 'none' }
   | { readonly type: 'token'; readonly token: string }
   | {
       readonly type: 'secret'
-      /** Whose secret it claims to hold. */
+      /** The name that the client claims. */
       readonly name: string
-      /** Whether it holds this one, which does not cross; compared in constant time. */
+      /** True if the client has proved that it has this secret. Compares in constant time. */
       holds(secret: Secret): boolean
     }
 
-/** Who is at the other end of a connection, before it is authenticated. */
+/** A peer that is not yet authenticated. */
 export interface UnknownPeer {
   /** `host:port`. */
   readonly address: string
   readonly certificate: PeerCertificate | undefined
-  /** Whom the certificate speaks for, as `principalOf` says. */
+  /** The principal of the client certificate, as returned by `principalOf`. */
   readonly certified: string | undefined
 }
 
 /**
- * Says who the peer is, at once or within the time for the handshake; undefined turns it away, and so does whatever it
- * throws, which stays here.
+ * Returns the principal of a peer, within the handshake timeout. Returning undefined or throwing rejects the peer; the
+ * error is not sent to it.
  */
 export type Authenticate = (
   credential: Credential,
   peer: UnknownPeer,
 ) => string | undefined | Promise<string | undefined>
 
-/** Whom a certificate speaks for; undefined if for nobody. */
+/** Maps a client certificate to a principal, or to undefined for none. */
 export type PrincipalOf = (certificate: PeerCertificate) => string | undefined
 
 /** The first URI of the certificate, else its first DNS name, its first e-mail address, its common name. */
@@ -52,8 +52,8 @@ export const defaultPrincipal: PrincipalOf = ({ uris, dnsNames, emails, commonNa
   uris[0] ?? dnsNames[0] ?? emails[0] ?? commonName
 
 /**
- * Accepts clients that prove to hold the secret of their name, and whoever a certificate speaks for. Secrets by
- * principal, each of at least 16 bytes. Throws `OPTION_INVALID`.
+ * Returns an `authenticate` hook that accepts clients that prove the secret of their name, or have a certificate with a
+ * principal. `secrets` maps principals to secrets of at least 16 bytes. Throws `OPTION_INVALID`.
  */
 export function sharedSecrets(secrets: Readonly<Record<string, Secret>>): Authenticate {
   checkRecord('sharedSecrets', 'secrets', secrets, 'an object of secrets by the names of clients')
@@ -73,19 +73,22 @@ export function sharedSecrets(secrets: Readonly<Record<string, Secret>>): Authen
   }
 }
 
-/** Accepts clients that show one of these tokens, and whoever a certificate speaks for. Principals by token. */
+/**
+ * Returns an `authenticate` hook that accepts clients with one of these tokens, or a certificate with a principal.
+ * `tokens` maps tokens to principals.
+ */
 export function bearerTokens(tokens: Readonly<Record<string, string>>): Authenticate {
   checkRecord('bearerTokens', 'tokens', tokens, 'an object of principals by their tokens')
   const known = Object.entries(tokens)
   return (credential, { certified }) => {
     if (credential.type !== 'token') return certified
-    // All of them, whichever fits: how long it takes says nothing.
+    // Compare all tokens, so that the timing does not reveal which one matched.
     const fitting = known.filter(([token]) => sameText(token, credential.token))
     return fitting[0]?.[1]
   }
 }
 
-/** Whom a certificate of the connection speaks for. A mapping that fails names nobody. */
+/** Returns the principal of a client certificate. Undefined if there is none or `principalOf` throws. */
 export function certifiedPrincipal(
   certificate: PeerCertificate | undefined,
   principalOf: PrincipalOf,
@@ -99,7 +102,10 @@ export function certifiedPrincipal(
   }
 }
 
-/** Asks one peer who it is, and the application whether that is so. Answers once, with `admitted` or `refused`. */
+/**
+ * Authenticates one connection: sends the challenge and passes the credential to the `authenticate` hook. Calls either
+ * `admitted` or `refused`, once.
+ */
 export class Authenticator {
   readonly #connection: Connection
   readonly #authenticate: Authenticate
@@ -125,13 +131,13 @@ export class Authenticator {
     this.#refused = refused
   }
 
-  /** A client that knows no challenge is judged by what its connection shows. */
+  /** Starts authentication. A client that does not support challenges is judged by its certificate and address. */
   open(challenge: boolean): void {
     if (challenge) {
       this.#challenged = true
       encodeFrame(this.#connection.writer, 'CHALLENGE', 0, 0, { nonce: this.#serverNonce })
     } else {
-      // It does not hear that it was admitted, and goes on at once: its calls wait here.
+      // Such a client sends calls without waiting for ADMIT, so pause reading until it is verified.
       this.#connection.pause()
       void this.#verify({ type: 'none' })
     }
@@ -140,14 +146,14 @@ export class Authenticator {
   /** Throws `RPC_PROTOCOL_VIOLATION`, `RPC_FRAME_INVALID`. */
   answer({ fields }: Frame<'AUTH'>): void {
     if (!this.#challenged || this.#answered)
-      throw rpcError('RPC_PROTOCOL_VIOLATION', 'AUTH that nobody asked for')
+      throw rpcError('RPC_PROTOCOL_VIOLATION', 'AUTH without a pending CHALLENGE')
     this.#answered = true
     void this.#verify(this.#credential(fields))
   }
 
   #credential(fields: Frame<'AUTH'>['fields']): Credential {
     const { method, name } = fields
-    // The frame is gone when an asynchronous check looks at it.
+    // Copy, because the frame's buffer is reused before an asynchronous hook reads it.
     const credential = new Uint8Array(fields.credential)
     if (method === AUTH_METHOD.none) return { type: 'none' }
     if (method === AUTH_METHOD.token) return { type: 'token', token: textOf(credential) }
@@ -192,7 +198,7 @@ function describe(credential: Credential): string {
   return credential.type === 'token' ? 'the token' : `the proof of ${shown(credential.name)}`
 }
 
-/** A hook may answer anything: what is no text names nobody. */
+/** A hook may return anything. Only a non-empty string is a principal. */
 function asPrincipal(principal: unknown): string | undefined {
   return typeof principal === 'string' && principal !== '' ? principal : undefined
 }
@@ -205,7 +211,7 @@ function textOf(bytes: Uint8Array): string {
   }
 }
 
-/** The peer is only told that it was not accepted. */
+/** Logs a hook's error. The peer learns only that it was rejected. */
 function warn(hook: string, error: unknown): void {
   process.emitWarning(`${hook} failed: ${shownError(error)}`, { type: 'FenbuAuthenticationFailure' })
 }

@@ -2,9 +2,9 @@ import { type FenbuError, isFenbuError, shownError } from '../../../base/index.t
 import { type Metadata, rpcError } from '../../core/index.ts'
 import { isThenable } from '../call/thenable.ts'
 
-/** What is known of a call before its arguments are decoded. */
+/** The description of a call that is available before its arguments are decoded. */
 export interface CallHead {
-  /** Whom the connection is authenticated as; undefined where nobody asked. */
+  /** The authenticated identity of the caller. Undefined if the server does not authenticate. */
   readonly principal: string | undefined
   /** Address of the caller, `host:port`. */
   readonly peer: string
@@ -16,12 +16,12 @@ export interface CallHead {
 }
 
 /**
- * Whether a call may be made. It answers at once: it runs for every call, before the arguments are decoded. Anything
- * but true refuses the call; the message of a `FenbuError` that it throws is told to the caller.
+ * Decides whether a call is allowed. It must be synchronous, and runs for every call before the arguments are decoded.
+ * Any result other than true rejects the call. The message of a thrown `FenbuError` is sent to the caller.
  */
 export type Authorize = (call: CallHead) => boolean
 
-/** Throws `RPC_UNAUTHORIZED` unless the call may be made. */
+/** Throws `RPC_UNAUTHORIZED` unless the hook allows the call. */
 export function checkAuthorized(authorize: Authorize, call: CallHead): void {
   let answer: unknown
   try {
@@ -30,7 +30,7 @@ export function checkAuthorized(authorize: Authorize, call: CallHead): void {
     throw unauthorized(call, reasonOf(error), error)
   }
   if (answer === true) return
-  // Too late to count, but not to bring the process down.
+  // A promise never allows the call, but its rejection must not crash the process.
   if (looksLikePromise(answer)) Promise.resolve(answer).catch((error: unknown) => reasonOf(error))
   throw unauthorized(call, '', undefined)
 }
@@ -44,7 +44,7 @@ function looksLikePromise(answer: unknown): answer is PromiseLike<unknown> {
 }
 
 function unauthorized(call: CallHead, reason: string, cause: unknown): FenbuError {
-  const who = call.principal === undefined ? 'a caller without a name' : JSON.stringify(call.principal)
+  const who = call.principal === undefined ? 'an anonymous caller' : JSON.stringify(call.principal)
   return rpcError('RPC_UNAUTHORIZED', `${who} may not call ${call.service}.${call.method}${reason}`, {
     cause,
   })

@@ -15,17 +15,17 @@ import type { ServingState, ServingStatus } from './serving-state.ts'
 export const HEALTH_SERVICE: string = `${BUILT_IN_PREFIX}Health`
 export const REFLECTION_SERVICE: string = `${BUILT_IN_PREFIX}Reflection`
 
-/** What every RPC server answers as `fenbu.Health`, to whoever may call it. Both methods are idempotent. */
+/** The built-in service `fenbu.Health` of every RPC server. Both methods are idempotent. */
 export interface HealthService {
-  /** Without a name of the server itself. */
+  /** Returns the status of a service, or of the server if no name is given. */
   check(service?: string): Promise<ServingStatus>
-  /** The status now and each later one. It ends with `draining`. */
+  /** Streams the current status and every change. Ends after `draining`. */
   watch(service?: string): AsyncIterable<ServingStatus>
 }
 
-/** What every RPC server answers as `fenbu.Reflection`, unless `reflection: false`. Both methods are idempotent. */
+/** The built-in service `fenbu.Reflection`, unless the server has `reflection: false`. Both methods are idempotent. */
 export interface ReflectionService {
-  /** What is provided, without the built-in services: names, versions, groups, methods, schemas where there are any. */
+  /** Lists the provided services, except built-in ones, with versions, groups, methods and any schemas. */
   services(): Promise<readonly ServiceDescription[]>
   /** One service, in each of its groups and versions. Fails with `RPC_NO_SUCH_SERVICE`. */
   describe(service: string): Promise<readonly ServiceDescription[]>
@@ -53,7 +53,7 @@ export function builtInServices(
   ]
 }
 
-/** Throws `OPTION_INVALID` for a name that is the server's own. */
+/** Throws `OPTION_INVALID` for a name with the reserved prefix. */
 export function checkNotBuiltIn(service: string): void {
   if (typeof service === 'string' && service.startsWith(BUILT_IN_PREFIX))
     throw invalidOption('provide', 'service', service, `a name that does not begin with ${BUILT_IN_PREFIX}`)
@@ -69,10 +69,10 @@ function describe(services: ServiceTable, name: string): readonly ServiceDescrip
 function nameOf(method: string, service: unknown): string | undefined {
   if (service === undefined || service === null) return undefined
   if (typeof service === 'string') return service
-  throw refusal(rpcError('RPC_INPUT_INVALID', `${method}: the name of a service is a text`))
+  throw refusal(rpcError('RPC_INPUT_INVALID', `${method}: the service name must be a string`))
 }
 
-/** What a handler throws crosses with the outcome unknown, unless it says otherwise. */
+/** Without a declared outcome, the caller would see `unknown`. */
 function refusal(error: FenbuError): FenbuError {
   return declareOutcome(error, 'not-executed')
 }

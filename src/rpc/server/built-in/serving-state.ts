@@ -1,9 +1,9 @@
 import type { ServiceTable } from '../../core/index.ts'
 
-/** Whether calls are taken: of the server, or of one service of it. `unknown`: no such service here. */
+/** Health status of a server or one of its services. `unknown` means that the service is not provided. */
 export type ServingStatus = 'serving' | 'draining' | 'unknown'
 
-/** What a server says of itself to those who ask whether it takes calls; it draws attention to each change. */
+/** The state behind `fenbu.Health`. It notifies watchers of every change. */
 export class ServingState {
   readonly #services: ServiceTable
   readonly #watchers = new Set<() => void>()
@@ -13,7 +13,7 @@ export class ServingState {
     this.#services = services
   }
 
-  /** Of a service in any group and version; without a name of the server. */
+  /** Returns the status of a service in any group and version, or of the server if `service` is undefined. */
   of(service: string | undefined): ServingStatus {
     if (service !== undefined && !this.#services.hasAny(service)) return 'unknown'
     return this.#draining ? 'draining' : 'serving'
@@ -24,12 +24,12 @@ export class ServingState {
     this.changed()
   }
 
-  /** Something was provided, or withdrawn. */
+  /** Wakes the watchers after a service was provided or withdrawn. */
   changed(): void {
     for (const notify of this.#watchers) notify()
   }
 
-  /** The status now, and again whenever it is another one, until the server drains or `signal` aborts. */
+  /** Yields the current status and every change, until the server drains or `signal` aborts. */
   async *watch(service: string | undefined, signal: AbortSignal): AsyncGenerator<ServingStatus, void> {
     let wake = (): void => {}
     const notify = (): void => wake()
@@ -43,7 +43,7 @@ export class ServingState {
         })
         if (status !== reported) yield status
         reported = status
-        // A watch that went on would keep the server from ending.
+        // An open watch would delay the server's shutdown.
         if (this.#draining) return
         if (this.of(service) === reported) await woken
       }

@@ -17,12 +17,12 @@ import {
 } from '../../core/index.ts'
 import type { ServerCall } from './server-call.ts'
 
-/** Callbacks of all calls of a connection that are not answered. */
+/** Number of pending callbacks on a connection. */
 export interface CallbackCount {
   outstanding: number
 }
 
-/** Where callbacks of a call are written. */
+/** The connection and call id to which callbacks are written. */
 export interface CallbackRoute {
   readonly connection: Connection
   readonly callId: number
@@ -36,8 +36,8 @@ interface Pending {
 }
 
 /**
- * Functions of a caller as the handler of one call has them: each runs the function where the caller is, and gives
- * what that returned. They end with the call.
+ * Creates the stubs that a handler receives for function arguments. A stub runs the function in the caller's process
+ * and resolves with its result. The stubs expire with the call.
  */
 export class CallerFunctions implements DependentCall {
   readonly #call: ServerCall
@@ -51,14 +51,14 @@ export class CallerFunctions implements DependentCall {
     this.#route = route
   }
 
-  /** The arguments as the handler gets them. Throws `RPC_BODY_INVALID`. */
+  /** Returns the arguments with stubs for the functions. Throws `RPC_BODY_INVALID`. */
   insert(wireArgs: readonly unknown[]): readonly unknown[] {
     const args = argumentsWith(wireArgs, (index) => this.#functionAt(index))
     this.#call.attach(this)
     return args
   }
 
-  /** Throws `RPC_PROTOCOL_VIOLATION` for an answer that nobody waits for. */
+  /** Handles REPLY. Throws `RPC_PROTOCOL_VIOLATION` if no such callback is pending. */
   replied({ callId, flags, fields }: Frame<'REPLY'>): void {
     const { codec } = this.#route
     const failed = (flags & FRAMES.REPLY.flags.failed) !== 0
@@ -67,7 +67,7 @@ export class CallerFunctions implements DependentCall {
     if (pending === undefined)
       throw rpcError(
         'RPC_PROTOCOL_VIOLATION',
-        `REPLY to callback ${fields.callback} of call ${callId}, which waits for none`,
+        `REPLY to callback ${fields.callback} of call ${callId}, which is not pending`,
       )
     this.#pending.delete(fields.callback)
     this.#route.count.outstanding--
@@ -85,7 +85,7 @@ export class CallerFunctions implements DependentCall {
     pending.resolve(value)
   }
 
-  /** The caller gave up, its connection is lost, or the deadline passed. */
+  /** The caller cancelled, its connection was lost, or the deadline passed. */
   abort(reason: FenbuError): void {
     this.#end(reason)
   }
@@ -112,7 +112,7 @@ export class CallerFunctions implements DependentCall {
   #functionAt(index: number): (...args: unknown[]) => Promise<unknown> {
     return (...args) => {
       const promise = new Promise<unknown>((resolve, reject) => this.#send(index, args, { resolve, reject }))
-      // A handler that does not wait for it need not hear that it failed, and must not end the process by that.
+      // A handler need not await a callback. An unhandled rejection must not crash the process.
       promise.catch(() => {})
       return promise
     }
@@ -134,13 +134,13 @@ export class CallerFunctions implements DependentCall {
     if (this.#pending.size >= CALLBACKS_PER_CALL_MAX)
       throw rpcError(
         'RPC_CALLBACK_LIMIT',
-        `${what}: ${this.#pending.size} callbacks of this call wait for their answers; at most ${CALLBACKS_PER_CALL_MAX} may`,
+        `${what}: ${this.#pending.size} callbacks of this call are pending; the limit is ${CALLBACKS_PER_CALL_MAX}`,
       )
     const { outstanding } = this.#route.count
     if (outstanding >= CALLBACKS_PER_CONNECTION_MAX)
       throw rpcError(
         'RPC_CALLBACK_LIMIT',
-        `${what}: ${outstanding} callbacks to ${this.#call.peer} wait for their answers; at most ${CALLBACKS_PER_CONNECTION_MAX} may`,
+        `${what}: ${outstanding} callbacks to ${this.#call.peer} are pending; the limit is ${CALLBACKS_PER_CONNECTION_MAX}`,
       )
   }
 
@@ -149,7 +149,7 @@ export class CallerFunctions implements DependentCall {
   }
 }
 
-/** Throws `RPC_CALLBACKS_UNSUPPORTED` unless the method may be called so. */
+/** Throws `RPC_CALLBACKS_UNSUPPORTED` if the method requires a function and the call has none. */
 export function checkFunctions(
   { name, service, needsFunction }: ProvidedMethod,
   hasFunctions: boolean,
@@ -157,6 +157,6 @@ export function checkFunctions(
   if (!hasFunctions && needsFunction)
     throw rpcError(
       'RPC_CALLBACKS_UNSUPPORTED',
-      `${service.service}.${name} needs a function of its caller, which this call does not bring; HTTP cannot`,
+      `${service.service}.${name} requires a function argument, which this call does not pass; HTTP calls cannot pass one`,
     )
 }

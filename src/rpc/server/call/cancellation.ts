@@ -2,17 +2,20 @@ import type { FenbuError } from '../../../base/index.ts'
 import { CANCEL_REASON, rpcError } from '../../core/index.ts'
 import type { ServerCall } from './server-call.ts'
 
-/** Why the signal of a handler aborts whose caller sent CANCEL. */
+/** Returns the abort reason for a handler whose caller sent CANCEL. */
 export function cancellation({ service, method }: ServerCall, reason: number): FenbuError {
   const name = `${service}.${method}`
   switch (reason) {
     case CANCEL_REASON.deadline:
-      return rpcError('RPC_DEADLINE_EXCEEDED', `${name}: the caller no longer waits`)
+      return rpcError('RPC_DEADLINE_EXCEEDED', `${name}: the caller's deadline has passed`)
     case CANCEL_REASON.silent:
-      return rpcError('RPC_CANCELLED', `${name}: the caller heard nothing from here, and looks elsewhere`)
+      return rpcError(
+        'RPC_CANCELLED',
+        `${name}: the caller found this server unresponsive and is trying another instance`,
+      )
     case CANCEL_REASON.producerFailed:
-      return rpcError('RPC_CANCELLED', `${name}: what the caller streams ended with an error`)
+      return rpcError('RPC_CANCELLED', `${name}: the caller's upload stream failed`)
     default:
-      return rpcError('RPC_CANCELLED', `${name}: the caller no longer wants the answer`)
+      return rpcError('RPC_CANCELLED', `${name}: the caller cancelled the call`)
   }
 }

@@ -6,9 +6,9 @@ import { pushBackDetails } from '../../policy/push-back.ts'
 import { publicFailureOf } from '../../public-failure.ts'
 import { isInvalidAnswer } from '../schema/invalid-answer.ts'
 
-/** What this process is told of a handler's failure that its caller must not see. */
+/** An error of a handler that is hidden from the caller. Passed to `onHandlerFailure`. */
 export interface HandlerFailure {
-  /** Also in the message that the caller gets. */
+  /** Correlation id, which also appears in the caller's error message. */
   readonly id: string
   readonly service: string
   readonly method: string
@@ -16,8 +16,8 @@ export interface HandlerFailure {
 }
 
 /**
- * How a handler's error crosses. A FenbuError with its code, message and details, and with the outcome that the
- * handler declared; anything else stays here, under an id that the caller is given.
+ * Converts a handler's error to its wire form. A `FenbuError` keeps its code, message and details, and has the outcome
+ * that the handler declared. Any other error is reported locally, and the caller receives only its id.
  */
 export function failureForCaller(
   error: unknown,
@@ -34,7 +34,7 @@ export function failureForCaller(
     ? {
         code: 'RPC_OUTPUT_INVALID',
         outcome: 'executed',
-        message: `${name} ran, but its answer does not fit its schema; the issues are in its provider's log, under id ${id}`,
+        message: `${name} ran, but its result does not match its schema; the issues are in its provider's log, under id ${id}`,
         details: undefined,
       }
     : {
@@ -45,14 +45,14 @@ export function failureForCaller(
       }
 }
 
-/** The code under which a handler's error is counted: the one that its caller is told. */
+/** Returns the code for the metrics of a handler's error, which is the code that the caller receives. */
 export function codeOf(error: unknown): string {
   const visible = publicFailureOf(error)?.code
   if (visible !== undefined && ERROR_CODE.test(visible)) return visible
   return isInvalidAnswer(error) ? 'RPC_OUTPUT_INVALID' : 'RPC_INTERNAL'
 }
 
-/** A listener that fails must not cost the caller its answer. */
+/** An error in the listener must not prevent the response. */
 function reportSafely(failure: HandlerFailure, report: (failure: HandlerFailure) => void): void {
   try {
     report(failure)
@@ -64,21 +64,21 @@ function reportSafely(failure: HandlerFailure, report: (failure: HandlerFailure)
   }
 }
 
-/** The answer to a caller that cannot take a stream. Nobody iterates it, so a generator never starts. */
+/** The error for a caller that does not support streams. The stream is not iterated, so a generator never starts. */
 export function streamsUnsupported(service: string, method: string): FenbuError {
   return rpcError(
     'RPC_STREAMS_UNSUPPORTED',
-    `${service}.${method} returned a stream, and the caller has not announced that it takes streams`,
+    `${service}.${method} returned a stream, but the caller does not support streams`,
   )
 }
 
-/** An error of this side as it crosses. */
+/** Converts an error raised by the server itself to its wire form. */
 export function failureOf(error: FenbuError): RemoteFailure {
   const { code, outcome, message } = error
   return { code, outcome, message, details: pushBackDetails(error) }
 }
 
-/** Without a listener the failure is at least on the standard error stream. */
+/** The default `onHandlerFailure`: a process warning, which goes to standard error. */
 export function warnOfFailure({ id, service, method, error }: HandlerFailure): void {
   process.emitWarning(`handler ${service}.${method} failed (id ${id})`, {
     type: 'FenbuHandlerFailure',

@@ -1,8 +1,8 @@
 type Listener = ((event: Event) => unknown) | { handleEvent(event: Event): unknown }
 
 /**
- * Listeners of a call's signal are code of the handler: what they throw, at once or later, is reported. Node would take
- * it for an exception that nobody caught, and end the process with all other calls.
+ * Reports errors and rejections from the listeners that a handler adds to its call's signal. Node would otherwise treat
+ * them as uncaught exceptions and end the process with all other calls.
  */
 export function guardListeners(signal: AbortSignal, failed: (error: unknown) => void): void {
   const guards = new WeakMap<object, (event: Event) => void>()
@@ -28,7 +28,7 @@ export function guardListeners(signal: AbortSignal, failed: (error: unknown) => 
 }
 
 function run(signal: AbortSignal, listener: Listener, event: Event, failed: (error: unknown) => void): void {
-  // A rejection counts as what it is; a result that throws when it is looked at, too.
+  // The async wrapper catches throws, rejections, and results whose `then` getter throws.
   const called = async (): Promise<unknown> =>
     typeof listener === 'function' ? listener.call(signal, event) : listener.handleEvent(event)
   called().catch(failed)

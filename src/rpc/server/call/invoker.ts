@@ -12,9 +12,9 @@ import type { ServerCall } from './server-call.ts'
 import { isAsyncIterable, isThenable } from './thenable.ts'
 
 /**
- * The calls of one process, whichever door they came through: admitted within the bounds, begun with their deadline,
- * run as the current call, and ended once. A door calls `admit`, `begin`, `invoke` in this order, and hears of the
- * answer as the `owner` of its call.
+ * Runs the calls of a provider, for both the binary protocol and HTTP. It enforces limits, authorization and
+ * governance, tracks deadlines, runs the handler as the current call, and ends each call exactly once. A transport
+ * calls `admit`, `begin` and `invoke` in that order, and receives the result as the call's `owner`.
  */
 export class Invoker {
   readonly #clock: Clock
@@ -46,12 +46,12 @@ export class Invoker {
     this.#deadlines = new DeadlineTimer(world, (call) => this.#due(call))
   }
 
-  /** Calls whose handlers have not ended. */
+  /** Number of calls whose handlers have not ended. */
   get inFlight(): number {
     return this.#inFlight
   }
 
-  /** Of these, those that answer with a stream. */
+  /** Number of calls in flight that respond with a stream. */
   get streams(): number {
     return this.#streams
   }
@@ -60,7 +60,7 @@ export class Invoker {
     return this.#draining
   }
 
-  /** From now on nothing is admitted. */
+  /** Stops admitting calls. */
   drain(): void {
     this.#draining = true
   }
@@ -73,7 +73,7 @@ export class Invoker {
     })
   }
 
-  /** What can be said before a call is looked at. Throws `RPC_DRAINING`, `RPC_OVERLOADED`. */
+  /** Checks the server-wide conditions, before the call is parsed. Throws `RPC_DRAINING` or `RPC_OVERLOADED`. */
   admit(isExemptFromDrain = false): void {
     if (this.#draining && !isExemptFromDrain) throw rpcError('RPC_DRAINING', 'this server is about to stop')
     const { maxInFlightTotal } = this.#limits
@@ -84,20 +84,20 @@ export class Invoker {
       )
   }
 
-  /** A call was refused before it began. */
+  /** Counts a call that was rejected before `begin`. */
   refused(code: string): void {
     this.#refusals.set(code, (this.#refusals.get(code) ?? 0) + 1)
   }
 
-  /** Calls that were refused before they began, by code. */
+  /** Number of calls rejected before `begin`, by code. */
   get refusals(): ReadonlyMap<string, number> {
     return this.#refusals
   }
 
   /**
-   * The head of the call is known, its arguments are not decoded: from here on it has a place and a deadline. Throws
-   * `RPC_UNAUTHORIZED` or a `GovernanceRefusal`: then it was not begun. `active`: what is active now in the eyes of
-   * those who record belongs to this call.
+   * Counts the call as in flight and starts its deadline, before its arguments are decoded. Throws `RPC_UNAUTHORIZED`
+   * or a `GovernanceRefusal`, in which case the call has not begun. With `active`, the active OpenTelemetry span may
+   * become the call's parent.
    */
   begin(call: ServerCall, active: boolean = false): void {
     if (this.#authorize !== undefined) checkAuthorized(this.#authorize, call)
@@ -112,9 +112,7 @@ export class Invoker {
     this.#deadlines.add(call, Math.min(call.deadline, call.admission?.dueMs ?? call.deadline))
   }
 
-  /**
-   * The arguments of a call are there and about to be decoded; they count until it has ended. Throws `RPC_OVERLOADED`.
-   */
+  /** Charges arguments that are about to be decoded, until the call ends. Throws `RPC_OVERLOADED`. */
   hold(call: ServerCall, bytes: number): void {
     const { maxArgumentBytesTotal } = this.#limits
     if (this.#argumentBytes + bytes > maxArgumentBytesTotal)
@@ -126,13 +124,13 @@ export class Invoker {
     this.#argumentBytes += bytes
   }
 
-  /** The call is due at another time than it was, monotonic ms. */
+  /** Reschedules the call's timer to `atMs`, in monotonic ms. */
   due(call: ServerCall, atMs: number): void {
     this.#deadlines.remove(call)
     if (!call.ended && !call.aborted) this.#deadlines.add(call, atMs)
   }
 
-  /** Runs the handler. Nothing that it returns or throws escapes: other calls of the same turn still have to start. */
+  /** Runs the handler. Never throws, because other calls of the same batch still have to start. */
   invoke(call: ServerCall): void {
     if (call.waits) {
       call.ready = true
@@ -158,8 +156,8 @@ export class Invoker {
   }
 
   /**
-   * The handler has ended, or never will run. `answer`: what is said to whoever still waits for it, and may change the
-   * code under which the call is counted.
+   * Ends a call whose handler has finished or will never run. `answer` sends the response if it is still wanted, and
+   * may change the code that the metrics record.
    */
   end(call: ServerCall, answer?: (micros: number) => void): void {
     const nowMs = this.#clock.monotonicMs()
@@ -168,7 +166,7 @@ export class Invoker {
     record(call, micros)
   }
 
-  /** What the call held is there for others. True if someone waits for its answer. */
+  /** Releases the call's resources. Returns true if the response is still wanted. */
   #free(call: ServerCall, nowMs: number): boolean {
     call.ended = true
     if (--this.#inFlight === 0) this.#onIdle?.()
@@ -179,14 +177,14 @@ export class Invoker {
     return call.owner.ended(call)
   }
 
-  /** How an error of the call's handler crosses to the caller; what must not is reported here. */
+  /** Converts a handler's error to its wire form, and reports it locally if it is hidden from the caller. */
   failureOf(call: ServerCall, error: unknown): RemoteFailure {
     return failureForCaller(error, call.service, call.method, this.#report)
   }
 
-  /** A moment that the call waited for has come: its turn, or its deadline. */
+  /** The call's timer has fired, for admission or for its deadline. */
   #due(call: ServerCall): void {
-    // By what another one did that was due at the same moment.
+    // Another call that was due in the same tick may have ended it.
     if (call.ended) return
     const nowMs = this.#clock.monotonicMs()
     if (call.waits && nowMs < call.deadline) this.#checkAdmission(call, nowMs)
@@ -213,7 +211,7 @@ export class Invoker {
     if (call.ready) this.invoke(call)
   }
 
-  /** A handler that returns a call of its own returns what that one answers, which may be a stream. */
+  /** A handler may return another service's call. If that turns out to be a stream, forward the stream. */
   #rejected(call: ServerCall, result: unknown, error: unknown): void {
     if (looksLikeStream(result) && isFenbuError(error, 'RPC_IS_A_STREAM')) this.#succeeded(call, result)
     else this.#failed(call, error)
@@ -226,7 +224,7 @@ export class Invoker {
       this.#answerStream(call, value)
       return
     }
-    // As `end` does, without a function for each call.
+    // `end`, inlined to avoid a closure for each call.
     const nowMs = this.#clock.monotonicMs()
     const micros = call.elapsedMicros(nowMs)
     if (this.#free(call, nowMs)) call.owner.result(call, micros, value)
@@ -234,7 +232,7 @@ export class Invoker {
   }
 
   #answerStream(call: ServerCall, source: AsyncIterable<unknown>): void {
-    // How long a stream lives says nothing of how fast its method answers.
+    // A stream's lifetime does not measure the method's latency.
     this.#governance.end(call, this.#clock.monotonicMs())
     call.streaming = true
     this.#streams++
@@ -245,13 +243,13 @@ export class Invoker {
     if (call.ended || call.answered) return
     call.answered = true
     call.failed(error)
-    // What its handler waited for ended with the time of the call: that is no answer, and the caller says so itself.
+    // The error probably comes from the expired deadline. Expire the call, so that the caller reports its own timeout.
     if (this.#clock.monotonicMs() >= call.deadline) call.owner.expire(call)
     this.end(call, (micros) => call.owner.failure(call, micros, this.failureOf(call, error)))
   }
 }
 
-/** When its caller has been answered, which says what the call is counted as. */
+/** Records metrics and ends the span. Called after the response is written, which may change the code. */
 function record(call: ServerCall, micros: number): void {
   call.provided.statistics.ended(call.code, micros)
   call.span?.ended(call.code, micros / 1000)
@@ -261,7 +259,7 @@ function runHandler(call: ServerCall): unknown {
   return call.provided.run(...call.args)
 }
 
-/** A result that throws when it is looked at is none; encoding it says so. */
+/** A value whose inspection throws is not a stream. Encoding it reports the error. */
 function looksLikeStream(value: unknown): value is AsyncIterable<unknown> {
   try {
     return isAsyncIterable(value)

@@ -19,26 +19,26 @@ import { codeOf } from './failure.ts'
 import { guardListeners } from './guarded-signal.ts'
 
 /**
- * Who brought a call and takes its answer: `ended` and then, if that said true, `result`, `failure` or `refused`; or
- * `stream`, and `ended` when the stream has.
+ * The transport that received a call and sends its response. It gets `ended` and then, if that returned true, `result`,
+ * `failure` or `refused`. For a stream it gets `stream` first, and `ended` when the stream ends.
  */
 export interface CallOwner {
   /** The deadline of the call has passed. */
   expire(call: ServerCall): void
-  /** Its turn has come: its handler runs next. */
+  /** The call is admitted and its handler runs next. */
   starting(call: ServerCall): void
-  /** The handler has ended, its place is free. True if someone still waits for the answer. */
+  /** The handler has ended. Returns true if the response is still wanted. */
   ended(call: ServerCall): boolean
-  /** A value that cannot cross is told with `ServerCall.failed`, and to the caller. */
+  /** Sends the result. If it cannot be encoded, calls `ServerCall.failed` and sends the error. */
   result(call: ServerCall, handlerMicros: number, value: unknown): void
   failure(call: ServerCall, handlerMicros: number, failure: RemoteFailure): void
-  /** Its turn did not come: no handler has seen it, and another instance may take it. */
+  /** Admission failed after waiting. The handler did not run, so another instance may take the call. */
   refused(call: ServerCall, refusal: FenbuError): void
-  /** The handler answers with a stream; the owner ends the call with `Invoker.end`. */
+  /** The handler returned a stream. The owner ends the call with `Invoker.end`. */
   stream(call: ServerCall, source: AsyncIterable<unknown>): void
 }
 
-/** One call while the server handles it, whichever door it came through; the handler sees it as `currentCall()`. */
+/** The server-side state of one call, on either transport. The handler sees it as `currentCall()`. */
 export class ServerCall implements AmbientCall, Deadline {
   dueMs = 0
   slot = -1
@@ -49,32 +49,32 @@ export class ServerCall implements AmbientCall, Deadline {
   readonly metadata: Metadata
   readonly principal: string | undefined
   readonly peer: string
-  /** Of the call until a stream of it is open, then of the stream. */
+  /** The call's deadline, or the stream's once one is open. */
   deadline: number
   args: readonly unknown[]
   readonly provided: ProvidedMethod
   readonly owner: CallOwner
-  /** When its bytes arrived, monotonic ms. */
+  /** Arrival time of the request, in monotonic ms. */
   readonly arrivedMs: number
   ended = false
-  /** It is answered with a stream. */
+  /** True if the response is a stream. */
   streaming = false
   span: ProviderSpan | undefined
-  /** The handler has answered, or has begun to with a stream: what it says afterwards counts no more. */
+  /** True once the handler has produced a result, error or stream. Later ones are ignored. */
   answered = false
-  /** Of its arguments, while they count. */
+  /** Argument bytes charged to the memory limits. */
   argumentBytes = 0
-  /** How it ended, or will as far as is known. */
+  /** The result code, as far as it is known. */
   code: string = OK_CODE
-  /** What governance has given to it, and takes back. */
+  /** True while the call holds governance permits. */
   governed = false
   adaptive: AdaptiveConcurrency | undefined
   shedder: LoadShedder | undefined
   admission: Admission | undefined
-  /** Its turn has not come; and its handler could run if it had. */
+  /** `waits`: the call is not yet admitted. `ready`: its handler can run as soon as it is. */
   waits = false
   ready = false
-  /** Its handler was called, and will end it. */
+  /** True once the handler has been called. The handler then ends the call. */
   running = false
   readonly #clock: Clock
   #abortReason: unknown
@@ -128,7 +128,7 @@ export class ServerCall implements AmbientCall, Deadline {
     return this.metadata[IDEMPOTENCY_KEY]
   }
 
-  /** Made when a handler asks: most never do, and a signal costs more than the rest of a call. */
+  /** Created on first use: most handlers need no signal, and one costs more than the rest of a call. */
   get signal(): AbortSignal {
     this.#controller ??= this.#makeController()
     return this.#controller.signal
@@ -136,7 +136,7 @@ export class ServerCall implements AmbientCall, Deadline {
 
   #makeController(): AbortController {
     const controller = new AbortController()
-    // It lives as long as the call: a handler may well hand it to more than ten others.
+    // A handler may legitimately add more than ten listeners, and the signal ends with the call.
     setMaxListeners(0, controller.signal)
     guardListeners(controller.signal, (error) => this.#listenerFailed(error))
     if (this.#aborted) controller.abort(this.#abortReason)
@@ -154,19 +154,19 @@ export class ServerCall implements AmbientCall, Deadline {
     return this.#aborted
   }
 
-  /** A stream of this call is open: from now on its life is bounded, not the time to the answer. */
+  /** Switches from the call's timeout to the stream's. */
   opened(nowMs: number): void {
     this.deadline = nowMs + streamTimeoutMs(this.metadata)
   }
 
-  /** Its handler failed, or its stream. One that was aborted ends with the reason for that. */
+  /** Records an error of the handler or its stream. An aborted call keeps its abort reason. */
   failed(error: unknown): void {
     if (this.#aborted) return
     this.code = codeOf(error)
     this.span?.failed(error)
   }
 
-  /** Since its bytes arrived, for the caller. */
+  /** Returns the time since the request arrived, which is reported to the caller. */
   elapsedMicros(nowMs: number = this.#clock.monotonicMs()): number {
     return Math.min(0xffff_ffff, Math.round((nowMs - this.arrivedMs) * 1000))
   }
@@ -175,11 +175,11 @@ export class ServerCall implements AmbientCall, Deadline {
     return Math.max(0, this.deadline - this.#clock.monotonicMs())
   }
 
-  /** Ends what the handler waits for; its result will be dropped. */
+  /** Aborts the handler's signal and its outgoing calls. Its result will be discarded. */
   abort(reason: FenbuError): void {
     if (this.#aborted) return
     this.#aborted = true
-    // What it has failed with before is what its caller was told.
+    // Keep an earlier error code, which is the one that the caller received.
     if (this.code === OK_CODE) {
       this.code = reason.code
       this.span?.failed(reason)

@@ -1,4 +1,4 @@
-/** Throws what a getter of it throws. */
+/** Throws if the value's `then` getter throws. */
 export function isThenable(value: unknown): value is PromiseLike<unknown> {
   return (
     typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function'

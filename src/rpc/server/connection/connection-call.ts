@@ -7,18 +7,18 @@ import { type CallOwner, ServerCall } from '../call/server-call.ts'
 
 const NO_ARGS: readonly unknown[] = []
 
-/** A call that came as frames. */
+/** A call received over the binary protocol. */
 export class ConnectionCall extends ServerCall {
   readonly callId: number
-  /** As its caller wrote it. */
+  /** The timeout that the caller sent. */
   timeoutMs = 0
-  /** What the caller sends as its last argument. */
+  /** The upload stream, passed as the last argument. */
   upload: StreamReader | undefined
-  /** What the handler answers with. */
+  /** The response stream. */
   stream: StreamWriter | undefined
-  /** Those of its arguments that are functions of the caller. */
+  /** Stubs of the function arguments. */
   functions: CallerFunctions | undefined
-  /** The stream waits for its consumer until then; monotonic ms. */
+  /** Time at which a stream that waits for credit fails as stalled, in monotonic ms. */
   stalledUntilMs: number | undefined
 
   constructor(

@@ -32,15 +32,18 @@ import { ConnectionCall } from './connection-call.ts'
 import { ResponseWriter } from './response-writer.ts'
 import { type AnsweringConnection, StreamAnswer } from './stream-answer.ts'
 
-/** Time from the first piece of a request to its last, ms: it has its place in the process meanwhile. */
+/** Time limit from the first fragment of a request to its last, in ms. The call counts as in flight meanwhile. */
 const ARRIVAL_MS_MAX = 30_000
 
-/** Of `maxArgumentBytesTotal`, what the calls of one connection may hold: the rest is for the others. */
+/** The fraction of `maxArgumentBytesTotal` that one connection may use. */
 const CONNECTION_SHARE = 0.5
 
 const NO_METADATA_BYTES = new Uint8Array(0)
 
-/** The calls of one connection that has shaken hands: from frames to the invoker, from its answers to frames. */
+/**
+ * The calls of one established connection. Turns incoming frames into calls for the invoker, and their results into
+ * frames.
+ */
 export class ConnectionCalls implements CallOwner, AnsweringConnection {
   readonly #connection: Connection
   readonly #principal: string | undefined
@@ -55,13 +58,16 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
   readonly #view = new CallView()
   readonly #agreedFlags: number
   readonly #callbacks: CallbackCount = { outstanding: 0 }
-  /** Of calls that have not ended. */
+  /** Argument bytes of the calls in flight. */
   #argumentBytes = 0
   readonly #settled: () => void
-  /** Admitted in this batch of frames; run at its end, so that a cancellation in the same batch comes in time. */
+  /**
+   * Calls admitted in this batch of frames. They start at its end, so that a CANCEL in the same batch prevents the
+   * handler from running.
+   */
   #starting: ConnectionCall[] = []
 
-  /** `settled`: a call has ended and been answered. */
+  /** `settled` is called after each call has ended and its response is written or dropped. */
   constructor(
     connection: Connection,
     principal: string | undefined,
@@ -83,23 +89,23 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     this.#settled = settled
   }
 
-  /** None is under way, and all answers have been written. */
+  /** True if no call is in flight and all responses are written. */
   get idle(): boolean {
     return this.#calls.inFlight === 0 && this.#multiplexer.idle
   }
 
-  /** From now on nothing is admitted. Returns the last call id that was. */
+  /** Stops accepting calls and returns the last call id seen. */
   drain(): number {
     return this.#calls.drain()
   }
 
-  /** The connection is gone. */
+  /** Aborts all calls after the connection was lost. */
   abandon(reason: FenbuError): void {
     for (const call of this.#calls.abandon()) this.#abort(call, reason)
     this.#multiplexer.close()
   }
 
-  /** Runs the handlers of what this batch of frames brought. */
+  /** Starts the handlers of the calls in this batch of frames. */
   startAll(): void {
     const starting = this.#starting
     if (starting.length === 0) return
@@ -107,7 +113,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     for (const call of starting) if (!call.ended) this.#invoker.invoke(call)
   }
 
-  /** A CALL frame. */
+  /** Handles a CALL frame. */
   call(bytes: Uint8Array, start: number, end: number): void {
     const view = this.#view
     view.move(bytes, start, end)
@@ -129,7 +135,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     }
   }
 
-  /** The next piece of the arguments of a call. */
+  /** Handles a further fragment of a call's arguments. */
   more({ callId, flags, fields }: Frame<'MORE'>): void {
     const call = this.#calls.get(callId)
     if (call === undefined) {
@@ -171,7 +177,10 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     const call = this.#calls.get(frame.callId)
     if (call === undefined) this.#checkKnown('REPLY', frame.callId)
     else if (call.functions === undefined)
-      throw rpcError('RPC_PROTOCOL_VIOLATION', `REPLY for call ${frame.callId}, which brought no function`)
+      throw rpcError(
+        'RPC_PROTOCOL_VIOLATION',
+        `REPLY for call ${frame.callId}, which has no function argument`,
+      )
     else call.functions.replied(frame)
   }
 
@@ -183,7 +192,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     const call = this.#calls.cancel(callId)
     if (call !== undefined) this.#abort(call, cancellation(call, fields.reason))
     this.#multiplexer.drop(callId)
-    // A long answer that nobody wants may have been the last thing to be written.
+    // The dropped response may have been the last thing that a draining connection was waiting for.
     this.#settled()
   }
 
@@ -191,7 +200,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     this.#responses.refusal(callId, error)
   }
 
-  /** The deadline of a call has passed, or its stream has waited too long for its consumer. */
+  /** Aborts a call whose deadline has passed or whose stream has stalled. */
   expire(call: ConnectionCall): void {
     if (this.#multiplexer.bodies.has(call.callId)) {
       this.#refuseUnfinished(call)
@@ -202,16 +211,16 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     const error = stalled
       ? rpcError(
           'RPC_STREAM_STALLED',
-          `${name}: no message was taken for ${this.#limits.streamStallMs} ms; streamStallMs allows no more`,
+          `${name}: the consumer read no message for ${this.#limits.streamStallMs} ms (streamStallMs)`,
         )
-      : rpcError('RPC_DEADLINE_EXCEEDED', `${name}: the caller no longer waits`)
+      : rpcError('RPC_DEADLINE_EXCEEDED', `${name}: the caller's deadline has passed`)
     const wanted = this.#calls.cancel(call.callId) !== undefined
     this.#abort(call, error)
-    // Who has a stream open may count its time differently.
+    // The client's stream deadline may differ from ours, so send it the error.
     if (wanted && call.stream !== undefined) this.#responses.error(call, 0, failureOf(error))
   }
 
-  /** The handler takes the call: its caller may send the stream now. */
+  /** The handler is about to run, so grant the upload its initial credit. */
   starting(call: ConnectionCall): void {
     if (call.upload === undefined) return
     call.args = [...call.args, call.upload]
@@ -244,7 +253,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     this.#settled()
   }
 
-  /** The call goes on with a stream, unless nobody wants it or the caller takes none. */
+  /** Starts the response stream, unless the call was cancelled or the client does not support streams. */
   stream(call: ConnectionCall, source: AsyncIterable<unknown>): void {
     if (this.#calls.get(call.callId) !== call) {
       this.#invoker.end(call)
@@ -283,7 +292,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     this.#settled()
   }
 
-  /** An answer that no other can join leaves at once: its caller waits for nothing else. */
+  /** Flushes at once if no other call is in flight, because there is nothing to batch with. */
   #answered(): void {
     if (this.#calls.inFlight === 0) this.#connection.flush()
     this.#settled()
@@ -302,9 +311,12 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     const { fragment, compressed } = FRAMES.CALL.flags
     const both = fragment | compressed
     if ((flags & both) === both)
-      throw rpcError('RPC_PROTOCOL_VIOLATION', 'CALL in fragments and compressed: its MORE frames say that')
+      throw rpcError(
+        'RPC_PROTOCOL_VIOLATION',
+        'CALL has both the fragment and the compressed flag; only its MORE frames may be flagged compressed',
+      )
     if ((flags & ~this.#agreedFlags) !== 0)
-      throw rpcError('RPC_FRAME_UNSUPPORTED', 'CALL with a flag of a feature that was not agreed upon')
+      throw rpcError('RPC_FRAME_UNSUPPORTED', 'CALL has a flag of a feature that was not negotiated')
   }
 
   #readHead(bytes: Uint8Array): ConnectionCall {
@@ -323,7 +335,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
       view.attempt,
       decodeMetadata(metadataBytes),
       this.#connection.statistics.lastReceivedMs,
-      // 0 would be no time at all: callers round up, so only a broken one sends it.
+      // Clients round the timeout up, so only a faulty one sends 0.
       Math.max(1, view.fragment ? Math.min(view.timeoutMs, ARRIVAL_MS_MAX) : view.timeoutMs),
       this.#connection.remoteAddress,
       this.#principal,
@@ -342,7 +354,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     return call
   }
 
-  /** All arguments are there, as they crossed. Until they are inflated nothing but this call waits for them. */
+  /** Decompresses the complete arguments. Other calls do not wait for it. */
   #unpack(call: ConnectionCall, body: Uint8Array): void {
     this.#multiplexer.unpack(
       body,
@@ -356,7 +368,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     )
   }
 
-  /** Its arguments count from now on until it has ended. Throws `RPC_OVERLOADED`. */
+  /** Charges the arguments to the memory limits until the call ends. Throws `RPC_OVERLOADED`. */
   #hold(call: ConnectionCall, bytes: number): void {
     const maxBytes = Math.floor(this.#limits.maxArgumentBytesTotal * CONNECTION_SHARE)
     if (this.#argumentBytes + bytes > maxBytes)
@@ -368,12 +380,12 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     this.#argumentBytes += bytes
   }
 
-  /** All arguments are there. `held`: they are counted already. */
+  /** Decodes the complete arguments and queues the call to start. `held` is true if they are already charged. */
   #take(call: ConnectionCall, bytes: Uint8Array, start: number, end: number, held = false): void {
     try {
       if (!held) this.#hold(call, end - start)
       const args = this.#multiplexer.codec.decode(bytes, start, end)
-      if (!Array.isArray(args)) throw rpcError('RPC_BODY_INVALID', 'the arguments of a call are one array')
+      if (!Array.isArray(args)) throw rpcError('RPC_BODY_INVALID', 'the arguments of a call must be an array')
       call.args = call.functions === undefined ? args : call.functions.insert(args)
     } catch (error) {
       if (!(error instanceof FenbuError)) throw error
@@ -383,24 +395,24 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     this.#starting.push(call)
   }
 
-  /** Its arguments cannot be had. */
+  /** Rejects a call whose arguments cannot be decoded or held. */
   #refuse(call: ConnectionCall, error: FenbuError): void {
     call.code = error.code
     this.#invoker.end(call, () => this.refused(call, error))
   }
 
-  /** All pieces of the arguments have come: from now on the call has the time that its caller gave it. */
+  /** The last fragment has arrived, so the caller's full timeout replaces the arrival limit. */
   #arrived(call: ConnectionCall): void {
     call.deadline = call.arrivedMs + Math.min(call.timeoutMs, TIMEOUT_MS_MAX)
-    // A call that waits for its turn is looked at when that may have come.
+    // A call that waits for admission keeps its admission timer.
     if (!call.waits) this.#invoker.due(call, call.deadline)
   }
 
-  /** Whoever sends the pieces of a request too slowly, or not at all, keeps no place from the others. */
+  /** Rejects a call whose fragments arrive too slowly, so that it does not hold capacity. */
   #refuseUnfinished(call: ConnectionCall): void {
     const error = rpcError(
       'RPC_DEADLINE_EXCEEDED',
-      `${call.service}.${call.method}: its arguments did not arrive in time; they have its time-out, ${ARRIVAL_MS_MAX} ms at most`,
+      `${call.service}.${call.method}: the arguments did not arrive within the call's timeout or ${ARRIVAL_MS_MAX} ms`,
       { outcome: 'not-executed' },
     )
     const wanted = this.#calls.cancel(call.callId) !== undefined
@@ -409,7 +421,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     this.#settled()
   }
 
-  /** The call that a frame of a stream is for; undefined if it is over. */
+  /** Returns the call that a stream frame addresses, or undefined if it has finished. */
   #callOf({ name, callId }: AnyFrame, stream: 'upload' | 'stream'): ConnectionCall | undefined {
     const call = this.#calls.get(callId)
     if (call === undefined) this.#checkKnown(name, callId)
@@ -423,13 +435,13 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
       throw rpcError('RPC_PROTOCOL_VIOLATION', `${name} for call ${callId}, which was never made`)
   }
 
-  /** The handler reads no more of what the caller sends. */
+  /** Asks the client to stop an upload that the handler no longer reads. */
   #unread(call: ConnectionCall): void {
     if (call.ended || this.#calls.get(call.callId) !== call) return
     encodeFrame(this.#connection.writer, 'CANCEL', call.callId, 0, { reason: CANCEL_REASON.unread })
   }
 
-  /** A stream of the call is open: its life is bounded from now on. */
+  /** Switches to the stream's deadline. */
   #opened(call: ConnectionCall): void {
     call.opened(this.#clock.monotonicMs())
     this.#watch(call)
@@ -444,7 +456,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     call.upload?.abort(reason)
     call.stream?.stop()
     if (call.running) return
-    // No handler will end it: its arguments are not there, or its turn has not come.
+    // No handler is running to end the call: its arguments are incomplete, or it is not yet admitted.
     this.#multiplexer.drop(call.callId)
     this.#invoker.end(call)
   }

@@ -1,33 +1,33 @@
 import { TIMER_MS_MAX, wholeNumberOption } from '../../../base/index.ts'
 import type { ListenerOptions } from '../../../host/index.ts'
 
-/** Bounds of the connections of a server. */
+/** Limits on the connections of a server. */
 export interface ConnectionLimits {
-  /** Sockets above this are closed at once. Default 10 000. */
+  /** Maximum number of sockets; further ones are closed at once. Default 10 000. */
   readonly maxConnections?: number
   /**
-   * Sockets of one peer (an IPv4 address or an IPv6 /64 network) above this are closed at once. Default a quarter of
-   * `maxConnections`. Too small refuses clients behind one NAT.
+   * Maximum number of sockets of one peer (an IPv4 address or an IPv6 /64 network). Default a quarter of
+   * `maxConnections`. If it is too small, clients behind one NAT are rejected.
    */
   readonly maxConnectionsPerPeer?: number
-  /** Time for TLS, HELLO and `authenticate`, ms. Default 5 000. */
+  /** Timeout for TLS, HELLO and `authenticate` together, in ms. Default 5 000. */
   readonly handshakeTimeoutMs?: number
-  /** Time for the rest of a frame once its first byte is here, ms; 0 unlimited. Default 10 000. */
+  /** Timeout from the first byte of a frame to its last, in ms; 0 for none. Default 10 000. */
   readonly partialFrameTimeoutMs?: number
-  /** Silence after which a client counts as dead, ms; 0 never. Default 300 000. */
+  /** Idle time after which a connection is closed, in ms; 0 for never. Default 300 000. */
   readonly idleTimeoutMs?: number
 }
 
-/** What the life of an admitted connection is bounded by. */
+/** Keepalive and maximum age of a server's established connections. */
 export interface KeepaliveOptions {
-  /** Silence after which the client is asked for a sign of life, ms; 0 never. Default 30 000. */
+  /** Idle time after which the server sends a PING, in ms; 0 for never. Default 30 000. */
   readonly keepaliveMs?: number
-  /** Time for that sign, ms; then the connection is given up. Default 10 000. */
+  /** Time to wait for any response to a PING before closing the connection, in ms. Default 10 000. */
   readonly keepaliveTimeoutMs?: number
   /**
-   * Age at which a connection takes no more calls, a tenth more or less, ms; 0 never. Default 0. Its calls finish, and
-   * the client makes a new one without losing any: so that long-lived clients spread over new instances, and are
-   * authenticated again.
+   * Age at which a connection is retired, with 10 % jitter, in ms. Default 0, for never. Its calls finish and the
+   * client reconnects without losing any. Use it to spread long-lived clients over new instances and to make them
+   * authenticate again.
    */
   readonly maxConnectionAgeMs?: number
 }
@@ -61,7 +61,7 @@ export function resolveKeepaliveOptions(where: string, limits: KeepaliveOptions)
   }
 }
 
-/** What of them the listener holds, which checks them. */
+/** Selects the limits that the listener validates and enforces. */
 export function listenerLimits(
   limits: ConnectionLimits,
   maxFrameBytes: number,

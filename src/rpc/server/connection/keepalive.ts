@@ -5,10 +5,10 @@ import { encodeFrame, rpcError } from '../../core/index.ts'
 import type { RpcWorld } from '../../world.ts'
 import type { ResolvedKeepaliveOptions } from './connection-limits.ts'
 
-/** Part of its age by which a connection retires earlier or later: not all that were made together at once. */
+/** Relative jitter of the maximum age, so that connections opened together do not retire together. */
 const JITTER = 0.1
 
-/** Looks after one admitted connection: asks a silent client for a sign of life, and retires it when it is old. */
+/** Monitors one established connection: pings an idle client, and retires the connection at its maximum age. */
 export class Keepalive {
   readonly #world: RpcWorld
   readonly #connection: Connection
@@ -46,7 +46,7 @@ export class Keepalive {
       return
     }
     encodeFrame(this.#connection.writer, 'PING', 0, 0, { token: randomBytes(8) })
-    // Judged after a poll: where this process was late, the answer may lie unread.
+    // Check after pending I/O: if this process was busy, the PONG may be unread.
     const check = (): void => void setImmediate(() => this.#checkPong(nowMs))
     this.#check = this.#world.upkeep.after(keepaliveTimeoutMs, check)
   }
@@ -54,14 +54,14 @@ export class Keepalive {
   #checkPong(pingedMs: number): void {
     const { keepaliveMs, keepaliveTimeoutMs } = this.#limits
     if (this.#connection.closed) return
-    // Who does not read what it is sent is not read from either: that has a time limit of its own.
+    // Reading is paused for a client that does not read, so its PONG cannot arrive. That case has its own timeout.
     if (this.#connection.statistics.lastReceivedMs >= pingedMs || this.#connection.choked)
       this.#checkIn(keepaliveMs)
     else
       this.#connection.destroy(
         rpcError(
           'RPC_CONNECTION_LOST',
-          `${this.#connection.remoteAddress} gave no sign of life for ${keepaliveTimeoutMs} ms`,
+          `${this.#connection.remoteAddress} was unresponsive for ${keepaliveTimeoutMs} ms`,
         ),
       )
   }

@@ -17,7 +17,7 @@ import { failureOf } from '../call/failure.ts'
 import type { Invoker } from '../call/invoker.ts'
 import type { ConnectionCall } from './connection-call.ts'
 
-/** Refusals that another instance may answer differently. */
+/** Rejections after which another instance may accept the call. */
 const ELSEWHERE: readonly string[] = [
   'RPC_OVERLOADED',
   'RPC_DRAINING',
@@ -28,10 +28,13 @@ const ELSEWHERE: readonly string[] = [
   'GOVERNANCE_OVERLOADED',
 ]
 
-/** Long results that wait for one client to read; above it they are refused. */
+/** Limit on the large results queued for one client. Further ones fail with `RPC_OVERLOADED`. */
 const WAITING_RESULTS_BYTES_MAX: number = 64 * 1024 * 1024
 
-/** What a server says to calls that end with one answer. Whatever a handler gave, something is said. */
+/**
+ * Writes the RESULT and ERROR frames of one connection. If a result cannot be sent, the caller receives an error
+ * instead.
+ */
 export class ResponseWriter {
   readonly #connection: Connection
   readonly #multiplexer: Multiplexer
@@ -62,7 +65,7 @@ export class ResponseWriter {
       this.error(call, micros, {
         ...this.#invoker.failureOf(
           call,
-          unencodableIn(`the answer of ${call.service}.${call.method}`, error),
+          unencodableIn(`the result of ${call.service}.${call.method}`, error),
         ),
         outcome: 'executed',
       })
@@ -73,13 +76,13 @@ export class ResponseWriter {
     this.#write(call.callId, failure, false, micros)
   }
 
-  /** The call was not taken. */
+  /** Rejects a call whose handler did not run. */
   refusal(callId: number, error: FenbuError): void {
     const failure = { ...failureOf(error), outcome: 'not-executed' as const }
     this.#write(callId, failure, ELSEWHERE.includes(error.code), 0)
   }
 
-  /** What was written from `start` on is a RESULT that others shall not have to wait for. */
+  /** Replaces the large RESULT written at `start` by fragments, so that it does not block other calls. */
   #fragment(callId: number, micros: number, start: number): void {
     const writer = this.#connection.writer
     const frame = writer.view(start)
@@ -88,7 +91,7 @@ export class ResponseWriter {
     if (waiting + bytes.length > WAITING_RESULTS_BYTES_MAX)
       throw rpcError(
         'RPC_OVERLOADED',
-        `${waiting} bytes wait for this client to read them; at most ${WAITING_RESULTS_BYTES_MAX} may`,
+        `${waiting} bytes are waiting for this client to read them; the limit is ${WAITING_RESULTS_BYTES_MAX}`,
         { outcome: 'executed' },
       )
     writer.truncate(start)
@@ -96,7 +99,7 @@ export class ResponseWriter {
     this.#multiplexer.sendBody(callId, bytes, () => {})
   }
 
-  /** What was written from `start` on is a short RESULT, which may become shorter. */
+  /** Replaces the small RESULT written at `start` by its compressed form, if that is smaller. */
   #compress(callId: number, micros: number, start: number): void {
     const writer = this.#connection.writer
     const frame = writer.view(start)
@@ -113,7 +116,7 @@ export class ResponseWriter {
       encodeError(writer, callId, failure, elsewhere, micros, this.#codec)
       this.#checkLength(writer.length - start)
     } catch (error) {
-      // The details cannot cross: the error itself still does.
+      // The details cannot be sent, so send the error without them.
       writer.truncate(start)
       encodeError(writer, callId, withoutDetails(failure, error), elsewhere, micros, this.#codec)
     }
@@ -123,7 +126,7 @@ export class ResponseWriter {
     if (bytes <= this.#bytesMax) return
     throw rpcError(
       'RPC_PAYLOAD_TOO_LARGE',
-      `an answer of ${bytes} bytes; the caller takes ${this.#bytesMax}`,
+      `the response has ${bytes} bytes; the limit is ${this.#bytesMax} (maxFrameBytes)`,
       { outcome: 'executed' },
     )
   }

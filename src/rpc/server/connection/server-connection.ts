@@ -29,22 +29,22 @@ import type { ProviderState } from '../provider-state.ts'
 import { ConnectionCalls } from './connection-calls.ts'
 import { Keepalive } from './keepalive.ts'
 
-/** What both sides have once they have shaken hands. */
+/** The state of an established connection. */
 interface Session {
   readonly version: number
   readonly multiplexer: Multiplexer
   readonly calls: ConnectionCalls
 }
 
-/** The server's end of one connection: preface and handshake, who gets which frame, going away. */
+/** The server side of one connection: preface, handshake, frame dispatch and GOAWAY. */
 export class ServerConnection implements ConnectionHandler {
   readonly #connection: Connection
   readonly #state: ProviderState
   readonly #cancels: CancelBudget
   #calls: ConnectionCalls | undefined
   #session: Session | undefined
-  /** Agreed, but not yet known who calls. */
-  #authenticating: { readonly agreement: Agreement; readonly gate: Authenticator } | undefined
+  /** Set between negotiation and the end of authentication. */
+  #authenticating: { readonly agreement: Agreement; readonly authenticator: Authenticator } | undefined
   #keepalive: Keepalive | undefined
   #prefaceSeen = false
   #draining = false
@@ -92,9 +92,9 @@ export class ServerConnection implements ConnectionHandler {
 
   drain(): void {
     if (this.#draining) return
-    // Nothing else may come first, also to a client that has not said its own first word.
+    // The preface and HELLO must come first, even if the client has not sent its own.
     if (!this.#prefaceSeen) this.#sendHello()
-    this.#goAway(GOAWAY_REASON.draining, this.#state.drainMs, 'the server stops')
+    this.#goAway(GOAWAY_REASON.draining, this.#state.drainMs, 'the server is stopping')
     this.#endIfDone()
   }
 
@@ -108,7 +108,7 @@ export class ServerConnection implements ConnectionHandler {
   }
 
   #preface(bytes: Uint8Array, start: number, end: number): void {
-    // Also to a peer of another framing: it learns from ours what it met.
+    // Send our preface even to a peer with another framing version, so that it can report the mismatch.
     if (isPreface(bytes.subarray(start, end))) this.#connection.writer.bytes(PREFACE)
     checkPreface(bytes, start, end)
     this.#prefaceSeen = true
@@ -123,7 +123,7 @@ export class ServerConnection implements ConnectionHandler {
   #other(any: AnyFrame): void {
     const session = this.#session
     if (session === undefined && this.#authenticating !== undefined) {
-      this.#unadmitted(any, this.#authenticating.agreement, this.#authenticating.gate)
+      this.#unadmitted(any, this.#authenticating.agreement, this.#authenticating.authenticator)
       return
     }
     if (session === undefined && any.name !== 'HELLO')
@@ -147,7 +147,7 @@ export class ServerConnection implements ConnectionHandler {
       case 'CANCEL':
         calls.cancel(frame)
         if (!this.#cancels.take(this.#state.world.clock.monotonicMs()))
-          this.#retire('it was cancelled too often')
+          this.#retire('too many calls were cancelled')
         return
       case 'PING':
         encodeFrame(this.#connection.writer, 'PONG', 0, 0, frame.fields)
@@ -155,7 +155,7 @@ export class ServerConnection implements ConnectionHandler {
       case 'PONG':
         return
       case 'AUTH':
-        throw rpcError('RPC_PROTOCOL_VIOLATION', 'AUTH that nobody asked for')
+        throw rpcError('RPC_PROTOCOL_VIOLATION', 'AUTH without a pending CHALLENGE')
       case 'MORE':
         calls.more(frame)
         return
@@ -172,7 +172,7 @@ export class ServerConnection implements ConnectionHandler {
         calls.reply(frame)
         return
       default:
-        // Calls take the short way.
+        // CALL frames take the fast path in `frame`.
         frame satisfies Frame<'CALL'>
     }
   }
@@ -186,23 +186,23 @@ export class ServerConnection implements ConnectionHandler {
       this.#admit(agreement, certified)
       return
     }
-    const gate = new Authenticator(
+    const authenticator = new Authenticator(
       this.#connection,
       authenticate,
       certified,
       (principal) => this.#admit(agreement, principal),
       (why) => this.#rejectClient(why),
     )
-    this.#authenticating = { agreement, gate }
-    gate.open((agreement.features & FEATURE_BITS.authentication) !== 0)
+    this.#authenticating = { agreement, authenticator }
+    authenticator.open((agreement.features & FEATURE_BITS.authentication) !== 0)
   }
 
-  /** Nothing is taken from a client before it is known who it is. */
-  #unadmitted(any: AnyFrame, { version, features }: Agreement, gate: Authenticator): void {
+  /** An unauthenticated client may send only AUTH. */
+  #unadmitted(any: AnyFrame, { version, features }: Agreement, authenticator: Authenticator): void {
     const frame = permittedFrame(any, 'client', version, features)
     if (frame?.name !== 'AUTH')
       throw rpcError('RPC_PROTOCOL_VIOLATION', `${any.name} before the client was admitted`)
-    gate.answer(frame)
+    authenticator.answer(frame)
   }
 
   #rejectClient(why: string): void {
@@ -217,19 +217,21 @@ export class ServerConnection implements ConnectionHandler {
     const done = (): void => this.#endIfDone()
     const { compression, limits, messages } = this.#state
     const options = { maxFrameBytes: limits.maxFrameBytes, compression, ...messages }
-    const line = new Multiplexer(this.#connection, agreedCodec(agreement), agreement, options, done)
-    this.#calls = new ConnectionCalls(this.#connection, principal, line, this.#state, done)
-    this.#session = { version: agreement.version, multiplexer: line, calls: this.#calls }
+    const multiplexer = new Multiplexer(this.#connection, agreedCodec(agreement), agreement, options, done)
+    this.#calls = new ConnectionCalls(this.#connection, principal, multiplexer, this.#state, done)
+    this.#session = { version: agreement.version, multiplexer, calls: this.#calls }
     this.#connection.established()
-    const { world, keepalive: life } = this.#state
-    this.#keepalive = new Keepalive(world, this.#connection, life, () => this.#retire('it is old'))
+    const { world, keepalive } = this.#state
+    this.#keepalive = new Keepalive(world, this.#connection, keepalive, () =>
+      this.#retire('it has reached maxConnectionAgeMs'),
+    )
     if (this.#state.invoker.draining && !this.isExempt) this.drain()
   }
 
-  /** Takes no more calls on this connection; its client makes another. */
+  /** Stops accepting calls on this connection. The client opens a new one. */
   #retire(why: string): void {
     if (this.#draining) return
-    this.#goAway(GOAWAY_REASON.retired, 0, `this connection takes no more calls: ${why}`)
+    this.#goAway(GOAWAY_REASON.retired, 0, `this connection accepts no more calls: ${why}`)
     this.#endIfDone()
   }
 
@@ -251,7 +253,7 @@ export class ServerConnection implements ConnectionHandler {
 function unsupported(frame: AnyFrame, calls: ConnectionCalls): void {
   const error = rpcError(
     'RPC_FRAME_UNSUPPORTED',
-    `${frame.name} frames belong to a feature that this server has not`,
+    `${frame.name} frames belong to a feature that was not negotiated`,
   )
   if (frame.callId === 0) throw error
   calls.refuse(frame.callId, error)

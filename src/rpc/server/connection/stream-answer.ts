@@ -2,7 +2,7 @@ import { runInCall } from '../../call-context.ts'
 import type { WriterOwner } from '../../transport/stream-writer.ts'
 import type { ConnectionCall } from './connection-call.ts'
 
-/** What the stream of a call tells its connection. */
+/** The events that a response stream reports to its connection. */
 export interface AnsweringConnection {
   stalled(call: ConnectionCall, waiting: boolean): void
   /** Every message was sent. */
@@ -13,7 +13,7 @@ export interface AnsweringConnection {
   streamFinished(call: ConnectionCall): void
 }
 
-/** A stream that a handler answers with: whatever it runs, it runs as its call. */
+/** Connects a response stream's writer to its call, so that the handler's iterator runs as that call. */
 export class StreamAnswer implements WriterOwner {
   readonly #call: ConnectionCall
   readonly #connection: AnsweringConnection

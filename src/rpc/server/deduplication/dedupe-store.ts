@@ -1,28 +1,27 @@
 import type { DedupeStatus, KeyEntry } from '../../core/index.ts'
 
 /**
- * Where a provider keeps which idempotency keys were used, and how that ended. One call with a key makes at most one
- * `begin` at a time in a process; the store orders those of several processes, if it serves several.
+ * A provider's store of idempotency keys and their results. A process runs at most one `begin` per key at a time. A
+ * store shared by several processes must serialize theirs.
  */
 export interface DedupeStore {
   /**
-   * Names the records, not the process: consumers conclude that who announces the same id answers from the same
-   * records. 1 to 64 letters, digits, `-` or `_`. Undefined: the records end with this process, and consumers are told
-   * nothing.
+   * Identifies the stored data, not the process: consumers assume that providers with the same id share their keys. 1
+   * to 64 letters, digits, `-` or `_`. Undefined if the store is not durable; it is then not announced to consumers.
    */
   readonly id: string | undefined
-  /** Keys are known for so long after their `begin`, ms; never shorter where there is an id. */
+  /** Time for which a key is kept after `begin`, in ms. A store with an id must never drop a key earlier. */
   readonly ttlMs: number
-  /** The longest answer that can be kept, bytes. */
+  /** Maximum size of a stored result, in bytes. */
   readonly maxAnswerBytes: number
   readonly status: DedupeStatus
   /**
-   * Undefined: the key was unknown, and from now on it is begun, also for whoever comes after a crash. Otherwise what
-   * is known of it. Fails with the outcome `not-executed` if that cannot be said, such as with `RPC_KEYS_FULL`.
+   * Returns the entry of a known key. Otherwise records the key as started, durably if the store has an id, and returns
+   * undefined. If it can do neither, it must fail with the outcome `not-executed`, such as `RPC_KEYS_FULL`.
    */
   begin(key: string, digest: string): Promise<KeyEntry | undefined>
-  /** Resolves when the answer survives what the store promises to survive. */
+  /** Stores the result. Resolves once it is as durable as the store guarantees. */
   answer(key: string, answer: Uint8Array): Promise<void>
-  /** The work was surely not begun after all: its key is free again. */
+  /** Removes the key of a call whose method did not run. */
   forget(key: string): Promise<void>
 }

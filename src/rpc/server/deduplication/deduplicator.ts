@@ -23,7 +23,10 @@ import {
   replayAnswer,
 } from './stored-answer.ts'
 
-/** How a run ended: with a stream, which is not kept, or with what is; a fresh value need not be read back. */
+/**
+ * The end of a run: a stream, which is not stored, or a stored result. `fresh` is the original value, which saves
+ * decoding it.
+ */
 type RunEnd =
   | { readonly type: 'stream'; readonly source: AsyncIterable<unknown> }
   | {
@@ -38,8 +41,8 @@ type Ended =
   | { readonly type: 'failure'; readonly failure: RemoteFailure }
 
 /**
- * Runs the methods of a service once for each (service, group, method, principal, key): who comes while the first runs
- * waits for it, who comes later is given what was kept. Calls without a key pass, and those that upload or bring functions.
+ * Runs a method at most once for each (service, group, method, principal, key). A duplicate waits for the running call,
+ * or receives the stored result. Calls without a key, or with an upload or callbacks, are not deduplicated.
  */
 class Deduplicator {
   readonly #world: RpcWorld
@@ -55,7 +58,7 @@ class Deduplicator {
     this.#report = report
   }
 
-  /** The method as callers see it. */
+  /** Wraps a method with deduplication. */
   method(method: ProvidedMethod): ProvidedMethod {
     const run = (...args: unknown[]): unknown => {
       const caller = ambientCall()
@@ -91,12 +94,12 @@ class Deduplicator {
     if (known !== undefined) {
       checkSame(call, known.digest, digest)
       if (known.answer === undefined)
-        throw unanswered(call, 'was cut off, or is under way in another process')
+        throw unanswered(call, 'was interrupted, or is running in another process')
       return { type: 'kept', bytes: known.answer, fresh: undefined }
     }
     if (call.aborted) {
       await this.#store.forget(key)
-      throw refusal(rpcError('RPC_DEADLINE_EXCEEDED', `${named(call)}: the caller no longer waits`))
+      throw refusal(rpcError('RPC_DEADLINE_EXCEEDED', `${named(call)}: the caller's deadline has passed`))
     }
     return this.#keep(call, key, await this.#ended(call))
   }
@@ -116,7 +119,7 @@ class Deduplicator {
       if (!isThenable(result)) return endedWith(result)
       return endedWith(await result)
     } catch (error) {
-      // The call of another service, which turned out to be a stream.
+      // The handler returned another service's call, which turned out to be a stream.
       if (isAsyncIterable(result) && isFenbuError(error, 'RPC_IS_A_STREAM'))
         return { type: 'stream', source: iterableOf(result) }
       return {
@@ -128,8 +131,8 @@ class Deduplicator {
 
   async #keep(call: ServerCall, key: string, ended: Ended): Promise<RunEnd> {
     if (ended.type === 'stream') {
-      // At most once holds for it, too: whoever comes again is told that there was one.
-      await this.#answer(call, key, placeholderAnswer(named(call), 'is a stream, which is not kept'))
+      // A stream also runs at most once: a duplicate receives `RPC_KEY_UNANSWERED`.
+      await this.#answer(call, key, placeholderAnswer(named(call), 'is a stream, which is not stored'))
       return ended
     }
     if (ended.type === 'failure' && neverRan(ended.failure)) {
@@ -149,7 +152,7 @@ class Deduplicator {
     }
   }
 
-  /** Whatever cannot be kept, something is: that it ran. */
+  /** Encodes the result. If it cannot be stored, a placeholder records that the method ran. */
   #encode(call: ServerCall, ended: Exclude<Ended, { type: 'stream' }>): Uint8Array {
     const { maxAnswerBytes } = this.#store
     try {
@@ -157,15 +160,15 @@ class Deduplicator {
       if (bytes.length <= maxAnswerBytes) return bytes
       return placeholderAnswer(
         named(call),
-        `is too long to be kept: ${bytes.length} bytes, at most ${maxAnswerBytes}`,
+        `is too large to store: ${bytes.length} bytes, at most ${maxAnswerBytes}`,
       )
     } catch {
-      return placeholderAnswer(named(call), 'has no form on the wire')
+      return placeholderAnswer(named(call), 'cannot be serialized')
     }
   }
 }
 
-/** The service with its methods behind the store; itself if there is none. */
+/** Wraps the methods of a service with deduplication. Returns it unchanged if there is no store. */
 export function deduplicated(
   world: RpcWorld,
   service: ProvidedService,
@@ -192,8 +195,8 @@ export function deduplicated(
 
 const OWNER: CallOwner = {
   expire: (call) =>
-    call.abort(rpcError('RPC_DEADLINE_EXCEEDED', `${named(call)}: the callers no longer wait`)),
-  // The calls of those who wait are owned by the doors they came through; nobody else hears of the run itself.
+    call.abort(rpcError('RPC_DEADLINE_EXCEEDED', `${named(call)}: the deadlines of all callers have passed`)),
+  // Each waiting call has its own owner, which sends the response. The shared run needs none.
   starting: () => {},
   ended: () => false,
   result: () => {},
@@ -202,7 +205,7 @@ const OWNER: CallOwner = {
   stream: () => {},
 }
 
-/** What belongs to one caller, and is not told from that of another. */
+/** True for a function or stream, which belongs to one caller and cannot be compared. */
 function isLiveArgument(argument: unknown): boolean {
   return typeof argument === 'function' || isAsyncIterable(argument)
 }
@@ -211,7 +214,7 @@ function endedWith(value: unknown): Ended {
   return isAsyncIterable(value) ? { type: 'stream', source: value } : { type: 'value', value }
 }
 
-/** Not to be awaited: a call of another service is a promise, too. */
+/** Hides `then`: another service's call is also a promise, and must not be awaited. */
 function iterableOf(source: AsyncIterable<unknown>): AsyncIterable<unknown> {
   return { [Symbol.asyncIterator]: () => source[Symbol.asyncIterator]() }
 }
@@ -223,10 +226,10 @@ function asFirst(end: RunEnd): unknown {
 
 function asDuplicate(caller: AmbientCall, end: RunEnd): unknown {
   if (end.type === 'kept') return replayAnswer(end.bytes)
-  throw unanswered(caller, 'answers its caller with a stream, which is not kept')
+  throw unanswered(caller, 'returned a stream, which is not stored')
 }
 
-/** Its arguments were refused before it. */
+/** True if argument validation rejected the call before the method ran. */
 function neverRan({ code, outcome }: RemoteFailure): boolean {
   return code === 'RPC_INPUT_INVALID' && outcome === 'not-executed'
 }
@@ -253,13 +256,13 @@ function notKept(call: ServerCall, cause: unknown): FenbuError {
   const error = new FenbuError(
     'RPC_KEY_UNANSWERED',
     'executed',
-    `${named(call)} ran, and its answer could not be kept: ${why}`,
+    `${named(call)} ran, but its result could not be stored: ${why}`,
     { cause },
   )
   return declareOutcome(error, 'executed')
 }
 
-/** Of the one call, said before its method ran. */
+/** Declares that this call did not run the method. */
 function refusal<Failure extends FenbuError>(error: Failure): Failure {
   return declareOutcome(error, 'not-executed')
 }

@@ -5,8 +5,8 @@ import type { DeadlineTimer } from '../../deadline-timer.ts'
 import { type CallOwner, ServerCall } from '../call/server-call.ts'
 
 /**
- * The one run of a method under a key. It belongs to nobody who waits for it: a caller that gives up or loses its
- * connection comes again for the answer, so that only time ends it, that of the most patient one.
+ * The single run of a method for one idempotency key. No caller can cancel it, because a caller that disconnects will
+ * retry for the result. It is aborted only at the latest deadline of its callers.
  */
 export class KeyedRun<End> {
   readonly digest: string
@@ -48,7 +48,7 @@ export class KeyedRun<End> {
     })
   }
 
-  /** Another caller waits for the same. */
+  /** Adds a waiting caller and extends the deadline to that caller's. */
   join(caller: AmbientCall): Promise<End> {
     if (caller.deadline > this.call.deadline && !this.call.aborted && !this.call.ended) {
       this.#deadlines.remove(this.call)

@@ -28,7 +28,7 @@ export function encodeKeyRecord(record: KeyRecord): Uint8Array {
   return writer.copyAndReset()
 }
 
-/** Undefined for a version or type that this code does not know; throws `BYTES_…` for what is malformed. */
+/** Returns undefined for an unknown version or type. Throws `BYTES_…` for a malformed record. */
 export function decodeKeyRecord(bytes: Uint8Array): KeyRecord | undefined {
   const reader = new ByteReader(bytes)
   const [version, type] = [reader.uint8(), reader.uint8()]

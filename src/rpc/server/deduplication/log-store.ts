@@ -15,13 +15,13 @@ import { decodeKeyRecord, encodeKeyRecord, type KeyRecord } from './log-records.
 
 export interface DedupeLogOptions {
   /**
-   * How long keys are known, ms. Default 600 000; 1 000 to 86 400 000. Consumers retry what may have run only if their
-   * deadline is shorter.
+   * Time for which keys are kept, in ms. Default 600 000; 1 000 to 86 400 000. Consumers retry a call that may have run
+   * only if its timeout is not longer.
    */
   readonly ttlMs?: number
-  /** Keys at once. Default 100 000; above it calls with new keys are refused: `RPC_KEYS_FULL`. */
+  /** Maximum number of keys. Default 100 000. Above it, calls with new keys fail with `RPC_KEYS_FULL`. */
   readonly maxEntries?: number
-  /** Bytes of keys and answers at once. Default 64 MiB, at most 128 MiB; above it the same. */
+  /** Maximum size of keys and results, in bytes, with the same effect. Default 64 MiB; at most 128 MiB. */
   readonly maxBytes?: number
 }
 
@@ -31,18 +31,21 @@ export const DEDUPE_LOG_DEFAULTS: Required<DedupeLogOptions> = {
   maxBytes: 64 * 1024 * 1024,
 }
 
-/** Keys and answers on disk: what was answered survives the process and the machine's power. */
+/**
+ * A durable store of idempotency keys. Results are fsynced before they are sent, so they survive a crash or power loss.
+ */
 export interface DedupeLog extends DedupeStore, AsyncClosable {
   readonly id: string
 }
 
 const READ_BYTES: number = 1024 * 1024
-/** Records that nobody needs and that stay in the log until they are let go together. */
+/** Number of obsolete records that accumulate before the log is truncated. */
 const STALE_RECORDS_MAX = 1024
 
 /**
- * Opens the log of keys in `folder` of this machine's disk, which one process has at a time. Fails with `STORAGE_…` or
- * `FILE_…`, such as `FILE_LOCKED`. Close it after the server that uses it. The last argument is for simulations.
+ * Opens a durable store of idempotency keys in `folder` on a local disk. Only one process can have it open. Rejects
+ * with `STORAGE_…` or `FILE_…`, such as `FILE_LOCKED`. Close it after the server that uses it. The last argument is for
+ * simulations.
  */
 export async function openDedupeLog(
   folder: string,
@@ -74,7 +77,7 @@ function resolveDedupeLogOptions(options: DedupeLogOptions): Required<DedupeLogO
   }
 }
 
-/** Names the records for as long as they are there. */
+/** Returns the id of the store, which is created with it and never changes. */
 async function storeId(stream: LogStream): Promise<string> {
   if (stream.state !== undefined) return Buffer.from(stream.state).toString()
   const id = randomBytes(12).toString('hex')
@@ -93,7 +96,7 @@ class LogDedupeStore implements DedupeLog {
   readonly #stream: LogStream
   readonly #table: KeyTable
   readonly #limits: Required<DedupeLogOptions>
-  /** Where each key was begun: what lies before the oldest is not needed. */
+  /** Log index of each key's first record. Records before the oldest are obsolete. */
   readonly #begunAt = new Map<string, number>()
 
   constructor(
@@ -106,7 +109,7 @@ class LogDedupeStore implements DedupeLog {
     this.#clock = clock
     this.id = id
     this.ttlMs = limits.ttlMs
-    // The largest record without its head and a key of the greatest length.
+    // The maximum record size, less the header and the longest key.
     this.maxAnswerBytes = Math.min(limits.maxBytes, stream.maxRecordBytes - 0x1_0000)
     this.#disk = disk
     this.#stream = stream
@@ -190,7 +193,7 @@ class LogDedupeStore implements DedupeLog {
     this.#begunAt.delete(key)
   }
 
-  /** Lets go of what is older than the oldest key that is known. */
+  /** Expires keys and truncates the log before the oldest remaining one. */
   #expire(): void {
     this.#table.expire(this.#clock.wallMs())
     for (const key of this.#begunAt.keys()) {
@@ -200,7 +203,7 @@ class LogDedupeStore implements DedupeLog {
     const oldest = this.#table.oldest()
     const first = oldest === undefined ? this.#stream.durableIndex + 1 : this.#begunAt.get(oldest)
     if (first === undefined || first - this.#stream.firstIndex < STALE_RECORDS_MAX) return
-    // What was let go of too late is let go of next time; a log that failed says so where it is written to.
+    // A failed truncation is repeated next time. A failed log reports its error on the next write.
     this.#stream.truncatePrefix(first - 1).catch(() => undefined)
   }
 }

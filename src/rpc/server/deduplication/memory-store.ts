@@ -2,7 +2,7 @@ import type { Clock } from '../../../base/index.ts'
 import { type DedupeStatus, type KeyEntry, KeyTable, rpcError } from '../../core/index.ts'
 import type { DedupeStore } from './dedupe-store.ts'
 
-/** Keys and answers in memory. Above its bounds the oldest answers go, which is counted. */
+/** An in-memory store of idempotency keys. At its limits it evicts the oldest results and counts the evictions. */
 export class MemoryDedupeStore implements DedupeStore {
   readonly id = undefined
   readonly ttlMs: number
@@ -50,7 +50,10 @@ export class MemoryDedupeStore implements DedupeStore {
 
   #makeRoom(): void {
     if (!this.#table.evict())
-      throw rpcError('RPC_KEYS_FULL', `${this.#table.size} calls with keys run; maxEntries allows no more`)
+      throw rpcError(
+        'RPC_KEYS_FULL',
+        `${this.#table.size} calls with idempotency keys are running; maxEntries allows no more`,
+      )
     this.#evicted++
   }
 }

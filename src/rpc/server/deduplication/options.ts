@@ -2,15 +2,17 @@ import { type Clock, checkKnownOptions, invalidOption, wholeNumberOption } from 
 import type { DedupeStore } from './dedupe-store.ts'
 import { MemoryDedupeStore } from './memory-store.ts'
 
-/** How calls that carry an idempotency key are told from those that came before. */
+/** Options for deduplicating calls that carry an idempotency key. */
 export interface DeduplicateOptions {
-  /** How long keys are known, ms. Default 600 000; 1 000 to 86 400 000. A key that comes later runs again. */
+  /** Time for which keys are kept, in ms. Default 600 000; 1 000 to 86 400 000. A later duplicate runs again. */
   readonly ttlMs?: number
-  /** Keys at once; above it the oldest answer goes. Default 10 000. */
+  /** Maximum number of keys; above it the oldest result is evicted. Default 10 000. */
   readonly maxEntries?: number
-  /** Bytes of keys and answers at once; above it the oldest answers go. Default 16 MiB. */
+  /** Maximum size of keys and results, in bytes; above it the oldest are evicted. Default 16 MiB. */
   readonly maxBytes?: number
-  /** Keeps them instead, with bounds of its own: `openDedupeLog(folder)` on disk, or anything that is shared. */
+  /**
+   * A store to use instead of memory, such as `openDedupeLog(folder)` or a shared one. It excludes the other options.
+   */
   readonly store?: DedupeStore
 }
 
@@ -22,7 +24,7 @@ export const DEDUPLICATE_DEFAULTS: Required<Omit<DeduplicateOptions, 'store'>> =
 
 const STORE_ID = /^[A-Za-z0-9_-]{1,64}$/
 
-/** Undefined: keys are handed to the handler and nothing else. */
+/** Returns undefined for `false`: keys are then only passed to the handler. */
 export function resolveDedupeStore(
   where: string,
   clock: Clock,
@@ -46,7 +48,7 @@ export function resolveDedupeStore(
 
 function checkedStore(where: string, options: DeduplicateOptions, store: DedupeStore): DedupeStore {
   if (Object.keys(options).length > 1)
-    throw invalidOption(where, 'deduplicate', Object.keys(options), 'a store alone: it has bounds of its own')
+    throw invalidOption(where, 'deduplicate', Object.keys(options), 'a store alone: it has its own limits')
   if (typeof store?.begin !== 'function' || typeof store.answer !== 'function')
     throw invalidOption(
       where,

@@ -2,7 +2,7 @@ import { ByteWriter } from '../../../bytes/index.ts'
 import { type Codec, declareOutcome, RemoteError, type RemoteFailure, rpcError } from '../../core/index.ts'
 import { codecNamed, UNTAGGED_MESSAGEPACK } from '../../transport/codecs.ts'
 
-/** How a method ended, as it is kept and given to whoever asks again. */
+/** The result or error of a method, as stored for duplicates. */
 export type StoredAnswer =
   | { readonly type: 'value'; readonly value: unknown }
   | { readonly type: 'failure'; readonly failure: RemoteFailure }
@@ -21,7 +21,7 @@ export function encodeAnswer(answer: StoredAnswer): Uint8Array {
   return scratch.copyAndReset()
 }
 
-/** The value of a kept answer, a fresh one each time; throws what it says if it is a failure. */
+/** Decodes a new copy of a stored result, or throws the stored error. */
 export function replayAnswer(bytes: Uint8Array): unknown {
   const kept = codec.decode(bytes, 0, bytes.length) as unknown[]
   if (kept.length === 1) return kept[0]
@@ -29,21 +29,21 @@ export function replayAnswer(bytes: Uint8Array): unknown {
   throw failureError({ code, outcome, message, details })
 }
 
-/** An error that crosses as just this failure. */
+/** Creates an error that is sent as exactly this failure. */
 export function failureError(failure: RemoteFailure): RemoteError {
   return declareOutcome(new RemoteError(failure), failure.outcome)
 }
 
-/** What is kept of an answer that cannot be. */
+/** Encodes the error that is stored in place of a result that cannot be. */
 export function placeholderAnswer(name: string, why: string): Uint8Array {
-  const error = rpcError('RPC_KEY_UNANSWERED', `${name} ran under this key, and its answer ${why}`, {
+  const error = rpcError('RPC_KEY_UNANSWERED', `${name} ran under this key, and its result ${why}`, {
     outcome: 'executed',
   })
   const { code, outcome, message } = error
   return encodeAnswer({ type: 'failure', failure: { code, outcome, message, details: undefined } })
 }
 
-/** Bytes of the arguments; functions are known by their place only. */
+/** Encodes the arguments for the digest. Functions are encoded as null. */
 export function encodeArguments(args: readonly unknown[]): Uint8Array {
   scratch.reset()
   UNTAGGED_MESSAGEPACK.encode(

@@ -5,8 +5,8 @@ import { andThen, type Validation, validate, validateArguments } from '../../val
 export type CallerFunction = (...args: readonly unknown[]) => Promise<unknown>
 
 /**
- * A function of the caller between its schemas: neither side gets from the other what does not fit. Where the schemas do
- * not wait it is called at once, so that callbacks leave before the answer of a handler that does not wait for them.
+ * Wraps a callback stub to validate its arguments and result. With synchronous schemas the stub is called
+ * synchronously, so that the callback is sent before the result of a handler that does not await it.
  */
 export function checkedFunction(
   call: CallerFunction,
@@ -25,15 +25,15 @@ export function checkedFunction(
         ),
       ),
     )
-    // A handler that does not wait for it need not hear that it failed, and must not end the process by that.
+    // A handler need not await a callback. An unhandled rejection must not crash the process.
     promise.catch(() => {})
     return promise
   }
 }
 
-/** Throws `RPC_CALLBACK_INVALID`; the issues may quote the value, and stay in this process. */
+/** Throws `RPC_CALLBACK_INVALID`. The issues may quote the value, so they go into the cause, which is not sent. */
 function fitting<Value>(validation: Validation<Value>, what: string, outcome: Outcome): Value {
   if (validation.issues === undefined) return validation.value
   const cause = new Error(validation.issues.map(issueText).join('; '))
-  throw rpcError('RPC_CALLBACK_INVALID', `${what} what does not fit its schema`, { outcome, cause })
+  throw rpcError('RPC_CALLBACK_INVALID', `${what} a value that does not match its schema`, { outcome, cause })
 }

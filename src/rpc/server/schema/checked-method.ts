@@ -16,8 +16,8 @@ import { checkedStream } from './checked-stream.ts'
 import { InvalidAnswer } from './invalid-answer.ts'
 
 /**
- * Runs a method between its schemas: arguments that do not fit never reach it, an answer that does not fit never
- * leaves. Stays synchronous where schemas and method are.
+ * Wraps a method with validation: invalid arguments never reach it, and an invalid result is never sent. It stays
+ * synchronous if the schemas and the method are.
  */
 export function checkedMethod(method: ProvidedMethod, definition: MethodDefinition): ProvidedMethod['run'] {
   const name = `${method.service.service}.${method.name}`
@@ -28,7 +28,7 @@ export function checkedMethod(method: ProvidedMethod, definition: MethodDefiniti
     const checked = validateArguments(input, args)
     return andThen(checked, (validation) => {
       if (validation.issues !== undefined) throw inputInvalid(name, validation.issues)
-      // The caller may have given up while a schema was waiting.
+      // The caller may have cancelled during asynchronous validation.
       if (checked instanceof Promise) ambientCall()?.signal.throwIfAborted()
       return answer(takesFunctions ? withFunctions(validation.value, input, name) : validation.value)
     })
@@ -47,7 +47,7 @@ function withFunctions(
   })
 }
 
-/** Whatever it returns or throws, at once or later, goes on through its schema. */
+/** Runs the method and validates its result or typed error, synchronous or not. */
 function settle(run: () => unknown, definition: MethodDefinition): unknown {
   let result: unknown
   try {
@@ -55,7 +55,7 @@ function settle(run: () => unknown, definition: MethodDefinition): unknown {
   } catch (error) {
     return refuse(error)
   }
-  // A call of another service is both; here it can only be meant as a stream.
+  // A forwarded call is both a promise and an iterable. For a streaming method, treat it as the stream.
   const later = isThenable(result) && !(definition.stream !== undefined && isAsyncIterable(result))
   return later
     ? Promise.resolve(result).then((value) => checkAnswer(value, definition), refuse)
@@ -79,7 +79,7 @@ function streamOf(value: unknown): AsyncIterable<unknown> {
   throw new InvalidAnswer([{ path: [], message: 'not a stream' }])
 }
 
-/** The method ran, also where it is the schema that fails. */
+/** Validates a result. A schema that throws also gives `InvalidAnswer`, because the method has run. */
 function validateAnswer(schema: StandardSchema, value: unknown): ReturnType<typeof validate> {
   const failed = (cause: unknown): never => {
     throw new InvalidAnswer([{ path: [], message: 'its schema failed' }], { cause })
@@ -92,19 +92,19 @@ function validateAnswer(schema: StandardSchema, value: unknown): ReturnType<type
   }
 }
 
-/** Throws the error on, unless it is of a kind whose data it does not have: that one is not for callers. */
+/** Rethrows the error. A typed error whose data fails its schema is replaced by an internal error. */
 function refuse(error: unknown): unknown {
   const schema = error instanceof DefinedError ? error.definition.schema : undefined
   if (schema === undefined) throw error
   return andThen(validate(schema, (error as DefinedError).data), ({ issues }) => {
     if (issues === undefined) throw error
-    const what = `the data of ${(error as DefinedError).code} does not fit its schema`
+    const what = `the data of ${(error as DefinedError).code} does not match its schema`
     throw new Error(`${what}: ${issues.map(issueText).join('; ')}`, { cause: error })
   })
 }
 
 function inputInvalid(method: string, issues: readonly Issue[]): DefinedError {
-  return InputInvalid(`${method} does not take these arguments: ${issues.map(issueText).join('; ')}`, {
+  return InputInvalid(`invalid arguments for ${method}: ${issues.map(issueText).join('; ')}`, {
     issues,
   })
 }

@@ -1,13 +1,15 @@
 import { shownError } from '../../../base/index.ts'
 import type { StandardSchema } from '../../core/index.ts'
 
-/** Makes of a message what goes on, or throws why it does not. */
+/** Validates a message. Returns the value to send, or throws. */
 export type CheckMessage = (schema: StandardSchema, message: unknown) => unknown
 
-/** Turns an error of the source into the one that goes on; throws either. */
+/** Validates an error of the source. Throws it or a replacement. */
 export type CheckError = (error: unknown) => unknown
 
-/** A stream whose messages are checked as they are asked for; the first that does not fit ends it and its source. */
+/**
+ * Wraps a stream to validate each message when it is pulled. The first invalid message ends the stream and its source.
+ */
 export function checkedStream(
   source: AsyncIterable<unknown>,
   schema: StandardSchema,
@@ -24,7 +26,10 @@ class CheckedMessages implements AsyncIterator<unknown, undefined> {
   readonly #source: AsyncIterator<unknown>
   readonly #check: (message: unknown) => unknown
   readonly #checkError: CheckError
-  /** There only if the source has one: without it, a source that was asked is waited for. Never queued behind `next`. */
+  /**
+   * Defined only if the source has `return`, because the writer otherwise waits for the pending `next`. Never queued
+   * behind `next`.
+   */
   readonly return?: () => Promise<IteratorResult<unknown, undefined>>
 
   constructor(source: AsyncIterator<unknown>, check: (message: unknown) => unknown, checkError: CheckError) {
@@ -61,7 +66,7 @@ class CheckedMessages implements AsyncIterator<unknown, undefined> {
     }
   }
 
-  /** The message that does not fit is what the caller is told, whatever the source says to its end. */
+  /** Closes the source. An error here is only logged, so that the caller receives the validation error. */
   async #end(): Promise<void> {
     try {
       await this.#source.return?.()

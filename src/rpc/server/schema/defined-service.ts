@@ -10,7 +10,7 @@ import {
 import { checkedMethod } from './checked-method.ts'
 import { type AnyProvideOptions, makeProvidedService, type ProvideOptions } from './provided-service.ts'
 
-/** What the definition says is not said again. */
+/** Options for providing a service made by `defineService`. The definition supplies the omitted ones. */
 export type DefinedProvideOptions = Omit<
   ProvideOptions<object>,
   'version' | 'methods' | 'idempotent' | 'callbacks'
@@ -27,7 +27,7 @@ const KNOWN: readonly (keyof DefinedProvideOptions)[] = [
   'bulkhead',
 ]
 
-/** The service that `provide` was given, by name or by definition. */
+/** Builds the service from the arguments of `provide`, which takes a name or a definition. */
 export function providedService(
   service: string | AnyServiceDefinition,
   implementation: object,
@@ -38,12 +38,12 @@ export function providedService(
     : makeProvidedService(service, implementation, options)
 }
 
-/** What a service is called in messages. */
+/** Formats a service name for messages. */
 export function shownService(service: string | AnyServiceDefinition): string {
   return shown(nameOf(service))
 }
 
-/** Whatever was given as a name, if it is none. */
+/** Returns the name of a definition, or else the argument unchecked. */
 export function nameOf(service: string | AnyServiceDefinition): string {
   return isDefinition(service) ? service.name : service
 }

@@ -19,32 +19,32 @@ import type { DeduplicateOptions } from '../deduplication/options.ts'
 import type { ServiceGovernanceOptions } from '../provider-governance.ts'
 
 export interface ProvideOptions<T> extends ServiceGovernanceOptions {
-  /** Three numbers. Default `1.0.0`. */
+  /** Semantic version of the service. Default `1.0.0`. */
   readonly version?: string
-  /** Separates sets of instances that must not see each other. Default `default`. */
+  /** Group of the instance. Consumers call only instances of the group that they name. Default `default`. */
   readonly group?: string
-  /** The remote methods. Required for an instance of a class, where `private` means nothing at run time. */
+  /** The remote methods. Required for a class instance, because `private` is not visible at run time. */
   readonly methods?: readonly MethodName<T>[]
-  /** Methods that may run twice without harm: callers retry them. */
+  /** Methods that are safe to run twice, so that consumers may retry them. */
   readonly idempotent?: readonly MethodName<T>[]
-  /** Methods that need a function of their caller: calls that bring none, such as all over HTTP, are refused. */
+  /** Methods that require a function argument. Calls without one, which includes all HTTP calls, are rejected. */
   readonly callbacks?: readonly MethodName<T>[]
   /** Share of the calls relative to other instances, 0 to 10 000. Default 100. */
   readonly weight?: number
   /**
-   * Calls that carry an idempotency key run once; default in memory, for ten minutes. With a durable store also across
-   * crashes, and consumers are told so. `false`: keys are only handed to the handler.
+   * Runs calls with the same idempotency key once. By default keys are kept in memory for ten minutes. A durable store
+   * also covers crashes and is announced to consumers. With `false`, keys are only passed to the handler.
    */
   readonly deduplicate?: DeduplicateOptions | false
-  /** What consumers can read of this instance in the registry. */
+  /** Metadata of the instance, which consumers can read from the registry. */
   readonly metadata?: Readonly<Record<string, string>>
-  /** Time for the registry to confirm, ms; then `REGISTRY_UNREACHABLE`, and nothing is provided. Default 10 000. */
+  /** Timeout for registration, in ms. Default 10 000. On `REGISTRY_UNREACHABLE` the service is not provided. */
   readonly timeoutMs?: number
   /** Aborting rejects with the signal's reason, and nothing is provided. */
   readonly signal?: AbortSignal
 }
 
-/** Those of a service of any shape. */
+/** `ProvideOptions` for a service of any type. */
 export type AnyProvideOptions = ProvideOptions<Record<string, () => unknown>>
 
 const KNOWN = [
@@ -62,7 +62,7 @@ const KNOWN = [
   'bulkhead',
 ]
 
-/** Checks what `provide` was given, and builds the map in which names from the wire are looked up. */
+/** Validates the arguments of `provide` and builds the map of remote methods. */
 export function makeProvidedService(
   service: string,
   implementation: object,
@@ -71,7 +71,7 @@ export function makeProvidedService(
   const where = `provide(${shown(service)})`
   checkKnownOptions(where, options, KNOWN)
   if (typeof service !== 'string' || service.length === 0 || service.length > 80)
-    throw invalidOption('provide', 'service', service, 'a text of 1 to 80 characters')
+    throw invalidOption('provide', 'service', service, 'a string of 1 to 80 characters')
   if (typeof implementation !== 'object' || implementation === null)
     throw methodsInvalid(where, `the implementation is ${shown(implementation)}, not an object`)
   const names =
@@ -120,7 +120,7 @@ function makeMethod(
   streams: boolean,
 ): ProvidedMethod {
   if (isLocalName(name) || name in Object.prototype)
-    throw methodsInvalid(where, `a method cannot be called ${name}: proxies keep that name to themselves`)
+    throw methodsInvalid(where, `a method cannot be called ${name}: proxies reserve that name`)
   const member: unknown = (implementation as Record<string, unknown>)[name]
   if (typeof member !== 'function')
     throw methodsInvalid(where, `methods names ${shown(name)}, which is not a method of the implementation`)
@@ -139,7 +139,10 @@ function isAsyncGenerator(member: unknown): boolean {
   return Object.prototype.toString.call(member) === '[object AsyncGeneratorFunction]'
 }
 
-/** A plain object says itself what is remote; an instance of a class inherits more than it means to offer. */
+/**
+ * All own functions of a plain object are remote. A class instance must list its methods, because it inherits more than
+ * it means to expose.
+ */
 function ownFunctionNames(where: string, implementation: object): string[] {
   const prototype: unknown = Object.getPrototypeOf(implementation)
   if (prototype !== Object.prototype && prototype !== null)
