@@ -27,7 +27,7 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
     file: 'src/rpc/core/flow/incoming-stream.ts',
     find: 'return this.#window.release(streamCost(cost))',
     replace: 'return this.#window.release(streamCost(cost)) || streamCost(cost)',
-    why: 'Whoever reads slowly would be sent more than a window.',
+    why: 'A slow reader would be sent more than a window.',
     tests: SIMULATION,
   },
   {
@@ -47,7 +47,7 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
     tests: BROKEN_WAY,
   },
   {
-    id: 'place of a call in the stream counted without what waits',
+    id: 'offset of a call ignores buffered bytes',
     file: 'src/rpc/client/connection/client-connection.ts',
     find: 'this.#calls.open(call, this.#connection.writtenBytes)',
     replace: 'this.#calls.open(call, this.#connection.statistics.bytesSent + writer.length)',
@@ -59,19 +59,19 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
     file: 'src/rpc/core/calls/client-calls.ts',
     find: '    if (call !== undefined) this.#pending.delete(callId)\n',
     replace: '',
-    why: 'Connections would be full of calls that are over.',
+    why: 'Connections would fill up with finished calls.',
     tests: SIMULATION,
   },
   {
-    id: 'call past its deadline not taken back',
+    id: 'call past its deadline not cancelled',
     file: 'src/rpc/client/call/invocation.ts',
     find: "      attempt.withdraw('deadline')\n",
     replace: '',
-    why: 'Calls that nobody waits for any more would take the room of others on a connection.',
+    why: 'Expired calls would use up the capacity of a connection.',
     tests: SIMULATION,
   },
   {
-    id: 'piece of a message that nobody waits for kept',
+    id: 'fragment of a cancelled message kept',
     file: 'src/rpc/transport/multiplexer.ts',
     find: '    if (!this.bodies.empty) this.bodies.drop(callId)\n',
     replace: '',
@@ -79,7 +79,7 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
     tests: SIMULATION,
   },
   {
-    id: 'message that nobody wants stays in the queue',
+    id: 'cancelled message stays in the send queue',
     file: 'src/rpc/transport/multiplexer.ts',
     find: '    if (!this.#queue.empty) this.#queue.drop(callId)\n',
     replace: '',
@@ -111,7 +111,7 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
     tests: SIMULATION,
   },
   {
-    id: 'source not told that nobody reads',
+    id: 'source not closed when its reader leaves',
     file: 'src/rpc/transport/stream-writer.ts',
     find: '    this.#stream.close()\n    this.#closeSource()\n',
     replace: '    this.#stream.close()\n    this.#finish()\n',
@@ -135,11 +135,11 @@ export const CONNECTION_MUTANTS: readonly Mutant[] = [
     tests: BROKEN_WAY,
   },
   {
-    id: 'server goes away before its first word',
+    id: 'GOAWAY sent before the preface',
     file: 'src/rpc/server/connection/server-connection.ts',
     find: '    if (!this.#prefaceSeen) this.#sendHello()\n',
     replace: '',
-    why: 'A client would be told that something else listens there.',
+    why: 'A client would report that the peer uses another protocol.',
     tests: SIMULATION,
   },
   {

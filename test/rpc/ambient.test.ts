@@ -35,7 +35,7 @@ describe('the call that is being handled', () => {
     const { client, lane } = await lanes()
     expect(await client.invoke('outer', 'ask')).toEqual(['blue', 'blue', 'blue'])
     expect(await client.invoke('outer', 'ask', [], { tag: 'gray' })).toEqual(['gray', 'gray', 'gray'])
-    // Nobody provides this lane but the outermost service: the others take its calls, and hand it on all the same.
+    // Only the outermost service has this lane. The others accept its calls and still propagate the tag.
     expect(await client.invoke('outer', 'ask', [], { tag: 'red' })).toEqual(['red', 'blue', 'blue'])
     expect(lane).toContain('red')
   })
@@ -79,7 +79,7 @@ describe('the call that is being handled', () => {
     await server.provide('inner', { a: () => 1 })
     await server.provide('outer', { first: () => inner.invoke('inner', 'a') })
     await callFrom(registry).invoke('outer', 'first')
-    // The end of a call is told from its connection, which belongs to no handler.
+    // The end of a call is reported from its connection, which belongs to no handler.
     expect(await seen.opened).toContain('outside')
   })
 })

@@ -1,5 +1,6 @@
-// One side of RPC as a process of its own, from the compiled code, whose memory means something. Argument `server` and
-// options as JSON; or `client`, which calls whatever it is told to. Asked by message, it says what it holds.
+// Runs one side of RPC from the compiled code in its own process, so that its memory can be measured. Arguments:
+// `server` and options as JSON, or `client`, which makes the calls that its parent requests. Reports its memory on
+// request.
 import { openRegistry } from '../../dist/registry/index.js'
 import { createRpcClient, createRpcServer, currentCall } from '../../dist/rpc/index.js'
 

@@ -17,7 +17,7 @@ export interface Report {
   readonly outcomes: readonly string[]
 }
 
-/** A server or client in a process of its own, so that what it holds is nobody else's. */
+/** A server or client in its own process, so that the measured memory is only its own. */
 export class AttackedProcess {
   readonly port: number
   readonly httpPort: number

@@ -64,9 +64,9 @@ describe('a certificate', () => {
   })
 
   it.each([
-    ['of nobody that we know', 'stranger'],
+    ['of an unknown issuer', 'stranger'],
     ['that is not there', undefined],
-  ])('%s speaks for nobody where none is required', async (_what, name) => {
+  ])('%s gives no principal where none is required', async (_what, name) => {
     const client = name === undefined ? { ca: pem('ca.crt') } : withCertificate(name)
     expect(await principalOf({ tls: TLS }, { tls: client })).toBe(undefined)
   })
@@ -100,7 +100,7 @@ describe('a shared secret', () => {
     ['the secret under another name', { credentials: { name: 'stock', secret: SECRET } }],
     ['a name that every object has', { credentials: { name: 'constructor', secret: SECRET } }],
     ['the secret as a token', { credentials: { token: SECRET, plainText: true } }],
-  ])('lets nobody in who shows %s: not executed, and asked nowhere else', async (_what, options) => {
+  ])('rejects a client with %s as not executed, without trying another instance', async (_what, options) => {
     const registry = new MemoryRegistry()
     const authenticated: Authenticate[] = []
     for (let i = 0; i < 2; i++) {
@@ -118,7 +118,7 @@ describe('a shared secret', () => {
     expect(asked.sort()).toEqual([0, 1])
   })
 
-  it('is nowhere on the wire, and a recorded handshake lets nobody in', async () => {
+  it('is never sent, and a replayed handshake is rejected', async () => {
     const server = await serve(undefined, { authenticate: sharedSecrets({ shop: SECRET }) })
     await server.provide('who', { am: () => currentCall().principal })
     const recorded = await recorder(server.address)
@@ -284,7 +284,7 @@ describe('a hook that authenticates', () => {
     ],
     ['answers what is no name', () => 7],
     ['answers the empty name', () => ''],
-  ])('and %s lets nobody in, and tells the client nothing', async (_what, authenticate) => {
+  ])('and %s rejects the client without revealing why', async (_what, authenticate) => {
     const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
     atEnd(() => warned.mockRestore())
     const error = await principalOf({ authenticate: authenticate as Authenticate }, {}).catch(

@@ -81,7 +81,7 @@ describe('authorize', () => {
     await expect(call).rejects.toMatchObject({ code: 'RPC_UNAUTHORIZED' })
   })
 
-  it('that throws tells the caller a typed reason, and keeps any other to itself', async () => {
+  it('that throws sends a typed reason to the caller, and hides any other', async () => {
     const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
     atEnd(() => warned.mockRestore())
     const registry = new MemoryRegistry()

@@ -39,7 +39,7 @@ describe('a broadcast', () => {
     expect(runs).toBe(1)
   })
 
-  it('rejects if there is nobody, and for a method that is none', async () => {
+  it('rejects if no instance is listed, and for an invalid method name', async () => {
     const client = callFrom(new MemoryRegistry())
     await expect(client.broadcast('cache', 'drop')).rejects.toMatchObject({ code: 'RPC_NO_INSTANCE' })
     await expect(client.broadcast('cache', '')).rejects.toMatchObject({ code: 'OPTION_INVALID' })

@@ -27,7 +27,7 @@ describe('a call whose connection its peer has ended', () => {
 })
 
 describe('an idempotency key', () => {
-  it('is forgotten when its time on the clock of the provider is over', async () => {
+  it('is dropped when its deadline passes on the clock of the provider', async () => {
     let runs = 0
     const pair = new VirtualPair({ pay: async () => ++runs })
     const pay = async (): Promise<unknown> => {
@@ -82,7 +82,7 @@ describe('a stream', () => {
     expect(read).toEqual([0, 1, 2])
   })
 
-  it('hears of the silence of its peer also on a connection that takes no more calls', async () => {
+  it('detects an unresponsive peer also on a retired connection', async () => {
     async function* rare(): AsyncGenerator<number> {
       yield 1
       await new Promise(() => {})
@@ -104,7 +104,7 @@ describe('a stream', () => {
 })
 
 describe('a server that stops', () => {
-  it('says so also to a client that it has not heard of yet', async () => {
+  it('sends GOAWAY also to a client that has sent nothing yet', async () => {
     const pair = new VirtualPair({ echo: (value: unknown) => value })
     const call = pair.client.invoke('s', 'echo', [1], { retries: 0 }).catch((error: unknown) => error)
     while (pair.network.links.length === 0 && pair.time.runNext()) await settle()

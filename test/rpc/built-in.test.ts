@@ -26,9 +26,9 @@ describe('the health of a server', () => {
     const { server, health } = await asked()
     expect(await health.check()).toBe('serving')
     expect(await health.check('order')).toBe('unknown')
-    const provision = await server.provide('order', { buy: () => 1 })
+    const handle = await server.provide('order', { buy: () => 1 })
     expect(await health.check('order')).toBe('serving')
-    await provision.withdraw()
+    await handle.withdraw()
     expect(await health.check('order')).toBe('unknown')
   })
 
@@ -43,10 +43,10 @@ describe('the health of a server', () => {
       }
     })()
     await first.opened
-    const provision = await server.provide('order', { buy: () => 1 })
+    const handle = await server.provide('order', { buy: () => 1 })
     await server.provide('other', { buy: () => 1 })
     await expect.poll(() => seen.length).toBe(2)
-    await provision.withdraw()
+    await handle.withdraw()
     await expect.poll(() => seen.length).toBe(3)
     await server.provide('order', { buy: () => 1 })
     await expect.poll(() => seen.length).toBe(4)
@@ -55,7 +55,7 @@ describe('the health of a server', () => {
     expect(seen).toEqual(['unknown', 'serving', 'unknown', 'serving', 'draining'])
   })
 
-  it('says that a server drains while its registry still tells consumers', async () => {
+  it('reports draining while the registry update is still pending', async () => {
     const registry = new MemoryRegistry()
     const told = gate()
     const register = registry.register.bind(registry)
@@ -83,7 +83,7 @@ describe('the health of a server', () => {
 })
 
 describe('what a server provides', () => {
-  it('is told with kinds, idempotence and schemas', async () => {
+  it('is described with kinds, idempotence and schemas', async () => {
     const { server, reflection } = await asked()
     await server.provide(order, {
       buy: () => ({ id: 'o-1' }),
@@ -120,13 +120,13 @@ describe('what a server provides', () => {
     })
   })
 
-  it('is not told with reflection: false', async () => {
+  it('is not described with reflection: false', async () => {
     const { health, reflection } = await asked({ reflection: false })
     expect(await health.check()).toBe('serving')
     await expect(reflection.services()).rejects.toMatchObject({ code: 'RPC_NO_SUCH_SERVICE' })
   })
 
-  it('is told only to those who may call it', async () => {
+  it('is described only to authorized callers', async () => {
     const authorize = ({ service }: { service: string }): boolean => service === HEALTH_SERVICE
     const { health, reflection } = await asked({ authorize })
     expect(await health.check()).toBe('serving')

@@ -65,7 +65,7 @@ describe('the trace of a call', () => {
     expect(results).toContainEqual(['ok'])
   })
 
-  it('ends also for calls that fail, are given up, or find nobody', async () => {
+  it('ends also for calls that fail, are aborted, or find no instance', async () => {
     const registry = new MemoryRegistry()
     const server = await serve(registry, { onHandlerFailure: () => {} })
     await server.provide('s', { fail: () => Promise.reject(new Error('x')) })

@@ -49,7 +49,7 @@ describe('a call', () => {
       })
   })
 
-  it('tells its handler who calls, for how long, and with what metadata', async () => {
+  it('gives its handler the peer, the deadline and the metadata', async () => {
     const registry = new MemoryRegistry()
     const server = await serve(registry)
     await server.provide('echo', {

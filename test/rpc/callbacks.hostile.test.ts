@@ -80,7 +80,7 @@ describe('a client', () => {
     await honest()
   })
 
-  it('that brings functions though nobody agreed upon them is refused', async () => {
+  it('that passes functions without negotiating callbacks is refused', async () => {
     const { honest, client } = await attacked()
     const raw = await client(FEATURE_BITS.streams)
     raw.call(1, { args: packed([null, [0]]) }, CALL.callbacks)
@@ -146,7 +146,7 @@ describe('a client', () => {
     await honest()
   })
 
-  it('that answers when its call is over is not heard, and goes on', async () => {
+  it('that replies after its call has finished is ignored, and stays connected', async () => {
     const { release, results, client } = await attacked()
     const raw = await client()
     raw.call(1, { args: packed([null, [0]]) }, CALL.callbacks)
@@ -191,12 +191,12 @@ describe('a server', () => {
   it.each<[string, string, (callId: number, connection: FakeConnection) => void]>([
     [
       'names an argument that is no function',
-      'it is no function',
+      'is not a function',
       (callId, connection) => callback(callId, connection, 1, 0),
     ],
     [
       'names an argument that is not there',
-      'it is no function',
+      'is not a function',
       (callId, connection) => callback(callId, connection, 1, 200),
     ],
     [
@@ -256,7 +256,7 @@ describe('a server', () => {
     expect(ran).toBeLessThanOrEqual(CALLBACKS_PER_CALL_MAX)
   })
 
-  it('whose arguments are none is told so, and others are served', async () => {
+  it('with malformed arguments gets an error, and others are served', async () => {
     const replied = gate<FrameFields<'REPLY'>>()
     let answer = (): void => {}
     const client = await victim(
@@ -276,7 +276,7 @@ describe('a server', () => {
     expect(await call).toBe('ok')
   })
 
-  it('that calls back for a call that was answered is not heard', async () => {
+  it('that calls back for a finished call is ignored', async () => {
     let ran = 0
     const client = await victim((callId, connection) => {
       connection.result(callId)

@@ -293,8 +293,8 @@ describe('a function of the caller ends with its call', () => {
   })
 })
 
-describe('how much may be under way', () => {
-  it('is bounded for each call: who calls faster than it is answered is told', async () => {
+describe('the number of pending callbacks', () => {
+  it('is bounded for each call: a handler that exceeds it gets an error', async () => {
     const release = gate()
     const { service } = await one({
       async flood(onPrice: (n: number) => Promise<unknown>) {
@@ -356,7 +356,7 @@ describe('a call that brings functions', () => {
     await expect(client.invoke('market', 'ask', [{ onPrice: () => {} }])).rejects.toMatchObject({
       code: 'RPC_VALUE_UNENCODABLE',
       outcome: 'not-executed',
-      message: expect.stringContaining('only as an argument of its own'),
+      message: expect.stringContaining('only as a top-level argument'),
     })
     const many = Array.from({ length: 17 }, () => () => {})
     await expect(client.invoke('market', 'ask', many)).rejects.toMatchObject({
@@ -396,7 +396,7 @@ describe('a call that brings functions', () => {
     expect(seen).toEqual(['a', 'b', 'a', 'b'])
   })
 
-  it('is made again by the rule of every other call, and only its newest attempt calls', async () => {
+  it('is retried like any other call, and only its newest attempt calls back', async () => {
     const registry = new MemoryRegistry()
     const heard: string[] = []
     const stale = gate<string>()

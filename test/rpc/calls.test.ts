@@ -18,7 +18,7 @@ describe('the calls of a client on one connection', () => {
     expect(calls.size).toBe(1)
   })
 
-  it('tell an answer that comes late from one to a call that was never made', () => {
+  it('distinguish a late response from one to a call that was never made', () => {
     const calls = new ClientCalls<Call>(10)
     calls.open(call('a'), 0)
     calls.settle(1)
@@ -37,7 +37,7 @@ describe('the calls of a client on one connection', () => {
     expect(calls.goAway(0).map(({ name }) => name)).toEqual(['a'])
   })
 
-  it('whose bytes never left surely did not run when the connection is lost; of the others nobody knows', () => {
+  it('whose bytes never left did not run when the connection is lost; the others may have', () => {
     const calls = new ClientCalls<Call>(10)
     calls.open(call('first'), 0)
     calls.open(call('second'), 50)

@@ -8,7 +8,7 @@ interface Waiter {
   wait(): Promise<string>
 }
 
-/** A provider whose one method waits until its signal aborts, and tells the test. */
+/** A provider whose only method waits until its signal aborts, and reports that to the test. */
 async function waitingProvider(
   registry: MemoryRegistry,
 ): Promise<{ address: RpcServer['address']; started: Gate; aborted: Gate<unknown>; release: Gate }> {
@@ -30,7 +30,7 @@ async function waitingProvider(
 }
 
 describe('a call that its caller gives up', () => {
-  it('rejects with the reason of the signal, and its handler hears of it', async () => {
+  it('rejects with the reason of the signal, and aborts its handler', async () => {
     const registry = new MemoryRegistry()
     const provider = await waitingProvider(registry)
     const controller = new AbortController()
@@ -45,12 +45,12 @@ describe('a call that its caller gives up', () => {
   })
 
   it.each([
-    ['it was aborted', CANCEL_REASON.aborted, 'RPC_CANCELLED', 'no longer wants'],
-    ['its deadline passed', CANCEL_REASON.deadline, 'RPC_DEADLINE_EXCEEDED', 'no longer waits'],
-    ['it heard nothing', CANCEL_REASON.silent, 'RPC_CANCELLED', 'looks elsewhere'],
-    ['its stream failed', CANCEL_REASON.producerFailed, 'RPC_CANCELLED', 'ended with an error'],
-    ['it says nothing known', 200, 'RPC_CANCELLED', 'no longer wants'],
-  ])('tells the handler why: %s', async (_why, reason, code, message) => {
+    ['it was aborted', CANCEL_REASON.aborted, 'RPC_CANCELLED', 'cancelled the call'],
+    ['its deadline passed', CANCEL_REASON.deadline, 'RPC_DEADLINE_EXCEEDED', 'deadline has passed'],
+    ['it found the server unresponsive', CANCEL_REASON.silent, 'RPC_CANCELLED', 'another instance'],
+    ['its stream failed', CANCEL_REASON.producerFailed, 'RPC_CANCELLED', 'upload stream failed'],
+    ['it says nothing known', 200, 'RPC_CANCELLED', 'cancelled the call'],
+  ])('gives the handler the reason: %s', async (_why, reason, code, message) => {
     const provider = await waitingProvider(new MemoryRegistry())
     const client = await RawClient.greeted(provider.address, 'waiter', 'wait')
     client.call(1, { timeoutMs: 60_000 })
@@ -138,11 +138,11 @@ describe('a call that its caller gives up', () => {
   })
 })
 
-it('a handler hears that its caller no longer waits when the deadline passes', async () => {
+it('a handler is aborted when the deadline passes', async () => {
   const registry = new MemoryRegistry()
   const provider = await waitingProvider(registry)
   const client = callFrom(registry)
-  // Over a connection that is there the call is sent at once, and read before its time is over.
+  // On an open connection the call is sent at once, and read before its deadline.
   await client.invoke('waiter', 'ping')
   const call = client.service<Waiter>('waiter', { timeoutMs: 100 }).wait()
   await expect(call).rejects.toMatchObject({ code: 'RPC_DEADLINE_EXCEEDED', outcome: 'unknown' })
@@ -153,7 +153,7 @@ it('a handler hears that its caller no longer waits when the deadline passes', a
   provider.release.open()
 })
 
-it('a handler hears that its caller is gone when the connection is lost', async () => {
+it('a handler is aborted when the connection is lost', async () => {
   const registry = new MemoryRegistry()
   const provider = await waitingProvider(registry)
   const client = callFrom(registry)

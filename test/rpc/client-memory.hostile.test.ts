@@ -66,7 +66,7 @@ const ATTACKS: readonly Attack[] = [
     },
   },
   {
-    name: 'sends streams that nobody reads, within its credit',
+    name: 'sends streams that are never read, within its credit',
     heldMib: 16 + 8,
     ends: /^ok$|LOST/,
     calls: 100,
@@ -200,7 +200,7 @@ describe('a client of a hostile server', () => {
     ['takes no bytes', greets({ maxFrameBytes: 0 }), /UNREACHABLE/],
     ['speaks of versions from high to low', greets({ versionMin: 9, versionMax: 1 }), /VERSION_MISMATCH/],
     [
-      'offers codecs that nobody has',
+      'offers unknown codecs',
       greets({ codecs: Uint8Array.from({ length: 255 }, (_, i) => 255 - (i % 200)) }),
       /CODEC/,
     ],

@@ -115,7 +115,7 @@ describe('a client that meets a server', () => {
     const other = await serve(registry)
     await other.provide('s', { a: () => 'elsewhere' })
     expect((await Promise.all(calls)).sort()).toEqual(['elsewhere', 'elsewhere', 'ok'])
-    // Whoever said goodbye is left in peace.
+    // The client does not reconnect to a server that sent GOAWAY.
     await expect.poll(() => server.connections[0]!.socket.destroyed).toBe(true)
     expect(await client.invoke('s', 'a')).toBe('elsewhere')
   })
@@ -139,7 +139,7 @@ describe('a client that meets a server', () => {
         }),
     ],
     [
-      'sends an error with a code in small letters',
+      'sends an error with a lower-case code',
       (frame, connection) =>
         connection.send('ERROR', frame.callId, {
           handlerMicros: 0,
@@ -197,7 +197,7 @@ describe('a client that meets a server', () => {
     expect(server.connections).toHaveLength(1)
   })
 
-  it('is asked for a sign of life when it is silent, and answers one that is asked of it', async () => {
+  it('is pinged when it is idle, and its own PING is answered', async () => {
     const server = await fakeServer((frame, connection) => {
       if (frame.name === 'CALL') {
         connection.result(frame.callId)
@@ -218,7 +218,7 @@ describe('a client that meets a server', () => {
   })
 })
 
-it('a client that was busy reads the signs of life that came meanwhile before it judges', async () => {
+it('a client that was busy reads pending PONGs before it declares a peer dead', async () => {
   let pings = 0
   const server = await fakeServer((frame, connection) => {
     if (frame.name === 'CALL') connection.result(frame.callId)

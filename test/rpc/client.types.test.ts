@@ -85,7 +85,7 @@ it('an interface serves as well as a class, and generic results stay what they a
   expectTypeOf<Client<Generic>['optional']>().parameters.toEqualTypeOf<[x: number]>()
 })
 
-it('a generic invocation is a promise of what nobody knows', () => {
+it('a generic invocation is a promise of unknown', () => {
   expectTypeOf<RpcClient['invoke']>().returns.toEqualTypeOf<Call<unknown>>()
   expectTypeOf<RpcClient['invoke']>().returns.resolves.toEqualTypeOf<unknown>()
 })

@@ -9,7 +9,7 @@ const MIB = 1024 * 1024
 const BYTES = 4 * MIB
 const MASK_64 = 2n ** 64n - 1n
 
-describe('a message of a stranger', () => {
+describe('an untrusted message', () => {
   it.each<[string, number[]]>([
     ['lists', [0x90]],
     ['records', [0x80]],

@@ -75,7 +75,7 @@ const REFUSED: readonly [what: string, bytes: Uint8Array, code: string][] = [
     'RPC_COMPRESSION_INVALID',
   ],
   ['is noise', body(Buffer.alloc(100, 0xa7), LIST.length), 'RPC_COMPRESSION_INVALID'],
-  ['is of an algorithm that nobody has', body(DEFLATED, LIST.length, 7), 'RPC_COMPRESSION_INVALID'],
+  ['has an unknown algorithm', body(DEFLATED, LIST.length, 7), 'RPC_COMPRESSION_INVALID'],
   ['has no head', Uint8Array.of(1, 0, 0), 'RPC_COMPRESSION_INVALID'],
   ['is empty', EMPTY, 'RPC_COMPRESSION_INVALID'],
   ['holds no value', body(deflateRawSync(Uint8Array.of(0xc1)), 1), 'RPC_BODY_INVALID'],
@@ -157,7 +157,7 @@ describe('compressed arguments of a client', () => {
     sendInPieces(raw, 2, body(BOMB, 1_000), MORE.compressed)
     for (const id of [1, 2]) {
       const { message } = (await raw.frame('ERROR', id)).fields
-      expect(message).toMatch(/^\d+ bytes do not inflate to \d+, as they say/)
+      expect(message).toMatch(/^\d+ bytes do not inflate to the declared \d+/)
     }
   })
 
@@ -327,7 +327,7 @@ describe('a client that compresses meets a server', () => {
     expect(await client.invoke('s', 'good')).toBe('ok')
   })
 
-  it('whose answer is still being inflated: it is not silent, and the call is not made again', async () => {
+  it('whose response is still being inflated: it is not unresponsive, and the call is not retried', async () => {
     takeThreadPool()
     let calls = 0
     const client = await victim((callId, connection) => {

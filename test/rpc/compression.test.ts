@@ -265,7 +265,7 @@ describe('the options of compression', () => {
     [{ thresholdBytes: 1 }, 'thresholdBytes'],
     [{ level: 10 }, 'level'],
     [{ algorithm: 'brotli' }, 'algorithm'],
-  ])('are checked at the door: %j', async (compression, named) => {
+  ])('are validated: %j', async (compression, named) => {
     await expect(serve(undefined, { compression } as RpcServerOptions)).rejects.toThrow(named)
     expect(() => callFrom(new MemoryRegistry(), { compression } as Partial<RpcClientOptions>)).toThrow(named)
   })

@@ -28,12 +28,12 @@ const SHARES: Readonly<Record<string, number>> = {
   'download left early': 0.02,
   'chat left early': 0.01,
   'handler read a stream': 0.3,
-  'made again': 0.2,
+  'retried after a failure': 0.2,
   'ran twice, being idempotent': 0.01,
   'aborted before it ran': 0.1,
   'aborted while it ran': 0.1,
-  'cancellation told to a handler': 0.07,
-  'deadline told to a handler': 0.04,
+  'handler aborted by a cancellation': 0.07,
+  'handler aborted by its deadline': 0.04,
   'the caller changed its mind': 0.25,
   'the source of the caller failed': 0.02,
   'SIM_FAILED unknown': 0.08,
@@ -55,7 +55,7 @@ const SHARES: Readonly<Record<string, number>> = {
 }
 
 test(
-  'whatever befalls its connection, every call ends once, in time, with what is true of it, and nothing is left',
+  'under any connection fault, every call ends once, in time and with a true outcome, and nothing leaks',
   async () => {
     const shares = new Map<string, number>()
     for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++)
@@ -73,7 +73,7 @@ async function ran(seed: number): Promise<ReadonlySet<string>> {
   // A bug of ours that one connection has survived.
   process.emitWarning = note
   process.on('unhandledRejection', note)
-  // Thousands of errors are made; only of a run that is repeated does somebody read where.
+  // Thousands of errors are created. Their stacks are needed only when a run is repeated.
   if (GIVEN === undefined) Error.stackTraceLimit = 0
   try {
     await run.run()

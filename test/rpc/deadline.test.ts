@@ -22,7 +22,7 @@ it('a call made on behalf of another has no more time than is left of that one',
   expect(left).toBeLessThanOrEqual(50_000)
 })
 
-it('a handler is told how long its caller still waits, not how long it meant to', async () => {
+it('a handler gets the remaining time of its caller, not the original timeout', async () => {
   const registry = new MemoryRegistry()
   const server = await serve(registry)
   await server.provide('clock', { left: async () => currentCall().remainingMs() })
@@ -84,7 +84,7 @@ it('a call is given up after a second unless it says otherwise', async () => {
   never.open()
 })
 
-it('a call in a handler whose time is over fails before it is sent', async () => {
+it('a call in a handler whose deadline has passed fails before it is sent', async () => {
   const registry = new MemoryRegistry()
   const server = await serve(registry)
   const client = callFrom(registry)
@@ -103,7 +103,7 @@ it('a call in a handler whose time is over fails before it is sent', async () =>
       await client.invoke('inner', 'touch').catch(failed.open)
     },
   })
-  // Over a connection that is there the call is sent at once, and read before its time is over.
+  // On an open connection the call is sent at once, and read before its deadline.
   await client.invoke('outer', 'early')
   await expect(client.invoke('outer', 'late', [], { timeoutMs: 50 })).rejects.toMatchObject({
     code: 'RPC_DEADLINE_EXCEEDED',

@@ -22,7 +22,7 @@ describe('a provider that is killed with kill -9 while it handles a call with a 
     expect(await bank.effects()).toHaveLength(1)
   })
 
-  it('when the answer is kept and nobody has heard it, gives that answer to whoever asks again', async () => {
+  it('after storing the result and before sending it, replays that result on a retry', async () => {
     const bank = await openBank()
     await expect(bank.pay('kept', 'k')).rejects.toMatchObject({ outcome: 'unknown' })
     const answer = await bank.pay('never', 'k')
@@ -77,7 +77,7 @@ describe('a provider that is killed with kill -9 while it handles a call with a 
 })
 
 describe('what a provider with keys on disk waits for', () => {
-  it('has the key on disk before the work begins, and the answer before anybody hears it', async () => {
+  it('has the key on disk before the work begins, and the result before it is sent', async () => {
     const path = await temporaryFolder()
     const log = await openDedupeLog(path)
     atEnd(() => log.close())
@@ -121,7 +121,7 @@ describe('what a provider with keys on disk waits for', () => {
     expect(await paid).toBe(1)
   })
 
-  it('answers nobody while the answer is on its way to the disk', async () => {
+  it('sends no response until the result is on disk', async () => {
     const answer = gate()
     const asked = gate()
     const { call, client } = await withStore(

@@ -16,7 +16,7 @@ import { atEnd, callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 
 interface Provided {
   readonly client: RpcClient
-  readonly provision: ServiceRegistration
+  readonly handle: ServiceRegistration
   readonly registry: MemoryRegistry
   readonly inFlight: () => number
   pay(key: string, ...args: unknown[]): Promise<unknown>
@@ -28,11 +28,11 @@ async function providing(
 ): Promise<Provided> {
   const registry = new MemoryRegistry()
   const server = await serve(registry, { onHandlerFailure: () => {} })
-  const provision = await server.provide('bank', { pay }, deduplicate === undefined ? {} : { deduplicate })
+  const handle = await server.provide('bank', { pay }, deduplicate === undefined ? {} : { deduplicate })
   const client = callFrom(registry)
   return {
     client,
-    provision,
+    handle,
     registry,
     inFlight: () => server.inFlight,
     pay: (key, ...args) => client.invoke('bank', 'pay', args, { idempotencyKey: key }),
@@ -46,7 +46,7 @@ async function folder(): Promise<string> {
 }
 
 describe('a call with an idempotency key', () => {
-  it('runs once, and gives the same answer to whoever comes later', async () => {
+  it('runs once, and replays the result for later duplicates', async () => {
     let runs = 0
     const { pay } = await providing((amount: number) => ({ receipt: ++runs, amount, at: new Date(7) }))
     const first = await pay('k1', 10)
@@ -137,7 +137,7 @@ describe('a call with an idempotency key', () => {
     expect(runs).toBe(1)
   })
 
-  it('ends with the deadline of the most patient caller', async () => {
+  it('ends at the latest deadline of its callers', async () => {
     const started = gate()
     const reason = gate<unknown>()
     const { client } = await providing(() => {
@@ -150,7 +150,7 @@ describe('a call with an idempotency key', () => {
       client.invoke('bank', 'pay', [], { idempotencyKey: 'k1', timeoutMs })
     const first = call(1_000)
     await started.opened
-    // On a busy machine both would be over when somebody looks, were they closer together.
+    // If the deadlines were closer together, both could pass before the check on a busy machine.
     const second = call(4_000)
     await expect(first).rejects.toMatchObject({ code: 'RPC_DEADLINE_EXCEEDED' })
     const state = await Promise.race([reason.opened.then(() => 'aborted'), Promise.resolve('runs')])
@@ -169,7 +169,7 @@ describe('a call with an idempotency key', () => {
     expect(await Promise.all([call('pay'), call('refund')])).toEqual(['paid', 'refunded'])
   })
 
-  it('streams once, and whoever comes again is told that the stream was not kept', async () => {
+  it('streams once, and a duplicate learns that the stream was not stored', async () => {
     let runs = 0
     const { client } = await providing(async function* () {
       runs++
@@ -187,26 +187,26 @@ describe('a call with an idempotency key', () => {
 
   it('runs each time where the provider says so', async () => {
     let runs = 0
-    const { pay, provision } = await providing(() => ++runs, false)
+    const { pay, handle } = await providing(() => ++runs, false)
     expect([await pay('k1'), await pay('k1')]).toEqual([1, 2])
-    expect(provision.deduplication).toBeUndefined()
+    expect(handle.deduplication).toBeUndefined()
   })
 })
 
 describe('answers in memory', () => {
   it('go above maxEntries, the oldest first, and are counted', async () => {
     let runs = 0
-    const { pay, provision } = await providing(() => ++runs, { maxEntries: 2 })
+    const { pay, handle } = await providing(() => ++runs, { maxEntries: 2 })
     for (const key of ['a', 'b', 'c']) await pay(key)
-    expect(provision.deduplication).toMatchObject({ keys: 2, evicted: 1 })
+    expect(handle.deduplication).toMatchObject({ keys: 2, evicted: 1 })
     expect([await pay('c'), await pay('b'), await pay('a')]).toEqual([3, 2, 4])
   })
 
   it('go above maxBytes', async () => {
-    const { pay, provision } = await providing(() => 'x'.repeat(5_000), { maxBytes: 12_000 })
+    const { pay, handle } = await providing(() => 'x'.repeat(5_000), { maxBytes: 12_000 })
     for (const key of ['a', 'b', 'c']) await pay(key)
-    expect(provision.deduplication).toMatchObject({ keys: 2, evicted: 1 })
-    expect(provision.deduplication!.bytes).toBeLessThanOrEqual(12_000)
+    expect(handle.deduplication).toMatchObject({ keys: 2, evicted: 1 })
+    expect(handle.deduplication!.bytes).toBeLessThanOrEqual(12_000)
   })
 
   it('are not kept if one alone is too long, but the key is', async () => {
@@ -296,12 +296,12 @@ describe('answers on disk', () => {
 
   it('are announced to consumers, with the id of the records and their time', async () => {
     const store = await opened(await folder(), { ttlMs: 60_000 })
-    const { registry, provision } = await providing(() => 1, { store })
-    expect(provision.registration?.instance.metadata).toEqual({ deduplicated: `${store.id} 60000` })
+    const { registry, handle } = await providing(() => 1, { store })
+    expect(handle.registration?.instance.metadata).toEqual({ deduplicated: `${store.id} 60000` })
     expect(registry.watch('bank').current?.instances).toHaveLength(1)
   })
 
-  it('are over by the clock of their world', async () => {
+  it('expire by the injected clock', async () => {
     let nowMs = 1_000_000
     const clock = { wallMs: () => nowMs, monotonicMs: () => nowMs }
     const store = await openDedupeLog(await folder(), { ttlMs: 60_000 }, { clock })

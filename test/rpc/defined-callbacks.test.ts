@@ -65,7 +65,7 @@ describe('a function that a definition declares', () => {
     )
   })
 
-  it('is called also by a handler that does not wait for it, whose neglect hurts nobody', async () => {
+  it('is called also by a handler that does not await it, without an unhandled rejection', async () => {
     const { consumer } = await provided({
       tell: async (tell: (price: unknown) => unknown) => {
         for (const price of [1, 'none']) tell(price)

@@ -47,7 +47,7 @@ describe('an error that a definition makes', () => {
     expect(Closed('closed')).toMatchObject({ outcome: 'unknown', data: undefined })
   })
 
-  it('is told apart by its definition alone, not by what it looks like', () => {
+  it('is identified by its definition alone, not by its shape', () => {
     const twin = defineError('SHOP_OUT_OF_STOCK', { data: Left })
     expect(twin.is(OutOfStock('none left', { left: 0 }))).toBe(false)
     for (const other of [undefined, null, 'SHOP_OUT_OF_STOCK', { code: 'SHOP_OUT_OF_STOCK' }])
@@ -55,7 +55,7 @@ describe('an error that a definition makes', () => {
   })
 
   it.each<[string, () => unknown]>([
-    ['a code in small letters', () => defineError('shopClosed')],
+    ['a lower-case code', () => defineError('shopClosed')],
     ['no code', () => defineError(undefined as never)],
     ['a code of 101 characters', () => defineError('X'.repeat(101))],
     ['an outcome that is none', () => defineError('SHOP_CLOSED', { outcome: 'maybe' as never })],
@@ -92,7 +92,7 @@ describe('a consumer that was handed the definitions', () => {
     }
   })
 
-  it('does not take data for its type that its schema refuses, whoever sends it', async () => {
+  it('does not accept data that its schema rejects, from any sender', async () => {
     for (const details of [undefined, null, { left: 'many' }, { constructor: 'DefinedError' }]) {
       const forged = () => Object.assign(new FenbuError('SHOP_OUT_OF_STOCK', 'unknown', 'x'), { details })
       const error = await (await failing(forged, [OutOfStock])).fail()
@@ -124,7 +124,7 @@ describe('a consumer that was handed the definitions', () => {
     expect(await (await failing(() => throws('x', 1), errors)).fail()).toBeInstanceOf(RemoteError)
   })
 
-  it('makes nothing of errors that come from nobody', async () => {
+  it('leaves local errors unchanged', async () => {
     const Unreached = defineError('RPC_NO_INSTANCE')
     const client = callFrom(new MemoryRegistry())
     const error = await client

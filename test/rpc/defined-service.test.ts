@@ -99,7 +99,7 @@ describe.each(['messagepack', 'json'] as const)('a service that schemas define, 
     expect((error as Error).message).toContain(failures[0]!.id)
   })
 
-  it('revives the errors that it declares, with their data', async () => {
+  it('deserializes the errors that it declares, with their data', async () => {
     const { consumer } = await provided(
       {
         buy: () => {
@@ -146,7 +146,7 @@ describe('the boundary of a service', () => {
     expect(seen).toEqual([{ a: 1 }])
   })
 
-  it('lets no argument and no answer through that nobody defined', async () => {
+  it('lets no undefined argument or result through', async () => {
     const { client, calls } = await provided({ none: (...args: unknown[]) => args.length || 'internal' })
     expect(await client.invoke('order', 'none')).toBe(undefined)
     expect(await caught(client.invoke('order', 'none', [1]))).toMatchObject({
@@ -266,7 +266,7 @@ describe('the boundary of a service', () => {
     expect(failures).toHaveLength(4)
   })
 
-  it('does not change how errors cross that nobody declared', async () => {
+  it('does not change how undeclared errors are sent', async () => {
     const { consumer, failures } = await provided({
       buy: () => {
         throw new FenbuError('SHOP_CLOSED', 'not-executed', 'come back tomorrow')
@@ -369,7 +369,7 @@ describe('a method that streams', () => {
     expect(received).toEqual([{ state: 'paid', at: 0 }])
   })
 
-  it('is told at once when its caller leaves, while it waits for something to say', async () => {
+  it('is closed at once when its caller leaves, even while it waits for its next message', async () => {
     const asked = gate()
     const left = gate()
     const { read, server, client } = await streaming(() => ({

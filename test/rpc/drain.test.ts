@@ -55,7 +55,7 @@ describe('a server that drains', () => {
     await leaving.drain()
   })
 
-  it('finishes what is under way before it closes, and leaves the registry at the end', async () => {
+  it('finishes the calls in flight before it closes, and deregisters last', async () => {
     const registry = new MemoryRegistry()
     const server = await serve(registry)
     const { started, release, work } = holding('done')
@@ -77,7 +77,7 @@ describe('a server that drains', () => {
     expect(registry.watch('slow').current?.instances).toEqual([])
   })
 
-  it('turns away calls of those who have not heard of it, and they go elsewhere', async () => {
+  it('rejects calls of consumers with a stale list, which then fail over', async () => {
     const registry = new MemoryRegistry()
     const leaving = await serve(undefined)
     const { started, release, work } = holding('leaving')
@@ -97,7 +97,7 @@ describe('a server that drains', () => {
     await draining
   })
 
-  it('cuts off calls that take longer than it gives them, and their callers are told', async () => {
+  it('cuts off calls that exceed its timeout, and their callers get an error', async () => {
     const registry = new MemoryRegistry()
     const server = await serve(registry)
     const { started, release, work } = holding('too late')
@@ -114,7 +114,7 @@ describe('a server that drains', () => {
     release()
   })
 
-  it('ends a connection whose last long answer nobody wants any more', async () => {
+  it('ends a connection whose last large response was cancelled', async () => {
     const maxFrameBytes = 64 * 1024 * 1024
     const server = await serve(undefined, { maxFrameBytes, keepaliveMs: 0 })
     const asked = gate()
@@ -153,7 +153,7 @@ describe('a server that drains', () => {
 })
 
 describe('a client that closes', () => {
-  it('lets the calls under way finish, and fails those that wait', async () => {
+  it('lets the calls in flight finish, and fails the queued ones', async () => {
     const registry = new MemoryRegistry()
     const server = await serve(registry, { maxInFlight: 1 })
     const { started, release, work } = holding('done')

@@ -38,7 +38,7 @@ describe('the error of a handler', () => {
     expect(error).toMatchObject({ outcome: 'not-executed', message: 'only 3 left', details: { left: 3 } })
   })
 
-  it('stays at the provider if it is any other, under an id that both sides are told', async () => {
+  it('stays at the provider if it is any other, under an id that both sides get', async () => {
     const secret = new Error('password is 1234')
     const { client, failures } = await failing({ leak: async () => Promise.reject(secret) })
     const error = await client.invoke('failing', 'leak').catch((caught: unknown) => caught)
@@ -90,7 +90,7 @@ describe('the error of a handler', () => {
 
   it('that came from a call of its own says nothing about what it did before', async () => {
     const { registry, client } = await failing({
-      // Nobody provides it, so that this call surely did not run; the handler may have done things before.
+      // No instance provides it, so the inner call did not run. The handler may have had effects before.
       buy: () => client.invoke('nowhere', 'pay'),
     })
     expect(registry).toBeDefined()
@@ -193,7 +193,7 @@ describe('arguments', () => {
   })
 })
 
-it('a failure that nobody listens to is at least a warning of the process', async () => {
+it('a failure without a listener becomes a process warning', async () => {
   const warned = gate<Error>()
   const listen = (warning: Error): void => {
     if (warning.name === 'FenbuHandlerFailure') warned.open(warning)

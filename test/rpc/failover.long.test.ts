@@ -25,12 +25,12 @@ async function warmUp(work: Client<Work>): Promise<void> {
 async function answeredAtOnceBy(
   pid: number,
   work: Client<Work>,
-  journeys: CallTrace[],
+  traces: CallTrace[],
   times: number,
 ): Promise<void> {
-  journeys.length = 0
+  traces.length = 0
   for (let i = 0; i < times; i++) expect(await work.pid()).toBe(pid)
-  expect(journeys.map(({ attempts }) => attempts.length)).toEqual(Array(times).fill(1))
+  expect(traces.map(({ attempts }) => attempts.length)).toEqual(Array(times).fill(1))
 }
 
 /** Calls one after another until that provider is the one that answers. */
@@ -52,13 +52,13 @@ describe('when a provider is killed', () => {
     expect(new Set(answers.slice(-100))).toEqual(new Set([left.pid]))
   })
 
-  it('a call that may not run twice is not made again, and its caller is told that nobody knows', async () => {
+  it('a call that may not run twice is not retried, and its outcome is unknown', async () => {
     const { registry } = await twoProviders()
-    const journeys: CallTrace[] = []
-    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
+    const traces: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace) })
     const work = client.service<Work>('work')
     await expect(work.die()).rejects.toMatchObject({ code: 'RPC_CONNECTION_LOST', outcome: 'unknown' })
-    expect(journeys.at(-1)).toMatchObject({
+    expect(traces.at(-1)).toMatchObject({
       method: 'die',
       attempts: [{ attempt: 1, result: 'RPC_CONNECTION_LOST' }],
       outcome: 'unknown',
@@ -87,8 +87,8 @@ describe('when a provider is frozen', () => {
   it('idempotent calls go to the other long before their deadline, and later ones avoid it', async () => {
     const { registry, providers } = await twoProviders()
     const [frozen, left] = providers
-    const journeys: CallTrace[] = []
-    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
+    const traces: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace) })
     const work = client.service<Work>('work', { timeoutMs: 6_000, idempotent: ['pid'] })
     await warmUp(work)
     frozen.child.kill('SIGSTOP')
@@ -98,7 +98,7 @@ describe('when a provider is frozen', () => {
       left.pid,
       left.pid,
     ])
-    await answeredAtOnceBy(left.pid, work, journeys, 20)
+    await answeredAtOnceBy(left.pid, work, traces, 20)
     frozen.child.kill('SIGCONT')
     await answeredBy(work, frozen.pid)
   })
@@ -132,11 +132,11 @@ describe('when a network swallows what is sent', () => {
     const real = await startProvider()
     registry.list('work', { host: '127.0.0.1', port: (mute.address() as { port: number }).port })
     registry.list('work', real.address)
-    const journeys: CallTrace[] = []
-    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
+    const traces: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace) })
     const work = client.service<Work>('work', { timeoutMs: 6_000 })
     expect(await Promise.all([work.pid(), work.pid()])).toEqual([real.pid, real.pid])
-    await answeredAtOnceBy(real.pid, work, journeys, 10)
+    await answeredAtOnceBy(real.pid, work, traces, 10)
   })
 })
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { InstanceList } from '../../src/registry/index.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 
-/** A registry that knows nothing yet: nobody hears a list before `answer` or `refuse`. */
+/** A registry that delivers no list until the test calls `answer` or `refuse`. */
 function silentRegistry() {
   const registry = new MemoryRegistry()
   const watch = registry.watch.bind(registry)
@@ -58,7 +58,7 @@ describe('while there is no list of instances', () => {
       await expect(call).rejects.toMatchObject({ code: 'RPC_DEADLINE_EXCEEDED', outcome: 'not-executed' })
   })
 
-  it('a call that timed out or was aborted leaves its place, and nothing more is heard of it', async () => {
+  it('a call that timed out or was aborted leaves the queue and is never sent', async () => {
     const { registry, answer } = silentRegistry()
     let calls = 0
     const server = await serve(registry)
@@ -77,7 +77,7 @@ describe('while there is no list of instances', () => {
     expect(await last).toBe(1)
   })
 
-  it('calls are told what the registry says instead', async () => {
+  it('calls fail with the error of the registry', async () => {
     const { registry, refuse } = silentRegistry()
     const client = callFrom(registry)
     const calls = [1, 2].map(() => client.invoke('s', 'a'))
@@ -94,7 +94,7 @@ describe('while there is no list of instances', () => {
     await ended
   })
 
-  it('names that were asked for push out older ones, whose calls are told', async () => {
+  it('newly invoked services evict older ones, whose waiting calls fail', async () => {
     const { registry } = silentRegistry()
     const client = callFrom(registry)
     const oldest = client.invoke('oldest', 'a')

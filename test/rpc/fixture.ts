@@ -20,7 +20,7 @@ declare module 'vitest' {
 /** The open servers that have registered in each registry. */
 const servers = new WeakMap<MemoryRegistry, Set<RpcServer>>()
 
-/** Run when the test is over, last first. */
+/** Run after the test, in reverse order. */
 export function atEnd(close: () => Promise<unknown> | unknown): void {
   onTestFinished(async () => void (await close()))
 }

@@ -13,7 +13,7 @@ interface Shelf {
   look(item: string): Promise<string>
 }
 
-/** A provider that answers with its name, and fails while it is told to. */
+/** A provider that returns its name, or fails while the test says so. */
 async function shelf(registry: MemoryRegistry, name: string, options: object = {}) {
   const self = { failing: false, calls: 0 }
   const server = await serve(registry, { onHandlerFailure: () => {} })
@@ -64,8 +64,8 @@ describe('the breaker of a method at an instance', () => {
     const registry = new MemoryRegistry()
     const [bad] = [await shelf(registry, 'bad'), await shelf(registry, 'good')]
     bad.failing = true
-    const journeys: CallTrace[] = []
-    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
+    const traces: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace) })
     const service = client.service<Shelf>('shelf', { loadBalance: 'round-robin', breaker: TOUCHY })
     expect(await results(() => service.look('x'), 6)).toContain('RPC_INTERNAL')
     expect(bad.calls).toBe(2)
@@ -74,7 +74,7 @@ describe('the breaker of a method at an instance', () => {
     const [look] = client.governance
     expect(look!.instances.map(({ breaker }) => breaker?.state).sort()).toEqual(['closed', 'open'])
     expect(look!.instances.map(({ avoided }) => avoided)).toContain('breaker-open')
-    expect(journeys.at(-1)!.attempts[0]!.skipped).toEqual([
+    expect(traces.at(-1)!.attempts[0]!.skipped).toEqual([
       { instanceId: 'instance-1', reason: 'breaker-open' },
     ])
   })
@@ -164,8 +164,8 @@ describe('limits', () => {
   it('pace calls that may wait for their turn', async () => {
     const registry = new MemoryRegistry()
     await shelf(registry, 'only')
-    const journeys: CallTrace[] = []
-    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
+    const traces: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace) })
     const limit = { type: 'pacing', perSecond: 20, maxWaitMs: 5_000 } as const
     const service = client.service<Shelf>('shelf', { limit })
     const startMs = performance.now()
@@ -174,12 +174,12 @@ describe('limits', () => {
     const madeMs = performance.now() - startMs
     await Promise.all(calls)
     expect(performance.now() - startMs).toBeGreaterThan(99)
-    expect(Math.max(...journeys.map(({ waitedMs }) => waitedMs))).toBeGreaterThan(90 - madeMs)
+    expect(Math.max(...traces.map(({ waitedMs }) => waitedMs))).toBeGreaterThan(90 - madeMs)
   })
 
   it('of a provider refuse before arguments are decoded, typed at the caller; another instance takes the call', async () => {
     const registry = new MemoryRegistry()
-    // Longer than anybody waits for this one: it says nothing of the others.
+    // Longer than any caller waits. It applies only to this instance.
     const limit = { type: 'sliding-window', permits: 1, windowMs: 3_600_000 } as const
     await shelf(registry, 'limited', { limit })
     const service = callFrom(registry).service<Shelf>('shelf')
@@ -208,7 +208,7 @@ describe('limits', () => {
 })
 
 describe('a provider that refuses a call', () => {
-  it('is asked again when it said, if nobody else is there', async () => {
+  it('is retried after its retry-after period if there is no other instance', async () => {
     const registry = new MemoryRegistry()
     let asked = 0
     const server = await fakeServer((frame, connection) => {
@@ -217,13 +217,13 @@ describe('a provider that refuses a call', () => {
       else connection.send('RESULT', frame.callId, { handlerMicros: 0, value: OK })
     })
     registry.list('s', server.address)
-    const journeys: CallTrace[] = []
+    const traces: CallTrace[] = []
     const client = callFrom(registry, {
       timeoutMs: 10_000,
-      onCallTrace: (journey) => void journeys.push(journey),
+      onCallTrace: (trace) => void traces.push(trace),
     })
     expect(await client.invoke('s', 'look')).toBe('ok')
-    const [first, second] = journeys[0]!.attempts
+    const [first, second] = traces[0]!.attempts
     expect(first!.result).toBe('RPC_OVERLOADED')
     expect(second!.startedMs - first!.startedMs - first!.durationMs).toBeGreaterThanOrEqual(119)
   })
@@ -258,7 +258,7 @@ describe('a provider that refuses a call', () => {
     }
     await refusing('patient', 30_000, 1)
     await refusing('soon', 10, 1)
-    // Who is asked is chance for a client that knows neither; so often nobody is lucky.
+    // A new client picks at random, so repeat often enough that luck cannot pass the test.
     for (let refusals = 0; refusals < 12; ) {
       asked.length = 0
       expect(await callFrom(registry, { timeoutMs: 20_000 }).invoke('s', 'look')).toBe('ok')
@@ -298,7 +298,7 @@ function refusal(retryAfterMs: number) {
 }
 
 describe('a bulkhead', () => {
-  it('bounds the calls under way and those that wait, on either side', async () => {
+  it('bounds the calls in flight and those that wait, on either side', async () => {
     for (const side of ['consumer', 'provider'] as const) {
       const registry = new MemoryRegistry()
       const server: RpcServer = await serve(registry)
@@ -342,7 +342,7 @@ describe('a call that waits for its turn at a provider', () => {
     await expect.poll(() => server.inFlight).toBe(0)
   })
 
-  it('surely did not run when its time is over, and its HTTP caller is told so', async () => {
+  it('did not run when its deadline passes, and its HTTP caller sees that', async () => {
     const server = await serve(undefined, { http: {} })
     const hold = gate()
     await server.provide('slow', { work: () => hold.opened }, { bulkhead })
@@ -488,7 +488,7 @@ describe('rules', () => {
     expect(await service.look('x')).toBe('mocked')
   })
 
-  it('that let nothing through, on purpose, tell callers so instead of a time to wait', async () => {
+  it('that admit nothing on purpose report that instead of a retry-after period', async () => {
     const registry = new MemoryRegistry()
     await shelf(registry, 'only')
     const limit = { type: 'token-bucket', perSecond: 0 } as const
@@ -527,16 +527,16 @@ describe('rules', () => {
 })
 
 describe('a fallback', () => {
-  it('answers in place of a failure, and the journey says so', async () => {
-    const journeys: CallTrace[] = []
-    const client = callFrom(new MemoryRegistry(), { onCallTrace: (journey) => journeys.push(journey) })
+  it('replaces a failure, and the call trace records it', async () => {
+    const traces: CallTrace[] = []
+    const client = callFrom(new MemoryRegistry(), { onCallTrace: (trace) => traces.push(trace) })
     const call = (error: unknown, [item]: readonly unknown[]) =>
       `${item}: ask again (${(error as { code: string }).code})`
     const service = client.service<Shelf>('shelf', {
       methods: { look: { fallback: { type: 'call', call } } },
     })
     expect(await service.look('tea')).toBe('tea: ask again (RPC_NO_INSTANCE)')
-    expect(journeys[0]).toMatchObject({ degraded: 'fallback', result: 'RPC_NO_INSTANCE' })
+    expect(traces[0]).toMatchObject({ degraded: 'fallback', result: 'RPC_NO_INSTANCE' })
     const strict = service.with({ fallback: false }).with({ key: 'a' })
     await expect(strict.look('tea')).rejects.toMatchObject({ code: 'RPC_NO_INSTANCE' })
   })
@@ -551,7 +551,7 @@ describe('a fallback', () => {
     await expect(service.look('rice')).rejects.toMatchObject({ code: 'RPC_INTERNAL' })
   })
 
-  it('is never what somebody else got, for whom the same process calls', async () => {
+  it('is never the result of another user of the same gateway', async () => {
     const registry = new MemoryRegistry()
     const only = await shelf(registry, 'only')
     const service = callFrom(registry).service<Shelf>('shelf', { fallback: { type: 'last-good' } })
@@ -572,11 +572,11 @@ describe('call modes', () => {
     await leaving.provide('other', { a: () => 1 })
     registry.list('shelf', leaving.address)
     await shelf(registry, 'good')
-    const journeys: CallTrace[] = []
-    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
+    const traces: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace) })
     const service = client.service<Shelf>('shelf', { mode: 'failfast', loadBalance: 'round-robin' })
     expect((await results(() => service.look('x'), 2)).sort()).toEqual(['RPC_NO_SUCH_SERVICE', 'good'])
-    expect(journeys.every(({ attempts }) => attempts.length === 1)).toBe(true)
+    expect(traces.every(({ attempts }) => attempts.length === 1)).toBe(true)
   })
 
   it('failsafe gives nothing instead of a failure', async () => {
@@ -586,25 +586,25 @@ describe('call modes', () => {
 
   it('failback gives nothing now, and makes the call again in the background', async () => {
     const registry = new MemoryRegistry()
-    const journeys: CallTrace[] = []
-    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
+    const traces: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace) })
     const service = client.service<Shelf>('shelf', { mode: 'failback' })
     expect(await service.look('x')).toBeUndefined()
     expect(client.governance[0]!.failback).toBe(1)
     const late = await shelf(registry, 'late')
     await expect.poll(() => late.calls).toBe(1)
-    await expect.poll(() => journeys.map(({ result }) => result)).toEqual(['RPC_NO_INSTANCE', 'ok'])
+    await expect.poll(() => traces.map(({ result }) => result)).toEqual(['RPC_NO_INSTANCE', 'ok'])
   })
 
   it('forking asks several at once, takes the first answer and cancels the others', async () => {
     const registry = new MemoryRegistry()
     const { aborted } = await stuckAndFast(registry)
-    const journeys: CallTrace[] = []
-    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey) })
+    const traces: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace) })
     const service = client.service<Shelf>('shelf', { mode: 'forking', idempotent: ['look'] })
     expect(await service.look('x')).toBe('fast')
     await aborted
-    expect(journeys[0]!.attempts.map(({ result }) => result).sort()).toEqual(['ok', 'withdrawn'])
+    expect(traces[0]!.attempts.map(({ result }) => result).sort()).toEqual(['ok', 'withdrawn'])
   })
 
   it('forking goes on at the others where one instance cannot take the call', async () => {
@@ -660,13 +660,13 @@ describe('a hedge', () => {
   it('begins beside a slow attempt of an idempotent method; the loser is cancelled', async () => {
     const registry = new MemoryRegistry()
     const { aborted } = await stuckAndFast(registry)
-    const journeys: CallTrace[] = []
-    const client = callFrom(registry, { onCallTrace: (journey) => journeys.push(journey), timeoutMs: 20_000 })
+    const traces: CallTrace[] = []
+    const client = callFrom(registry, { onCallTrace: (trace) => traces.push(trace), timeoutMs: 20_000 })
     const options = { hedge: { delayMs: 20 }, loadBalance: 'round-robin', idempotent: ['look'] } as const
     const service = client.service<Shelf>('shelf', options)
     expect(await service.look('x')).toBe('fast')
     await aborted
-    expect(journeys.at(-1)!.attempts).toMatchObject([
+    expect(traces.at(-1)!.attempts).toMatchObject([
       { result: 'withdrawn', beside: false },
       { result: 'ok', beside: true },
     ])
@@ -680,7 +680,7 @@ describe('the retry budget', () => {
     await gone.provide('other', { a: () => 1 })
     for (let i = 0; i < 4; i++) registry.list('shelf', gone.address)
     let attempts = 0
-    const client = callFrom(registry, { onCallTrace: (journey) => (attempts += journey.attempts.length) })
+    const client = callFrom(registry, { onCallTrace: (trace) => (attempts += trace.attempts.length) })
     const retryBudget = { ratio: 0.1, minPerSecond: 0, windowMs: 60_000 }
     const service = client.service<Shelf>('shelf', { retryBudget })
     const calls = 200

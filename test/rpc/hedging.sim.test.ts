@@ -6,7 +6,7 @@ const CALLS = 110
 /** Half of what was measured is forgotten after so long. */
 const TURN_MS = 31_000
 
-it('does not take calls for fast because somebody else was faster', async () => {
+it('does not count an overtaken call as fast', async () => {
   const instance = (...tookMs: readonly number[]): object => {
     let looks = 0
     return {

@@ -8,7 +8,7 @@ import { atEnd, gate } from './fixture.ts'
 /** More than the buffers between two sockets take. */
 const ANSWER_BYTES = 30_000_000
 
-/** The HTTP door of a provider for which time passes when the test says so. */
+/** The HTTP endpoint of a provider on virtual time. */
 async function open(methods: object): Promise<{ time: VirtualTime; call: (method: string) => Socket }> {
   const time = new VirtualTime()
   const world = { ...nodeRpcWorld, clock: time.clock, timers: time.timers, upkeep: time.timers }
@@ -17,10 +17,10 @@ async function open(methods: object): Promise<{ time: VirtualTime; call: (method
     world,
   )
   provider.provide('s', methods)
-  const door = await provider.openHttp({ port: 0 })
-  atEnd(() => door.close(0))
+  const endpoint = await provider.openHttp({ port: 0 })
+  atEnd(() => endpoint.close(0))
   const call = (method: string): Socket => {
-    const socket = connect(door.address.port, door.address.host)
+    const socket = connect(endpoint.address.port, endpoint.address.host)
     atEnd(() => socket.destroy())
     socket.on('error', () => {})
     socket.write(
@@ -38,7 +38,7 @@ function passTo(time: VirtualTime, ms: number): void {
 }
 
 describe('over HTTP, on the clock of the provider,', () => {
-  it('a quiet stream shows signs of life', async () => {
+  it('an idle stream sends heartbeats', async () => {
     const { time, call } = await open({
       async *quiet() {
         yield 1
@@ -81,7 +81,7 @@ describe('over HTTP, on the clock of the provider,', () => {
     expect(time.nowMs).toBeGreaterThanOrEqual(SERVER_LIMITS.streamStallMs)
   })
 
-  it('an answer that nobody takes is dropped after a minute', async () => {
+  it('an unread response is dropped after a minute', async () => {
     const answered = gate()
     const { time, call } = await open({
       long: () => {

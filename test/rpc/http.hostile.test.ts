@@ -109,7 +109,7 @@ describe('a request that is no call', () => {
       'RPC_METADATA_INVALID',
     ],
     ['the host of another page', { headers: { host: 'evil.example' } }, 421, 'RPC_REQUEST_INVALID'],
-  ])('is told so: %s', async (_title, given, status, code) => {
+  ])('gets an error: %s', async (_title, given, status, code) => {
     const port = await open()
     const answer = await send(port, given)
     expect(answer.status).toBe(status)
@@ -282,13 +282,13 @@ describe('bodies that never end', () => {
 })
 
 describe('who may ask', () => {
-  it('is nobody beyond this machine without authentication', async () => {
+  it('must be on this machine if there is no authentication', async () => {
     await expect(serve(undefined, { http: { host: '0.0.0.0' } })).rejects.toMatchObject({
       code: 'HOST_EXPOSED',
     })
   })
 
-  it('is whom a token names, and nobody else but /health', async () => {
+  it('is identified by a token, which only /health does not need', async () => {
     const authenticate: RpcServerOptions['authenticate'] = (credential) => {
       if (credential.type !== 'token') return undefined
       if (credential.token === 'broken') throw new Error('no database')
@@ -379,7 +379,7 @@ describe('who may ask', () => {
 })
 
 describe('the server', () => {
-  it('lets go of a call whose caller stalls in its body when the time is over', async () => {
+  it('releases a call whose body stalls when the deadline passes', async () => {
     const server = await serve(undefined, { http: { timeoutMs: 100 } })
     const ran = gate()
     await server.provide('echo', { same: () => ran.open() })

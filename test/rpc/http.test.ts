@@ -82,7 +82,7 @@ describe('a call over HTTP', () => {
     expect(await post('/echo/nothing')).toMatchObject({ status: 200, body: null })
   })
 
-  it('tells the handler who calls, what for, and how long', async () => {
+  it('gives the handler the peer, the metadata and the deadline', async () => {
     const { post } = await open({
       echo: {
         call() {
@@ -118,7 +118,7 @@ describe('a call over HTTP', () => {
     [{ 'connect-timeout-ms': '50' }],
     [{ 'grpc-timeout': '50m' }],
     [{ 'grpc-timeout': '50000u' }],
-  ])('ends with 504 when %o is over, and aborts its handler', async (headers) => {
+  ])('ends with 504 when %o expires, and aborts its handler', async (headers) => {
     const aborted = gate<unknown>()
     const { post } = await open({
       slow: {
@@ -333,7 +333,7 @@ describe('a stream over HTTP', () => {
     expect(server.inFlight).toBe(0)
   })
 
-  it('ends its handler when nobody reads any more', async () => {
+  it('ends its handler when the client stops reading', async () => {
     const ended = gate()
     const { url, server } = await open({
       s: {
@@ -395,7 +395,7 @@ describe('beside calls', () => {
     })
   })
 
-  it('/health says whether calls are taken, and drains with what is under way', async () => {
+  it('/health reports readiness, and a drain finishes the calls in flight', async () => {
     const [running, over] = [gate(), gate()]
     const { url, post, server } = await open({
       slow: {
@@ -417,7 +417,7 @@ describe('beside calls', () => {
     await expect(ask(`${url}/health`)).rejects.toThrow()
   })
 
-  it('both doors reach the same services', async () => {
+  it('HTTP and the binary protocol reach the same services', async () => {
     const registry = new MemoryRegistry()
     const server = await serve(registry, { http: {} })
     await server.provide('echo', echo)

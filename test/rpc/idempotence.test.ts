@@ -32,7 +32,7 @@ async function breaking(): Promise<FakeServer & { readonly calls: () => number }
 }
 
 describe('a call that may have run', () => {
-  it('is not made again at an instance that does not declare the method idempotent, although the first did', async () => {
+  it('is not retried at an instance that does not declare the method idempotent, although the first did', async () => {
     const registry = new MemoryRegistry()
     const [newer, older] = [await breaking(), await answering()]
     registry.list('s', newer.address, { version: '1.1.0', ...IDEMPOTENT, ...FIRST })
@@ -45,7 +45,7 @@ describe('a call that may have run', () => {
     expect(older.calls()).toBe(0)
   })
 
-  it('is made again at one that does', async () => {
+  it('is retried at one that does', async () => {
     const registry = new MemoryRegistry()
     const [broken, older, other] = [await breaking(), await answering(), await answering()]
     registry.list('s', broken.address, { ...IDEMPOTENT, ...FIRST })
@@ -56,7 +56,7 @@ describe('a call that may have run', () => {
     expect([broken.calls(), older.calls(), other.calls()]).toEqual([1, 0, 1])
   })
 
-  it('is made again anywhere if the consumer says that every version may run it twice', async () => {
+  it('is retried anywhere if the consumer declares it idempotent in every version', async () => {
     const registry = new MemoryRegistry()
     const [broken, older] = [await breaking(), await answering()]
     registry.list('s', broken.address, { ...IDEMPOTENT, ...FIRST })
@@ -90,7 +90,7 @@ describe('a call that may have run', () => {
     expect(older.calls()).toBe(0)
   })
 
-  it('waits at a silent instance for its deadline if there is nobody else that may run it', async () => {
+  it('waits at an unresponsive instance until its deadline if no other may run it', async () => {
     const registry = new MemoryRegistry()
     const silent = await fakeServer((frame) => {
       if (frame.name === 'CALL') registry.remove(listed.id)
@@ -103,7 +103,7 @@ describe('a call that may have run', () => {
     expect(older.calls()).toBe(0)
   })
 
-  it('is not made again because it has an idempotency key that nobody keeps', async () => {
+  it('is not retried for an idempotency key that no provider stores durably', async () => {
     const registry = new MemoryRegistry()
     const broken = await breaking()
     registry.list('s', broken.address)
@@ -139,7 +139,7 @@ describe('a call that may have run and has an idempotency key', () => {
     return elsewhere.calls()
   }
 
-  it('is made again at an instance that answers it from the same durable records', async () => {
+  it('is retried at an instance with the same durable key store', async () => {
     expect(await callsElsewhere(kept('r1 20000'), kept('r1 20000'))).toBe(1)
   })
 
@@ -148,9 +148,9 @@ describe('a call that may have run and has an idempotency key', () => {
     ['has none', kept('r1 600000'), {}],
     ['has some, while the first had none', {}, kept('r1 600000')],
     ['keeps them for less time than the call has', kept('r1 19999'), kept('r1 19999')],
-    ['announces what nobody understands', kept('r1'), kept('r1')],
+    ['announces a malformed store', kept('r1'), kept('r1')],
     ['is idempotent, while the first only kept keys', kept('r1 600000'), IDEMPOTENT],
-  ])('is not made again at an instance that %s', async (_what, first, second) => {
+  ])('is not retried at an instance that %s', async (_what, first, second) => {
     expect(await callsElsewhere(first, second)).toBe(0)
   })
 })

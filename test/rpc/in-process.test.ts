@@ -23,15 +23,15 @@ interface Shelf {
 }
 
 describe('a call to the server of its own process', () => {
-  it('needs no socket, and its journey says so', async () => {
+  it('needs no socket, and its call trace records that', async () => {
     const { registry, server } = await shelf()
-    const journeys: CallTrace[] = []
-    const client = callFrom(registry, { server, onCallTrace: (journey) => journeys.push(journey) })
+    const traces: CallTrace[] = []
+    const client = callFrom(registry, { server, onCallTrace: (trace) => traces.push(trace) })
     expect(await client.service<Shelf>('shelf').who()).toMatch(IN_PROCESS)
     expect(client.status).toMatchObject([{ inProcess: true, state: 'connected' }])
-    expect(journeys[0]!.attempts).toMatchObject([{ inProcess: true, result: 'ok' }])
+    expect(traces[0]!.attempts).toMatchObject([{ inProcess: true, result: 'ok' }])
     const [instance] = registry.watch('shelf').current!.instances
-    expect(journeys[0]!.attempts[0]!.instanceId).toBe(instance!.id)
+    expect(traces[0]!.attempts[0]!.instanceId).toBe(instance!.id)
   })
 
   it('reaches the server that is there now, not one that is gone', async () => {
@@ -46,7 +46,7 @@ describe('a call to the server of its own process', () => {
     expect(await shelves.who()).toMatch(IN_PROCESS)
     await first.close()
     current = undefined
-    // As another process may: nobody says that it is in this one.
+    // Like a client in another process: it has no `server` option.
     const second = await serve(undefined, { port })
     await provideShelf(second)
     await expect.poll(() => shelves.who().catch(String)).toMatch(/^127\.0\.0\.1:\d+$/)

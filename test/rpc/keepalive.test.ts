@@ -59,7 +59,7 @@ describe('a connection that is old', () => {
     expect([...ran.values()].every((times) => times === 1)).toBe(true)
   })
 
-  it('lets what is under way finish, and takes nothing more', async () => {
+  it('lets calls in flight finish, and accepts no more', async () => {
     const server = await serve(undefined, { maxConnectionAgeMs: 1_000 })
     const release = gate<string>()
     await server.provide('echo', { echo: () => release.opened })
@@ -93,7 +93,7 @@ describe('a connection that is old', () => {
 })
 
 describe('a client that is silent', () => {
-  it('is asked for a sign of life, and given up without one', async () => {
+  it('is pinged, and disconnected if it does not respond', async () => {
     const server = await serve(undefined, { keepaliveMs: 20, keepaliveTimeoutMs: 20 })
     await server.provide('echo', { echo: (text: string) => text })
     const silent = await RawClient.greeted(server.address)
@@ -152,7 +152,7 @@ describe('the bounds of a server', () => {
   it.each([
     ['says nothing', new Uint8Array(0)],
     ['says half a HELLO', frameBytes('HELLO', 0, HELLO).subarray(0, 12)],
-  ])('close a peer that %s when the time for the handshake is over', async (_what, bytes) => {
+  ])('close a peer that %s at the handshake timeout', async (_what, bytes) => {
     const server = await serve(undefined, { handshakeTimeoutMs: 30 })
     const peer = await RawClient.connect(server.address)
     peer.peer.send(bytes)
@@ -175,7 +175,7 @@ describe('the bounds of a server', () => {
     'keepaliveMs',
     'keepaliveTimeoutMs',
     'maxConnectionAgeMs',
-  ])('are checked at the door: %s', async (name) => {
+  ])('are validated: %s', async (name) => {
     await expect(serve(undefined, { [name]: -1 })).rejects.toMatchObject({ code: 'OPTION_INVALID' })
   })
 })

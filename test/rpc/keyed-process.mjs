@@ -1,7 +1,7 @@
-// A provider with idempotency keys on disk that is killed at chosen moments:
-// `node keyed-process.mjs FOLDER EFFECTS MOMENT`. EFFECTS is a file with a line for each time that work was done.
-// MOMENT: `effect` dies by kill -9 between the effect and the answer, `begun` when the key is on disk and nothing was
-// done, `kept` when the answer is on disk and nobody has heard it, `never` lives.
+// A provider with idempotency keys on disk that is killed at a chosen moment: `node keyed-process.mjs FOLDER EFFECTS
+// MOMENT`. EFFECTS is a file with one line for each run of the method. MOMENT: `effect` dies by kill -9 between the
+// effect and the result, `begun` after the key is on disk and before the effect, `kept` after the result is on disk and
+// before it is sent; `never` does not die.
 import { randomUUID } from 'node:crypto'
 import { appendFileSync } from 'node:fs'
 import { createRpcServer, currentCall, openDedupeLog } from '../../dist/rpc/index.js'

@@ -40,7 +40,7 @@ export class MemoryRegistry implements Registry {
     }
   }
 
-  /** Lists an address that nobody registered. */
+  /** Lists an address without a registration. */
   list(service: string, address: { host: string; port: number }, more: Partial<Instance> = {}): Instance {
     const instance = exampleInstance({ id: `listed-${++this.#count}`, service, ...address, ...more })
     this.add(instance)

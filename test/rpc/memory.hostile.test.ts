@@ -64,7 +64,7 @@ const FRAGMENT_OF = { MORE: FRAMES.MORE.flags.fragment, DATA: FRAMES.DATA.flags.
 /** A refusal as ERROR takes more than this. */
 const REFUSAL_BYTES_MIN = 80
 
-/** How many of them the server has let go, once it has had time to. */
+/** Counts the connections that the server has closed, once it has had time to. */
 const gone = (clients: readonly RawClient[]): number =>
   clients.filter(({ peer }) => peer.socket.destroyed).length
 
@@ -141,7 +141,7 @@ const ATTACKS: readonly Attack[] = [
         )
       const goAway = (): unknown => client!.frames.find(({ name }) => name === 'GOAWAY')
       await expect.poll(goAway, { interval: 200 }).toMatchObject({
-        fields: { reason: 6, message: expect.stringContaining('cancelled too often') },
+        fields: { reason: 6, message: expect.stringContaining('too many calls were cancelled') },
       })
     },
   },
@@ -174,7 +174,7 @@ const ATTACKS: readonly Attack[] = [
     },
   },
   {
-    name: 'four connections leave 16 calls each under way with arguments of 1 MiB',
+    name: 'four connections leave 16 calls each in flight with arguments of 1 MiB',
     heldMib: 16 + 8,
     async run(server) {
       const clients = await peers(server, 4, 'hold')
@@ -339,7 +339,7 @@ async function askAndReadNothing(
   await untilServed(server, served + answered)
 }
 
-/** So many large answers have been given: more than the bound, and nobody has taken one. */
+/** The number of large unread responses, which exceeds the budget. */
 async function untilServed(server: AttackedProcess, count: number): Promise<void> {
   const served = async (): Promise<number> => (await server.report(false)).served
   await expect.poll(served).toBeGreaterThanOrEqual(count)

@@ -59,7 +59,7 @@ function held(server: RpcServer, what: 'unread' | 'queued'): number {
 const untilUnread = async (server: RpcServer, bytes: number): Promise<void> =>
   void (await expect.poll(() => held(server, 'unread')).toBeGreaterThanOrEqual(bytes))
 
-/** Two hundred KiB for nobody. */
+/** 200 KiB that are never read. */
 function flood(client: RawClient, callId: number): void {
   for (let n = 0; n < 4; n++) client.send('DATA', callId, { value: binary(50 * KIB) })
 }

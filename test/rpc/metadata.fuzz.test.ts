@@ -49,7 +49,7 @@ describe('metadata', () => {
       expect(() => encodeMetadata(metadata)).toThrow(
         expect.objectContaining({ code: 'RPC_METADATA_INVALID' }),
       )
-    expect(() => encodeMetadata({ n: 1 as unknown as string })).toThrow('not a text')
+    expect(() => encodeMetadata({ n: 1 as unknown as string })).toThrow('not a string')
     expect(() => decodeMetadata(new Uint8Array(METADATA_BYTES_MAX + 1))).toThrow('bytes')
     expect(() => decodeMetadata(Uint8Array.of(METADATA_ENTRIES_MAX + 1))).toThrow('entries')
   })

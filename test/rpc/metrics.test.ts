@@ -4,7 +4,7 @@ import { expose } from '../../src/telemetry/index.ts'
 import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
 import { type Family, parsePrometheus } from './prometheus-text.ts'
 
-it('/metrics tells calls by service, method and code, with their durations', async () => {
+it('/metrics reports calls by service, method and code, with their durations', async () => {
   const registry = new MemoryRegistry()
   const server = await serve(registry, { http: {}, onHandlerFailure: () => {} })
   await server.provide('order', {
@@ -100,7 +100,7 @@ function sampleOf(
   return families.get(name)?.samples.get(labels === '' ? name : `${name}{${labels}}`)
 }
 
-it('a client tells how its calls ended, what was tried again, and who is avoided', async () => {
+it('a client reports call results, retries and avoided instances', async () => {
   const registry = new MemoryRegistry()
   const elsewhere = await serve(undefined)
   await elsewhere.provide('other', { a: () => 1 })
@@ -135,7 +135,7 @@ it('a client tells how its calls ended, what was tried again, and who is avoided
   expect(sampleOf(families, 'fenbu_rpc_client_attempts_in_flight', `${S},instance="instance-2"`)).toBe(0)
 })
 
-it('both sides tell what limits and bulkheads let through and what they refused', async () => {
+it('both sides report what limits and bulkheads admitted and rejected', async () => {
   const registry = new MemoryRegistry()
   const server = await serve(registry, { http: {} })
   const open = gate()
@@ -228,7 +228,7 @@ it('one page shows clients and servers of a process, and sums up what has the sa
   expect(families.has('fenbu_rpc_server_call_duration_seconds')).toBe(true)
 })
 
-it('names without number are summed up as OTHER, those that somebody answers to are not', async () => {
+it('unknown names above the limit are summed as OTHER, and provided ones are not', async () => {
   const registry = new MemoryRegistry()
   const server = await serve(registry)
   await server.provide('s', { a: () => 1 })

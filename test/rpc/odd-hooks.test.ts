@@ -53,7 +53,7 @@ async function calling(
   return { server, client: callFrom(registry, { timeoutMs: 10_000 }) }
 }
 
-describe('a listener of journeys that throws', () => {
+describe('an onCallTrace listener that throws', () => {
   it.each(ODD_ERRORS)(
     '%s costs no call its end, nor the other calls their connection',
     async (_what, odd) => {
@@ -100,7 +100,7 @@ describe('a listener of journeys that throws', () => {
 })
 
 describe('a handler that throws', () => {
-  it.each(ODD_ERRORS)('%s fails alone, also where nobody listens for failures', async (_what, odd) => {
+  it.each(ODD_ERRORS)('%s fails alone, also without a failure listener', async (_what, odd) => {
     const { server, client } = await calling(
       {},
       {
@@ -148,7 +148,7 @@ describe('a hook that throws', () => {
     await expect(client.invoke('odd', 'fine')).rejects.toMatchObject({ code: 'RPC_UNAUTHORIZED' })
   })
 
-  it.each(ODD_ERRORS)('%s lets nobody in: authenticate', async (_what, odd) => {
+  it.each(ODD_ERRORS)('%s rejects the client: authenticate', async (_what, odd) => {
     const { client } = await calling({ authenticate: thrower(odd) })
     await expect(client.invoke('odd', 'fine')).rejects.toMatchObject({ code: 'RPC_UNAUTHENTICATED' })
     const rejecting = await calling({ authenticate: () => Promise.reject(odd()) })
@@ -159,7 +159,7 @@ describe('a hook that throws', () => {
 })
 
 describe('a hook that never answers', () => {
-  it('lets nobody in, and keeps no connection: authenticate', async () => {
+  it('rejects the client, and keeps no connection: authenticate', async () => {
     const { server, client } = await calling({
       authenticate: () => new Promise(() => {}),
       handshakeTimeoutMs: 200,
@@ -170,7 +170,7 @@ describe('a hook that never answers', () => {
     expect(server.inFlight).toBe(0)
   })
 
-  it('is answered for over HTTP when the time of a call is over', async () => {
+  it('is timed out over HTTP at the deadline of the call', async () => {
     const { server } = await calling({
       authenticate: () => new Promise(() => {}),
       http: { timeoutMs: 100 },

@@ -91,7 +91,7 @@ describe('a stream of a handler', () => {
     await stillFine(server, client)
   })
 
-  it('that never answers keeps its place, and is told that its reader left', async () => {
+  it('that never yields stays in flight, and is closed when its reader leaves', async () => {
     const [asked, returned] = [gate(), gate()]
     const { server, client } = await calling({
       odd: iterable({
@@ -157,7 +157,7 @@ describe('a stream of a caller', () => {
     await stillFine(server, client)
   })
 
-  it('that fails after it was answered disturbs nobody', async () => {
+  it('that fails after the response has no effect', async () => {
     const { server, client } = await calling({ take: () => 'answered' })
     const source = {
       [Symbol.asyncIterator]: () => ({
@@ -171,7 +171,7 @@ describe('a stream of a caller', () => {
 })
 
 describe('a call that is answered with a stream', () => {
-  it('and that nobody awaits or reads leaves no rejection behind', async () => {
+  it('and that is neither awaited nor read leaves no unhandled rejection', async () => {
     const rejections: unknown[] = []
     const listen = (reason: unknown): void => void rejections.push(reason)
     process.on('unhandledRejection', listen)

@@ -50,7 +50,7 @@ describe('a peer whose first words are wrong', () => {
     await honest()
   })
 
-  it('because it uses another framing is told ours and closed', async () => {
+  it('because it uses another framing gets our preface and is closed', async () => {
     const { server } = await attacked()
     const client = await RawClient.connect(server.address)
     client.peer.send(Uint8Array.of(...PREFACE.subarray(0, 7), 9))
@@ -58,7 +58,7 @@ describe('a peer whose first words are wrong', () => {
     expect(new Uint8Array(client.peer.received)).toEqual(PREFACE)
   })
 
-  it('and that shares no version is told our range and why, and closed', async () => {
+  it('and that shares no version gets our range and the reason, and is closed', async () => {
     const { server } = await attacked()
     const client = await RawClient.connect(server.address)
     client.peer.send(PREFACE)
@@ -73,7 +73,7 @@ describe('a peer whose first words are wrong', () => {
     ])
   })
 
-  it('and that shares no codec is told so and closed', async () => {
+  it('and that shares no codec gets GOAWAY and is closed', async () => {
     const { server } = await attacked()
     const client = await RawClient.connect(server.address)
     client.peer.send(PREFACE)
@@ -116,7 +116,7 @@ describe('a peer that breaks the rules', () => {
           ),
         ),
     ],
-  ])('with %s is told and closed, and nobody else notices', async (_what, attack) => {
+  ])('with %s gets GOAWAY and is closed, without affecting others', async (_what, attack) => {
     const { server, honest } = await attacked()
     const client = await RawClient.greeted(server.address)
     attack(client)
@@ -130,7 +130,7 @@ describe('a peer that breaks the rules', () => {
   })
 
   it.each(['DATA', 'END', 'CREDIT', 'MORE', 'ONEWAY'] as const)(
-    'with a %s frame, whose feature nobody announced, is refused that and may go on',
+    'with a %s frame of a feature that was not negotiated gets an error and may go on',
     async (name) => {
       const { server } = await attacked()
       const client = await RawClient.greeted(server.address)
@@ -339,7 +339,7 @@ describe('a peer that sends too much', () => {
     expect(await client.frame('RESULT', 2)).toBeDefined()
   })
 
-  it('of nothing but garbage, byte by byte or at once, stops nobody', async () => {
+  it('of nothing but garbage, byte by byte or at once, affects no other client', async () => {
     const { server, honest } = await attacked()
     for (let round = 0; round < 20; round++) {
       const client = await RawClient.greeted(server.address)

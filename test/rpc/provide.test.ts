@@ -118,11 +118,11 @@ describe('what is provided', () => {
   it('is gone once it was withdrawn, and may be provided again', async () => {
     const registry = new MemoryRegistry()
     const server = await serve(registry)
-    const provision = await server.provide('s', { a: () => 1 })
+    const handle = await server.provide('s', { a: () => 1 })
     const client = callFrom(registry)
     expect(await client.invoke('s', 'a')).toBe(1)
-    await provision.withdraw()
-    await provision.withdraw()
+    await handle.withdraw()
+    await handle.withdraw()
     await expect(client.invoke('s', 'a')).rejects.toMatchObject({ code: 'RPC_NO_INSTANCE' })
     await server.provide('s', { a: () => 2 })
     expect(await client.invoke('s', 'a')).toBe(2)
@@ -153,7 +153,7 @@ describe('what is provided', () => {
 })
 
 describe('while the registry does not answer', () => {
-  /** A registry whose answers the test gives, and which keeps to the signal of whoever waits. */
+  /** A registry that the test controls, and that honours the caller's signal. */
   function slowRegistry() {
     const registry = new MemoryRegistry()
     const register = registry.register.bind(registry)
@@ -170,7 +170,7 @@ describe('while the registry does not answer', () => {
     return { registry, answer, waits }
   }
 
-  it('providing waits no longer than it was told, by default 10 s', async () => {
+  it('providing waits no longer than its timeout, by default 10 s', async () => {
     const { registry, answer, waits } = slowRegistry()
     const server = await serve(registry)
     const provisions = [
@@ -190,9 +190,9 @@ describe('while the registry does not answer', () => {
     const { registry, answer } = slowRegistry()
     const server = await serve(registry)
     const controller = new AbortController()
-    const provision = server.provide('s', { a: () => 1 }, { signal: controller.signal })
+    const handle = server.provide('s', { a: () => 1 }, { signal: controller.signal })
     controller.abort(new Error('never mind'))
-    await expect(provision).rejects.toThrow('never mind')
+    await expect(handle).rejects.toThrow('never mind')
     answer.open()
     await server.provide('s', { a: () => 2 })
     expect(await callFrom(registry).invoke('s', 'a')).toBe(2)

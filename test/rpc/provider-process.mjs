@@ -1,5 +1,5 @@
-// A provider as a process of its own: `node provider-process.mjs [port]` prints its port, and serves until it is
-// killed or whoever started it is gone. Runs what `tsc -b` built.
+// A provider in its own process: `node provider-process.mjs [port]` prints its port, and serves until it is killed or
+// its parent exits. Runs the output of `tsc -b`.
 import { createRpcServer, currentCall } from '../../dist/rpc/index.js'
 
 const [port = '0'] = process.argv.slice(2)

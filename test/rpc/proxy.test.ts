@@ -21,7 +21,7 @@ async function proxied() {
 }
 
 describe('a proxy', () => {
-  it('is made without I/O, can be awaited, printed, compared and turned into JSON, and calls nobody meanwhile', async () => {
+  it('is made without I/O, and can be awaited, printed, compared and serialized without making a call', async () => {
     const { calls, client, echo } = await proxied()
     expect(await echo).toBe(echo)
     expect(inspect(echo)).toBe('{}')
@@ -77,7 +77,7 @@ describe('a proxy', () => {
     )
   })
 
-  it('of a service that nobody provides says so in its calls', async () => {
+  it('of a service without a provider reports that in its calls', async () => {
     const client = callFrom(new MemoryRegistry())
     await expect(client.service<Echo>('nobody').echo('x')).rejects.toMatchObject({
       code: 'RPC_NO_INSTANCE',

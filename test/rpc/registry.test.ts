@@ -79,7 +79,7 @@ describe('a list that changes', () => {
     expect(await answers()).toEqual(new Set(['second']))
   })
 
-  it('lets go of the connection to an address that nobody lists any more', async () => {
+  it('closes the connection to an address that is no longer listed', async () => {
     const registry = new MemoryRegistry()
     const server = await serve(undefined)
     await server.provide('s', { a: () => 1 })
@@ -91,7 +91,7 @@ describe('a list that changes', () => {
     await expect.poll(() => client.status).toEqual([])
   })
 
-  it('does not break calls that are under way', async () => {
+  it('does not break calls in flight', async () => {
     const registry = new MemoryRegistry()
     const server = await serve(undefined)
     const started = gate()

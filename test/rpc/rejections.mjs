@@ -1,5 +1,5 @@
-// Makes calls that fail and handles some of them in the ways promises are handled; prints which failures nobody
-// handled, as Node sees it.
+// Makes calls that fail, and handles some of them in the usual ways. Prints the rejections that Node reports as
+// unhandled.
 
 import { openRegistry } from '../../dist/registry/index.js'
 import { createRpcClient, createRpcServer, FenbuError } from '../../dist/rpc/index.js'
@@ -45,7 +45,7 @@ const broken = () => {
 await client.invoke('s', 'ignores', [broken, () => {}])
 await client.invoke('s', 'ignores', [() => new Promise(() => {}), () => {}])
 
-// Nobody looks at these two.
+// These two are not handled.
 void client.invoke('gone', 'nobody')
 client.invoke('gone', 'derived').finally(() => {})
 

@@ -62,7 +62,7 @@ it('a proxy of a definition is a client of its service', () => {
   expectTypeOf<keyof Client<Orders>>().toEqualTypeOf<'buy' | 'length' | 'forget' | 'watch' | 'with'>()
 })
 
-it('errors are told apart by their definition, and by their code', () => {
+it('errors are discriminated by their definition, and by their code', () => {
   type Failure = ErrorsOf<Methods['buy']>
   expectTypeOf<Failure>().toEqualTypeOf<
     DefinedError<'SHOP_OUT_OF_STOCK', { left: number }> | DefinedError<'SHOP_CLOSED', { until: Date }>

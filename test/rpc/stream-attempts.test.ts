@@ -101,7 +101,7 @@ describe('a call with an upload', () => {
     while (!met()) expect(await client.invoke('s', 'sum', [numbers()])).toBe(45)
   })
 
-  it('that was begun is not made again', async () => {
+  it('that was begun is not retried', async () => {
     const { client, met } = await withBadFirst((callId, connection) => {
       connection.send('CREDIT', callId, { bytes: 1_000 })
       setImmediate(() => connection.socket.end())

@@ -112,7 +112,7 @@ describe('a client that breaks the rules of streams', () => {
     ['continues a request that was whole', 'hold', (raw) => raw.send('MORE', 1, { piece: OK })],
     ['continues a request that never was', 'hold', (raw) => raw.send('MORE', 77, { piece: OK })],
     ['answers', 'hold', (raw) => raw.send('RESULT', 1, { handlerMicros: 0, value: OK })],
-  ])('and %s is told and closed, and its handlers end', async (_what, method, attack) => {
+  ])('and %s gets GOAWAY and is closed, and its handlers end', async (_what, method, attack) => {
     const { server, release, honest, client } = await attacked()
     const raw = await client(method)
     raw.call(1, { args: NO_ARGS })
@@ -154,7 +154,7 @@ describe('a client that breaks the rules of streams', () => {
           raw.peer.send(Buffer.concat(Array.from({ length: 100 }, () => dataFrame(EMPTY))))
       },
     ],
-  ])('and sends %s is told and closed', async (_what, attack) => {
+  ])('and sends %s gets GOAWAY and is closed', async (_what, attack) => {
     const { server, release, honest, client } = await attacked()
     const raw = await client('hold')
     raw.call(1, { args: NO_ARGS }, CALL.upload)
@@ -192,12 +192,12 @@ describe('a client that breaks the rules of streams', () => {
     expect(await raw.frame('ERROR', 1)).toMatchObject({
       fields: {
         code: 'RPC_DEADLINE_EXCEEDED',
-        message: expect.stringContaining('its arguments did not arrive'),
+        message: expect.stringContaining('the arguments did not arrive'),
         outcome: 0,
       },
     })
     expect(server.inFlight).toBe(0)
-    // What still comes of it is not held against anybody.
+    // Its late frames are not a violation.
     raw.send('MORE', 1, { piece: NO_ARGS })
     await honest()
   })
@@ -294,7 +294,7 @@ describe('a client that meets a server which', () => {
     await expect(read(call)).rejects.toMatchObject({ code: 'RPC_CONNECTION_LOST' })
   })
 
-  it('sends what cannot be decoded fails that stream, and tells the server', async () => {
+  it('sends what cannot be decoded fails that stream, which is cancelled at the server', async () => {
     const { client, server } = await meeting((id, to) => {
       open(id, to)
       to.send('DATA', id, { value: Uint8Array.of(0xc1) })

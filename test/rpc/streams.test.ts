@@ -166,14 +166,14 @@ describe('a method that returns an async iterable', () => {
     await expect.poll(() => server.inFlight).toBe(0)
   })
 
-  it('is in the journey of its call, which ends with it', async () => {
-    const journeys: CallTrace[] = []
+  it('is in the trace of its call, which ends with it', async () => {
+    const traces: CallTrace[] = []
     const { client } = await providing(
       { count: () => numbers(7) },
-      { client: { onCallTrace: (journey) => journeys.push(journey) } },
+      { client: { onCallTrace: (trace) => traces.push(trace) } },
     )
     await collect(client.invoke('s', 'count'))
-    expect(journeys).toMatchObject([
+    expect(traces).toMatchObject([
       { result: 'ok', outcome: 'executed', stream: { messages: 7 }, attempts: [{ result: 'ok' }] },
     ])
   })
@@ -205,7 +205,7 @@ describe('a caller that sends a stream', () => {
     )
   })
 
-  it('is told to stop when the handler reads no more, and gets its answer', async () => {
+  it('is stopped when the handler stops reading, and the call gets its result', async () => {
     const source = endless()
     const { client } = await providing({
       async first(items: AsyncIterable<number>) {
@@ -217,7 +217,7 @@ describe('a caller that sends a stream', () => {
     expect(await client.invoke('s', 'first', [source.count()])).toBe('enough')
   })
 
-  it('is told to stop when the call is answered', async () => {
+  it('is stopped when the call returns', async () => {
     const source = endless()
     const { client } = await providing({ ignore: () => 'not read' })
     expect(await client.invoke('s', 'ignore', [source.count()])).toBe('not read')
@@ -322,7 +322,7 @@ describe('the time of a stream', () => {
     await expect.poll(() => server.inFlight).toBe(0)
   })
 
-  it('in which nobody takes a message is bounded by the server', async () => {
+  it('whose messages are never read is bounded by the server', async () => {
     const source = endless()
     const { client } = await providing({ count: () => source.count() }, { server: { streamStallMs: 50 } })
     const call = client.invoke('s', 'count')

@@ -116,7 +116,7 @@ describe('with an OpenTelemetry SDK', () => {
     expect(scope).toMatchObject({ name: 'fenbu', schemaUrl: 'https://opentelemetry.io/schemas/1.44.0' })
   })
 
-  it('a call that was tried again is one span, which tells of the failed attempt', async () => {
+  it('a retried call is one span, with an event for the failed attempt', async () => {
     const registry = new MemoryRegistry()
     const elsewhere = await serve(undefined)
     await elsewhere.provide('other', { a: () => 1 })
@@ -280,7 +280,7 @@ describe('with an OpenTelemetry SDK', () => {
     expect(metadata).toEqual({ traceparent: `00-${TRACE_ID}-${spanId}-01`, x: 'y' })
   })
 
-  it('a call that is made again in the background goes on in the trace of its caller, as a span of its own', async () => {
+  it('a background retry continues the trace of its caller, as a span of its own', async () => {
     const registry = new MemoryRegistry()
     const service = callFrom(registry).service<{ a(): Promise<void> }>('s', { mode: 'failback' })
     const handled = gate()
@@ -326,7 +326,7 @@ describe('with an OpenTelemetry SDK', () => {
     expect(begun).toEqual(['outer/go', 'outer/go'])
   })
 
-  it('names that nobody provides do not become names of methods', async () => {
+  it('names that no provider has do not become method names', async () => {
     const { client } = await pair({ a: () => 1 })
     for (const name of ['b', 'c']) await expect(client.invoke('s', name)).rejects.toThrow()
     expect(spans('CLIENT fenbu').map(({ attributes }) => attributes)).toEqual([
@@ -425,7 +425,7 @@ describe('with an OpenTelemetry SDK', () => {
     expect(server.inFlight).toBe(0)
   })
 
-  it('an answer that cannot cross is recorded as what its caller is told', async () => {
+  it('a result that cannot be sent is recorded as the error that its caller gets', async () => {
     const { server, client } = await pair({
       odd: () => () => 'a function',
       long: () => new Uint8Array(5 * 1024 * 1024),

@@ -35,7 +35,7 @@ export class VirtualPair {
   readonly network: VirtualNetwork
   readonly client: RpcClient
   readonly providers: readonly Provider[]
-  readonly journeys: CallTrace[] = []
+  readonly traces: CallTrace[] = []
 
   /** Several objects of methods are several instances. */
   constructor(
@@ -64,7 +64,7 @@ export class VirtualPair {
     this.client = createRpcClientIn(world, {
       registry,
       timeoutMs: 60_000,
-      onCallTrace: (journey) => this.journeys.push(journey),
+      onCallTrace: (trace) => this.traces.push(trace),
       ...client,
     })
   }

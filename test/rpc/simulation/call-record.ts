@@ -9,7 +9,7 @@ export interface HandlerRun {
   sent: number
   /** The stream of its caller ended for it. */
   sawEnd: boolean
-  /** Why it was told to stop, as a code. */
+  /** The code of its abort reason. */
   told: string | undefined
   /** How it ended by itself; undefined while it runs, or where it was stopped. */
   end: 'answered' | 'failed' | 'stopped' | undefined
@@ -20,7 +20,7 @@ export type CallEnd =
   | { readonly type: 'answered' | 'read to the end' | 'left early' }
   | { readonly type: 'failed'; readonly error: unknown }
 
-/** Errors that nobody in these runs is to blame for but the code under test. */
+/** Errors that only a bug in the code under test can cause in these runs. */
 const BUGS = [
   'RPC_PROTOCOL_VIOLATION',
   'RPC_FRAME_INVALID',
@@ -57,7 +57,7 @@ export class CallRecord {
     this.plan = plan
   }
 
-  /** What is wrong with it, now that everything is over; empty if nothing is. */
+  /** Returns the violations found after the run. */
   problems(): string[] {
     const { plan, runs, end } = this
     const found: string[] = []
@@ -89,14 +89,14 @@ export class CallRecord {
     // A deadline fires up to two ticks late.
     const lateMs = 20
     if (kind === 'unary') return timeoutMs + lateMs
-    // A stream has two, one after the other; who reads hears of the second when it reads on.
+    // A stream has two deadlines in sequence. The reader sees the second only when it reads on.
     return timeoutMs + streamTimeoutMs + 2 * lateMs + (this.received + 1) * readerPauseMs
   }
 
   #failureProblems(error: unknown, wrong: (what: string) => void): void {
     const { plan, runs } = this
     if (error === this.abortReason) {
-      if (plan.abortAfterMs === undefined) wrong('was aborted by nobody')
+      if (plan.abortAfterMs === undefined) wrong('was aborted without a cause')
       return
     }
     if (error === this.sourceFailure) {

@@ -3,7 +3,7 @@ import { below, between, chance, pick } from '../../../src/sim/index.ts'
 
 export type Kind = 'unary' | 'download' | 'upload' | 'chat'
 
-/** What one call is to be like, and what everybody in it will do. */
+/** The plan of one call: its shape, and the behaviour of caller and handler. */
 export interface CallPlan {
   readonly id: number
   readonly kind: Kind
@@ -22,14 +22,14 @@ export interface CallPlan {
   readonly readerPauseMs: number
   /** The caller aborts so long after the call; undefined: never. */
   readonly abortAfterMs: number | undefined
-  /** Messages after which somebody stops or fails; undefined: never. */
+  /** Number of messages after which a side stops or fails. Undefined for never. */
   readonly readerStopsAfter: number | undefined
   readonly handlerStopsAfter: number | undefined
   readonly handlerFailsAfter: number | undefined
   readonly sourceFailsAfter: number | undefined
   /** How the handler fails: an error for callers, or one of its own. */
   readonly failure: 'typed' | 'plain'
-  /** The handler notices when nobody waits any more. */
+  /** True if the handler reacts to its abort signal. */
   readonly attentive: boolean
   /** The caller awaits a stream as if it were a value, and reads nothing. */
   readonly unread: boolean
@@ -128,7 +128,7 @@ export interface RunPlan {
   readonly pauseReadingBytes: number
   readonly streamStallMs: number
   readonly retries: number
-  /** When the client is closed while calls are under way; undefined: it is not. */
+  /** Time at which the client is closed with calls in flight. Undefined for never. */
   readonly closeAtMs: number | undefined
 }
 

@@ -22,11 +22,11 @@ import { WireLedger } from './wire-ledger.ts'
 
 const WINDOW_BYTES = 4 * MAX_FRAME_BYTES
 const EVENTS_MAX = 100_000
-/** Everything of a run is over by then: the longest deadline, stream and pause. */
+/** Upper bound on a run: the longest deadline, stream and delay. */
 const QUIET_MS_MAX = 10_000
-/** Until every dead connection is noticed and every pause between attempts to connect is over. */
+/** Time until every dead connection is detected and every reconnect backoff has elapsed. */
 const HEALING_MS = 3_000
-/** Whoever takes nothing of what waits for him is given up after 30 s. */
+/** A peer that reads nothing is disconnected after 30 s. */
 const CLOSE_MS_MAX = 40_000
 
 /** One seed: a client, its servers, a network that treats them badly, and the truth about every call. */
@@ -34,7 +34,7 @@ export class Simulation {
   readonly plan: RunPlan
   readonly records: readonly CallRecord[]
   readonly problems: unknown[] = []
-  /** What happened, with virtual times, for whoever reads a failure. */
+  /** The event log with virtual times, shown on failure. */
   readonly #story: (readonly [atMs: number, what: () => string])[] = []
   /** Things that happened at least once. */
   readonly seen = new Set<string>()
@@ -48,7 +48,7 @@ export class Simulation {
   readonly #servers: SimulatedServer[] = []
   readonly #current: SimulatedServer[] = []
   readonly #ledgers = new Map<VirtualLink, WireLedger>()
-  readonly #journeys: CallTrace[] = []
+  readonly #traces: CallTrace[] = []
   readonly #client: RpcClient
   readonly #service: Client<SimulatedService>
   readonly #pause = pauseIn(this.time)
@@ -94,11 +94,11 @@ export class Simulation {
       keepaliveTimeoutMs: 100,
       maxFrameBytes: MAX_FRAME_BYTES,
       maxQueued: 16,
-      onCallTrace: (journey) => {
-        this.#journeys.push(journey)
+      onCallTrace: (trace) => {
+        this.#traces.push(trace)
         this.#tell(
           () =>
-            `  ${journey.method} ${journey.attempts.map((a) => `${a.attempt}: ${a.address} ${a.result} started ${a.startedMs.toFixed(1)} sent ${a.sentAfterMs?.toFixed(1)} took ${a.durationMs.toFixed(1)}`).join('; ')}`,
+            `  ${trace.method} ${trace.attempts.map((a) => `${a.attempt}: ${a.address} ${a.result} started ${a.startedMs.toFixed(1)} sent ${a.sentAfterMs?.toFixed(1)} took ${a.durationMs.toFixed(1)}`).join('; ')}`,
         )
       },
     })
@@ -326,7 +326,7 @@ export class Simulation {
     for (const { instances, method } of this.#client.governance)
       for (const { inFlight, instanceId } of instances)
         if (inFlight !== 0)
-          this.problems.push(`${inFlight} attempts of ${method} are under way at ${instanceId}`)
+          this.problems.push(`${inFlight} attempts of ${method} are in flight at ${instanceId}`)
     await this.#within('the client closes', CLOSE_MS_MAX, this.#client.close({ timeoutMs: 60_000 }))
   }
 
@@ -366,12 +366,12 @@ export class Simulation {
   }
 
   #checkJourneys(): void {
-    const journeys = this.#journeys.filter(({ method }) => method !== 'ping')
+    const traces = this.#traces.filter(({ method }) => method !== 'ping')
     // Those made after it was closed are refused before they begin.
     const calls = this.records.filter(({ refused }) => !refused).length
-    if (journeys.length !== calls)
-      this.problems.push(`${journeys.length} calls were told to have ended; ${calls} were made`)
-    for (const { attempts } of journeys) if (attempts.length > 1) this.seen.add('made again')
+    if (traces.length !== calls)
+      this.problems.push(`${traces.length} call traces were reported; ${calls} calls were made`)
+    for (const { attempts } of traces) if (attempts.length > 1) this.seen.add('retried after a failure')
   }
 
   /** What happened in this run, for the shares over all seeds. */
@@ -388,8 +388,8 @@ export class Simulation {
       if (runs.length > 1) this.seen.add('ran twice, being idempotent')
       if (runs.some((run) => run.taken > 0)) this.seen.add('handler read a stream')
       if (runs.some((run) => run.told === 'RPC_DEADLINE_EXCEEDED'))
-        this.seen.add('deadline told to a handler')
-      if (runs.some((run) => run.told === 'RPC_CANCELLED')) this.seen.add('cancellation told to a handler')
+        this.seen.add('handler aborted by its deadline')
+      if (runs.some((run) => run.told === 'RPC_CANCELLED')) this.seen.add('handler aborted by a cancellation')
     }
     if (this.#network.links.some(({ server }) => server.pauses > 0)) this.seen.add('server stopped reading')
     if (this.#network.links.some(({ client }) => client.pauses > 0)) this.seen.add('client stopped reading')
@@ -421,7 +421,7 @@ export class Simulation {
     await this.#until(`${ms} ms pass`, endMs, () => over)
   }
 
-  /** Told only if something goes wrong. */
+  /** Printed only on failure. */
   #tell(what: () => string): void {
     this.#story.push([this.time.nowMs, what])
   }

@@ -19,14 +19,14 @@ const SAYING: readonly FrameName[] = ['RESULT', 'ERROR', 'MORE', 'DATA', 'END']
 export type Count = (what: string) => void
 
 /**
- * Reads along on one connection, and keeps account of its credit by the rules of the protocol: nobody sends beyond what
- * has reached him, and nobody gives back what has not reached him.
+ * Observes one connection and checks its flow control against the protocol: a side sends only within the credit that it
+ * has received, and returns credit only for data that it has received.
  */
 export class WireLedger implements LinkWatcher {
   readonly toServer: WireWay
   readonly toClient: WireWay
 
-  /** `called` hears of every call that sets out, by the first of its arguments. */
+  /** `called` receives the first argument of every call that is sent. */
   constructor(windowBytes: number, count: Count, called: (id: number) => void) {
     this.toServer = new WireWay('client', windowBytes, count, called)
     this.toClient = new WireWay('server', windowBytes, count, called)
@@ -43,7 +43,7 @@ interface Account {
   /** Credit that the receiver gave, and that of it which arrived. */
   given: number
   got: number
-  /** Of the message under way. */
+  /** Of the incomplete message. */
   sendingCost: number
   arrivingCost: number
 }
@@ -101,7 +101,7 @@ class WireWay implements PipeWatcher {
     if (name === 'CREDIT') this.#opposite!.#give(callId, head.getUint32(HEADER_BYTES))
   }
 
-  /** Nobody sends anything of a call that he has ended himself, but for credit that was on its way. */
+  /** A side sends no frame for a call that it has ended, except credit that was already in transit. */
   #checkLastWord(name: FrameName, flags: number, callId: number): void {
     if (SAYING.includes(name) && this.#over.has(callId))
       throw new Error(`the ${this.#sender} sent ${name} for call ${callId} after its last word`)
