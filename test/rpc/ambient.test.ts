@@ -68,7 +68,7 @@ describe('the call that is being handled', () => {
     const server = await serve(registry)
     const seen = gate<string>()
     const inner = callFrom(registry, {
-      onCallTrace: (_journey: CallTrace) => {
+      onCallTrace: (_trace: CallTrace) => {
         try {
           seen.open(currentCall().method)
         } catch (error) {

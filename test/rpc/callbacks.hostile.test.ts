@@ -206,12 +206,12 @@ describe('a server', () => {
     ],
     [
       'replies itself',
-      'not for a server',
+      'a server may not send',
       (callId, connection) => connection.send('REPLY', callId, reply(1)),
     ],
     [
       'calls back when its answer has begun',
-      'its handler has ended',
+      'the handler has ended',
       (callId, connection) => {
         connection.send('RESULT', callId, { handlerMicros: 0, value: EMPTY }, FRAMES.RESULT.flags.fragment)
         callback(callId, connection, 1)

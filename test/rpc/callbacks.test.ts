@@ -176,7 +176,7 @@ describe('what a function of the caller', () => {
         throw new Error('secret')
       }),
     ).rejects.toThrow(
-      /^a function that was passed to market.ask failed where it was passed \(id [0-9a-f]{8}\)$/,
+      /^a function that was passed to market.ask failed in the caller's process \(id [0-9a-f]{8}\)$/,
     )
   })
 

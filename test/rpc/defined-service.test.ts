@@ -73,7 +73,7 @@ describe.each(['messagepack', 'json'] as const)('a service that schemas define, 
     expect(error).toMatchObject({
       code: 'RPC_INPUT_INVALID',
       outcome: 'not-executed',
-      message: expect.stringMatching(/^order\.buy .*\[0\]: .*string.*; \[1\]: /),
+      message: expect.stringMatching(/^invalid arguments for order\.buy: \[0\]: .*string.*; \[1\]: /),
       data: { issues: [{ path: [0] }, { path: [1] }] },
     })
     const nested = await caught(client.invoke('order', 'forget', [{ id: { secret: 1 } }]))

@@ -106,7 +106,7 @@ describe('a server that drains', () => {
     const failed = expect(call).rejects.toMatchObject({
       code: 'RPC_CONNECTION_LOST',
       outcome: 'unknown',
-      message: expect.stringContaining('the server stops'),
+      message: expect.stringContaining('the server is stopping'),
     })
     await started
     await server.drain({ timeoutMs: 50 })

@@ -166,7 +166,9 @@ describe('arguments', () => {
     await expect(client.invoke('failing', 'any', [{ inside: () => {} }])).rejects.toMatchObject({
       code: 'RPC_VALUE_UNENCODABLE',
       outcome: 'not-executed',
-      message: expect.stringMatching(/^the arguments of failing.any cannot be sent: a function crosses only/),
+      message: expect.stringMatching(
+        /^the arguments of failing.any cannot be sent: a function can be sent only/,
+      ),
     })
   })
 

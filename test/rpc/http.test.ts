@@ -408,11 +408,11 @@ describe('beside calls', () => {
     })
     expect(await ask(`${url}/health`)).toMatchObject({ status: 200, body: { status: 'serving' } })
     expect(await ask(`${url}/health/live`)).toMatchObject({ status: 200 })
-    const underWay = post('/slow/wait')
+    const inFlight = post('/slow/wait')
     await running.opened
     const drained = server.drain()
     over.open()
-    expect(await underWay).toMatchObject({ status: 200, body: 'done' })
+    expect(await inFlight).toMatchObject({ status: 200, body: 'done' })
     await drained
     await expect(ask(`${url}/health`)).rejects.toThrow()
   })

@@ -302,7 +302,7 @@ describe('a peer that sends too much', () => {
       )
     await client.peer.closed
     expect(client.frames.at(-1)).toMatchObject({
-      fields: { message: expect.stringMatching(/RPC_DEFINITION_LIMIT.*not here/) },
+      fields: { message: expect.stringMatching(/RPC_DEFINITION_LIMIT.*unknown methods/) },
     })
     await honest()
   })

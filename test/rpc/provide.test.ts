@@ -173,12 +173,12 @@ describe('while the registry does not answer', () => {
   it('providing waits no longer than its timeout, by default 10 s', async () => {
     const { registry, answer, waits } = slowRegistry()
     const server = await serve(registry)
-    const provisions = [
+    const handles = [
       server.provide('s', { a: () => 1 }),
       server.provide('t', { a: () => 1 }, { timeoutMs: 50 }),
     ]
     answer.open()
-    await Promise.all(provisions)
+    await Promise.all(handles)
     expect(waits).toMatchObject([{ timeoutMs: 10_000 }, { timeoutMs: 50 }])
     for (const timeoutMs of [0, 2 ** 31, 1.5])
       await expect(server.provide('u', { a: () => 1 }, { timeoutMs })).rejects.toMatchObject({

@@ -64,10 +64,10 @@ describe('a proxy', () => {
 
   it('with other options leaves the first as it was', async () => {
     const { echo } = await proxied()
-    const impatient = echo.with({ signal: AbortSignal.abort('no') })
-    await expect(impatient.echo('x')).rejects.toBe('no')
+    const aborted = echo.with({ signal: AbortSignal.abort('no') })
+    await expect(aborted.echo('x')).rejects.toBe('no')
     expect(await echo.echo('x')).toBe('x')
-    await expect(impatient.with({ timeoutMs: 5 }).echo('x')).rejects.toBe('no')
+    await expect(aborted.with({ timeoutMs: 5 }).echo('x')).rejects.toBe('no')
   })
 
   it('cannot be written to', async () => {
@@ -82,7 +82,7 @@ describe('a proxy', () => {
     await expect(client.service<Echo>('nobody').echo('x')).rejects.toMatchObject({
       code: 'RPC_NO_INSTANCE',
       message: expect.stringContaining(
-        '(any version, group default) takes calls; the registry lists none: start a provider',
+        '(any version, group default) accepts calls; the registry lists none: start a provider',
       ),
     })
   })

@@ -20,7 +20,7 @@ it('over TLS a handler knows whose certificate its caller has', async () => {
   })
 })
 
-it('without a certificate of its own a caller is nobody', async () => {
+it('without a certificate of its own a caller has no principal', async () => {
   const registry = new MemoryRegistry()
   const server = await serve(registry, { tls: TLS })
   await server.provide('who', { am: () => currentCall().principal })

@@ -10,7 +10,7 @@ export interface HandlerRun {
   /** The stream of its caller ended for it. */
   sawEnd: boolean
   /** The code of its abort reason. */
-  told: string | undefined
+  abortCode: string | undefined
   /** How it ended by itself; undefined while it runs, or where it was stopped. */
   end: 'answered' | 'failed' | 'stopped' | undefined
 }

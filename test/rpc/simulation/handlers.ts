@@ -59,7 +59,7 @@ export function handlersOf(
   records: readonly CallRecord[],
   pause: Pause,
   broken: (problem: unknown) => void,
-  told: (what: string) => void,
+  log: (what: string) => void,
 ) {
   const begin = (
     id: number,
@@ -68,9 +68,9 @@ export function handlersOf(
     const record = records[id]!
     if (!Buffer.alloc(record.plan.argsBytes, id & 0xff).equals(padding))
       broken(new Error(`call ${id} came with other arguments than it was made with`))
-    const run: HandlerRun = { server, taken: 0, sent: 0, sawEnd: false, told: undefined, end: undefined }
+    const run: HandlerRun = { server, taken: 0, sent: 0, sawEnd: false, abortCode: undefined, end: undefined }
     record.runs.push(run)
-    told(`call ${id} runs at server ${server}, attempt ${currentCall().attempt}`)
+    log(`call ${id} runs at server ${server}, attempt ${currentCall().attempt}`)
     return { record, run, number: record.runs.length - 1 }
   }
   const rest = async ({ plan }: CallRecord, run: HandlerRun): Promise<void> => {
@@ -79,7 +79,7 @@ export function handlersOf(
     try {
       await pause(plan.handlerPauseMs, signal)
     } finally {
-      if (signal.aborted) run.told = (signal.reason as FenbuError).code
+      if (signal.aborted) run.abortCode = (signal.reason as FenbuError).code
     }
   }
   const fail = ({ plan }: CallRecord, run: HandlerRun): never => {

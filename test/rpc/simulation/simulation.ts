@@ -96,7 +96,7 @@ export class Simulation {
       maxQueued: 16,
       onCallTrace: (trace) => {
         this.#traces.push(trace)
-        this.#tell(
+        this.#log(
           () =>
             `  ${trace.method} ${trace.attempts.map((a) => `${a.attempt}: ${a.address} ${a.result} started ${a.startedMs.toFixed(1)} sent ${a.sentAfterMs?.toFixed(1)} took ${a.durationMs.toFixed(1)}`).join('; ')}`,
         )
@@ -115,7 +115,7 @@ export class Simulation {
   /** Runs it to its end; what went wrong is in `problems`. */
   async run(): Promise<void> {
     for (const record of this.records) this.time.after(record.plan.atMs, () => this.#call(record))
-    for (const fault of this.plan.faults) this.#before(fault.atMs, () => this.#befall(fault))
+    for (const fault of this.plan.faults) this.#before(fault.atMs, () => this.#inject(fault))
     const { closeAtMs } = this.plan
     if (closeAtMs !== undefined) this.#before(closeAtMs, () => this.#close())
     await this.#until('all calls are settled', QUIET_MS_MAX, () => this.#ended === this.records.length)
@@ -125,7 +125,7 @@ export class Simulation {
     else await this.#within('the client closes', CLOSE_MS_MAX, this.#closing)
     await this.#checkNothingLeft()
     for (const record of this.records) this.problems.push(...record.problems())
-    this.#checkJourneys()
+    this.#checkTraces()
     this.#note()
   }
 
@@ -137,7 +137,7 @@ export class Simulation {
   }
 
   #close(): void {
-    this.#tell(() => 'the client closes')
+    this.#log(() => 'the client closes')
     this.#closing = this.#client.close({ timeoutMs: 20 })
   }
 
@@ -155,7 +155,7 @@ export class Simulation {
       this.records,
       this.#pause,
       (problem) => this.problems.push(problem),
-      (what) => this.#tell(() => what),
+      (what) => this.#log(() => what),
     )
     const name = `server ${index}, the ${this.#servers.length + 1}th`
     const server = new SimulatedServer(this.#world(this.#serverTimers, name), this.plan, name, handlers)
@@ -169,7 +169,7 @@ export class Simulation {
     const { plan, abort } = record
     record.startedMs = this.time.nowMs
     record.refused = this.#closing !== undefined
-    this.#tell(
+    this.#log(
       () => `call ${plan.id}: ${plan.kind}${plan.idempotent ? ', idempotent' : ''}, ${plan.timeoutMs} ms`,
     )
     if (plan.abortAfterMs !== undefined)
@@ -182,7 +182,7 @@ export class Simulation {
       record.end = end
       record.endedMs = this.time.nowMs
       this.#ended++
-      this.#tell(
+      this.#log(
         () => `call ${plan.id} ${end.type === 'failed' ? `failed: ${String(end.error)}` : `is ${end.type}`}`,
       )
     }
@@ -246,12 +246,12 @@ export class Simulation {
     }
   }
 
-  #befall(fault: Fault): void {
+  #inject(fault: Fault): void {
     const { type, lastsMs } = fault
     const random = this.#random.split(`fault at ${fault.atMs}`)
     const open = this.#network.links.filter((link) => !link.closed)
     const link = open.length === 0 ? undefined : pick(random, open)
-    this.#tell(
+    this.#log(
       () => `${type}${'server' in fault ? ` of server ${fault.server}` : ''} for ${Math.round(lastsMs)} ms`,
     )
     switch (fault.type) {
@@ -291,7 +291,7 @@ export class Simulation {
 
   /** The network is whole again; connections that swallowed may stay as they are. */
   #heal(): void {
-    this.#tell(() => 'healed')
+    this.#log(() => 'healed')
     this.#healed = true
     for (let i = 0; i < this.plan.servers; i++) {
       this.#network.silence(address(i).host, address(i).port, false)
@@ -365,7 +365,7 @@ export class Simulation {
         if (!HONEST_ENDS.includes(closeReason?.code ?? '')) this.problems.push(closeReason)
   }
 
-  #checkJourneys(): void {
+  #checkTraces(): void {
     const traces = this.#traces.filter(({ method }) => method !== 'ping')
     // Those made after it was closed are refused before they begin.
     const calls = this.records.filter(({ refused }) => !refused).length
@@ -387,9 +387,10 @@ export class Simulation {
       } else if (end !== undefined) this.seen.add(`${plan.kind} ${end.type}`)
       if (runs.length > 1) this.seen.add('ran twice, being idempotent')
       if (runs.some((run) => run.taken > 0)) this.seen.add('handler read a stream')
-      if (runs.some((run) => run.told === 'RPC_DEADLINE_EXCEEDED'))
+      if (runs.some((run) => run.abortCode === 'RPC_DEADLINE_EXCEEDED'))
         this.seen.add('handler aborted by its deadline')
-      if (runs.some((run) => run.told === 'RPC_CANCELLED')) this.seen.add('handler aborted by a cancellation')
+      if (runs.some((run) => run.abortCode === 'RPC_CANCELLED'))
+        this.seen.add('handler aborted by a cancellation')
     }
     if (this.#network.links.some(({ server }) => server.pauses > 0)) this.seen.add('server stopped reading')
     if (this.#network.links.some(({ client }) => client.pauses > 0)) this.seen.add('client stopped reading')
@@ -422,7 +423,7 @@ export class Simulation {
   }
 
   /** Printed only on failure. */
-  #tell(what: () => string): void {
+  #log(what: () => string): void {
     this.#story.push([this.time.nowMs, what])
   }
 }

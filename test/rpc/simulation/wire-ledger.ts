@@ -15,7 +15,7 @@ const NAMES = new Map(Object.entries(FRAMES).map(([name, { type }]) => [type as 
 
 const SAYING: readonly FrameName[] = ['RESULT', 'ERROR', 'MORE', 'DATA', 'END']
 
-/** What crossed, by the name of the frame or of what befell it. */
+/** What crossed, by the name of the frame or of its fault. */
 export type Count = (what: string) => void
 
 /**
