@@ -95,10 +95,10 @@ describe('options that are none, have a wrong name, or a controller in place of 
 
 describe('an argument that would fail later, or do something else', () => {
   it.each<[string, () => unknown, RegExp]>([
-    ['a name', () => app.provide(undefined as Anything, { buy: nothing }), /a text of 1 to 80 characters/],
+    ['a name', () => app.provide(undefined as Anything, { buy: nothing }), /a string of 1 to 80 characters/],
     ['methods', () => app.provide('a', { buy: nothing }, { methods: 'buy' as Anything }), /a list of texts/],
     ['idempotent', () => app.service('order', { idempotent: 'buy' as Anything }), /a list of texts/],
-    ['metadata', () => app.service('order', { metadata: 'a' as Anything }), /an object of texts/],
+    ['metadata', () => app.service('order', { metadata: 'a' as Anything }), /an object of strings/],
     [
       'a handler',
       () => app.queue('a').consume(undefined as Anything),

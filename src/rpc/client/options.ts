@@ -44,6 +44,7 @@ import {
   type ServiceChoices,
 } from './policy-options.ts'
 
+/** Options of `createRpcClient`. */
 export interface RpcClientOptions {
   /** The registry that lists the instances of services. */
   readonly registry: Registry
@@ -66,6 +67,7 @@ export interface RpcClientOptions {
    * Default 1 024. Further calls fail with `RPC_QUEUE_FULL`.
    */
   readonly maxQueued?: number
+  /** Connects over TLS. Default none. */
   readonly tls?: TlsOptions
   /**
    * The RPC server of this process, or a function that returns it once it exists. Calls to its services bypass the
@@ -104,6 +106,7 @@ export interface ResolvedClientOptions {
   readonly onCallTrace: ((trace: CallTrace) => void) | undefined
 }
 
+/** Default values of `RpcClientOptions`. */
 export const CLIENT_DEFAULTS: Omit<
   ResolvedClientOptions,
   'tls' | 'server' | 'rules' | 'credentials' | 'compression' | 'onCallTrace'
@@ -197,6 +200,7 @@ function serverOption(where: string, server: RpcClientOptions['server']): Resolv
   return () => server
 }
 
+/** Options of `service()`, for all calls of the proxy. */
 export interface ServiceOptions<Name extends string = string> extends PolicyChoices {
   /**
    * Timeout of a call over all attempts, until the response arrives or the stream opens, in ms. Defaults to the
@@ -320,6 +324,7 @@ export interface CallOptions {
   readonly tag?: string | false
 }
 
+/** Options of `invoke` and `broadcast`: call options, and the service options that apply to one call. */
 export interface InvokeOptions extends CallOptions {
   readonly version?: string
   readonly group?: string

@@ -69,6 +69,7 @@ import {
 import { type Client, makeProxy, type ProxyTarget } from './proxy.ts'
 import { broadcast, type InstanceAnswer } from './retry/broadcast.ts'
 
+/** Options of `RpcClient.close`. */
 export interface CloseOptions {
   /** Time that calls in flight get to finish, in ms. Default 10 000. */
   readonly timeoutMs?: number

@@ -23,6 +23,7 @@ export interface HttpOptions {
   readonly host?: string
   /** Default 0, a free port. */
   readonly port?: number
+  /** Serves HTTPS. Default none. */
   readonly tls?: TlsOptions
   /** Allows a non-loopback address without authentication. Default false. */
   readonly insecure?: boolean

@@ -30,6 +30,7 @@ export interface ServerLimits {
 
 export type ResolvedServerLimits = Required<ServerLimits>
 
+/** Default values of `ServerLimits`. */
 export const SERVER_LIMITS: ResolvedServerLimits = {
   maxInFlight: 1024,
   maxInFlightTotal: 10_000,

@@ -42,6 +42,7 @@ const ANNOUNCE_MS_MAX = 1_000
 /** Minimum time for the last answers to be sent after `ownWork`, ms. */
 const LAST_ANSWERS_MS = 1_000
 
+/** Options of `RpcServer.drain`. */
 export interface DrainOptions {
   /** Time that calls in flight get to finish, in ms. Default 10 000. */
   readonly timeoutMs?: number

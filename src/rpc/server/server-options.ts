@@ -24,6 +24,7 @@ import { resolveServerLimits, type ServerLimits } from './limits.ts'
 import type { ProviderOptions } from './provider.ts'
 import type { ServerGovernanceOptions } from './provider-governance.ts'
 
+/** Options of `createRpcServer`. */
 export interface RpcServerOptions
   extends ServerLimits,
     ConnectionLimits,
@@ -42,8 +43,11 @@ export interface RpcServerOptions
   readonly advertiseHost?: string
   /** The port to register if it differs from the listening port. */
   readonly advertisePort?: number
+  /** The availability zone to register, for zone-aware routing. Default none. */
   readonly zone?: string
+  /** Serves TLS. Default none. */
   readonly tls?: TlsOptions
+  /** Allows a non-loopback address without authentication. Default false. */
   readonly insecure?: boolean
   /**
    * Returns the principal of each client from its credentials: `sharedSecrets`, `bearerTokens` or your own function.

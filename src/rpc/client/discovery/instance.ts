@@ -102,7 +102,7 @@ export class Instance implements Member {
     return this.#methods.get(method)?.breaker?.wouldPermit(nowMs) !== false
   }
 
-  breakerFigures(method: string, nowMs: number): BreakerStats | undefined {
+  breakerStats(method: string, nowMs: number): BreakerStats | undefined {
     return this.#methods.get(method)?.breaker?.stats(nowMs)
   }
 

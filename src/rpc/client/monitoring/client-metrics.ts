@@ -177,7 +177,7 @@ function split(labels: Labels, admitted: number, refused: number): readonly Metr
 function* breakers(methods: readonly CalledMethod[], nowMs: number): Generator<MetricSample> {
   for (const { policy, method, labels } of methods)
     for (const member of policy.governance.members) {
-      const now = member.breakerFigures(method, nowMs)?.state
+      const now = member.breakerStats(method, nowMs)?.state
       if (now === undefined) continue
       for (const state of BREAKER_STATES)
         yield { labels: { ...labels, instance: member.id, state }, value: state === now ? 1 : 0 }
@@ -187,8 +187,8 @@ function* breakers(methods: readonly CalledMethod[], nowMs: number): Generator<M
 function* openings(methods: readonly CalledMethod[], nowMs: number): Generator<MetricSample> {
   for (const { policy, method, labels } of methods)
     for (const member of policy.governance.members) {
-      const figures = member.breakerFigures(method, nowMs)
-      if (figures !== undefined) yield { labels: { ...labels, instance: member.id }, value: figures.openings }
+      const stats = member.breakerStats(method, nowMs)
+      if (stats !== undefined) yield { labels: { ...labels, instance: member.id }, value: stats.openings }
     }
 }
 
@@ -197,7 +197,7 @@ function* instances(target: ServiceTarget, nowMs: number): Generator<MetricSampl
   const { members, governances } = target.policies
   const states = members.map((member) => {
     const reasons = [...governances].map((governance) => governance.unhealthyReason(member, nowMs))
-    return reasons.find((doubt) => doubt === 'suspected' || doubt === 'ejected') ?? 'available'
+    return reasons.find((reason) => reason === 'suspected' || reason === 'ejected') ?? 'available'
   })
   for (const state of ['available', 'suspected', 'ejected'])
     yield {

@@ -57,7 +57,7 @@ function methodGovernance(
       instanceId: member.id,
       address: member.channel.name,
       avoided: governance.unhealthyReason(member, nowMs),
-      breaker: member.breakerFigures(method, nowMs),
+      breaker: member.breakerStats(method, nowMs),
       inFlight: member.load.inFlight,
     })),
     retriesLeft: budget?.balance(nowMs),

@@ -1,3 +1,4 @@
+// Encodes and decodes any frame from its description in `FRAMES`.
 import { FenbuError } from '../../../base/index.ts'
 import { ByteReader, type ByteWriter } from '../../../bytes/index.ts'
 import { rpcError } from '../errors/errors.ts'

@@ -34,6 +34,7 @@ export interface KeepaliveOptions {
 
 export type ResolvedKeepaliveOptions = Required<KeepaliveOptions>
 
+/** Default values of `KeepaliveOptions`. */
 export const KEEPALIVE_DEFAULTS: ResolvedKeepaliveOptions = {
   keepaliveMs: 30_000,
   keepaliveTimeoutMs: 10_000,

@@ -13,6 +13,7 @@ import { nodeRpcWorld, type RpcWorld } from '../../world.ts'
 import type { DedupeStore } from './dedupe-store.ts'
 import { decodeKeyRecord, encodeKeyRecord, type KeyRecord } from './log-records.ts'
 
+/** Options of `openDedupeLog`. */
 export interface DedupeLogOptions {
   /**
    * Time for which keys are kept, in ms. Default 600 000; 1 000 to 86 400 000. Consumers retry a call that may have run

@@ -18,6 +18,7 @@ import {
 import type { DeduplicateOptions } from '../deduplication/options.ts'
 import type { ServiceGovernanceOptions } from '../provider-governance.ts'
 
+/** Options of `provide`. */
 export interface ProvideOptions<T> extends ServiceGovernanceOptions {
   /** Semantic version of the service. Default `1.0.0`. */
   readonly version?: string
