@@ -2,10 +2,10 @@ import { connect, type MqClient, type MqClientOptions } from '../mq/client/index
 import type { Engine, EngineCallOptions, EngineHealth } from './engine.ts'
 import { engineError } from './errors.ts'
 
-/** Time limit of a question to the engine, ms. */
+/** Default timeout of a request, in ms. */
 const ENGINE_TIMEOUT_MS_DEFAULT = 5_000
 
-/** A message broker that speaks AMQP 0-9-1: RabbitMQ, or fenbu. Each use has connections of its own. */
+/** An AMQP 0-9-1 broker: RabbitMQ or fenbu. Each engine has its own connections. */
 export interface BrokerEngine extends Engine {
   /** Closing it closes the engine. */
   readonly client: MqClient
@@ -33,7 +33,7 @@ class AmqpBroker implements BrokerEngine {
       await this.client.ready({ timeoutMs, ...(signal && { signal }) })
     } catch (cause) {
       signal?.throwIfAborted()
-      throw engineError('ENGINE_UNREACHABLE', `${this.url} did not let this client in`, { cause })
+      throw engineError('ENGINE_UNREACHABLE', `cannot connect to ${this.url}`, { cause })
     }
   }
 

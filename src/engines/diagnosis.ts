@@ -17,7 +17,7 @@ import { openRedis } from './redis/redis.ts'
 import { sqliteFindings } from './sqlite/findings.ts'
 import { sqliteOf } from './sqlite/sqlite.ts'
 
-/** What an engine says about itself, and what is wrong with that. */
+/** The version of an engine and the problems of its configuration, as `fenbu doctor` shows them. */
 export interface Diagnosis {
   /** Without credentials. */
   readonly url: string
@@ -27,7 +27,7 @@ export interface Diagnosis {
 }
 
 export interface DiagnosisOptions extends EngineCallOptions {
-  /** For engines whose URLs do not say it themselves. */
+  /** For engines whose URL cannot enable TLS. */
   readonly tls?: TlsOptions
 }
 
@@ -51,7 +51,7 @@ const EXAMINERS: Readonly<Record<string, Examiner>> = {
 }
 const SCHEME = /^([a-z]+):\/\//i
 
-/** Whether a text is the URL of an engine that `examine` knows. */
+/** True if `examine` supports the URL's scheme. */
 export function isExaminable(text: string): boolean {
   return examinerOf(normalizeUrl(text)) !== undefined
 }
@@ -63,7 +63,7 @@ function examinerOf(text: string): Examiner | undefined {
 }
 
 /**
- * Asks the engine of a URL what it is and how it is set up. One that does not answer is a finding, too; fails only with
+ * Queries an engine's version and configuration. An unreachable engine is reported as a finding; the only error is
  * `ENGINE_SCHEME_UNKNOWN`.
  */
 export async function examine(given: string, options: DiagnosisOptions = {}): Promise<Diagnosis> {
@@ -92,7 +92,7 @@ async function examineCoordination(url: string, { tls, ...options }: DiagnosisOp
   const engine = await openCoordinationEngine(url, tls && { tls })
   try {
     const version = await engine.version(options)
-    // One server says what it is; a session takes a majority.
+    // A single server can report its version, but a session needs a quorum.
     const findings = await engine.ready(options).then(
       () => [],
       (error) => [
@@ -173,7 +173,7 @@ async function examineMysql(url: string, { timeoutMs = 5_000 }: DiagnosisOptions
 
 async function examineSqlite(url: string): Promise<Report> {
   const { path, connect } = await sqliteOf(url)
-  // To open it would make it.
+  // Opening would create the file.
   if (!existsSync(path))
     return { version: undefined, findings: [unfit(`there is no file ${path}`, 'check the path')] }
   const connection = connect()

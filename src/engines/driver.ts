@@ -1,6 +1,6 @@
 import { engineError } from './errors.ts'
 
-/** Loads the package that speaks to an engine; fenbu does not bring it. Fails with `ENGINE_DRIVER_MISSING`. */
+/** Loads an engine's driver, which is an optional peer dependency. Fails with `ENGINE_DRIVER_MISSING`. */
 export async function loadDriver<Driver>(
   engine: { readonly scheme: string; readonly name?: string; readonly driver: string },
   load: () => Promise<Driver>,

@@ -1,6 +1,6 @@
 import type { AsyncClosable } from '../base/index.ts'
 
-/** What an engine can stand behind. */
+/** The features that an engine can back. */
 export type EngineRole = 'coordination' | 'registry' | 'lock' | 'mq'
 
 export interface EngineCallOptions {
@@ -12,24 +12,24 @@ export interface EngineCallOptions {
 export interface EngineHealth {
   /** `degraded`: the connection is lost and may come back without loss. */
   readonly state: 'up' | 'degraded' | 'down'
-  /** One question and its answer, ms; undefined unless up. */
+  /** Round-trip time of the probe, in ms; undefined unless up. */
   readonly roundTripMs: number | undefined
-  /** Why it is not up, for people. */
+  /** Readable reason why it is not up. */
   readonly problem: string | undefined
 }
 
-/** An outside server that a URL names. Making one does no I/O; one URL has one connection, shared by its users. */
+/** An external server, identified by a URL. Creating one does no I/O. */
 export interface Engine extends AsyncClosable {
-  /** What it is called, such as `zookeeper`. */
+  /** Kind of engine, such as `zookeeper`. */
   readonly name: string
   /** Without credentials. */
   readonly url: string
   /** Resolves once it has answered; fails with `ENGINE_UNREACHABLE`. */
   ready(options?: EngineCallOptions): Promise<void>
-  /** What the server says it is, asked now. */
+  /** Queries the server's product name and version. */
   version(options?: EngineCallOptions): Promise<string>
   /** Never fails: an engine that does not answer is `down`. */
   health(options?: EngineCallOptions): Promise<EngineHealth>
-  /** Gives this use back; the connection closes with the last one. */
+  /** Releases this handle. A shared connection closes with its last handle. */
   close(): Promise<void>
 }

@@ -10,48 +10,48 @@ export type EngineErrorCode =
   | 'ENGINE_UNREACHABLE'
   | 'ENGINE_CLOSED'
 
-/** Errors of reaching the engines that URLs name. */
+/** Errors of connecting to engines. */
 export const ENGINE_ERRORS: ErrorTable<EngineErrorCode> = {
   ENGINE_URL_INVALID: {
     outcome: 'not-executed',
-    meaning: 'The URL of an engine cannot be understood.',
+    meaning: 'The engine URL cannot be parsed.',
     remedy: 'Write scheme://host:port/path, such as zookeeper://zk1:2181,zk2:2181/shop or fenbu://localhost.',
   },
   ENGINE_SCHEME_UNKNOWN: {
     outcome: 'not-executed',
     meaning: 'No engine has this URL scheme.',
-    remedy: 'The message lists the schemes; look for a spelling mistake.',
+    remedy: 'Check the spelling against the schemes in the message.',
   },
   ENGINE_NOT_AVAILABLE: {
     outcome: 'not-executed',
-    meaning: 'The engine is known, and this version of fenbu does not speak to it.',
+    meaning: 'The engine is known, but this version of fenbu does not support it in this role.',
     remedy: 'Use one of the schemes that the message lists.',
   },
   ENGINE_WRONG_ROLE: {
     outcome: 'not-executed',
-    meaning: 'The engine cannot do what it was named for, such as static addresses as a coordinator.',
-    remedy: 'The message lists the schemes that can.',
+    meaning: 'The engine does not support the requested role, such as a static: URL for coordination.',
+    remedy: 'Use one of the schemes that the message lists.',
   },
   ENGINE_DRIVER_MISSING: {
     outcome: 'not-executed',
-    meaning: 'The URL names an engine whose driver is a package of its own, and that is not installed.',
-    remedy: 'Install the package that the message names, or hand in a client that you have.',
+    meaning: 'The driver package of this engine is not installed.',
+    remedy: 'Install the package named in the message, or pass an existing client.',
   },
   ENGINE_REFUSED: {
     outcome: 'not-executed',
-    meaning: 'An engine answered that it does not do what it was asked.',
-    remedy: 'The message has its own words; look at permissions and at its version.',
+    meaning: 'The engine rejected the request.',
+    remedy: "The message quotes the engine's error; check permissions and the engine's version.",
   },
   ENGINE_UNREACHABLE: {
     outcome: 'not-executed',
     meaning: 'An engine did not answer in time.',
-    remedy: 'Check that it runs and that host, port and TLS settings are right; the cause says more.',
+    remedy: 'Check that it is running and that the host, port and TLS settings are correct; see the cause.',
   },
   ENGINE_CLOSED: {
     outcome: 'not-executed',
     meaning:
       'A handle of a shared connection was used after it was closed; others may still use the connection.',
-    remedy: 'Close the handle later, or connect anew.',
+    remedy: 'Close the handle later, or connect again.',
   },
 }
 

@@ -6,8 +6,8 @@ import { schemeOf } from './schemes.ts'
 import type { ZooKeeperEngine } from './zookeeper/zookeeper.ts'
 
 /**
- * Opens the engine of a URL; its driver is loaded by the first use. No I/O with the engine yet.
- * Fails with `ENGINE_URL_INVALID`, `ENGINE_SCHEME_UNKNOWN`, `ENGINE_NOT_AVAILABLE`, `ENGINE_WRONG_ROLE`.
+ * Creates the coordination engine of a URL and loads its client, without contacting it. Fails with
+ * `ENGINE_URL_INVALID`, `ENGINE_SCHEME_UNKNOWN`, `ENGINE_NOT_AVAILABLE` or `ENGINE_WRONG_ROLE`.
  */
 export async function openCoordinationEngine(
   url: string,
@@ -24,7 +24,7 @@ export async function openCoordinationEngine(
   }
 }
 
-/** The same for message brokers. */
+/** Like `openCoordinationEngine`, for message brokers. */
 export async function openMqEngine(url: string, options: MqClientOptions = {}): Promise<BrokerEngine> {
   switch (schemeOf(url, 'mq')) {
     case 'amqp':
@@ -41,6 +41,6 @@ export async function openMqEngine(url: string, options: MqClientOptions = {}): 
 function notRunning(url: string): Error {
   return engineError(
     'ENGINE_WRONG_ROLE',
-    `${url} names no server that is running; connect() of fenbu starts embedded servers`,
+    `${url} is not a running server; use connect() of fenbu to start an embedded one`,
   )
 }

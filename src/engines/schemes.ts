@@ -2,7 +2,7 @@ import { shown, withoutCredentials } from '../base/index.ts'
 import type { EngineRole } from './engine.ts'
 import { engineError } from './errors.ts'
 
-/** What can serve as each: the part of a URL before the colon. */
+/** The URL schemes that support each role. */
 interface SchemesByRole {
   readonly coordination: 'zookeeper' | 'fenbu' | 'embedded'
   readonly registry: 'zookeeper' | 'fenbu' | 'embedded' | 'static'
@@ -27,7 +27,7 @@ interface SchemeRow {
   readonly example: string
 }
 
-/** What this version speaks. */
+/** The supported schemes. */
 const SCHEMES: Readonly<Record<Scheme, SchemeRow>> = {
   fenbu: { roles: ['coordination', 'registry', 'lock', 'mq'], example: 'fenbu://localhost' },
   embedded: { roles: ['coordination', 'registry', 'lock', 'mq'], example: 'embedded:./data' },
@@ -44,10 +44,10 @@ const SCHEMES: Readonly<Record<Scheme, SchemeRow>> = {
   valkeys: { roles: ['lock'], example: 'valkeys://cache:6380' },
 }
 
-/** Engines that people will name and that this version takes in none of these roles: an honest answer beats a guess. */
+/** Well-known engines that support none of these roles in this version. They get a clearer error than a typo does. */
 const NOT_YET: ReadonlySet<string> = new Set(['consul', 'mariadb', 'mysql', 'nacos', 'rabbitmq', 'sqlite'])
 
-/** Which of the known schemes a URL has, checked against what it is to be used for. */
+/** Returns the scheme of a URL, and checks that it supports the role. */
 export function schemeOf<Role extends EngineRole>(url: unknown, role: Role): SchemesByRole[Role] {
   const scheme =
     typeof url === 'string' ? /^([a-z][a-z0-9+.-]*):/i.exec(url.trim())?.[1]?.toLowerCase() : undefined
@@ -65,7 +65,7 @@ export function schemeOf<Role extends EngineRole>(url: unknown, role: Role): Sch
   return scheme as SchemesByRole[Role]
 }
 
-/** Whether the engine of a URL that is understood stands behind this, too. */
+/** True if the scheme supports the role. */
 export function canServeAs(scheme: Scheme, role: EngineRole): boolean {
   return SCHEMES[scheme].roles.includes(role)
 }
@@ -74,7 +74,7 @@ function unavailable(scheme: string, url: string, role: EngineRole): Error {
   if (NOT_YET.has(scheme))
     return engineError(
       'ENGINE_NOT_AVAILABLE',
-      `${role} ${shownUrl(url)}: this version of fenbu does not speak ${scheme}: for that; as ${role} it takes ${examples(role)}`,
+      `${role} ${shownUrl(url)}: this version of fenbu does not support ${scheme}: in this role; as ${role} it takes ${examples(role)}`,
     )
   return engineError(
     'ENGINE_SCHEME_UNKNOWN',
@@ -82,7 +82,7 @@ function unavailable(scheme: string, url: string, role: EngineRole): Error {
   )
 }
 
-/** Of an address without a scheme, its host looks like one. */
+/** In `host:port` without a scheme, the host is parsed as the scheme. */
 function schemeHint(url: string): string {
   return /^[\w.-]+:\d+$/.test(url) ? ` for a fenbu server there write fenbu://${url};` : ''
 }

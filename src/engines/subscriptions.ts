@@ -17,9 +17,9 @@ interface Channel {
 }
 
 /**
- * The listeners of one connection, by channel. A subscription outlives its connection: it is re-created on the next one, and
- * its listeners are then called, because they may have missed a message. A connection that only listens cannot tell a silent
- * peer from a quiet one, so one subscription is repeated periodically as a probe.
+ * The listeners of one connection, by channel. A subscription outlives its connection: it is re-created on the next
+ * one, and its listeners are then called, because they may have missed a message. A connection that only listens cannot
+ * distinguish a dead peer from an idle one, so one subscription is repeated periodically as a probe.
  */
 export class Subscriptions {
   readonly #commands: SubscriptionCommands

@@ -1,7 +1,7 @@
 import { withTimeout } from '../base/index.ts'
 import { nodeTimers } from '../host/index.ts'
 
-/** The value, or an error once the time is over or with the signal's reason. What was asked goes on. */
+/** Applies a timeout and a signal to a driver call. The call itself is not cancelled. */
 export function withinTime<Value>(
   promise: Promise<Value>,
   { timeoutMs, signal }: { readonly timeoutMs: number; readonly signal: AbortSignal | undefined },
@@ -12,5 +12,5 @@ export function withinTime<Value>(
   return withTimeout(nodeTimers, timeoutMs, promise, onTimeout, signal)
 }
 
-/** The error with which `withinTime` rejects when the time is over. */
+/** The timeout error of `withinTime`. */
 export class TimeLimitError extends Error {}

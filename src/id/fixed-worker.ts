@@ -3,15 +3,15 @@ import { dirname } from 'node:path'
 import { idError } from './core/index.ts'
 import type { Worker, Workers } from './worker.ts'
 
-/** After a crash, whoever starts again waits for this long at most. */
+/** Length of a reservation, and so the longest wait after a crash, in ms. */
 const RESERVE_MS = 3_000
 
-/** A worker number that people give out: each process has another one, and a file of its own that outlives it. */
+/** A manually assigned worker id. Each process needs its own number and its own persistent file. */
 export interface FixedWorkerOptions {
   readonly number: number
   /**
-   * Keeps the time that was reserved, so that a clock that is set back between two runs repeats no id. It has one user at
-   * a time, by a claim in the folder `<file>.lock`: another one gets `FILE_LOCKED`.
+   * File that stores the reserved time, so that a clock rollback between two runs repeats no id. It is locked through
+   * the directory `<file>.lock`; a second process gets `FILE_LOCKED`.
    */
   readonly file: string
 }
@@ -29,7 +29,7 @@ export function fixedWorkers({ number, file }: FixedWorkerOptions): Workers {
   return { reserveMs: RESERVE_MS, take }
 }
 
-/** A process that is started while the one before it still runs would make the same ids. */
+/** Locks the file: a process that starts while its predecessor is still running would generate the same ids. */
 async function lockFile(file: string): Promise<() => Promise<void>> {
   const folder = `${file}.lock`
   await mkdir(folder).catch((cause: NodeJS.ErrnoException) => {
@@ -69,7 +69,7 @@ class FixedWorker implements Worker {
     if (untilMs < this.reservedUntilMs) await this.#write(untilMs)
   }
 
-  /** In one step, and durable before it counts. */
+  /** Replaces the file atomically and durably before the reservation is used. */
   async #write(untilMs: number): Promise<void> {
     const next = `${this.#file}.next`
     try {
@@ -110,7 +110,7 @@ async function readReserved(file: string): Promise<number> {
   if (!/^\d{1,15}\n$/.test(text))
     throw idError(
       'ID_SOURCE_FAILED',
-      `${file} is no file of a worker number; remove it only if no id was made in the last minutes`,
+      `${file} is not a worker reservation file; remove it only if no id was generated in the last minutes`,
     )
   return Number(text)
 }

@@ -1,47 +1,47 @@
 import type { AsyncClosable } from '../base/index.ts'
 
-/** How long to wait for an id. */
+/** Options of `take`. */
 export interface TakeOptions {
-  /** Ends the wait with `ID_TIMEOUT`, ms. Default 10 000. */
+  /** Time after which the call fails with `ID_TIMEOUT`, in ms. Default 10 000. */
   readonly timeoutMs?: number
-  /** Ends it with the signal's reason. */
+  /** Cancels the wait, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal
 }
 
 /**
- * Unique ids of one kind. `Id` is what the form says: a bigint unless another one was chosen. Whatever fails, no id is
- * given twice.
+ * A generator of unique ids. `Id` depends on the option `form`, and is `bigint` by default. No failure causes a
+ * duplicate.
  */
 export interface Ids<Id> extends AsyncClosable {
-  /** The next id, as soon as there is one: at once, but for clocks that were set back and engines that are away. */
+  /** Returns the next id, and waits if the clock was set back or the engine is needed. */
   take(options?: TakeOptions): Promise<Id>
   /**
-   * The id as others may see it: twelve letters and digits that tell neither time nor order nor how many there are. It
-   * hides and does not protect. Needs `secrets`.
+   * Obfuscates an id for public use: 12 letters and digits that reveal neither time, order nor count. It does not
+   * replace authorization. Needs the option `secrets`.
    */
   seal(id: Id): string
-  /** The id behind a sealed one. Fails with `ID_INVALID` or `ID_KEY_UNKNOWN`. */
+  /** Reverses `seal`. Fails with `ID_INVALID` or `ID_KEY_UNKNOWN`. */
   open(sealed: string): Id
 }
 
-/** Ids that are made in this process, ahead of any question. */
+/** A generator that issues ids locally, from a reservation made in advance. */
 export interface ReadyIds<Id> extends Ids<Id> {
-  /** The next id, at once. Fails with `ID_…` where there is none at the moment; `take` waits instead. */
+  /** Returns the next id synchronously. Throws `ID_…` if none is available now; `take` waits instead. */
   next(): Id
   readonly status: IdsStatus
   readonly isClosed: boolean
 }
 
-/** Of one kind of ids that a process makes. */
+/** Status of one generator, with its name. */
 export interface NamedIdsStatus extends IdsStatus {
   readonly name: string
 }
 
 export interface IdsStatus {
-  /** For how long ids go on if nothing that they depend on answers any more, ms. Of a segment: `leftIds`. */
+  /** Time for which a snowflake generator can continue without its engine, in ms. A segment generator has `leftIds`. */
   readonly leftMs?: number
   readonly leftIds?: number
   readonly worker?: number
-  /** Why nothing could be reserved the last time; undefined while all is well. */
+  /** The error of the last reservation attempt; undefined if it succeeded. */
   readonly problem: Error | undefined
 }

@@ -24,17 +24,17 @@ const random = randomWords()
 const uuids = new UuidV7(random)
 const objectIds = new ObjectIds(random)
 
-/** A UUID of version 7: its time first, so that they sort by it; those of one process in order. Needs nobody. */
+/** Returns a version 7 UUID. These sort by time, and increase within one process. Needs no engine. */
 export function uuidV7(): string {
   return uuids.next(Date.now())
 }
 
-/** A UUID of version 4: nothing but chance. */
+/** Returns a random (version 4) UUID. */
 export function uuidV4(): string {
   return uuidV4Of(random)
 }
 
-/** An ObjectId as MongoDB's drivers make them, 24 hexadecimal digits. */
+/** Returns a MongoDB ObjectId as 24 hexadecimal digits. */
 export function objectId(): string {
   return objectIds.next(Date.now())
 }

@@ -10,13 +10,13 @@ import {
   splitUuid,
 } from './core/index.ts'
 
-/** What a text that may be any id tells about itself. */
+/** The kind and the fields of an id. */
 export type InspectedId =
   | ({ readonly kind: 'snowflake' } & SnowflakeParts)
   | ({ readonly kind: 'object-id' } & ObjectIdParts)
   | { readonly kind: 'uuid'; readonly version: number; readonly timeMs?: number }
 
-/** How each kind looks; no text is two of them. */
+/** The pattern of each kind; they do not overlap. */
 const KINDS: readonly (readonly [RegExp, (text: string, layout: SnowflakeLayout) => InspectedId])[] = [
   [/^[0-9a-f-]{36}$/i, (text) => ({ kind: 'uuid', ...splitUuid(text) })],
   [/^[0-9a-f]{24}$/i, (text) => ({ kind: 'object-id', ...splitObjectId(text) })],
@@ -25,13 +25,13 @@ const KINDS: readonly (readonly [RegExp, (text: string, layout: SnowflakeLayout)
   [/^[0-9a-z]{11}$/i, (text, layout) => snowflake(ID_FORMATS.base62.read(text), layout)],
 ]
 
-/** Tells an id by its looks: a UUID, an ObjectId, or a snowflake in any form. Fails with `ID_INVALID`. */
+/** Detects and decodes a UUID, an ObjectId, or a snowflake in any string form. Fails with `ID_INVALID`. */
 export function inspectId(text: string, layout?: Partial<SnowflakeLayout>): InspectedId {
   const kind = KINDS.find(([pattern]) => pattern.test(text))
   if (kind) return kind[1](text, resolveLayout(layout))
   throw idError(
     'ID_INVALID',
-    `${JSON.stringify(String(text).slice(0, 40))} looks like no id: a UUID, an ObjectId, or a snowflake in decimal, base 32 or base 62`,
+    `${JSON.stringify(String(text).slice(0, 40))} is not an id: expected a UUID, an ObjectId, or a snowflake in decimal, base 32 or base 62`,
   )
 }
 

@@ -1,6 +1,6 @@
 import { idError, type Uint64 } from './core/index.ts'
 
-/** The words of a number that a counter gave. */
+/** Converts a counter value into two words. */
 export function uint64Of(number: number): Uint64 {
   if (!Number.isSafeInteger(number))
     throw idError('ID_SOURCE_FAILED', `the counter is beyond 2^53: ${number}`)

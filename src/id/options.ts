@@ -18,38 +18,41 @@ import {
   type SnowflakeLayout,
 } from './core/index.ts'
 
-/** Of ids of every kind. */
+/** Options of every generator. */
 export interface IdOptions<Form extends IdForm = 'bigint'> {
-  /** What an id is in this program: see `IdForms`. Default `bigint`. */
+  /** Representation of the ids; see `IdForms`. Default `bigint`. */
   readonly form?: Form
   /** For `seal` and `open`: at least 16 bytes each, the newest last. Never remove or reorder those that are in use. */
   readonly secrets?: readonly string[]
 }
 
 export interface SnowflakeOptions<Form extends IdForm = 'bigint'> extends IdOptions<Form> {
-  /** How the bits are used. Default: 41 of ms, 10 of the worker, 12 of a number; for `form: 'number'` 41, 6 and 6. */
+  /** Bit layout. Default: 41 bits of ms, 10 of worker id and 12 of sequence; for `form: 'number'` 41, 6 and 6. */
   readonly layout?: Partial<SnowflakeLayout>
-  /** How long ids go on without the engine that gives out worker numbers, ms; up to an hour. Default 30 minutes. */
+  /**
+   * Time that is reserved ahead, and so the longest engine outage that the generator survives, in ms; at most 3 500
+   * 000. Default 30 minutes.
+   */
   readonly reserveMs?: number
   /**
-   * How far ids may run ahead of the clock, ms: where more are wanted than a millisecond has, and where the clock is set
-   * back. Beyond that `next` fails and `take` waits. Default 1000.
+   * Limit by which ids may run ahead of the clock after a burst or a clock rollback, in ms. Beyond it `next` throws and
+   * `take` waits. Default 1000.
    */
   readonly aheadMsMax?: number
-  /** Where the clock is set back further, takes another worker number instead of waiting. Default false. */
+  /** After a larger clock rollback, switches to another worker id instead of waiting. Default false. */
   readonly newWorkerWhenBehind?: boolean
 }
 
 export interface SegmentIdOptions<Form extends IdForm = 'bigint'> extends IdOptions<Form> {
-  /** Ids of the first range, and at least. Default 1000. */
+  /** Initial and smallest range size. Default 1000. */
   readonly stepMin?: number
-  /** Ids of a range at most. Default 1 000 000. */
+  /** Largest range size. Default 1 000 000. */
   readonly stepMax?: number
-  /** How long a range should last: ranges grow and shrink by it, ms. Default 15 minutes. */
+  /** Target lifetime of a range, in ms; the range size adapts to it. Default 15 minutes. */
   readonly lastsMs?: number
   /** The first id. Default 1. */
   readonly start?: number
-  /** From one id to the next. With `start` 1 to n and a `stride` of n, n counters never meet. Default 1. */
+  /** Increment between ids. n counters with `start` 1 to n and `stride` n never collide. Default 1. */
   readonly stride?: number
 }
 
@@ -66,7 +69,7 @@ const SEGMENT_DEFAULTS = {
   stride: 1,
 } as const
 
-/** `LOCK_…` reserves no more. */
+/** Stays below the limit of `WorkerNumber.reserve`, which is one hour. */
 const RESERVE_MS_MAX = 3_500_000
 const COMMON = ['form', 'secrets']
 

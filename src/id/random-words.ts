@@ -3,7 +3,10 @@ import type { RandomWord } from './core/index.ts'
 
 const POOL_WORDS = 2048
 
-/** Words of the operating system's generator, fetched in batches: a call for each would cost more than the id. */
+/**
+ * Returns a source of random words from the operating system. It fetches them in batches, because a call costs more
+ * than an id.
+ */
 export function randomWords(): RandomWord {
   const pool = new Uint32Array(POOL_WORDS)
   let next = POOL_WORDS
@@ -13,7 +16,7 @@ export function randomWords(): RandomWord {
       next = 0
     }
     const word = pool[next] as number
-    // Whoever reads the memory later does not learn what was given.
+    // Erased, so that a later memory dump does not reveal issued ids.
     pool[next++] = 0
     return word
   }

@@ -4,7 +4,7 @@ import { type IdFormat, SEAL_KEYS_MAX, Seal, type SealKey } from './core/index.t
 
 const SECRET_BYTES_MIN = 16
 
-/** Seals and opens the ids of one name: each name has keys of its own, made of the same secrets. */
+/** Seals and opens the ids of one name. Each name derives its own keys from the secrets. */
 export class Sealing<Id> {
   readonly #name: string
   readonly #format: IdFormat<Id>
@@ -41,7 +41,7 @@ export class Sealing<Id> {
 function secretsOption(name: string, secrets: readonly string[]): readonly string[] {
   const isLong = (secret: unknown): boolean =>
     typeof secret === 'string' && Buffer.byteLength(secret) >= SECRET_BYTES_MIN
-  // The message must not show what was given.
+  // The error message must not contain the secrets.
   if (!Array.isArray(secrets) || secrets.length > SEAL_KEYS_MAX || !secrets.every(isLong))
     throw invalidOption(
       `ids ${name}`,

@@ -11,13 +11,13 @@ export interface SegmentSetup<Id> extends SegmentOptions {
   readonly name: string
   readonly format: IdFormat<Id>
   readonly sealing: Sealing<Id>
-  /** Ids are `start + stride * n`: databases that count alone share the numbers by it. */
+  /** Ids are `start + stride * n`, which lets independent databases share the id space. */
   readonly start: number
   readonly stride: number
   readonly world: IdWorld
 }
 
-/** Ids out of ranges that a counter gives to this process, fetched ahead. */
+/** Issues ids from ranges that it prefetches from a shared counter. */
 export class SegmentIds<Id> implements ReadyIds<Id> {
   readonly #setup: SegmentSetup<Id>
   readonly #counter: WatchedCounter
@@ -34,7 +34,7 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
 
   next(): Id {
     if (this.#isClosed) throw idError('ID_CLOSED', `ids ${this.#setup.name}: closed`)
-    // What is left of its ranges may be given to others, too.
+    // The buffered ranges may have been allocated to other processes as well.
     if (this.#counter.rewound) throw this.#counter.rewound
     const number = this.#segment.take()
     const wanted = this.#segment.wanted()
@@ -42,7 +42,7 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
     if (number !== undefined) return this.#setup.format.write(uint64Of(number))
     throw idError(
       'ID_BUFFER_EMPTY',
-      `ids ${this.#setup.name}: the next range is not here yet; take() waits for it`,
+      `ids ${this.#setup.name}: the next range has not arrived; take() waits for it`,
       {
         ...(this.#problem && { cause: this.#problem }),
       },
@@ -59,9 +59,13 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
         await this.#loading
         if (this.#counter.rewound) throw this.#counter.rewound
         if (this.#problem)
-          throw idError('ID_SOURCE_FAILED', `ids ${name}: no range came: ${shownError(this.#problem)}`, {
-            cause: this.#problem,
-          })
+          throw idError(
+            'ID_SOURCE_FAILED',
+            `ids ${name}: cannot fetch a range: ${shownError(this.#problem)}`,
+            {
+              cause: this.#problem,
+            },
+          )
       }
     })
   }
@@ -102,7 +106,7 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
     }
   }
 
-  /** The counter gives out the numbers themselves, so those who differ in `start` or `stride` still never meet. */
+  /** The counter counts the ids themselves, so generators with different `start` or `stride` still never collide. */
   async #fetch(count: number): Promise<IdRange> {
     const { start, stride } = this.#setup
     const span = count * stride

@@ -14,13 +14,13 @@ import { type IdWorld, within } from './waiting.ts'
 import { rewoundError } from './watched-counter.ts'
 import type { Worker, Workers } from './worker.ts'
 
-/** In a reservation its holder asks so often for more. */
+/** Number of extensions within the length of one reservation. */
 const EXTENSIONS = 30
 const EXTEND_MS_MIN = 100
-/** How soon it is tried again what waits for a clock or for an engine. */
+/** Retry interval of `take`, in ms. */
 const RETRY_MS = 5
 
-const NO_WORKER = 'the engine does not answer, or every worker number is in use or reserved beyond this clock'
+const NO_WORKER = 'the engine does not answer, or every worker id is in use or reserved beyond this clock'
 
 const TRANSIENT: readonly IdErrorCode[] = ['ID_CLOCK_BEHIND', 'ID_RESERVATION_OVER']
 
@@ -35,8 +35,8 @@ export interface SnowflakeSetup<Id> {
 }
 
 /**
- * Snowflakes of one process: a worker number and the time that is reserved for it, extended long before it is over. If
- * that fails for as long as the reservation lasts, there are no more ids; never the same ones again.
+ * The snowflake generator of one process. It holds a worker id and extends its time reservation long before that ends.
+ * If extensions fail until the reservation is used up, it throws rather than risk a duplicate.
  */
 export class SnowflakeIds<Id> implements ReadyIds<Id> {
   readonly #setup: SnowflakeSetup<Id>
@@ -45,12 +45,12 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
   readonly #end = new AbortController()
   #worker: Worker
   #extensionTimer: Timer | undefined
-  /** Of the number and its time; one change after the other. */
+  /** Serializes changes of the worker id and its reservation. */
   #changing: Promise<void> = Promise.resolve()
   #isReplacing = false
   #isExtending = false
   #problem: Error | undefined
-  /** The engine has forgotten a reservation, and may give its time to others. */
+  /** Set if the engine has lost a reservation, and may allocate its time again. */
   #rewound: Error | undefined
 
   private constructor(setup: SnowflakeSetup<Id>, workers: Workers, worker: Worker) {
@@ -61,7 +61,7 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
     this.#schedule()
   }
 
-  /** Takes a worker number; waits for it as `take` waits for an id. */
+  /** Acquires a worker id, with the same timeout as `take`. */
   static async open<Id>(
     setup: SnowflakeSetup<Id>,
     workers: Workers,
@@ -109,7 +109,7 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
     return within(`ids ${name}`, options, world, wait, () => shownError(lastError))
   }
 
-  /** When an id was made, by which worker, and which it was within its step of time. */
+  /** Decodes the time, worker id and sequence number of an id. */
   inspect(id: Id): SnowflakeParts {
     return splitSnowflake(this.#setup.format.read(id), this.#setup.layout)
   }
@@ -153,7 +153,7 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
     })
   }
 
-  /** What fails is seen in the status, and tried again at the next time. */
+  /** Queues a change. A failure appears in `status` and is retried with the next extension. */
   #change(step: () => Promise<void>): void {
     this.#changing = this.#changing.then(async () => {
       if (this.#end.signal.aborted || this.#rewound) return
@@ -173,13 +173,13 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
       await this.#worker.reserve(Math.floor(this.#setup.world.clock.wallMs()) + this.#workers.reserveMs)
       this.#core.extend(this.#worker.reservedUntilMs)
     } catch (error) {
-      // Somebody else has the number now. What was reserved before is still this process's.
+      // `LOCK_LOST`: another process has the worker id now. The existing reservation stays valid.
       if (!isFenbuError(error, 'LOCK_LOST')) throw error
       await this.#replace('grows')
     }
   }
 
-  /** The next regular extension may be a minute away, as after a machine has slept or the engine has come back. */
+  /** Extends at once, as needed after a suspend or an outage: the next regular extension may be a minute away. */
   #extendSoon(): void {
     if (this.#isExtending) return
     this.#isExtending = true
@@ -204,7 +204,7 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
 
   async #replace(next: 'grows' | 'follows the clock'): Promise<void> {
     const worker = await takeWorker(this.#workers, this.#setup.world, this.#end.signal)
-    // Read only now: ids went on with the former number until here.
+    // Read after the await, because ids were issued with the old worker id until now.
     const [former, usedUntilMs] = [this.#worker, this.#core.usedUntilMs]
     if (worker.number === former.number && worker.freeFromMs < former.reservedUntilMs) {
       this.#rewound = rewoundError(this.#setup.name, `time of worker ${worker.number} was given again`)
@@ -226,7 +226,7 @@ async function takeWorker(workers: Workers, { clock }: IdWorld, signal: AbortSig
       return worker
     } catch (error) {
       await releaseWorker(worker, worker.freeFromMs)
-      // Somebody whose clock is ahead has found the number free.
+      // `LOCK_LOST`: a process whose clock is ahead has taken over the worker id.
       if (!isFenbuError(error, 'LOCK_LOST')) throw error
     }
   }
@@ -240,7 +240,7 @@ function timeOf({ number, freeFromMs, reservedUntilMs }: Worker): {
   return { worker: number, fromMs: freeFromMs, untilMs: reservedUntilMs }
 }
 
-/** Where nobody hears that its time is free again, it is when it is over. */
+/** Releases the unused time and the worker id. If that fails, the reservation simply runs out. */
 async function releaseWorker(worker: Worker, usedUntilMs: number): Promise<void> {
   await worker.giveBack(usedUntilMs).catch(() => {})
   await worker.close()

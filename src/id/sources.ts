@@ -28,13 +28,13 @@ import { type IdWorld, NODE_WORLD } from './waiting.ts'
 import type { Numbers, Workers } from './worker.ts'
 
 /**
- * Ids that all processes make which name the same engine. Names are those of what gets the ids, such as `order`; two
- * kinds of ids may have the same one.
+ * Creates id generators that are coordinated through one engine. A name identifies an id space, such as `order`. Each
+ * scheme has its own spaces, so schemes can share a name.
  */
 export class IdSources implements AsyncClosable {
   readonly #numbers: Numbers
   readonly #world: IdWorld
-  /** By what they were made for; also those that were closed since somebody asked. */
+  /** Generators with their names. Closed ones are removed when `status` is read. */
   readonly #open = new Map<ReadyIds<unknown>, string>()
 
   constructor(numbers: Numbers, world: IdWorld = NODE_WORLD) {
@@ -42,16 +42,16 @@ export class IdSources implements AsyncClosable {
     this.#world = world
   }
 
-  /** `locks` are asked for if the engine gives out numbers by them. */
+  /** Creates the sources of a target. `locks` is called only if the engine allocates through locks. */
   static on(to: LocksTarget, locks: () => Locks): IdSources {
     const open = storeOf(to)
     return new IdSources(open ? new StoredNumbers(open, NODE_WORLD) : locks())
   }
 
   /**
-   * Snowflakes: time, worker, number. They grow with time, roughly, and are made without asking anybody for as long as
-   * the reservation lasts. Resolves once this process has a worker number. Fails with `LOCK_LAYOUT_DIFFERS` if the
-   * name has had another layout.
+   * Creates a snowflake generator (time, worker id, sequence). Its ids are roughly ordered by time and need no round
+   * trip. Resolves once this process has a worker id. Fails with `LOCK_LAYOUT_DIFFERS` if the name was used with
+   * another layout.
    */
   async snowflakes<Form extends IdForm = 'bigint'>(
     name: string,
@@ -65,7 +65,10 @@ export class IdSources implements AsyncClosable {
     return ids
   }
 
-  /** Numbers from 1 on, in ranges that each process fetches ahead: short, and in order within a process. */
+  /**
+   * Creates a segment generator: short ids from 1, in ranges that each process prefetches. They increase within a
+   * process.
+   */
   segment<Form extends IdForm = 'bigint'>(
     name: string,
     options: SegmentIdOptions<Form> = {},
@@ -77,19 +80,22 @@ export class IdSources implements AsyncClosable {
     return ids
   }
 
-  /** Numbers from 1 on, each higher than all that anybody had before it was asked for. Each `take` asks the engine. */
+  /**
+   * Creates a strictly increasing generator: each id is higher than all that any process received before the call. Each
+   * `take` needs a round trip.
+   */
   strict<Form extends IdForm = 'bigint'>(name: string, options: IdOptions<Form> = {}): Ids<IdForms[Form]> {
     checkIdOptions(whereOf(name), options)
     return new StrictIds(this.#common(name, options), this.#numbers.counter(`strict/${name}`))
   }
 
-  /** Of all that are made ahead of any question and were not closed. */
+  /** Status of all open snowflake and segment generators. */
   get status(): readonly NamedIdsStatus[] {
     for (const ids of this.#open.keys()) if (ids.isClosed) this.#open.delete(ids)
     return [...this.#open].map(([{ status }, name]) => ({ name, ...status }))
   }
 
-  /** Closes the ids, and what gave out their numbers. */
+  /** Closes all generators and the connection to the engine. */
   async close(): Promise<void> {
     await Promise.all([...this.#open.keys()].map((ids) => ids.close()))
     await this.#numbers.close()
@@ -105,22 +111,22 @@ export class IdSources implements AsyncClosable {
   }
 }
 
-/** Without `timeBits`, which say only when the ids end. */
+/** Describes a layout for the engine's record. `timeBits` is left out, because it only sets the end of time. */
 function textOf({ workerBits, sequenceBits, unitMs, epochMs }: SnowflakeLayout): string {
   return `workerBits ${workerBits}, sequenceBits ${sequenceBits}, unitMs ${unitMs}, epochMs ${epochMs}`
 }
 
-/** What messages begin with. The name of nothing would be one that all who forget theirs share. */
+/** Checks the name and returns the prefix of error messages. An empty name would be shared by accident. */
 function whereOf(name: unknown): string {
   if (typeof name !== 'string' || name === '')
-    throw invalidOption('ids', 'name', name, "a text that says what gets the ids, such as 'order'")
+    throw invalidOption('ids', 'name', name, "a non-empty string, such as 'order'")
   return `ids ${name}`
 }
 
 /**
- * Sources of ids whose worker numbers and counters an engine keeps: `zookeeper://`, `fenbu://`, `etcd://` or
- * `postgres://` by their locks, for which `options` are; or `mysql://`, `sqlite:`, or a `redis://` that cannot forget
- * (else `ID_SOURCE_UNSAFE`). Makes the object without I/O.
+ * Creates id sources on an engine, without I/O. `zookeeper://`, `fenbu://`, `etcd://` and `postgres://` allocate
+ * through locks, to which `options` apply. `mysql://`, `sqlite:` and `redis://` use compare-and-set; a server that can
+ * lose writes is refused with `ID_SOURCE_UNSAFE`.
  *
  * ```ts
  * const sources = connect('fenbu://localhost')
@@ -133,11 +139,16 @@ function whereOf(name: unknown): string {
  */
 export function connect(to: LocksTarget, options: LocksOptions = {}): IdSources {
   if (storeOf(to) && options.tls !== undefined)
-    throw invalidOption('ids', 'tls', options.tls, 'none where the URL says it itself, as rediss:')
+    throw invalidOption(
+      'ids',
+      'tls',
+      options.tls,
+      'none for this engine; enable TLS in the URL, as in rediss:',
+    )
   return IdSources.on(to, () => connectLocks(to, options) as Locks)
 }
 
-/** Snowflakes without any engine: people see to it that each process has a number, and a file, of its own. */
+/** Creates a snowflake generator without an engine. The operator must give each process its own worker id and file. */
 export async function fixedSnowflakes<Form extends IdForm = 'bigint'>(
   name: string,
   worker: FixedWorkerOptions,
@@ -146,7 +157,7 @@ export async function fixedSnowflakes<Form extends IdForm = 'bigint'>(
   const where = whereOf(name)
   const { workerBits } = resolveSnowflakeOptions(where, options).layout
   checkKnownOptions(`${where}: worker`, worker, ['number', 'file'])
-  // Both have to be given: what several processes forget would be the same.
+  // Both are required: a default would be the same in every process.
   const number = wholeNumberOption(where, 'worker.number', worker.number ?? null, 0, 0, 2 ** workerBits - 1)
   const file = stringOption(where, 'worker.file', worker.file ?? null, '')
   return await openSnowflakes(name, options, fixedWorkers({ number, file }), NODE_WORLD)
@@ -160,7 +171,7 @@ async function openSnowflakes<Form extends IdForm>(
 ): Promise<SnowflakeIds<IdForms[Form]>> {
   const where = whereOf(name)
   const { layout, aheadMsMax, changesWorker } = resolveSnowflakeOptions(where, options)
-  // Only whole steps of time are used.
+  // Only whole steps are used, so a reservation must contain at least one.
   wholeNumberOption(
     where,
     'layout.unitMs (half of the reserved time at most)',
@@ -175,7 +186,7 @@ async function openSnowflakes<Form extends IdForm>(
   return await SnowflakeIds.open({ name, layout, format, sealing, aheadMsMax, changesWorker, world }, workers)
 }
 
-/** Before the engine keeps the layout for good: a mistyped epoch must not spoil the name. */
+/** Runs before the engine records the layout permanently, so that a mistyped epoch does not make the name unusable. */
 function checkThatTimeFits(
   where: string,
   { epochMs, timeBits, unitMs }: SnowflakeLayout,
@@ -185,6 +196,6 @@ function checkThatTimeFits(
   if (nowMs < epochMs || nowMs >= endMs)
     throw idError(
       'ID_TIME_FULL',
-      `${where}: the layout has the times from ${epochMs} to ${endMs} ms since 1970, and the clock says ${Math.floor(nowMs)}`,
+      `${where}: the layout covers ${epochMs} to ${endMs} ms since 1970, but the current time is ${Math.floor(nowMs)}`,
     )
 }

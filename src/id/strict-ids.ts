@@ -20,8 +20,8 @@ interface PendingTake {
 }
 
 /**
- * Ids in one order for all processes: whoever asks after somebody got his gets a higher one, wherever they are. So each is
- * asked for when it is wanted. Those who come while a question is under way share the next one.
+ * Issues ids that increase strictly across all processes, so nothing can be prefetched. Calls that arrive while a
+ * request is in flight are batched into the next one.
  */
 export class StrictIds<Id> implements Ids<Id> {
   readonly #setup: StrictSetup<Id>

@@ -11,14 +11,14 @@ import { keepAlive, nodeClock, nodeUpkeep } from '../engines/index.ts'
 import { idError } from './core/index.ts'
 import type { TakeOptions } from './ids.ts'
 
-/** What sources of ids take from their surroundings; tests give their own. */
+/** Clock, timers and randomness of the generators. Tests inject their own. */
 export interface IdWorld {
   readonly clock: Clock
-  /** What waits for these keeps no process alive. */
+  /** Unref'd timers, which do not keep the process alive. */
   readonly timers: Timers
-  /** A whole number from 0 to below `count`, by chance. */
+  /** Returns a random integer in [0, `count`). */
   draw(count: number): number
-  /** The process does not end for want of work until what this returns is called. */
+  /** Keeps the process alive until the returned function is called. */
   keepAlive(): () => void
 }
 
@@ -31,7 +31,7 @@ export const NODE_WORLD: IdWorld = {
 
 const TAKE_TIMEOUT_MS = 10_000
 
-/** Waits for a promise until the time or the signal of whoever asked is over; `why` then says what it was waiting for. */
+/** Runs `wait` under the caller's timeout and signal. `why` supplies the reason for the `ID_TIMEOUT` message. */
 export function within<Value>(
   what: string,
   options: TakeOptions,

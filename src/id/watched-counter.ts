@@ -1,9 +1,9 @@
 import type { SharedCounter } from '../lock/index.ts'
 import { idError } from './core/index.ts'
 
-/** The counter of one generator, which adds to it in turn: notices when it gives numbers a second time. */
+/** Wraps the counter of one generator, and detects when it moves backwards. Calls of `add` must not overlap. */
 export class WatchedCounter implements SharedCounter {
-  /** Stays: that the counter passes this generator's numbers again says nothing of those of others. */
+  /** Permanent: once the counter passes this generator's ids again, it may still repeat those of others. */
   rewound: Error | undefined
   readonly #name: string
   readonly #counter: SharedCounter
@@ -27,6 +27,6 @@ export class WatchedCounter implements SharedCounter {
 }
 
 export function rewoundError(name: string, evidence: string): Error {
-  const text = `ids ${name}: the engine has lost data, so ids may repeat (${evidence}): stop all processes that make them`
+  const text = `ids ${name}: the engine has lost data, so ids may repeat (${evidence}): stop all processes that generate them`
   return idError('ID_SOURCE_REWOUND', text)
 }

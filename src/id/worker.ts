@@ -1,28 +1,28 @@
 import type { SharedCounter, WorkerNumber } from '../lock/index.ts'
 
-/** What a generator needs of a worker number: its reserved times, not the lease behind it. */
+/** The part of a `WorkerNumber` that a generator needs: the reservation, without the lease. */
 export type Worker = Pick<
   WorkerNumber,
   'number' | 'freeFromMs' | 'reservedUntilMs' | 'reserve' | 'giveBack' | 'close'
 >
 
-/** Where worker numbers come from. */
+/** A source of worker ids. */
 export interface Workers {
   /** How far ahead time is reserved, ms. */
   readonly reserveMs: number
-  /** A number that nobody else has; each time another one, if there are several. */
+  /** Acquires an unused worker id. */
   take(signal: AbortSignal): Promise<Worker>
 }
 
 export interface WorkerRequest {
-  /** Numbers go from 0 to one less. */
+  /** Number of worker ids, which start at 0. */
   readonly count: number
-  /** The same for all who ever take one of the space. */
+  /** Must be the same for all generators of the space. */
   readonly layout: string
   readonly signal: AbortSignal
 }
 
-/** What ids need of an engine: its locks, or `StoredNumbers`. */
+/** Allocator of worker ids and counters: `Locks` or `StoredNumbers`. */
 export interface Numbers {
   workerNumber(space: string, wanted: WorkerRequest): Promise<Worker>
   counter(name: string): SharedCounter

@@ -18,7 +18,7 @@ import { type LocksOptions, resolveLocksOptions } from './options.ts'
 import { QueueLocks } from './recipes/queue-locks.ts'
 import type { LockEngine } from './session/lock-session.ts'
 
-/** What keeps the locks: a URL, or a client that you have, which is not closed. */
+/** The engine that stores the locks: a URL, or an existing client, which fenbu never closes. */
 export type LocksTarget =
   | string
   | URL
@@ -29,18 +29,18 @@ export type LocksTarget =
       readonly schema?: string
     }
 
-/** Targets whose locks have fencing tokens, as far as the type tells. */
+/** Targets whose type shows that they issue fencing tokens. */
 type Fencing =
   | `${'zookeeper' | 'fenbu' | 'etcd' | 'postgres' | 'postgresql'}://${string}`
   | `embedded:${string}`
   | { readonly postgres: PostgresClient }
 
-/** What an exclusive lock of a target is; of a URL that is known only at run time, a lease without a token. */
+/** Type of an exclusive lock on a target. A URL that is known only at run time gives a `Lease`; see `fenced`. */
 export type LeaseOf<To> = [To] extends [Fencing] ? FencedLease : Lease
 
 /**
- * Locks of the engine that a URL names: `zookeeper://`, `fenbu://`, `etcd://`, `postgres://`, or `redis://`, which gives
- * no fencing tokens. Makes the object without I/O; the first lock connects, and `ready()` waits for that.
+ * Creates the locks of the engine at a URL: `zookeeper://`, `fenbu://`, `etcd://`, `postgres://`, or `redis://` (no
+ * fencing tokens). Does no I/O: the first lock connects, or call `ready()`.
  *
  * ```ts
  * const locks = connect('zookeeper://zk1:2181,zk2:2181/shop')
@@ -54,7 +54,7 @@ export function connect<const To extends LocksTarget>(
   options: LocksOptions = {},
 ): Locks<LeaseOf<To>> {
   const resolved = resolveLocksOptions(options)
-  // What an engine does not give is not in the type either.
+  // The cast hides `token` for engines that issue none.
   return new QueueLocks(
     openEngine(normalizeUrl<LocksTarget>(to), resolved.tls),
     resolved,
@@ -67,7 +67,7 @@ export function openEngine(to: Exclude<LocksTarget, URL>, tls: TlsOptions | unde
       'lock',
       'tls',
       tls,
-      'with zookeeper:, fenbu: and etcd:; other URLs say it themselves, as rediss:',
+      'with zookeeper:, fenbu: and etcd:; other engines enable TLS in the URL, as in rediss:',
     )
   if (typeof to === 'object' && to !== null && 'redis' in to) return new RedisLocks(to.redis)
   if (typeof to === 'object' && to !== null && 'postgres' in to)
@@ -90,7 +90,7 @@ export function openEngine(to: Exclude<LocksTarget, URL>, tls: TlsOptions | unde
     default:
       throw engineError(
         'ENGINE_WRONG_ROLE',
-        `${to} names no server that is running; connect() of fenbu starts embedded servers`,
+        `${to} is not a running server; use connect() of fenbu to start an embedded one`,
       )
   }
 }

@@ -6,20 +6,20 @@ import type { WorkerNumber, WorkerOptions } from './worker-id/worker-number.ts'
 
 /** Several locks that are held together. */
 export interface JointLease<Each extends Lease = Lease> extends Lease {
-  /** In the order in which they were named. */
+  /** The single leases, in the order of the given names. */
   readonly leases: readonly Each[]
 }
 
 /**
- * Locks that all processes see which name the same engine. They are fair: whoever came first gets the lock first, and
- * a release wakes only the next. Waiting ends with `LOCK_TIMEOUT`, with the reason of `signal`, with
- * `LOCK_UNREACHABLE` where the engine does not answer, and with `LOCK_CLOSED`; whoever waited then holds nothing.
+ * Distributed locks, shared by all processes that use the same engine. They are fair (FIFO), and a release wakes only
+ * the next waiter. A wait can fail with `LOCK_TIMEOUT`, the reason of `signal`, `LOCK_UNREACHABLE` or `LOCK_CLOSED`;
+ * the caller then holds nothing.
  *
- * `Exclusive` is `FencedLease` where the engine gives fencing tokens, and `Lease` where it does not.
+ * `Exclusive` is `FencedLease` if the engine issues fencing tokens, and `Lease` otherwise.
  */
 export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
   /**
-   * A mutex, and the writers' side of a read/write lock.
+   * Acquires a mutex, which is also the write lock of a read/write lock.
    *
    * ```ts
    * const lease = await locks.lock('sku/42', { ttlMs: 10_000 })
@@ -31,25 +31,24 @@ export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
    * ```
    */
   lock(name: string, options?: LockOptions): Promise<Exclusive>
-  /** The readers' side: held together with other readers, while nobody has `lock(name)` or came for it earlier. */
+  /** Acquires a read lock. It is shared with other readers, and waits for every earlier `lock(name)`. */
   lockShared(name: string, options?: LockOptions): Promise<Lease>
   /**
-   * One of `permits` that can be held at a time. Fails with `LOCK_PERMITS_DIFFER` while others who named another number
-   * hold the semaphore or wait for it.
+   * Acquires one of the `permits` of a semaphore. Fails with `LOCK_PERMITS_DIFFER` if the current holders or waiters
+   * use a different number.
    */
   permit(name: string, permits: number, options?: LockOptions): Promise<Lease>
   /**
-   * Several locks, all or none. They are taken in one order, whatever order they are named in, so that two who want the
-   * same ones never wait for each other. `timeoutMs` is the time for all together. If one is lost meanwhile, all are
-   * taken anew.
+   * Acquires several locks, all or none. They are acquired in sorted order, so two callers cannot deadlock. `timeoutMs`
+   * covers them all. If one is lost meanwhile, all are released and acquired again.
    */
   lockAll(names: readonly string[], options?: LockOptions): Promise<JointLease<Exclusive>>
   /**
-   * Runs `work` in one process at a time: waits to be elected, without a limit unless `timeoutMs` is given, runs it,
-   * resigns when it ends and gives its result. If the term is over before (`term.signal`), this process stands for
-   * election again, and `work` runs anew once it is elected. It waits for an engine that is away; one that refuses ends
-   * it with `LOCK_UNREACHABLE`. Aborting `signal` ends the term as well, and then all of it with the signal's reason; the
-   * lock is kept until `work` has ended.
+   * Leader election: runs `work` in one process at a time. Waits to be elected (without a limit unless `timeoutMs` is
+   * given), runs `work`, resigns and returns its result. If the term ends first (`term.signal` aborts), this process
+   * campaigns again and reruns `work` when it is elected. It waits out an engine outage, but fails with
+   * `LOCK_UNREACHABLE` if the engine refuses it. Aborting `signal` ends the term and rejects with the signal's reason;
+   * the lock stays held until `work` has ended.
    *
    * ```ts
    * await locks.lead('billing', async (term) => {
@@ -63,24 +62,20 @@ export interface Locks<Exclusive extends Lease = Lease> extends AsyncClosable {
     options?: LockOptions,
   ): Promise<Result>
   /**
-   * A number that no other process has in this space, and spans of time that nobody else will have with it; for
-   * generators of ids. Fails with `LOCK_TIMEOUT` while all are taken, and with `LOCK_NOT_FENCED` on Redis, which can
-   * forget what it confirmed.
+   * Leases a worker id for an id generator: a number that is unique within `space`, with exclusive time ranges. Fails
+   * with `LOCK_TIMEOUT` if all are taken, and with `LOCK_NOT_FENCED` on Redis, which can lose acknowledged writes.
    *
    * ```ts
    * const worker = await locks.workerNumber('order')
    * await worker.reserve(Date.now() + 3_000)
-   * // ids of worker.number with times from worker.freeFromMs to worker.reservedUntilMs are this process's alone
+   * // Only this process may combine worker.number with times from worker.freeFromMs to worker.reservedUntilMs.
    * ```
    */
   workerNumber(space: string, options?: WorkerOptions): Promise<WorkerNumber>
-  /** The counter of that name, without I/O; `add` fails with `LOCK_NOT_FENCED` on Redis, as `workerNumber` does. */
+  /** Returns the counter of this name, without I/O. On Redis its `add` fails with `LOCK_NOT_FENCED`. */
   counter(name: string): SharedCounter
   /** Resolves once the engine has answered; fails with `LOCK_UNREACHABLE`. */
   ready(options?: { readonly timeoutMs?: number; readonly signal?: AbortSignal }): Promise<void>
-  /**
-   * Ends all waiting and every term of `lead`, waits until their `work` has ended (for `ttlMs` at most), then releases
-   * everything that is held.
-   */
+  /** Cancels all waits and ends every term of `lead`, waits up to `ttlMs` for their `work`, then releases all locks. */
   close(): Promise<void>
 }

@@ -1,29 +1,31 @@
 import { checkKnownOptions, TIMER_MS_MAX, wholeNumberOption } from '../base/index.ts'
 import type { TlsOptions } from '../engines/index.ts'
 
+/** Options of `connect`. */
 export interface LocksOptions {
-  /** `ttlMs` of the locks that name none. Default 10 000. */
+  /** Default `ttlMs` of each lock, in ms. Default 10 000. */
   readonly ttlMs?: number
-  /** `timeoutMs` of the locks that name none. Default 10 000. */
+  /** Default `timeoutMs` of each lock, in ms. Default 10 000. */
   readonly timeoutMs?: number
-  /** Speaks TLS with the servers of `zookeeper:`, `fenbu:` and `etcd:`. */
+  /** Enables TLS for `zookeeper:`, `fenbu:` and `etcd:`. */
   readonly tls?: TlsOptions
 }
 
+/** Options of one lock request. */
 export interface LockOptions {
   /**
-   * How long the lock outlives a holder that fell silent, ms; while the holder lives it is kept. ZooKeeper brings it
-   * into its own limits. Too small loses locks to short stalls, too large keeps others waiting after a crash. Each
-   * value that is in use has a session of its own. Default: that of the locks, 10 000.
+   * Time after which the lock of an unresponsive holder expires, in ms; a live holder renews it. ZooKeeper clamps it to
+   * its session timeout limits. Too small loses locks during short stalls; too large keeps others waiting after a
+   * crash. Each distinct value uses its own session. Default: the value given to `connect`, or 10 000.
    */
   readonly ttlMs?: number
-  /** How long to stand in the queue, ms; 0 takes the lock only if it is free. Default: that of the locks, 10 000. */
+  /** Acquire timeout, in ms; 0 is a try-lock. Default: the value given to `connect`, or 10 000. */
   readonly timeoutMs?: number
-  /** Gives up earlier, with the signal's reason. */
+  /** Cancels the wait, which then rejects with the signal's reason. */
   readonly signal?: AbortSignal
   /**
-   * Makes the lock re-entrant: whoever asks for it under the same owner (any value but undefined, compared by `===`)
-   * while it is held gets a further lease at once. It is released with the last of them.
+   * Makes the lock re-entrant: while it is held, a request with the same owner (any value but undefined, compared by
+   * `===`) gets another lease at once. The lock is released with the last lease.
    */
   readonly owner?: unknown
 }

@@ -3,14 +3,14 @@ import type { Clock, Timers } from '../base/index.ts'
 import { keepAlive, nodeClock, nodeUpkeep } from '../engines/index.ts'
 import type { Moment } from './core/index.ts'
 
-/** What locks take from their surroundings; tests give their own. */
+/** Clock, timers and randomness of the locks. Tests inject their own. */
 export interface LockWorld {
   readonly clock: Clock
-  /** What waits for these keeps no process alive. */
+  /** Unref'd timers, which do not keep the process alive. */
   readonly timers: Timers
-  /** A whole number from 0 to below `count`, by chance. */
+  /** Returns a random integer in [0, `count`). */
   randomInt(count: number): number
-  /** The process does not end for want of work until what this returns is called. */
+  /** Keeps the process alive until the returned function is called. */
   keepAlive(): () => void
 }
 

@@ -7,35 +7,37 @@ import { type CachedLists, type CacheOwner, decodeCache, encodeCache, type Insta
 import { registryError } from './errors.ts'
 import { Repeater } from './repeater.ts'
 
-/** Changes of this long are written together, ms. */
+/** Shortest interval between two writes, in ms. */
 const WRITE_GAP_MS = 200
-/** Services in the file; beyond that, those go whose lists have not changed for longest. */
+/** Services in the file. Beyond that, the least recently changed ones are dropped. */
 const SERVICES_MAX = 256
 
-/** Far above what that many services take. Something else, such as a pipe, may be without an end. */
+/** Far above the size of a full cache; protects against a path that leads to something else. */
 const FILE_BYTES_MAX = 64 << 20
 
-/** Told, not thrown: an application runs well without its cache. */
+/**
+ * Receives cache errors, or undefined on recovery. They are not thrown, because an application works without its cache.
+ */
 export type CacheErrorListener = (error: Error | undefined) => void
 
 /**
- * The lists of an application as a file, so that it can start while the registry is away. It is replaced as a
- * whole by a rename, never synced: after a power cut it may be old or gone, never half. Processes of the same
- * application share it; each keeps what the others wrote about services that it does not watch itself.
+ * Stores an application's instance lists, so that it can start during a registry outage. The file is replaced by a
+ * rename and never synced: after a power failure it may be old or missing, but not partial. Processes of one
+ * application share it, and each preserves the services that it does not watch itself.
  */
 export class CacheFile {
   readonly path: string
   readonly #owner: CacheOwner
   readonly #onError: CacheErrorListener
   readonly #folder: string
-  /** What this process saw, in the order of the last changes; empty for a service that is to leave the file. */
+  /** Lists seen by this process, least recently changed first. An empty list removes its service from the file. */
   readonly #own = new Map<string, readonly Instance[]>()
   readonly #repeater: Repeater
-  /** What an earlier process left, of services that this one has not seen. */
+  /** Lists loaded from the file, for services that this process has not seen. */
   #loaded = new Map<string, readonly Instance[]>()
   #filled = false
   #unwritten = false
-  /** What was reported already: it is met again when the file is written. */
+  /** The damaged content that was already reported, since each write reads the file again. */
   #damagedText: string | undefined
 
   private constructor(folder: string, owner: CacheOwner, onError: CacheErrorListener) {
@@ -66,7 +68,7 @@ export class CacheFile {
     return instances?.length === 0 ? undefined : instances
   }
 
-  /** An empty list leaves the cache: nobody can start on it, and any name may be asked for. */
+  /** An empty list removes the service: it is of no use at startup, and callers may ask for arbitrary names. */
   put(service: string, instances: readonly Instance[]): void {
     if (instances.length === 0 && this.get(service) === undefined) return
     this.#loaded.delete(service)
@@ -135,7 +137,7 @@ export class CacheFile {
   }
 }
 
-/** The lists that have instances, later ones in place of earlier ones, the last changed last. */
+/** Merges lists, with later sources overriding earlier ones. Drops empty lists and keeps the most recently changed. */
 function newest(...sources: readonly (CachedLists | undefined)[]): CachedLists {
   const all = new Map<string, readonly Instance[]>()
   for (const [service, instances] of sources.flatMap((lists) => [...(lists ?? [])])) {
@@ -145,7 +147,7 @@ function newest(...sources: readonly (CachedLists | undefined)[]): CachedLists {
   return new Map([...all].slice(-SERVICES_MAX))
 }
 
-/** `fenbu` in the folder that the operating system gives each user for caches. */
+/** Returns the directory `fenbu` in the operating system's per-user cache directory. */
 export function defaultCacheFolder(): string {
   const { XDG_CACHE_HOME, LOCALAPPDATA } = process.env
   if (process.platform === 'win32' && LOCALAPPDATA) return join(LOCALAPPDATA, 'fenbu', 'Cache')

@@ -9,11 +9,11 @@ export type RegistryErrorCode =
   | 'REGISTRY_CACHE_CORRUPT'
   | 'REGISTRY_CACHE_FAILED'
 
-/** Errors of finding and announcing instances. */
+/** Errors of service registration and discovery. */
 export const REGISTRY_ERRORS: ErrorTable<RegistryErrorCode> = {
   REGISTRY_URL_INVALID: {
     outcome: 'not-executed',
-    meaning: 'The URL of a registry cannot be understood.',
+    meaning: 'The registry URL cannot be parsed.',
     remedy:
       'Write zookeeper://host:port/path, fenbu://host:port, or static:service=host:port,host:port;other=…',
   },
@@ -21,12 +21,12 @@ export const REGISTRY_ERRORS: ErrorTable<RegistryErrorCode> = {
     outcome: 'unknown',
     meaning: 'The registry did not answer in time.',
     remedy:
-      'Check that it runs, that the URL is right, and whether it wants TLS with a certificate. Calls go on with the last list; a registration that could not be removed ends with its session.',
+      'Check that it is running, that the URL is correct, and whether it requires TLS or a client certificate. Calls continue with the last list; a registration that could not be removed expires with its session.',
   },
   REGISTRY_REFUSED: {
     outcome: 'not-executed',
-    meaning: 'The registry answered, and refused: missing rights, or a limit of its own.',
-    remedy: 'The cause says why; grant the right, or use another path in the URL.',
+    meaning: 'The registry rejected the request because of missing permissions or one of its limits.',
+    remedy: 'See the cause; grant the permission, or use another path in the URL.',
   },
   REGISTRY_DEREGISTERED: {
     outcome: 'not-executed',
@@ -42,12 +42,13 @@ export const REGISTRY_ERRORS: ErrorTable<RegistryErrorCode> = {
     outcome: 'not-executed',
     meaning:
       'The cache file of a registry is damaged or of another format; it was ignored and will be rewritten.',
-    remedy: 'Nothing needs to be done; if it happens again, look at the disk and at who else writes there.',
+    remedy:
+      'No action is needed. If it recurs, check the disk and whether another program writes to the file.',
   },
   REGISTRY_CACHE_FAILED: {
     outcome: 'not-executed',
     meaning:
-      'The cache file could not be read or written; this process cannot start without the registry later.',
+      'The cache file could not be read or written, so the application cannot start during a registry outage.',
     remedy: 'Give the process a writable cacheFolder, or turn the cache off with cacheFolder: false.',
   },
 }

@@ -29,7 +29,7 @@ export async function openRegistry(given: string | URL, options: RegistryOptions
     default:
       throw registryError(
         'REGISTRY_URL_INVALID',
-        `${url} names no server that is running; connect() of fenbu starts embedded servers`,
+        `${url} is not a running server; use connect() of fenbu to start an embedded one`,
       )
   }
 }

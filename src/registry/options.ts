@@ -9,31 +9,34 @@ import { type CoordinationClient, checkClientTls, type TlsOptions } from '../eng
 import { DEFAULT_ROOT } from './core/index.ts'
 
 export interface RegistryOptions {
-  /** Name of this application: applications on one machine have cache files of their own. Without one, no cache. */
+  /** Name of this application, which selects its cache file. Without a name there is no cache. */
   readonly app?: string
   /** Folder of the cache file, or false for none. Default: `fenbu` in the user's cache folder. */
   readonly cacheFolder?: string | false
-  /** How long a start waits for the registry before it goes on with the cached list, ms. Default 500. */
+  /** Time that startup waits for the registry before it falls back to the cached lists, in ms. Default 500. */
   readonly cacheTimeoutMs?: number
   /** @deprecated Use `cacheTimeoutMs`, which wins if both are given. */
   readonly cachePatienceMs?: number
-  /** First folder in the tree. Default `fenbu`. Applications with different roots do not see each other. */
+  /** Top-level znode. Default `fenbu`. Applications with different roots do not see each other. */
   readonly root?: string
-  /** Shortest time between two readings of a list, ms; changes in between come together. Default 100. */
+  /** Shortest interval between two reads of a list, in ms; changes in between are coalesced. Default 100. */
   readonly coalesceMs?: number
-  /** Interval at which own registrations and watched lists are checked even if nothing seems to happen, ms. Default 10 000. */
+  /** Interval at which own registrations and watched lists are verified even without events, in ms. Default 10 000. */
   readonly verifyMs?: number
-  /** How long a list that lost more than half of its instances is doubted, ms. Default 10 000; shorter than the providers' reconnection lets a loss of the registry's own through. */
+  /**
+   * Time for which the previous list is kept after more than half of the instances vanished, in ms. Default 10 000. If
+   * it is shorter than the providers' reconnection time, a registry restart empties the list.
+   */
   readonly confirmGraceMs?: number
-  /** How long `register` waits for the registry to confirm before it fails and withdraws, ms. Default 10 000. */
+  /** Timeout of `register`, after which the registration is withdrawn, in ms. Default 10 000. */
   readonly registerTimeoutMs?: number
-  /** How long `update` and `deregister` wait for the registry to confirm, ms. Default 3 000. */
+  /** Timeout of `update` and `deregister`, in ms. Default 3 000. */
   readonly changeTimeoutMs?: number
-  /** How long a registration outlives its process, ms; the registry may bring it into its own limits. Default 10 000. */
+  /** Time after which the registrations of a dead process expire, in ms; the registry may clamp it. Default 10 000. */
   readonly sessionTimeoutMs?: number
-  /** Speaks TLS with the servers of `zookeeper:` and `fenbu:`: `ca` to check them, `cert` and `key` to be known by. */
+  /** Enables TLS for `zookeeper:` and `fenbu:`. `ca` verifies the servers; `cert` and `key` identify this client. */
   readonly tls?: TlsOptions
-  /** A client that is used instead of a connection of the registry's own; it is not closed. */
+  /** An existing client to use instead of a new connection. The registry does not close it. */
   readonly coordination?: CoordinationClient
 }
 

@@ -9,11 +9,11 @@ import {
   pick,
 } from './core/index.ts'
 
-/** 64 random bits: no two registrations of a service meet by chance. */
+/** 64 random bits, which makes a collision within a service negligible. */
 const ID_BYTES = 8
 const DESCRIPTION_FIELDS = ['service', 'host', 'port', 'version', 'group', 'weight', 'zone', 'metadata']
 
-/** Fills and checks what a provider says of itself. Throws `OPTION_INVALID`, `OPTION_UNKNOWN`. */
+/** Validates a description and fills in its defaults. Throws `OPTION_INVALID` or `OPTION_UNKNOWN`. */
 export function newInstance(description: InstanceDescription): Instance {
   checkKnownOptions('register', description, DESCRIPTION_FIELDS)
   return checked('register', {
@@ -37,7 +37,7 @@ export function changedInstance(instance: Instance, change: InstanceChange): Ins
   return checked('update', { ...instance, weight, state })
 }
 
-/** Refuses a name at the door that no registration could have. */
+/** Rejects a service name that no registration could have. */
 export function checkServiceName(where: string, service: unknown): string {
   if (!INSTANCE_FIELDS.service.check(service))
     throw invalidOption(where, 'service', service, INSTANCE_FIELDS.service.allowed)

@@ -17,7 +17,7 @@ export type {
   ListSource,
 } from './core/index.ts'
 
-/** A call that may wait. */
+/** Options of a call that waits for the registry. */
 export interface WaitOptions {
   /** Aborting rejects with the signal's reason. */
   readonly signal?: AbortSignal
@@ -25,20 +25,20 @@ export interface WaitOptions {
   readonly timeoutMs?: number
 }
 
-/** A registration that keeps itself true: it comes back after every loss of the registry, until deregistered. */
+/** A self-healing registration: it is re-created after every session loss, until it is deregistered. */
 export interface Registration {
-  /** As it was last confirmed. */
+  /** The last confirmed state. */
   readonly instance: Instance
   /**
-   * Changes what consumers see; resolves once it was read back. Fails with `REGISTRY_UNREACHABLE` when the registry
-   * does not confirm it in time (default `changeTimeoutMs`; the change is not forgotten: it is made when the registry is back), and with
-   * `REGISTRY_DEREGISTERED`.
+   * Changes the weight or state, and resolves once the change was read back. Fails with `REGISTRY_DEREGISTERED`, or
+   * with `REGISTRY_UNREACHABLE` after the timeout (default `changeTimeoutMs`); the change is then still applied when
+   * the registry is back.
    */
   update(change: InstanceChange, options?: WaitOptions): Promise<void>
   /**
-   * Removes it; idempotent. An instance that is up is shown as draining for two readings (`coalesceMs`) first, so
-   * that consumers do not take its end for a loss of the registry. Fails with `REGISTRY_UNREACHABLE` (outcome
-   * unknown) when the registry does not answer: it is removed when the registry is back, or ends with the session.
+   * Removes the registration; idempotent. An instance that is up is first shown as draining for twice `coalesceMs`, so
+   * that consumers do not mistake its removal for registry data loss. Fails with `REGISTRY_UNREACHABLE` if the registry
+   * does not answer; the registration is then removed later, or expires with the session.
    */
   deregister(): Promise<void>
 }
@@ -49,9 +49,9 @@ export interface ServiceWatch extends AsyncIterable<InstanceList> {
   readonly current: InstanceList | undefined
   /** Resolves with the first list (live or cached); rejects when the registry refuses. Default time limit: none. */
   ready(options?: WaitOptions): Promise<InstanceList>
-  /** Calls `listener` with every later list, full each time. Returns the unsubscription. */
+  /** Calls `listener` with the complete list after each change. Returns a function that unsubscribes. */
   subscribe(listener: (list: InstanceList) => void): () => void
-  /** Iterators end, listeners hear nothing more. Other watches of the service go on. */
+  /** Ends the iterators and removes the listeners. Other watches of the service continue. */
   close(): void
 }
 
@@ -64,21 +64,20 @@ export interface RegistryStatus {
   readonly cache: 'off' | 'empty' | 'filled'
   /** Own registrations, and how many of them were read back in the present session. */
   readonly registrations: { readonly total: number; readonly verified: number }
-  /** Services whose list is not live at the moment, and what it is instead. */
+  /** Services whose list is not live at the moment, with the source of each list. */
   readonly doubtful: Readonly<Record<string, 'cached' | 'kept'>>
-  /** Records that were not taken, counted by reason; anyone may write into a registry. */
+  /** Number of invalid records that were ignored, by reason. */
   readonly ignored: Readonly<Record<IgnoredReason, number>>
-  /** The last thing that went wrong, for people; undefined once all is well again. */
+  /** Message of the latest unresolved error; undefined if there is none. */
   readonly problem: string | undefined
 }
 
-/** Finds the instances of services and announces one's own. Every driver meets the same contract test. */
+/** Service registration and discovery. Every driver passes the same contract test. */
 export interface Registry extends AsyncClosable {
   /**
-   * Resolves once the registry has confirmed it and the registration was read back. Fails with
-   * `REGISTRY_UNREACHABLE` after the time limit (default `registerTimeoutMs`; outcome unknown) and with the signal's
-   * reason: the attempt is withdrawn then, and what it may have left ends with the session. Fails with
-   * `REGISTRY_REFUSED` when the registry refuses.
+   * Registers an instance, and resolves once the registration was read back. Fails with `REGISTRY_REFUSED`, with the
+   * signal's reason, or with `REGISTRY_UNREACHABLE` after the timeout (default `registerTimeoutMs`). A failed
+   * registration is withdrawn, or expires with the session.
    */
   register(description: InstanceDescription, options?: WaitOptions): Promise<Registration>
   /** Watches of the same service share one subscription. */
@@ -88,6 +87,6 @@ export interface Registry extends AsyncClosable {
   status(): RegistryStatus
   /** Resolves once the registry has answered. Default time limit: none. */
   ready(options?: WaitOptions): Promise<void>
-  /** Deregisters everything of this process and lets the registry go. */
+  /** Removes all registrations of this registry and closes its connection. */
   close(): Promise<void>
 }

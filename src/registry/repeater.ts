@@ -1,6 +1,6 @@
 /**
- * Runs one piece of work again and again, never twice at a time: at once when it is kicked (but no sooner than
- * `gapMs` after the start of the last run), otherwise after the pause that the last run asked for.
+ * Runs a task repeatedly, never concurrently. The next run starts after the delay that the last one returned, or on
+ * `kick`, but at least `gapMs` after the start of the last one.
  */
 export class Repeater {
   readonly #work: () => Promise<number>
@@ -11,20 +11,20 @@ export class Repeater {
   #kicked = false
   #stopped = false
 
-  /** `work` handles its own errors and returns the pause before the next run, ms. */
+  /** `work` handles its own errors, and returns the delay before the next run in ms. */
   constructor(work: () => Promise<number>, gapMs = 0) {
     this.#work = work
     this.#gapMs = gapMs
   }
 
-  /** There is something to do: a run that starts from now on will see it. */
+  /** Requests a run that starts after this call. */
   kick(): void {
     if (this.#stopped) return
     if (this.#running) this.#kicked = true
     else this.#schedule(0)
   }
 
-  /** No further run starts; resolves when the one under way has ended. */
+  /** Prevents further runs, and resolves when the current one has ended. */
   async stop(): Promise<void> {
     this.#stopped = true
     clearTimeout(this.#timer)

@@ -7,8 +7,8 @@ import { withinTime } from './time-limit.ts'
 import { Waiter } from './waiter.ts'
 
 /**
- * The newest list of one service, and everyone who wants to hear of it. Lists are full, so an iterator that is
- * slower than the changes gets the newest one next, and nothing queues up.
+ * The newest list of one service, and its watches. Lists are complete, so a slow iterator skips to the newest one and
+ * nothing queues up.
  */
 export class ServiceList {
   readonly #service: string
@@ -35,7 +35,7 @@ export class ServiceList {
     for (const watch of [...this.#watches]) watch.deliver(this.#current)
   }
 
-  /** The registry refuses to show the list: whoever waits for the first one is told. */
+  /** Reports that the registry refuses the listing, which rejects the callers that wait for a first list. */
   fail(error: unknown): void {
     this.#failed = error
     if (this.#current === undefined) for (const watch of [...this.#watches]) watch.refuse(error)
@@ -62,7 +62,7 @@ class Watch implements ServiceWatch {
   readonly #listeners = new Set<(list: InstanceList) => void>()
   /** Waiting for the first list. */
   readonly #waiters = new Set<Waiter<InstanceList>>()
-  /** One for all who wait without a signal: during an outage there may be a call for every millisecond. */
+  /** Shared by all callers without a signal, because an outage can leave very many calls waiting. */
   #shared: Waiter<InstanceList> | undefined
   /** Iterators that have seen the newest list and wait for the next, or the end. */
   #wakeups: (() => void)[] = []
@@ -165,7 +165,7 @@ class Watch implements ServiceWatch {
   }
 }
 
-/** What a listener throws is its own affair: an uncaught exception, and the others hear the list. */
+/** Rethrows a listener's error as an uncaught exception, so that the other listeners still get the list. */
 function notify(listener: (list: InstanceList) => void, list: InstanceList): void {
   try {
     listener(list)

@@ -8,9 +8,9 @@ import { ServiceList } from './service-list.ts'
 import { noneIgnored } from './status.ts'
 
 /**
- * Addresses that are known beforehand: `static:order=127.0.0.1:7001,127.0.0.1:7002;stock=10.0.0.5:7003`.
- * A version other than 1.0.0 follows the name: `order@1.2.0=…`. Names are percent-encoded where they contain `=`,
- * `;`, `,` or `@`. Lists never change; registering succeeds and tells nobody.
+ * Creates a registry of fixed addresses: `static:order=127.0.0.1:7001,127.0.0.1:7002;stock=10.0.0.5:7003`. A version
+ * other than 1.0.0 follows the name: `order@1.2.0=…`. Names that contain `=`, `;`, `,` or `@` are percent-encoded.
+ * Lists never change; registering succeeds and has no effect.
  */
 export function openStaticRegistry(url: string): Registry {
   return new StaticRegistry(url, parseStaticUrl(url))

@@ -1,8 +1,8 @@
 import { onAbort } from '../base/index.ts'
 
 /**
- * Waits at most `timeoutMs`: `wait` gets a signal that aborts then, and when `signal` does. Fails with what `late`
- * makes, with the signal's reason, or with what `wait` fails with.
+ * Runs `wait` with a signal that aborts after `timeoutMs` or with `signal`. Rejects with the error that `late` creates,
+ * the signal's reason, or the error of `wait`.
  */
 export async function withinTime<Value>(
   { signal, timeoutMs }: { readonly signal?: AbortSignal | undefined; readonly timeoutMs: number },

@@ -1,11 +1,11 @@
-/** A promise that someone settles later, unless its signal aborts first; then it rejects with the signal's reason. */
+/** A deferred promise that rejects with the signal's reason if the signal aborts first. */
 export class Waiter<Value> {
   readonly promise: Promise<Value>
   #resolve: (value: Value) => void = () => {}
   #reject: (error: unknown) => void = () => {}
   readonly #settled: () => void
 
-  /** `settled` is called once, however it ends. */
+  /** `settled` is called when the promise settles for any reason. */
   constructor(signal: AbortSignal | undefined, settled: (waiter: Waiter<Value>) => void) {
     this.promise = new Promise((resolve, reject) => {
       this.#resolve = resolve

@@ -64,7 +64,7 @@ describe('fenbu id', () => {
     })
     expect(await fenbu('id', 'inspect', 'HHKB')).toMatchObject({
       exitCode: EXIT.FAILED,
-      stderr: expect.stringContaining('looks like no id'),
+      stderr: expect.stringContaining('is not an id'),
     })
   })
 })

@@ -7,7 +7,7 @@ import { startServer } from '../../src/testing/index.ts'
 describe('the URL of an engine', () => {
   it.each([
     ['redis://cache', 'ENGINE_WRONG_ROLE', 'redis: cannot serve as coordination'],
-    ['consul://c1:8500', 'ENGINE_NOT_AVAILABLE', 'does not speak consul:'],
+    ['consul://c1:8500', 'ENGINE_NOT_AVAILABLE', 'does not support consul:'],
     ['amqps://user:secret@rabbit/shop', 'ENGINE_WRONG_ROLE', 'amqps://rabbit/shop'],
     ['zookeper://zk1', 'ENGINE_SCHEME_UNKNOWN', 'zookeeper://zk1:2181'],
     ['constructor:x', 'ENGINE_SCHEME_UNKNOWN', 'no engine constructor:'],
@@ -47,7 +47,7 @@ describe('the URL of an engine', () => {
 })
 
 describe('an engine', () => {
-  it('says that nobody answers, and where', async () => {
+  it('reports an unreachable engine with its address', async () => {
     const server = createServer((socket) => socket.destroy())
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     onTestFinished(() => void server.close())
@@ -90,7 +90,7 @@ describe('an engine', () => {
     await Promise.all([later.close(), other.close()])
   })
 
-  it('gives each user a handle whose end is nobody else’s', async () => {
+  it('gives each user a handle that closes independently', async () => {
     const server = await startServer({ only: ['coordination'] })
     onTestFinished(() => server.close())
     const [one, two] = [await openCoordinationEngine(server.url), await openCoordinationEngine(server.url)]

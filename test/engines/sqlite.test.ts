@@ -31,7 +31,7 @@ describe('a connection to an SQLite file, whatever the driver', () => {
     const connection = await opened()
     const text = `select ? as a, '?' as [b?], ?3 as c, $2 as \`d?\`, /* ? */ ? as e`
     expect(connection.query(text, [1, 2, 3, 4]).rows).toEqual([{ a: 1, 'b?': '?', c: 3, 'd?': 2, e: 4 }])
-    expect(() => connection.query('select ?')).toThrow('has places for 1 values, and was given 0')
+    expect(() => connection.query('select ?')).toThrow('has 1 parameters, but was given 0 values')
   })
 
   it('names the folder that is missing', async () => {

@@ -45,7 +45,7 @@ const secretQueries = fc
   .map(([name, odd]) => `${name}=geheim${odd}nis`)
 
 describe.each(Object.entries(READERS))('%s', (_what, read) => {
-  it('takes a URL or refuses it with a code, and never tells the password', () => {
+  it('takes a URL or refuses it with a code, and never reveals the password', () => {
     fc.assert(
       fc.property(schemes, passwords, hosts, (scheme, password, host) => {
         expect(refusalOf(() => read(`${scheme}user:${password}@${host}`))).not.toMatch(/geheim|nis/)

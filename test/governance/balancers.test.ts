@@ -112,7 +112,7 @@ describe('round robin', () => {
 })
 
 describe('least active', () => {
-  it('is always one that has the fewest under way for its weight', () => {
+  it('is always one that has the fewest calls in flight for its weight', () => {
     fc.assert(
       fc.property(
         fc.array(fc.record({ weight: fc.integer({ min: 1, max: 10 }), active: fc.nat(20) }), {
@@ -162,7 +162,7 @@ describe('two choices by latency and load', () => {
     expect(chosen.get('m0')).toBeGreaterThan(300)
   })
 
-  it('spreads what is under way evenly over equal instances', () => {
+  it('spreads calls in flight evenly over equal instances', () => {
     fc.assert(
       fc.property(fc.integer({ min: 2, max: 50 }), fc.nat(), (count, seed) => {
         const choices = members(count)
@@ -243,7 +243,7 @@ describe('consistent hashing', () => {
     expect(placesOf(choices.toReversed())).toEqual(placesOf(choices))
   })
 
-  it('moves only the keys of whoever comes or goes', () => {
+  it('moves only the keys of an added or removed instance', () => {
     fc.assert(
       fc.property(
         fc.uniqueArray(

@@ -33,17 +33,17 @@ function allowance(left: number): RetryAllowance & { readonly taken: number } {
 
 describe('failover', () => {
   it.each`
-    what                                          | surelyNotRun | idempotent | attempt | untried  | pushBackMs   | leftMs | budget | expected
-    ${'surely did not run'}                       | ${true}      | ${false}   | ${1}    | ${true}  | ${undefined} | ${100} | ${1}   | ${'retry 0'}
-    ${'may have run'}                             | ${false}     | ${false}   | ${1}    | ${true}  | ${undefined} | ${100} | ${1}   | ${'fail'}
-    ${'may have run and is idempotent'}           | ${false}     | ${true}    | ${1}    | ${true}  | ${undefined} | ${100} | ${1}   | ${'retry 0'}
-    ${'was the last attempt'}                     | ${true}      | ${true}    | ${3}    | ${true}  | ${undefined} | ${100} | ${1}   | ${'fail'}
-    ${'has no time left'}                         | ${true}      | ${true}    | ${1}    | ${true}  | ${undefined} | ${0}   | ${1}   | ${'fail'}
-    ${'has no budget left'}                       | ${true}      | ${true}    | ${1}    | ${true}  | ${undefined} | ${100} | ${0}   | ${'fail'}
-    ${'was pushed back, with others to try'}      | ${true}      | ${false}   | ${1}    | ${true}  | ${50}        | ${100} | ${1}   | ${'retry 0'}
-    ${'was pushed back, with nobody else to try'} | ${true}      | ${false}   | ${1}    | ${false} | ${50}        | ${100} | ${1}   | ${'retry 50'}
-    ${'was pushed back beyond its deadline'}      | ${true}      | ${false}   | ${1}    | ${false} | ${100}       | ${100} | ${1}   | ${'fail'}
-    ${'was told never to try again'}              | ${true}      | ${true}    | ${1}    | ${true}  | ${NEVER}     | ${100} | ${1}   | ${'fail'}
+    what                                         | surelyNotRun | idempotent | attempt | untried  | pushBackMs   | leftMs | budget | expected
+    ${'surely did not run'}                      | ${true}      | ${false}   | ${1}    | ${true}  | ${undefined} | ${100} | ${1}   | ${'retry 0'}
+    ${'may have run'}                            | ${false}     | ${false}   | ${1}    | ${true}  | ${undefined} | ${100} | ${1}   | ${'fail'}
+    ${'may have run and is idempotent'}          | ${false}     | ${true}    | ${1}    | ${true}  | ${undefined} | ${100} | ${1}   | ${'retry 0'}
+    ${'was the last attempt'}                    | ${true}      | ${true}    | ${3}    | ${true}  | ${undefined} | ${100} | ${1}   | ${'fail'}
+    ${'has no time left'}                        | ${true}      | ${true}    | ${1}    | ${true}  | ${undefined} | ${0}   | ${1}   | ${'fail'}
+    ${'has no budget left'}                      | ${true}      | ${true}    | ${1}    | ${true}  | ${undefined} | ${100} | ${0}   | ${'fail'}
+    ${'was pushed back, with others to try'}     | ${true}      | ${false}   | ${1}    | ${true}  | ${50}        | ${100} | ${1}   | ${'retry 0'}
+    ${'was pushed back, with no other instance'} | ${true}      | ${false}   | ${1}    | ${false} | ${50}        | ${100} | ${1}   | ${'retry 50'}
+    ${'was pushed back beyond its deadline'}     | ${true}      | ${false}   | ${1}    | ${false} | ${100}       | ${100} | ${1}   | ${'fail'}
+    ${'was forbidden to retry'}                  | ${true}      | ${true}    | ${1}    | ${true}  | ${NEVER}     | ${100} | ${1}   | ${'fail'}
   `('of an attempt that $what: $expected', (row) => {
     const budget = allowance(row.budget)
     const step = failoverStep(
@@ -65,14 +65,14 @@ describe('the modes without a second attempt', () => {
 
 describe('failback', () => {
   it.each`
-    what                                      | attempt                 | surelyNotRun | idempotent | waiting                 | pushBackMs   | expected
-    ${'is made again in the background'}      | ${1}                    | ${true}      | ${false}   | ${0}                    | ${undefined} | ${FAILBACK_DELAY_MS}
-    ${'is made again if it is idempotent'}    | ${FAILBACK_RETRIES}     | ${false}     | ${true}    | ${0}                    | ${undefined} | ${FAILBACK_DELAY_MS}
-    ${'is not made again if it may have run'} | ${1}                    | ${false}     | ${false}   | ${0}                    | ${undefined} | ${undefined}
-    ${'is given up after its attempts'}       | ${FAILBACK_RETRIES + 1} | ${true}      | ${true}    | ${0}                    | ${undefined} | ${undefined}
-    ${'is given up if too many wait'}         | ${1}                    | ${true}      | ${true}    | ${FAILBACK_WAITING_MAX} | ${undefined} | ${undefined}
-    ${'waits as long as it is told'}          | ${1}                    | ${true}      | ${true}    | ${0}                    | ${20_000}    | ${20_000}
-    ${'is given up if it is told'}            | ${1}                    | ${true}      | ${true}    | ${0}                    | ${NEVER}     | ${undefined}
+    what                                   | attempt                 | surelyNotRun | idempotent | waiting                 | pushBackMs   | expected
+    ${'is retried in the background'}      | ${1}                    | ${true}      | ${false}   | ${0}                    | ${undefined} | ${FAILBACK_DELAY_MS}
+    ${'is retried if it is idempotent'}    | ${FAILBACK_RETRIES}     | ${false}     | ${true}    | ${0}                    | ${undefined} | ${FAILBACK_DELAY_MS}
+    ${'is not retried if it may have run'} | ${1}                    | ${false}     | ${false}   | ${0}                    | ${undefined} | ${undefined}
+    ${'is given up after its attempts'}    | ${FAILBACK_RETRIES + 1} | ${true}      | ${true}    | ${0}                    | ${undefined} | ${undefined}
+    ${'is given up if too many wait'}      | ${1}                    | ${true}      | ${true}    | ${FAILBACK_WAITING_MAX} | ${undefined} | ${undefined}
+    ${'waits for the retry-after'}         | ${1}                    | ${true}      | ${true}    | ${0}                    | ${20_000}    | ${20_000}
+    ${'is given up on push-back'}          | ${1}                    | ${true}      | ${true}    | ${0}                    | ${NEVER}     | ${undefined}
   `('$what', ({ attempt, surelyNotRun, idempotent, waiting, pushBackMs, expected }) => {
     const step = failbackStep({ attempt, surelyNotRun, pushBackMs }, idempotent, waiting)
     expect(step).toEqual(expected === undefined ? { type: 'ignore' } : { type: 'later', afterMs: expected })
@@ -90,7 +90,7 @@ describe('forking', () => {
     expect(forkingWidth(forks, instances, idempotent)).toBe(width)
   })
 
-  it('takes the first answer, and fails when nobody is left who could give one', () => {
+  it('takes the first answer, and fails when no attempt is left', () => {
     fc.assert(
       fc.property(fc.array(fc.boolean(), { minLength: 1, maxLength: 5 }), (answers) => {
         const race = new Race()
@@ -105,7 +105,7 @@ describe('forking', () => {
 })
 
 describe('broadcast', () => {
-  it('is complete when everyone has ended, and hides nobody', () => {
+  it('is complete when all instances have answered, and reports each', () => {
     const broadcast = new Broadcast(['a', 'b', 'c'])
     broadcast.onAnswer('b', 1)
     broadcast.onFailure('a', 'broken')

@@ -15,7 +15,7 @@ describe('a bulkhead', () => {
   const bulkhead = (options: BulkheadOptions): Bulkhead<object> =>
     new Bulkhead(resolveBulkheadOptions('bulkhead', options))
 
-  it('has so many places, and so many that wait for one; whoever came first is next', () => {
+  it('limits permits and waiters, and serves waiters in FIFO order', () => {
     const one = bulkhead({ maxConcurrent: 1, maxQueued: 2 })
     const [first, second] = [{}, {}]
     expect([one.enter(), one.enter()]).toEqual([true, false])
@@ -26,7 +26,7 @@ describe('a bulkhead', () => {
     expect(one.running).toBe(0)
   })
 
-  it('forgets whoever gave up, unless the place is theirs already', () => {
+  it('removes a waiter that gave up, unless it already has a permit', () => {
     const one = bulkhead({ maxConcurrent: 1, maxQueued: 2 })
     const [first, second] = [{}, {}]
     one.enter()
@@ -37,7 +37,7 @@ describe('a bulkhead', () => {
     expect(one.giveUp(second)).toBe(false)
   })
 
-  it('never has more under way than places, never leaves one empty while somebody waits', () => {
+  it('never exceeds its permits, and never leaves one free while a call waits', () => {
     const steps = fc.array(fc.constantFrom('come', 'leave', 'give up'), { maxLength: 200, size: 'max' })
     fc.assert(
       fc.property(steps, fc.integer({ min: 1, max: 4 }), fc.integer({ min: 0, max: 4 }), (script, c, q) => {
@@ -65,7 +65,7 @@ describe('a bulkhead', () => {
   it.each<[unknown, RegExp]>([
     [{}, /bulkhead.maxConcurrent is undefined/],
     [{ maxConcurrent: 4, maxWaitMs: 100 }, /maxWaitMs without maxQueued/],
-    [{ maxConcurrent: 0, maxQueued: 3 }, /would wait in vain/],
+    [{ maxConcurrent: 0, maxQueued: 3 }, /would never run/],
   ])('refuses %j', (options, message) => {
     expect(() => resolveBulkheadOptions('bulkhead', options)).toThrow(message)
   })

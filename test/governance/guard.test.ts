@@ -135,7 +135,7 @@ describe('a guard with a bulkhead', () => {
     const runs = [guard.run(() => first.promise), guard.run(() => 'second')]
     world.pass(30)
     const third = guard.run(() => 'third')
-    await expect(guard.run(neverCalled)).rejects.toThrow('1 calls are under way and 2 waiting')
+    await expect(guard.run(neverCalled)).rejects.toThrow('1 calls are in flight and 2 waiting')
     first.resolve('first')
     expect(await runs[0]).toBe('first')
     expect(await runs[1]).toBe('second')
@@ -162,7 +162,7 @@ it('gives the place of a call back that a later check refuses', async () => {
 describe('a guard with a breaker', () => {
   const BREAKER = { minCalls: 2, openMs: 1_000, probes: 1 }
 
-  it('fails fast while it is open, tries again, and tells of each change', async () => {
+  it('fails fast while it is open, tries again, and reports each change', async () => {
     const world = new FakeWorld()
     const events: GuardEvent[] = []
     const guard = govern({ breaker: BREAKER, on: (event) => events.push(event) }, world)
@@ -305,7 +305,7 @@ describe('a guard that retries', () => {
   }
   const busy = new FenbuError('TEST_BUSY', 'not-executed', 'busy')
 
-  it('calls again what surely did not run, after pauses that double and are spread by chance', async () => {
+  it('retries what certainly did not run, with exponential backoff and jitter', async () => {
     const world = new FakeWorld()
     const events: GuardEvent[] = []
     const guard = govern({ retry: { delayMs: 100 }, on: (event) => events.push(event) }, world)
@@ -325,7 +325,7 @@ describe('a guard that retries', () => {
     expect(guard.status()).toMatchObject({ calls: 1, retries: 2, failed: 2, succeeded: 1 })
   })
 
-  it('does not call again what may have run, unless it is told that this does no harm', async () => {
+  it('does not retry what may have run, unless `when` allows it', async () => {
     const world = new FakeWorld()
     const { fn, calls } = flaky(1, new Error('lost'))
     await expect(govern({ retry: {} }, world).run(fn)).rejects.toThrow('lost')
@@ -367,12 +367,12 @@ describe('a guard that retries', () => {
     const guard = govern({ timeoutMs: 100, retry: { delayMs: 60 } }, world)
     let calls = 0
     const failed = guard.run(() => (++calls === 1 ? Promise.reject(busy) : new Promise(() => {})))
-    const told = failed.catch((error: unknown) => error)
+    const rejection = failed.catch((error: unknown) => error)
     await settled()
     await world.passed(45)
     expect(calls).toBe(2)
     await world.passed(55)
-    expect(await told).toMatchObject({ code: 'GOVERNANCE_TIMEOUT', outcome: 'unknown' })
+    expect(await rejection).toMatchObject({ code: 'GOVERNANCE_TIMEOUT', outcome: 'unknown' })
     expect(world.pending).toBe(0)
   })
 

@@ -65,7 +65,7 @@ describe('a guard that hedges', () => {
     expect(guard.status()).toMatchObject({ succeeded: 1, refused: { GOVERNANCE_BULKHEAD_FULL: 1 } })
   })
 
-  it('ends both when the time is over or the caller gives up, and counts that once', async () => {
+  it('ends both on a timeout or an abort, and counts that once', async () => {
     const world = new FakeWorld()
     const guard = govern({ ...HEDGE, timeoutMs: 100 }, world)
     const late = new Calls()
@@ -87,7 +87,7 @@ describe('a guard that hedges', () => {
     expect(world.pending).toBe(0)
   })
 
-  it('retries after both have failed, and tells the function which attempt it is', async () => {
+  it('retries after both have failed, and passes the attempt number to the function', async () => {
     const world = new FakeWorld()
     const guard = govern({ ...HEDGE, retry: { when: () => true, delayMs: 10 } }, world)
     const calls = new Calls()

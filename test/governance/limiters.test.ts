@@ -91,7 +91,7 @@ describe('a sliding window', () => {
     expect(window.take(999 + retryAfterMsOf(refused))).toBe(0)
   })
 
-  it('admits in no span of its length more than its number, and refuses nobody for what is long past', () => {
+  it('admits in no span of its length more than its number, and does not count expired permits', () => {
     fc.assert(
       fc.property(
         arrivals,
@@ -204,7 +204,7 @@ describe('every limiter', () => {
     { type: 'warm-up', perSecond: 7, warmUpMs: 2_000, maxWaitMs: 200 },
   ]
 
-  it.each(EVERY)('$type admits whoever waited for as long as it was told, and nobody sooner', (options) => {
+  it.each(EVERY)('$type admits a call after its retry-after, and not sooner', (options) => {
     const crowded = arrivalsWithin(20)
     fc.assert(
       fc.property(fc.oneof(arrivals, crowded), (calls) => {
@@ -254,7 +254,7 @@ describe('limits per key', () => {
     expect(keyed.take(0, 'a')).toBeLessThan(0)
   })
 
-  it('let nobody win by inventing keys: at the bound newcomers share one limit, until a key rests', () => {
+  it('cannot be bypassed by inventing keys: at the bound new keys share one limit, until a key is idle', () => {
     const keyed = makeKeyedLimiter(
       resolveLimitOptions('limit', { type: 'token-bucket', perSecond: 1, burst: 1 }),
       2,

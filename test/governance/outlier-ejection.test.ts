@@ -94,7 +94,7 @@ describe('an instance that answers with nothing but failures', () => {
   })
 })
 
-it('whatever happens, no more than a tenth is ejected (one always may), and somebody is left to call', () => {
+it('no more than a tenth is ever ejected (one always may be), and an instance is left to call', () => {
   const anyEnd = fc.record({
     at: fc.nat(29),
     outcome: fc.constantFrom<AttemptOutcome>('ok', 'error', 'error', 'late', 'failed', 'refused'),

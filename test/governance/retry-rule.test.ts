@@ -10,7 +10,7 @@ it('tries a call again only if it surely did not run, or running it twice does n
   expect(mayRetry({ attempt, surelyNotRun: true }, { retries, idempotent: false })).toBe(true)
 })
 
-it('tries a call no more often than it was told to', () => {
+it('retries a call no more often than configured', () => {
   const policy = { retries: 2, idempotent: true }
   expect(mayRetry({ attempt: 2, surelyNotRun: true }, policy)).toBe(true)
   expect(mayRetry({ attempt: 3, surelyNotRun: true }, policy)).toBe(false)

@@ -21,10 +21,7 @@ function governed(members: readonly Member[], options: GovernanceOptions<Member>
   const picks = (call?: RoutedCall, count = 200): Map<string, number> => {
     nowMs += HEALTH_POLL_MS
     return tally(
-      Array.from(
-        { length: count },
-        () => governance.pick(nowMs, random, [], undefined, call)?.id ?? 'nobody',
-      ),
+      Array.from({ length: count }, () => governance.pick(nowMs, random, [], undefined, call)?.id ?? 'none'),
     )
   }
   const called = (call?: RoutedCall): string[] => [...picks(call).keys()].sort()
@@ -51,7 +48,7 @@ describe('a lane', () => {
 
   it('without instances of its own is served by the main one, never by another lane', () => {
     expect(governed(lanes).called(call({ tag: 'blue' }))).toEqual(['a', 'b'])
-    expect(governed(lanes.slice(2)).called(call())).toEqual(['nobody'])
+    expect(governed(lanes.slice(2)).called(call())).toEqual(['none'])
   })
 })
 
@@ -94,10 +91,10 @@ describe('a rule', () => {
     expect(governed(pool, { rules: [{ to: [target] }] }).called(call())).toEqual(ids)
   })
 
-  it('that fits nobody lets everybody take the call, or refuses it', () => {
+  it('that fits no instance falls back to all, or refuses the call', () => {
     const to = [{ zone: 'nowhere' }]
     expect(governed(pool, { rules: [{ to }] }).called(call())).toEqual(['r1', 'r2', 'w1'])
-    expect(governed(pool, { rules: [{ to, ifNone: 'refuse' }] }).called(call())).toEqual(['nobody'])
+    expect(governed(pool, { rules: [{ to, ifNone: 'refuse' }] }).called(call())).toEqual(['none'])
   })
 
   it('that matches first decides', () => {
@@ -218,7 +215,7 @@ describe('a zone', () => {
 })
 
 describe('a breaker', () => {
-  it('that is open keeps calls away, unless nobody else is left', () => {
+  it('that is open keeps calls away, unless no other instance is left', () => {
     const open = new Set(['a'])
     const { called } = governed([member('a'), member('b')], { permits: ({ id }) => !open.has(id) })
     expect(called()).toEqual(['b'])

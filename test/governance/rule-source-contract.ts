@@ -73,20 +73,20 @@ export function describeRuleSource(
     it('are no longer followed after it is closed, and those in force stay', async () => {
       const { source } = await open(timeoutRules(100))
       const rules = await source.ready()
-      let told = 0
-      source.subscribe(() => told++)
+      let notified = 0
+      source.subscribe(() => notified++)
       await source.close()
       await source.close()
       expect(source.current).toBe(rules)
-      expect(told).toBe(1)
+      expect(notified).toBe(1)
       expect(await source.ready()).toBe(rules)
     })
 
-    it('are told to every listener until it unsubscribes', async () => {
+    it('are reported to every listener until it unsubscribes', async () => {
       const { place, source } = await open(timeoutRules(100))
       await source.ready()
       const seen: (number | undefined)[] = []
-      const unsubscribe = source.subscribe((told) => seen.push(timeoutIn(told.current)))
+      const unsubscribe = source.subscribe((notified) => seen.push(timeoutIn(notified.current)))
       await place.offer(timeoutRules(200))
       await changed(source, () => timeoutIn(source.current) === 200)
       unsubscribe()

@@ -26,7 +26,7 @@ describeRuleSource('code', async (initial) => {
   const source = rulesFromCode(initial)
   return {
     open: async () => source,
-    // Wrong rules are the caller's own: it is told at once, by an exception.
+    // Invalid rules from code throw at once.
     offer: async (document) => {
       try {
         source.set(document)
@@ -92,7 +92,7 @@ describe('with a coordination tree', () => {
     let version = 1
     return {
       open: async () => rulesFromTree(client, { root }),
-      // As somebody would who writes there without the checks of the store.
+      // Writes directly, bypassing the validation of the store.
       offer: async (document) => {
         const record = { version: ++version, atMs: 0, document }
         await client.set(`/${root}/rules/current`, bytes(record))
@@ -100,7 +100,7 @@ describe('with a coordination tree', () => {
     }
   })
 
-  it('has no rules until somebody sets some, and follows from then on', async () => {
+  it('has no rules until some are set, and follows changes from then on', async () => {
     const root = freshRoot()
     const source = sourceOf(root)
     expect((await source.ready()).version).toBe(0)
@@ -142,7 +142,7 @@ describe('with a coordination tree', () => {
     await changed(source, () => timeoutIn(source.current) === 300)
   })
 
-  it('goes on when rules that nobody can read are replaced', async () => {
+  it('recovers when unreadable rules are replaced', async () => {
     const root = freshRoot()
     await storeOf(root).set(timeoutRules(100))
     await client.set(`/${root}/rules/current`, Uint8Array.of(0))
@@ -158,7 +158,7 @@ describe('with a coordination tree', () => {
     expect(await storeOf(root).get()).toBeUndefined()
   })
 
-  it('goes back to an earlier version under a new number, and tells which there are', async () => {
+  it('rolls back to an earlier version under a new number, and lists the versions', async () => {
     const root = freshRoot()
     const store = storeOf(root)
     await store.set(timeoutRules(100))
@@ -178,7 +178,7 @@ describe('with a coordination tree', () => {
     expect(versions.at(-1)).toBe(RULE_HISTORY_MAX + 5)
   })
 
-  it('lets one of two who change the rules at the same time win, and tells the other', async () => {
+  it('lets one of two concurrent changes win, and rejects the other', async () => {
     const store = storeOf(freshRoot())
     await store.set(timeoutRules(1))
     const results = await Promise.allSettled(

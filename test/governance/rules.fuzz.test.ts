@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { RuleBook, RulesError } from '../../src/governance/index.ts'
 
-/** With every field of a rule that there is; anybody who may write into the tree may change any of it. */
+/** Uses every field of a rule; any client with write access can change any of them. */
 const DOCUMENT = {
   format: 1,
   note: 'for people',

@@ -81,7 +81,7 @@ describe('rules', () => {
     [{ format: 2, rules: [] }, 'document.format is 2; allowed: 1'],
     [{ format: 1, rules: {} }, 'document.rules is an object; allowed: a list of up to 1000 rules'],
     [{ format: 1, rules: [], rulez: [] }, 'there is no option "rulez"'],
-    [document({ service: 'order' }), 'rules[0]: it selects calls and says nothing about them'],
+    [document({ service: 'order' }), 'rules[0]: it selects calls but sets nothing for them'],
     [
       document({ service: '*', timeoutMs: 1 }),
       'rules[0].service is "*"; allowed: a name, or left out for any',
@@ -115,7 +115,7 @@ describe('rules', () => {
     expect(() => RuleBook.of(input)).toThrow(RulesError)
   })
 
-  it('are told all their problems at once, each with its path', () => {
+  it('have all their problems reported at once, each with its path', () => {
     const error = caught(() =>
       RuleBook.of(document({ timeoutMs: 0 }, { limit: { ...LIMIT, burst: 'x' as never } })),
     )

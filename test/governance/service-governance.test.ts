@@ -24,12 +24,12 @@ function governed(...members: readonly (readonly [name: string, weight?: number]
 }
 
 describe('the choice of an instance', () => {
-  it('leaves out whoever has no weight', () => {
+  it('leaves out instances of weight 0', () => {
     const { picks } = governed(['a', 0], ['b'], ['c'])
     expect(picks(0)).toEqual(new Set(['b', 'c']))
   })
 
-  it('is nobody only if nobody takes calls', () => {
+  it('is undefined only if no instance takes calls', () => {
     expect(governed(['a', 0]).pick(0)).toBe(undefined)
     expect(governed().pick(0)).toBe(undefined)
   })
@@ -47,7 +47,7 @@ describe('the choice of an instance', () => {
     expect(picks(0, [named('a'), named('b'), named('c')])).toEqual(new Set(['a', 'b', 'c']))
   })
 
-  it('avoids whoever failed a moment ago, and takes it if there is nobody else', () => {
+  it('avoids an instance that has just failed, unless there is no other', () => {
     const { governance, picks, named } = governed(['a'], ['b'])
     governance.onStart(named('a'))
     governance.onEnd(named('a'), 1_000, 1, 'failed')

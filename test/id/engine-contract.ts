@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { connect, type IdSources } from '../../src/id/index.ts'
 
-export const PATIENT = { timeoutMs: 60_000 }
+export const LONG_WAIT = { timeoutMs: 60_000 }
 
 export function sourcesOn(url: string): IdSources {
   const sources = connect(url)
@@ -24,7 +24,7 @@ export function itGivesIds(engine: () => { readonly url: string; restart(): Prom
     expect(next.next()).toBeGreaterThan(last)
   })
 
-  test('keeps the first layout that works for a name, also of two that come at once and when nobody uses it', async () => {
+  test('keeps the first valid layout of a name, also under concurrency and while it is unused', async () => {
     const layouts = [{ epochMs: 1_700_000_000_000 }, { sequenceBits: 11 }]
     const open = (layout: object) => start().snowflakes('shaped', { layout })
     for (const mistyped of [{ epochMs: 17_000_000_000_000 }, { timeBits: 20 }])
@@ -43,13 +43,13 @@ export function itGivesIds(engine: () => { readonly url: string; restart(): Prom
     const stricts = both.map((sources) => sources.strict('键'))
     const ranged: bigint[] = []
     for (let id = 1n; id < 10n; id += 2n) {
-      ranged.push(...(await Promise.all(segments.map((ids) => ids.take(PATIENT)))))
-      const pair = await Promise.all(stricts.map((ids) => ids.take(PATIENT)))
+      ranged.push(...(await Promise.all(segments.map((ids) => ids.take(LONG_WAIT)))))
+      const pair = await Promise.all(stricts.map((ids) => ids.take(LONG_WAIT)))
       expect(new Set(pair)).toEqual(new Set([id, id + 1n]))
     }
     expect(new Set(ranged).size).toBe(10)
     const stepped = start().segment('盘', { start: 2, stride: 3 })
-    expect([await stepped.take(PATIENT), await stepped.take(PATIENT)]).toEqual([2n, 5n])
+    expect([await stepped.take(LONG_WAIT), await stepped.take(LONG_WAIT)]).toEqual([2n, 5n])
   })
 
   test('remembers after a crash what it gave, also for a clock that is an hour back', async () => {
@@ -58,13 +58,13 @@ export function itGivesIds(engine: () => { readonly url: string; restart(): Prom
     const ids = await before.snowflakes('crash', options)
     const used = ids.inspect(ids.next()).worker
     await ids.close()
-    const counted = await before.strict('crash').take(PATIENT)
+    const counted = await before.strict('crash').take(LONG_WAIT)
     await engine().restart()
     const now = Date.now
     const clock = vi.spyOn(Date, 'now').mockImplementation(() => now() - 3_600_000)
     onTestFinished(() => clock.mockRestore())
     const after = start()
     expect((await after.snowflakes('crash', options)).status.worker).toBe(1 - used)
-    expect(await after.strict('crash').take(PATIENT)).toBe(counted + 1n)
+    expect(await after.strict('crash').take(LONG_WAIT)).toBe(counted + 1n)
   })
 }

@@ -5,7 +5,7 @@ import { connect } from '../../src/index.ts'
 import { startRealMariaDb } from '../interop/real-mariadb.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
-import { itGivesIds, PATIENT, sourcesOn } from './engine-contract.ts'
+import { itGivesIds, LONG_WAIT, sourcesOn } from './engine-contract.ts'
 
 function running<Engine extends { stop(): Promise<void> }>(start: () => Promise<Engine>): () => Engine {
   let engine: Engine
@@ -20,10 +20,10 @@ function running<Engine extends { stop(): Promise<void> }>(start: () => Promise<
 async function expectRefusal(url: string, spoil: () => Promise<unknown>, why: string): Promise<void> {
   const sources = sourcesOn(url)
   const ids = sources.strict('refused')
-  await ids.take(PATIENT)
+  await ids.take(LONG_WAIT)
   await spoil()
-  await expect(ids.take(PATIENT)).rejects.toThrow(why)
-  await expect(sources.segment('refused').take(PATIENT)).rejects.toThrow(why)
+  await expect(ids.take(LONG_WAIT)).rejects.toThrow(why)
+  await expect(sources.segment('refused').take(LONG_WAIT)).rejects.toThrow(why)
   await expect(sources.snowflakes('refused')).rejects.toMatchObject({ code: 'ID_SOURCE_UNSAFE' })
 }
 
@@ -84,9 +84,9 @@ describe('Redis', () => {
     const { url, run, restart } = engine()
     for (const setting of ['appendonly no', 'rdb-key-save-delay 1000000', 'appendonly yes'])
       await run(`config set ${setting}`)
-    const first = await sourcesOn(url).strict('rewritten').take(PATIENT)
+    const first = await sourcesOn(url).strict('rewritten').take(LONG_WAIT)
     await restart()
-    expect(await sourcesOn(url).strict('rewritten').take(PATIENT)).toBeGreaterThan(first)
+    expect(await sourcesOn(url).strict('rewritten').take(LONG_WAIT)).toBeGreaterThan(first)
   })
 
   test('is refused once it has a replica', async () => {

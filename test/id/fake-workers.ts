@@ -13,7 +13,7 @@ export class FakeWorkers implements Workers {
     this.reserveMs = reserveMs
   }
 
-  /** Whoever asks for a number gets it only once the function that this returns is called. */
+  /** Blocks allocations until the returned function is called. */
   delayed(): () => void {
     let goOn = (): void => {}
     this.#delay = new Promise((resolve) => {
@@ -28,7 +28,7 @@ export class FakeWorkers implements Workers {
     const number = this.held.length
     const reserve = async (untilMs: number): Promise<void> => {
       this.#ask()
-      if (worker.isLost) throw lockError('LOCK_LOST', 'somebody else has it')
+      if (worker.isLost) throw lockError('LOCK_LOST', 'another process has it')
       if (untilMs > worker.reservedUntilMs) this.#untilMs.set(number, untilMs)
     }
     const untilMs = (): number => this.#untilMs.get(number) ?? 0
@@ -47,7 +47,7 @@ export class FakeWorkers implements Workers {
     return worker
   }
 
-  /** Until when a number is somebody's, whoever that is. */
+  /** End of each worker id's reservation, by any holder. */
   reservedUntilMs(number: number): number | undefined {
     return this.#untilMs.get(number)
   }

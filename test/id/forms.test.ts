@@ -92,7 +92,7 @@ describe('a sealed id', () => {
     expect(() => seal.open(text)).toThrow(expect.objectContaining({ code: 'ID_INVALID' }))
   })
 
-  test('tells nothing of the order: neighbours differ in half of their bits', () => {
+  test('hides the order: neighbours differ in half of their bits', () => {
     const seal = new Speck(KEY.words)
     let bits = 0
     for (let low = 0; low < 1000; low++) {

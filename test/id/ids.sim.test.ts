@@ -23,7 +23,7 @@ const MAKERS = 5
 /** Of every seventh run, with 32 numbers. */
 const CROWD = 24
 const COUNTERS = 3
-/** A few runs may all lack something by chance; so many do not. */
+/** Enough runs that every case occurs. */
 const RUNS_FOR_THE_RARE = 60
 const EVENTS_MAX = 10_000_000
 /** 4 minutes in ms, 32 workers, 32 ids in a ms. */
@@ -69,16 +69,16 @@ class Story {
     const counting = Array.from({ length: COUNTERS }, (_, at) =>
       this.#processes(this.#random.split(`counter ${at}`), (...one) => this.#count(...one)),
     )
-    let isOver = false
+    let isDone = false
     const over = Promise.all([...making, ...counting, this.#breakNetwork()]).finally(() => {
-      isOver = true
+      isDone = true
     })
     await this.#time.run(
       () => new Promise(setImmediate),
       EVENTS_MAX,
-      () => isOver,
+      () => isDone,
     )
-    expect(isOver, 'it comes to an end').toBe(true)
+    expect(isDone, 'it comes to an end').toBe(true)
     await over
   }
 
@@ -86,7 +86,7 @@ class Story {
     return this.#time.nowMs < LASTS_MS
   }
 
-  /** At times nobody hears the engine, for longer than a reservation lasts. */
+  /** At times the engine is unreachable for longer than a reservation lasts. */
   async #breakNetwork(): Promise<void> {
     const random = this.#random.split('outages')
     while (this.#isRunning) {
@@ -118,12 +118,12 @@ class Story {
     const engine = this.#engine
     const ask = <Result>(action: () => Result): Promise<Result> =>
       new Promise((resolve, reject) => {
-        const fate = engine.fate()
-        if (fate !== 'answered') process.timers.after(100, () => reject(new Error(fate)))
-        if (fate === 'request lost') return
-        this.#time.after(below(random, fate === 'late' ? 3_000 : 20), () => {
+        const fault = engine.fault()
+        if (fault !== 'answered') process.timers.after(100, () => reject(new Error(fault)))
+        if (fault === 'request lost') return
+        this.#time.after(below(random, fault === 'late' ? 3_000 : 20), () => {
           const result = action()
-          if (fate === 'answered') process.timers.after(below(random, 20), () => resolve(result))
+          if (fault === 'answered') process.timers.after(below(random, 20), () => resolve(result))
         })
       })
     return {
@@ -200,7 +200,7 @@ class Story {
       }
       if (log.status === 'fulfilled') {
         expect(given.log.add(log.value), `log ${log.value} is new`).toBe(true)
-        expect(log.value, 'higher than all that anybody had').toBeGreaterThan(before)
+        expect(log.value, 'higher than all earlier ids').toBeGreaterThan(before)
         this.#lastLogged = Math.max(this.#lastLogged, log.value)
         seen.counted++
       }

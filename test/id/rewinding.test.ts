@@ -6,7 +6,7 @@ import { NODE_WORLD } from '../../src/id/waiting.ts'
 import { VirtualTime } from '../../src/sim/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { settled } from '../governance/fake-world.ts'
-import { PATIENT, sourcesOn } from './engine-contract.ts'
+import { LONG_WAIT, sourcesOn } from './engine-contract.ts'
 
 const REWOUND = { code: 'ID_SOURCE_REWOUND', outcome: 'not-executed' }
 
@@ -84,9 +84,9 @@ test('ids stop when their nodes in the tree are deleted', async () => {
   const [sources, tree] = [sourcesOn(server.url), connect(server.url)]
   onTestFinished(() => tree.close())
   const [bills, orders] = [sources.strict('bill'), await sources.snowflakes('order', { reserveMs: 3_000 })]
-  await bills.take(PATIENT)
+  await bills.take(LONG_WAIT)
   const records = '/fenbu/records'
   for (const name of (await tree.children(records)).children) await tree.delete(`${records}/${name}`)
-  await expect(bills.take(PATIENT)).rejects.toMatchObject(REWOUND)
+  await expect(bills.take(LONG_WAIT)).rejects.toMatchObject(REWOUND)
   await expect.poll(() => orders.status.problem).toMatchObject(REWOUND)
 })

@@ -7,7 +7,7 @@ function range(first: number, count: number, stride = 1): IdRange {
   return { first, last: first + (count - 1) * stride, stride }
 }
 
-test('asks for more ids when a tenth is used, so that two ranges are there before anybody waits', () => {
+test('prefetches when a tenth is used, so that no caller waits', () => {
   const ids = new Segment(OPTIONS)
   expect(ids.take()).toBeUndefined()
   expect(ids.wanted()).toBe(10)

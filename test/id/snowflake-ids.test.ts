@@ -47,7 +47,7 @@ describe('snowflakes of a process', () => {
     expect(ids.status).toEqual({ worker: 0, leftMs: 59_999, problem: undefined })
   })
 
-  test('go on while whoever gives out numbers is away, until what was reserved is used up', async () => {
+  test('continue during an engine outage, until the reservation is used up', async () => {
     const ids = await open()
     workers.isAway = true
     for (let second = 0; second < 59; second++) await time.passed(1_000)
@@ -69,7 +69,7 @@ describe('snowflakes of a process', () => {
     expect(ids.inspect(await taken).timeMs).toBeGreaterThanOrEqual(START_MS + offMs)
   })
 
-  test('get another number when somebody else has theirs', async () => {
+  test('get another worker id when another process has taken theirs', async () => {
     const ids = await open()
     const before = ids.next()
     workers.held[0]!.isLost = true
@@ -80,14 +80,14 @@ describe('snowflakes of a process', () => {
   })
 
   test('wait for a clock that was set back far, or go on with another number', async () => {
-    const [patient, restless] = [await open(), await open(true)]
-    const before = [patient.next(), restless.next()]
+    const [waiter, switcher] = [await open(), await open(true)]
+    const before = [waiter.next(), switcher.next()]
     offMs = -60_000
-    for (const ids of [patient, restless])
+    for (const ids of [waiter, switcher])
       expect(() => ids.next()).toThrow(expect.objectContaining({ code: 'ID_CLOCK_BEHIND' }))
     await settled()
-    expect(restless.inspect(restless.next())).toMatchObject({ worker: 2, timeMs: START_MS - 60_000 })
-    const waiting = patient.take({ timeoutMs: 100_000 })
+    expect(switcher.inspect(switcher.next())).toMatchObject({ worker: 2, timeMs: START_MS - 60_000 })
+    const waiting = waiter.take({ timeoutMs: 100_000 })
     await time.passed(59_500)
     expect(await waiting).toBeGreaterThan(before[0]!)
   })
@@ -99,7 +99,7 @@ describe('snowflakes of a process', () => {
     const taken = workers.delayed()
     expect(() => ids.next()).toThrow(expect.objectContaining({ code: 'ID_CLOCK_BEHIND' }))
     await settled()
-    // Somebody corrects the clock before the other number is there.
+    // The clock is corrected before the new worker id arrives.
     offMs = 0
     await time.passed(500)
     const { worker, timeMs } = ids.inspect(ids.next())
@@ -110,7 +110,7 @@ describe('snowflakes of a process', () => {
     expect(workers.reservedUntilMs(0)).toBeGreaterThan(timeMs)
   })
 
-  test('leave no number behind if nobody waits any more for the one that was found', async () => {
+  test('release a worker id that arrives after the caller gave up', async () => {
     const taken = workers.delayed()
     const opening = expect(open()).rejects.toMatchObject({ code: 'ID_TIMEOUT' })
     await time.passed(10_000)

@@ -30,7 +30,7 @@ function next(ids: Snowflake, nowMs: number): bigint {
 }
 
 describe('a snowflake', () => {
-  test('tells its time, its worker and its number', () => {
+  test('decodes to its time, worker id and sequence number', () => {
     const ids = snowflake()
     ids.advance(T)
     ids.advance(T)
@@ -51,7 +51,7 @@ describe('a snowflake', () => {
     const first = next(ids, T)
     expect(next(ids, T - 900)).toBeGreaterThan(first)
     expect(() => next(ids, T - 1500)).toThrow(expect.objectContaining({ code: 'ID_CLOCK_BEHIND' }))
-    expect(() => next(ids, T - 1500)).toThrow(/ids again in 501 ms/)
+    expect(() => next(ids, T - 1500)).toThrow(/ids resume in 501 ms/)
     expect(next(ids, T - 999)).toBeGreaterThan(first)
   })
 
@@ -74,7 +74,7 @@ describe('a snowflake', () => {
     expect(splitSnowflake(ids, SNOWFLAKE_LAYOUT)).toMatchObject({ timeMs: T, worker: 8 })
   })
 
-  test('grows also with the number of another worker, lower or higher, where nobody gave that up', () => {
+  test('keeps increasing across a change to a lower or higher worker id', () => {
     const ids = snowflake({ worker: 9 })
     const before = next(ids, T + 500)
     ids.change({ worker: 8, fromMs: T, untilMs: T + 60_000 }, 'grows')
@@ -143,7 +143,7 @@ describe('layouts', () => {
   })
 })
 
-/** A store that gives out workers and their time as it must: what was reserved is nobody else's. */
+/** A correct allocator: reserved time is never allocated again. */
 class Workers {
   readonly #takenUntilMs = new Map<number, number>()
 

@@ -33,9 +33,9 @@ describe('ids of several processes on one engine', () => {
     await b.close()
   })
 
-  test('have a name, which nobody may forget', async () => {
+  test('require a name', async () => {
     const forgotten = undefined as unknown as string
-    const message = "ids: name is undefined; allowed: a text that says what gets the ids, such as 'order'"
+    const message = "ids: name is undefined; allowed: a non-empty string, such as 'order'"
     await expect(one.snowflakes(forgotten)).rejects.toThrow(message)
     expect(() => one.segment(forgotten)).toThrow(message)
     expect(() => one.strict(forgotten)).toThrow(message)
@@ -75,7 +75,7 @@ describe('ids of several processes on one engine', () => {
     expect(ids.filter((id, at) => at % 3 === 2 && id % 3 !== 2)).toEqual([])
   })
 
-  test('are strictly in order for everybody where that is asked for', async () => {
+  test('increase strictly across processes if requested', async () => {
     const [a, b] = [one.strict('log'), other.strict('log')]
     const ids = [await a.take(), await b.take(), await b.take(), await a.take()]
     expect(ids).toEqual([1n, 2n, 3n, 4n])
@@ -159,7 +159,7 @@ describe('a worker number that people give out', () => {
   })
 })
 
-test('UUIDs and ObjectIds need nobody', () => {
+test('UUIDs and ObjectIds need no engine', () => {
   for (const make of [uuidV7, objectId]) {
     const ids = Array.from({ length: 100 }, make)
     expect(ids.toSorted()).toEqual(ids)

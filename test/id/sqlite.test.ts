@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { sqliteOf } from '../../src/engines/index.ts'
-import { itGivesIds, PATIENT, sourcesOn } from './engine-contract.ts'
+import { itGivesIds, LONG_WAIT, sourcesOn } from './engine-contract.ts'
 
 describe('an SQLite file', () => {
   let folder: string
@@ -14,15 +14,15 @@ describe('an SQLite file', () => {
   // It has no server.
   itGivesIds(() => ({ url: `sqlite:${folder}/ids.db`, async restart() {} }))
 
-  test('is waited for while somebody else writes', async () => {
+  test('is waited for while another connection writes', async () => {
     const url = `sqlite:${folder}/busy.db`
     const ids = sourcesOn(url).strict('bill')
-    await ids.take(PATIENT)
+    await ids.take(LONG_WAIT)
     const other = (await sqliteOf(url)).connect()
     onTestFinished(() => other.close())
     other.exec('begin exclusive')
     setImmediate(() => other.exec('commit'))
-    expect(await ids.take(PATIENT)).toBe(2n)
+    expect(await ids.take(LONG_WAIT)).toBe(2n)
   })
 
   test('that cannot be opened gives a typed error', async () => {

@@ -7,7 +7,7 @@ import { FakeWorld, settled } from '../governance/fake-world.ts'
 
 const format = ID_FORMATS.number
 
-test('strict ids of all who ask at once cost one question, and nobody gets one that was asked for before he came', async () => {
+test('concurrent strict ids share one request, and never come from a request sent before the call', async () => {
   const time = new FakeWorld()
   const questions: { readonly by: number; answer(): void }[] = []
   let sum = 0

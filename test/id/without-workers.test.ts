@@ -47,7 +47,7 @@ test('a UUID of version 4 is random but for its version and variant', () => {
 })
 
 describe('an ObjectId', () => {
-  test('tells second, process and number', () => {
+  test('decodes to second, process and counter', () => {
     const ids = new ObjectIds(words(0x0102_0304, 0xff05, 0x00ff_fffe))
     expect(ids.next(T)).toBe('6b49d200' + '0102030405' + 'ffffff')
     expect(splitObjectId(ids.next(T))).toEqual({

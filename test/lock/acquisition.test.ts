@@ -10,14 +10,16 @@ import { NODE_WORLD } from '../../src/lock/world.ts'
 const permit = (id: string, permits = 2): QueueEntry => ({ id, kind: 'permit', permits })
 const OWN = permit('own')
 
-/** Enters a queue that the engine answers with these places; `told` is what the engine has confirmed since. */
-function entering(entries: readonly QueueEntry[]): { acquired: Promise<unknown>; told: string[] } {
-  const told: string[] = []
+/**
+ * Acquires on an engine that answers with these entries. `confirmed` lists the requests that it has confirmed since.
+ */
+function entering(entries: readonly QueueEntry[]): { acquired: Promise<unknown>; confirmed: string[] } {
+  const confirmed: string[] = []
   const session = {
     engine: { enqueue: async () => ({ entries }) },
     onEnd: () => () => {},
-    markGranted: async () => void told.push('pass'),
-    dequeue: async () => void told.push(await settle('leave')),
+    markGranted: async () => void confirmed.push('pass'),
+    dequeue: async () => void confirmed.push(await settle('leave')),
   } as unknown as KeepAliveSession
   const waitLimit = new WaitLimit(
     NODE_WORLD,
@@ -27,23 +29,23 @@ function entering(entries: readonly QueueEntry[]): { acquired: Promise<unknown>;
     () => new Error(),
   )
   const request = { what: 'permit printer', queue: 'printer', entry: OWN, onQueued: undefined }
-  return { acquired: acquire(session, request, waitLimit, NODE_WORLD), told }
+  return { acquired: acquire(session, request, waitLimit, NODE_WORLD), confirmed }
 }
 
 it('who learns late that it has a permit wakes the one behind it, who may have seen it waiting', async () => {
-  const { acquired, told } = entering([permit('holder'), OWN, permit('waiter')])
+  const { acquired, confirmed } = entering([permit('holder'), OWN, permit('waiter')])
   await acquired
-  expect(told).toEqual(['pass'])
+  expect(confirmed).toEqual(['pass'])
 })
 
-it('a free permit that nobody stands behind takes no second request', async () => {
-  const { acquired, told } = entering([permit('holder'), OWN])
+it('a free permit without a waiter behind it takes no second request', async () => {
+  const { acquired, confirmed } = entering([permit('holder'), OWN])
   await acquired
-  expect(told).toEqual([])
+  expect(confirmed).toEqual([])
 })
 
-it('who is refused for its number of permits has left before it is told: its process may end of that', async () => {
-  const { acquired, told } = entering([permit('holder', 5), OWN])
+it('an entry refused for its number of permits is removed before the error is thrown', async () => {
+  const { acquired, confirmed } = entering([permit('holder', 5), OWN])
   await expect(acquired).rejects.toMatchObject({ code: 'LOCK_PERMITS_DIFFER' })
-  expect(told).toEqual(['leave'])
+  expect(confirmed).toEqual(['leave'])
 })

@@ -8,7 +8,7 @@ import { connect } from '../../src/lock/index.ts'
 
 const ENTRY = { id: 'a', kind: 'exclusive' } as const
 
-it('a session that the tree has ended closes without an error, and lets go of its connection', async () => {
+it('an expired ZooKeeper session closes without an error, and releases its connection', async () => {
   const client = {
     session: { id: 1n, timeoutMs: 1_000 },
     create: async (path: string) => ({ path, stat: { czxid: 1n } }),
@@ -46,7 +46,7 @@ it.each([
         '',
       ),
   ],
-])('whoever waits in %s and gets no answer leaves no subscription behind', async (_, open) => {
+])('a waiter in %s that gets no answer leaves no subscription behind', async (_, open) => {
   const unsubscribe = vi.fn()
   const fail = (): Promise<never> => Promise.reject(new Error('no answer'))
   const session = open({ subscribe: async () => unsubscribe, run: fail, query: fail })

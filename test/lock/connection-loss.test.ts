@@ -30,7 +30,7 @@ describe('a lock over connections that break', () => {
     await expect.poll(async () => (await client.exists(FOLDER))?.childCount ?? 0).toBe(0)
   })
 
-  it('is given up by whoever waits while nothing gets through, and free for others afterwards', async () => {
+  it('is given up by a waiter during a partition, and free for others afterwards', async () => {
     const server = await startServer({ only: ['coordination'], tickMs: 1_000 })
     onTestFinished(() => server.close())
     const [one, two] = [connect(server.url, { ttlMs: 20_000 }), connect(server.url, { ttlMs: 19_000 })]

@@ -38,7 +38,7 @@ export function describeLocks(
       clients.push(redisClientOf(server.client))
       return { redis: clients.at(-1) }
     }
-    /** The locks of another process, as far as the engine can tell. */
+    /** Locks that the engine sees as another process. */
     const open = (options: LocksOptions = {}): Locks<Lease> => {
       const locks = connect(target(), options)
       opened.push(locks)
@@ -96,7 +96,7 @@ export function describeLocks(
       }
     })
 
-    it('lets go of who does not want to wait, and forgets them', async () => {
+    it('removes a waiter that gives up', async () => {
       const sku = name()
       const locks = open()
       const held = await locks.lock(sku)
@@ -151,7 +151,7 @@ export function describeLocks(
       expect(most).toBeLessThanOrEqual(2)
     })
 
-    it('refuses who names another number of permits, until nobody names the former', async () => {
+    it('refuses another number of permits while the semaphore is in use', async () => {
       const printer = name()
       const [a, b] = [open(), open({ ttlMs: 9_000 })]
       const owner = {}
@@ -241,7 +241,7 @@ export function describeLocks(
       const [a, b] = [open(), open({ ttlMs: 9_000 })]
       const terms: string[] = []
       let elected: () => void = () => {}
-      const inOffice = new Promise<void>((resolve) => {
+      const isLeading = new Promise<void>((resolve) => {
         elected = resolve
       })
       const first = a.lead(leaderLock, async (term) => {
@@ -250,7 +250,7 @@ export function describeLocks(
         await new Promise((resolve) => term.signal.addEventListener('abort', resolve))
         term.signal.throwIfAborted()
       })
-      await inOffice
+      await isLeading
       const second = b.lead(leaderLock, async () => terms.push('b'))
       const ended = failure(first)
       await a.close()
@@ -262,7 +262,7 @@ export function describeLocks(
       })
     })
 
-    it('gives each process a worker number, and times that nobody else has with it', async () => {
+    it('gives each process a worker id with an exclusive time range', async () => {
       const space = name()
       const [a, b] = [open(), open({ ttlMs: 9_000 })]
       if (!server.fences) {
@@ -357,7 +357,7 @@ function arrivals(): { readonly order: string[]; noting(who: string): (lease: Le
   return { order, noting }
 }
 
-/** Whoever asks after somebody of the same process has a later place. */
+/** Requests of one process are queued in order. */
 async function queued(attempt: () => Promise<Lease>): Promise<void> {
   await failure(attempt())
 }

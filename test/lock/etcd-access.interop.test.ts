@@ -30,7 +30,7 @@ describe('locks in an etcd with TLS and passwords', () => {
   const urlWith = (password: string): `etcd://${string}` =>
     `etcd://root:${encodeURIComponent(password)}@${etcd.url.slice('etcd://'.length)}`
 
-  it('are held by whoever knows the password, and go on after the server has forgotten who that was', async () => {
+  it('work with a password, and survive the expiry of the auth token', async () => {
     const [first, second] = [connect(urlWith('p@ss:w/rd'), { tls }), connect(urlWith('p@ss:w/rd'), { tls })]
     onTestFinished(() => first.close())
     onTestFinished(() => second.close())

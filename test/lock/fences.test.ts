@@ -14,7 +14,7 @@ describe('a fence in memory', () => {
     fence.check('y', token(1n))
   })
 
-  it('cannot compare tokens of two domains, and takes any after it was told to forget', () => {
+  it('cannot compare tokens of two domains, and accepts any after forget()', () => {
     const fence = new MemoryFence()
     fence.check('x', token(3n))
     expect(() => fence.check('x', token(9n, 'b'))).toThrow(refused)
@@ -28,7 +28,7 @@ describe('a fence in a database', () => {
 
   it('works in a file of openSqlite', async () => {
     const { left } = await openFileBank()
-    await left.query(fence.createTable)
+    await left.query(fence.ensureTable)
     const execute = async (text: string, values: readonly string[]) =>
       (await left.query(text, values)).rowCount
     for (const value of [9n, 10n, 10n]) await fence.check(execute, 'x', token(value))
@@ -60,7 +60,7 @@ describe('a token', () => {
       expect(readFenceHeader(text)).toBeUndefined()
   })
 
-  it('is asked for where the type cannot tell', () => {
+  it('is checked at run time where the type is unknown', () => {
     expect(() => fenced({ name: 'sku/42' } as Lease)).toThrow(
       expect.objectContaining({ code: 'LOCK_NOT_FENCED' }),
     )
@@ -69,7 +69,7 @@ describe('a token', () => {
   })
 })
 
-describe('locks refuse at the door', () => {
+describe('locks reject invalid arguments', () => {
   it.each([
     [{ dialect: 'oracle' }, 'OPTION_INVALID'],
     [{ dialect: 'postgres', table: 'a; drop table b' }, 'OPTION_INVALID'],
@@ -97,4 +97,11 @@ describe('locks refuse at the door', () => {
     await expect(locks.workerNumber('a', { count: 0 })).rejects.toMatchObject({ code: 'OPTION_INVALID' })
     await locks.close()
   })
+})
+
+it('SqlFence.createTable is a plain statement on PostgreSQL, and ensureTable a block around it', () => {
+  const { createTable, ensureTable } = new SqlFence({ dialect: 'postgres' })
+  expect(createTable).toMatch(/^create table if not exists fenbu_fence /)
+  expect(ensureTable).toMatch(/^do /)
+  expect(ensureTable).toContain(createTable)
 })

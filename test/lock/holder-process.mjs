@@ -1,5 +1,5 @@
-// Holds a lock and writes when its parent says so, without asking whether it still has the lock: whoever is frozen
-// between the question and the write does the same.
+// Holds a lock and writes on its parent's command without checking the lease, like a process that is paused between the
+// check and the write.
 import { connect } from '../../dist/index.js'
 import { fenceMetadata } from '../../dist/lock/index.js'
 

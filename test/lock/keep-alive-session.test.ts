@@ -68,7 +68,7 @@ describe('a session that is kept', () => {
     expect(session.remainingMs()).toBeCloseTo(10_000 / 3 + 9_900 - 9_000)
   })
 
-  it('is over by the clocks, however late the timers are, and says so to everybody', () => {
+  it('expires by the clocks, however late the timers are, and notifies all listeners', () => {
     const { time, session, ends } = keep()
     time.nowMs += 60_000
     expect(session.alive).toBe(false)
@@ -86,7 +86,7 @@ describe('a session that is kept', () => {
     expect(session.alive).toBe(false)
   })
 
-  it('is over when an answer comes late, and before the timers', async () => {
+  it('expires when a late reply arrives before the timers fire', async () => {
     const { time, session, renewals } = keep()
     time.advance(9_000)
     time.nowMs += 2_000
@@ -108,7 +108,7 @@ describe('a session that is kept', () => {
     expect(ends).toEqual([expect.objectContaining({ code: 'LOCK_LOST' })])
   })
 
-  it('goes by what that server grants before the move is over', () => {
+  it('adopts the TTL of the new server before the move has completed', () => {
     const { session, move, grant } = keep()
     move()
     grant(2_000)

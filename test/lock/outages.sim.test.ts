@@ -27,16 +27,16 @@ class Stage {
   }
 
   async settled<Result>(work: Promise<Result>): Promise<Result> {
-    let isOver = false
+    let isDone = false
     void Promise.allSettled([work]).then(() => {
-      isOver = true
+      isDone = true
     })
     await this.time.run(
       () => new Promise((turn) => setImmediate(turn)),
       EVENTS_MAX,
-      () => isOver,
+      () => isDone,
     )
-    expect(isOver, 'it comes to an end').toBe(true)
+    expect(isDone, 'it comes to an end').toBe(true)
     return await work
   }
 
@@ -49,18 +49,18 @@ class Stage {
   }
 }
 
-const untilOver = ({ signal }: FencedLease): Promise<unknown> =>
+const untilEnded = ({ signal }: FencedLease): Promise<unknown> =>
   new Promise((resolve) => signal.addEventListener('abort', resolve))
 
-/** Leads until its first term is over, and ends in the second: with 2, or with the error. */
+/** Leads until its first term ends, and finishes in the second: with 2, or with the error. */
 function leadTwice(locks: QueueLocks): Promise<unknown> {
   let terms = 0
   return locks
-    .lead('office', async (term) => (++terms === 1 ? await untilOver(term) : terms))
+    .lead('leader', async (term) => (++terms === 1 ? await untilEnded(term) : terms))
     .catch((error) => error)
 }
 
-describe('whoever loses its session half-way', () => {
+describe('a caller that loses its session half-way', () => {
   it('takes all of several locks anew', async () => {
     const stage = new Stage()
     const [one, other] = [stage.join(), stage.join()]
@@ -71,7 +71,7 @@ describe('whoever loses its session half-way', () => {
     const a = await stage.settled(other.locks.lock('a'))
     await stage.settled(b.close())
     await stage.run(3 * TTL_MS)
-    // Kept while waiting for a, b would be a deadlock with whoever takes them in their order.
+    // Holding b while waiting for a would deadlock with a caller that acquires them in order.
     await stage.settled(other.locks.lock('b').then((lease) => Promise.all([lease.close(), a.close()])))
     const { leases } = await stage.settled(taking)
     expect(leases.map((lease) => lease.isHeld())).toEqual([true, true])
@@ -90,7 +90,7 @@ describe('whoever loses its session half-way', () => {
   })
 })
 
-describe('nobody waits longer than it said', () => {
+describe('no caller waits longer than its timeout', () => {
   it.each([0, 500])('for a worker number while all are taken: %i ms', async (timeoutMs) => {
     const stage = new Stage()
     const { locks } = stage.join()
@@ -119,9 +119,9 @@ describe('nobody waits longer than it said', () => {
     const twice = (owner: string) =>
       [locks.lock('a', { owner }), locks.lock('a', { owner, timeoutMs })] as const
     const held = await stage.settled(Promise.all(twice('alice')))
-    const [patient, hasty] = twice('bob')
+    const [slow, hasty] = twice('bob')
     await expect(stage.settled(hasty)).rejects.toMatchObject({ code: 'LOCK_TIMEOUT' })
-    await stage.settled(Promise.all([patient, ...held.map((lease) => lease.close())]))
+    await stage.settled(Promise.all([slow, ...held.map((lease) => lease.close())]))
     await stage.settled(Promise.all(twice('bob')))
   })
 })
@@ -143,12 +143,12 @@ describe('a candidate', () => {
   it('waits for longer than a timer can', async () => {
     const stage = new Stage()
     const options = { ttlMs: 2 ** 30 }
-    const holder = await stage.settled(stage.join().locks.lock('office', options))
+    const holder = await stage.settled(stage.join().locks.lock('leader', options))
     const { process, locks } = stage.join()
     // Fifty days of periodic re-checks would be too many events.
     const after = process.timers.after.bind(process.timers)
     process.timers.after = (ms, action) => after(ms === RECHECK_MS_MAX ? 2 ** 28 : ms, action)
-    const leading = locks.lead('office', async () => 'elected', options).catch((error) => error)
+    const leading = locks.lead('leader', async () => 'elected', options).catch((error) => error)
     await stage.run(2 ** 32)
     await stage.settled(holder.close())
     expect(await stage.settled(leading)).toBe('elected')
@@ -157,12 +157,12 @@ describe('a candidate', () => {
   it.each([0, 3_000])('gives up in an outage after a timeoutMs of %i', async (timeoutMs) => {
     const stage = new Stage()
     stage.engine.faults = 100
-    const leading = stage.join().locks.lead('office', untilOver, { timeoutMs })
+    const leading = stage.join().locks.lead('leader', untilEnded, { timeoutMs })
     await expect(stage.settled(leading)).rejects.toMatchObject({ code: 'LOCK_UNREACHABLE' })
     expect(Math.round(stage.time.nowMs / 1_000)).toBe(timeoutMs / 1_000)
   })
 
-  it('hears at once of an engine that refuses it from the start', async () => {
+  it('fails at once if the engine refuses it from the start', async () => {
     const stage = new Stage()
     stage.refusal = engineError('ENGINE_REFUSED', 'wrong password')
     expect(await stage.settled(leadTwice(stage.join().locks))).toMatchObject({ cause: stage.refusal })
@@ -184,22 +184,22 @@ describe('a candidate', () => {
     expect(await stage.settled(leading)).toEqual(end)
   })
 
-  it('that is told to stop has no successor before its work has ended', async () => {
+  it('that is aborted has no successor before its work has ended', async () => {
     const stage = new Stage()
     const stop = new AbortController()
     const events: string[] = []
     const work = async (term: FencedLease): Promise<void> => {
-      await untilOver(term)
+      await untilEnded(term)
       events.push(`held: ${term.isHeld()}`)
       await stage.sleep(3 * TTL_MS)
       events.push('ended')
     }
     const first = stage
       .join()
-      .locks.lead('office', work, { signal: stop.signal })
+      .locks.lead('leader', work, { signal: stop.signal })
       .catch((error) => error)
     await stage.run(TTL_MS)
-    const second = stage.join().locks.lead('office', async () => events.push('successor'))
+    const second = stage.join().locks.lead('leader', async () => events.push('successor'))
     stop.abort(new Error('shutdown'))
     const [reason] = await stage.settled(Promise.all([first, second]))
     expect(events).toEqual(['held: false', 'ended', 'successor'])
@@ -229,18 +229,18 @@ describe('a counter', () => {
 })
 
 describe('a leader whose locks are closed', () => {
-  it('is told, and has no successor before its work has ended', async () => {
+  it('is notified, and has no successor before its work has ended', async () => {
     const stage = new Stage()
     const { locks } = stage.join()
     const story: string[] = []
-    const leading = locks.lead('office', async (term) => {
-      await untilOver(term)
+    const leading = locks.lead('leader', async (term) => {
+      await untilEnded(term)
       story.push(term.signal.reason.code)
       await stage.sleep(TTL_MS * 0.8)
       story.push('work ends')
     })
     await stage.run(TTL_MS)
-    const next = stage.join().locks.lead('office', async () => story.push('successor'))
+    const next = stage.join().locks.lead('leader', async () => story.push('successor'))
     await stage.run(TTL_MS)
     const [end] = await stage.settled(Promise.allSettled([leading, locks.close(), next]))
     expect(story).toEqual(['LOCK_CLOSED', 'work ends', 'successor'])
@@ -250,7 +250,7 @@ describe('a leader whose locks are closed', () => {
   it('by its own work does not wait for itself for ever', async () => {
     const stage = new Stage()
     const { locks } = stage.join()
-    const leading = locks.lead('office', () => locks.close())
+    const leading = locks.lead('leader', () => locks.close())
     await expect(stage.settled(leading)).rejects.toMatchObject({ code: 'LOCK_CLOSED' })
   })
 })

@@ -109,9 +109,9 @@ describe('the fence table of a database', () => {
   it('is not created a second time in the schema of another role', async () => {
     const { admin, roles, web, worker, schemas } = await withRoles()
     const [first, second] = [await clientOf(web), await clientOf(worker)]
-    const { createTable } = new SqlFence({ dialect: 'postgres' })
-    for (const _ of [1, 2]) await first.query(createTable)
-    await expect(second.query(createTable)).rejects.toThrow(`"${roles[0]}.fenbu_fence"`)
+    const { ensureTable } = new SqlFence({ dialect: 'postgres' })
+    for (const _ of [1, 2]) await first.query(ensureTable)
+    await expect(second.query(ensureTable)).rejects.toThrow(`"${roles[0]}.fenbu_fence"`)
     await admin.query(
       `grant usage on schema ${roles[0]} to public; grant all on ${roles[0]}.fenbu_fence to public`,
     )
@@ -124,7 +124,7 @@ describe('the fence table of a database', () => {
     await check(first, 2n)
     await expect(check(second, 1n)).rejects.toMatchObject({ code: 'LOCK_FENCED_OFF' })
     await admin.query(`alter table ${roles[0]}.fenbu_fence set schema public`)
-    await second.query(createTable)
+    await second.query(ensureTable)
     expect(await schemas('fenbu_fence')).toEqual(['public'])
   })
 })

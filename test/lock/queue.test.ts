@@ -39,12 +39,12 @@ describe('a queue', () => {
     expect(statuses('22222')).toEqual(['held', 'held', 'removed p0,p1', 'granted p2', 'granted p3'])
   })
 
-  it('refuses who names another number of permits than the first, and lets nobody pass it meanwhile', () => {
+  it('refuses an entry with another number of permits than the head, and grants none behind it', () => {
     expect(statuses('13')).toEqual(['held', 'refused'])
     expect(statuses('51551')).toEqual(['held', 'refused', 'removed p1', 'removed p1', 'refused'])
   })
 
-  it('does not take whoever is not in it for a holder', () => {
+  it('does not treat a missing entry as a holder', () => {
     expect(statusOf(queue('x'), 'other')).toEqual({ state: 'gone' })
   })
 })

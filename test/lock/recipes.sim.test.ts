@@ -55,7 +55,7 @@ class Story {
     // The sessions live on: whatever is still there would keep others out for as long as they do.
     this.engine.faults = 0
     await this.#until(new Promise<void>((resolve) => this.time.after(4 * TTL_MS, resolve)))
-    expect(this.engine.entries, 'places that nobody has').toEqual([])
+    expect(this.engine.entries, 'orphaned entries').toEqual([])
     await this.#until(Promise.all(this.locks.map((locks) => locks.close())))
   }
 

@@ -18,14 +18,14 @@ describe('locks on Redis', () => {
     await redis.start()
     const other = await second.lock('sku/42')
     expect([lease.isHeld(), other.isHeld()]).toEqual([true, true])
-    // And nobody could tell the two apart.
+    // No token distinguishes the two holders.
     expect(() => fenced(lease)).toThrow(expect.objectContaining({ code: 'LOCK_NOT_FENCED' }))
     // @ts-expect-error a guard does not compile without a token
     const { token } = other
     expect(token).toBeUndefined()
   })
 
-  it('are lost to their holder as soon as it hears that they are gone', async () => {
+  it('are lost as soon as a renewal finds them gone', async () => {
     const redis = await startRealRedis()
     onTestFinished(() => redis.stop())
     const locks = connect(redis.url, { ttlMs: 3_000 })

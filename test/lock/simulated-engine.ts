@@ -44,7 +44,7 @@ export class SimulatedEngine {
     this.random = random
   }
 
-  /** Everybody who holds or waits for anything. */
+  /** All holders and waiters. */
   get entries(): readonly QueueEntry[] {
     return [...this.#queues.values()].flat()
   }
@@ -61,7 +61,7 @@ export class SimulatedEngine {
     }
   }
 
-  fate(): Fate {
+  fault(): Fate {
     if (this.random.uint32() % 100 >= this.faults) return 'answered'
     this.uncertain++
     return (['request lost', 'reply lost', 'late'] as const)[this.random.uint32() % 3]!
@@ -194,15 +194,15 @@ class SimulatedSession implements LockSession {
 
   #ask<Reply>(action: () => Reply): Promise<Reply> {
     const { time } = this.#engine
-    const fate = this.#engine.fate()
+    const fault = this.#engine.fault()
     return new Promise<Reply>((resolve, reject) => {
       const answer = (settle: () => void, delayMs: number): void =>
         void time.after(delayMs, () => this.#process.run(settle))
       const lost = (): void => reject(unanswered())
       const arriveAtMs = Math.max(this.#lastArrivalMs, time.nowMs + this.#delayMs())
-      if (fate === 'request lost') return answer(lost, CALL_TIMEOUT_MS)
-      // Whoever asked hears that nobody knows, and only then the server gets it.
-      const late = fate === 'late' ? CALL_TIMEOUT_MS : 0
+      if (fault === 'request lost') return answer(lost, CALL_TIMEOUT_MS)
+      // The caller gets an unknown outcome before the request reaches the server.
+      const late = fault === 'late' ? CALL_TIMEOUT_MS : 0
       if (late > 0) answer(lost, CALL_TIMEOUT_MS / 2)
       this.#lastArrivalMs = arriveAtMs + late
       time.after(this.#lastArrivalMs - time.nowMs, () => {
@@ -210,7 +210,7 @@ class SimulatedSession implements LockSession {
         if (this.#over) return answer(() => this.#ended(reject), this.#delayMs())
         this.#heardAtMs = time.nowMs
         const reply = action()
-        if (fate === 'answered') answer(() => resolve(reply), this.#delayMs())
+        if (fault === 'answered') answer(() => resolve(reply), this.#delayMs())
         else answer(lost, CALL_TIMEOUT_MS)
       })
     })

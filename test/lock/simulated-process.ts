@@ -34,7 +34,7 @@ export class SimulatedProcess implements LockWorld {
     this.#isDead = true
   }
 
-  /** Somebody sets its wall clock. */
+  /** Sets its wall clock. */
   jumpWall(byMs: number): void {
     this.#wallOffsetMs += byMs
   }

@@ -19,7 +19,7 @@ describe('a fence in a PostgreSQL database', () => {
     }
     const [late, next] = [await open(), await open()]
     const fence = new SqlFence({ dialect: 'postgres' })
-    await next.query(fence.createTable)
+    await next.query(fence.ensureTable)
     await next.query('create table sku (id int, stock int); insert into sku values (42, 5)')
     const sell = async (client: pg.Client, token: FencingToken): Promise<void> => {
       await fence.check(
@@ -61,7 +61,7 @@ describe('a fence in a MariaDB database', () => {
     }
     const [late, next] = [await open(), await open()]
     const fence = new SqlFence({ dialect: 'mysql' })
-    await next.query(fence.createTable)
+    await next.query(fence.ensureTable)
     const check = (connection: mysql.Connection, value: bigint, resource = 'sku/42'): Promise<void> =>
       fence.check(
         async (text, values) =>
@@ -99,8 +99,8 @@ database = sqlite3.connect(':memory:')
 create, steps = json.load(sys.stdin)
 database.execute(create)
 print([database.execute(text, values).rowcount for text, values in steps])`
-    const input = JSON.stringify([fence.createTable, steps])
-    const told = execFileSync('/usr/bin/python3', ['-c', program], { input, encoding: 'utf8' })
-    expect(told.trim()).toBe('[1, 1, 1, 0, 0, 0]')
+    const input = JSON.stringify([fence.ensureTable, steps])
+    const confirmed = execFileSync('/usr/bin/python3', ['-c', program], { input, encoding: 'utf8' })
+    expect(confirmed.trim()).toBe('[1, 1, 1, 0, 0, 0]')
   })
 })

@@ -24,8 +24,8 @@ it('waits for a lock no longer than the call that it is taken for', async () => 
     },
   })
   const stock = app.service<Stock>('stock', { timeoutMs: 100 })
-  // On a busy machine the time may be over before the handler begins. Whether the caller hears of its own deadline first
-  // or of the handler's end is no matter here.
+  // On a busy machine the deadline may pass before the handler begins. It does not matter here whether the caller sees
+  // its own deadline or the handler's error first.
   while (!isBegun) await stock.take().catch(() => {})
   expect(await waiting).toBeInstanceOf(Error)
   expect(held.isHeld()).toBe(true)

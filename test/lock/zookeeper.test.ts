@@ -68,7 +68,7 @@ it.each([-(2 ** 31), -1])(
   },
 )
 
-it('begins anew, with tokens of another domain, when somebody has deleted all locks', async () => {
+it('restarts with a new token domain after the root znode was deleted', async () => {
   const engine = await startEmbedded()
   onTestFinished(() => engine.stop())
   const locks = connect(engine.url as `fenbu://${string}`)

@@ -23,7 +23,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
     file: 'src/governance/core/limits/keyed-limiter.ts',
     find: 'if (!limiter.rested(nowMs)) break',
     replace: 'if (!limiter.rested(nowMs)) this.#limiters.clear()',
-    why: 'Whoever invents keys would get a fresh limit as often as they like.',
+    why: 'A client that invents keys would get any number of fresh limits.',
     tests: ['test/governance/limiters.test.ts'],
   },
   {
@@ -46,9 +46,9 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
   {
     id: 'governance breaker opens no longer each time',
     file: 'src/governance/core/breaker/breaker.ts',
-    find: 'openMs * 2 ** this.#opened',
+    find: 'backoffMs(openMs, openMsMax, this.#opened)',
     replace: 'openMs',
-    why: 'A service that stays down would be probed every few seconds by everybody.',
+    why: 'A service that stays down would be probed every few seconds by every client.',
     tests: ['test/governance/breaker.test.ts'],
   },
   {
@@ -69,7 +69,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
     tests: ['test/governance/retry-budget.test.ts'],
   },
   {
-    id: 'governance gives a place back when the time is over',
+    id: 'governance releases a permit on timeout',
     file: 'src/governance/guard/guard.ts',
     find: 'running.then(settled, settled)',
     replace: 'settled()',
@@ -77,11 +77,11 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
     tests: ['test/governance/guard.test.ts'],
   },
   {
-    id: 'governance keeps the places of calls that were not made',
+    id: 'governance keeps the permits of calls that never started',
     file: 'src/governance/guard/guard.ts',
     find: 'this.#hooks.slice(0, call.admissions)',
     replace: 'this.#hooks.slice(0, 0)',
-    why: 'Each call refused by a later check would take a place of the bulkhead for good.',
+    why: 'Each call refused by a later check would take a permit of the bulkhead for good.',
     tests: ['test/governance/guard.test.ts'],
   },
   {
@@ -97,7 +97,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
     file: 'src/governance/rules/rule-holder.ts',
     find: 'this.#problem = problem\n',
     replace: 'this.#problem = problem\n    this.#current = undefined\n',
-    why: 'A slip of the pen would switch all protection off.',
+    why: 'A typo would switch all protection off.',
     tests: ['test/governance/rule-sources.test.ts'],
   },
   {
@@ -121,7 +121,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
     file: 'src/governance/core/modes/failover.ts',
     find: 'budget !== undefined && !budget.takeRetry(nowMs)',
     replace: 'budget?.takeRetry(nowMs) === undefined',
-    why: 'Retries would keep a service down that is in trouble.',
+    why: 'Retries would keep a struggling service down.',
     tests: ['test/governance/call-modes.test.ts'],
   },
   {
@@ -163,7 +163,7 @@ export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
     file: 'src/governance/guard/guard.ts',
     find: '      call.sibling?.supersede()\n',
     replace: '',
-    why: 'Each hedge would keep its place and its work until both calls have ended.',
+    why: 'Each hedge would keep its permit and its work until both calls have ended.',
     tests: ['test/governance/hedged-guard.test.ts'],
   },
   {

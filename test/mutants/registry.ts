@@ -4,11 +4,11 @@ const GUARD = ['test/registry/list-guard.test.ts']
 
 export const REGISTRY_MUTANTS: readonly Mutant[] = [
   {
-    id: 'registry misses those who said goodbye',
+    id: 'registry counts drained instances as lost',
     file: 'src/registry/core/list-guard.ts',
     find: "instance.state === 'up' && !isIn(instance)",
     replace: '!isIn(instance)',
-    why: 'Whoever deregisters the last instance of a service would be called for another ten seconds.',
+    why: 'The last instance of a service would, after deregistering, be called for another ten seconds.',
     tests: GUARD,
   },
   {
@@ -16,7 +16,7 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
     file: 'src/registry/core/list-guard.ts',
     find: 'if (good.cached) return instances.length === 0',
     replace: 'if (good.cached) return false',
-    why: 'An application that starts beside an empty registry would call nobody, though all providers live.',
+    why: 'An application that starts beside an empty registry would find no instance, though all providers live.',
     tests: GUARD,
   },
   {
@@ -49,7 +49,7 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
     file: 'src/registry/zookeeper/service-subscription.ts',
     find: 'const WATCHED_UNSEEN_MAX = 1_000',
     replace: 'const WATCHED_UNSEEN_MAX = 1_000_000',
-    why: 'Whoever may register could keep everybody from ever finding a service, with nodes that mean nothing.',
+    why: 'A client with write access could block the discovery of a service with bogus znodes.',
     tests: ['test/registry/service-subscription.test.ts'],
     title: 'more bogus ones',
   },

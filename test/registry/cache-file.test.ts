@@ -22,7 +22,7 @@ it('keeps no empty list, whatever names were asked for, and starts on none', asy
   expect(later.get('asked-1')).toBeUndefined()
 })
 
-it('forgets a service that nobody provides any more', async () => {
+it('drops a service that has no providers any more', async () => {
   const folder = await temporaryFolder()
   const first = await open(folder)
   first.put('order', [instance('order')])
@@ -55,7 +55,7 @@ it('holds a bounded number of services, those that changed last', async () => {
 
 describe('a cache file that was damaged from outside', () => {
   it.skipIf(process.platform === 'win32').each([
-    ['a pipe that nobody writes to', (path: string) => void execFileSync('mkfifo', [path])],
+    ['a pipe without a writer', (path: string) => void execFileSync('mkfifo', [path])],
     ['a device without an end', (path: string) => symlink('/dev/zero', path)],
     ['a folder', (path: string) => mkdir(path)],
     ['larger than any cache', (path: string) => writeFile(path, '').then(() => truncate(path, 2 ** 33))],

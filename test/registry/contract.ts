@@ -88,7 +88,7 @@ export function describeRegistry(engineName: string, startEngine: () => Promise<
       expect(await consumer.services()).toContain(name)
     })
 
-    it('gives an empty list of a service that nobody provides, and tells when somebody does', async () => {
+    it('gives an empty list for a service without providers, and reports the first one', async () => {
       const [provider, consumer, name] = [await open(), await open(), service()]
       const watch = consumer.watch(name)
       expect((await watch.ready()).instances).toEqual([])
@@ -170,7 +170,7 @@ export function describeRegistry(engineName: string, startEngine: () => Promise<
       )
     })
 
-    it('makes a registration anew that somebody deleted', async () => {
+    it('re-creates a registration that was deleted', async () => {
       const [provider, client, name] = [await open(), rawClient(), service()]
       const { instance } = await provider.register({ service: name, host: '127.0.0.1', port: 7001 })
       const path = `${folderOf(name)}/${instance.id}`
@@ -319,7 +319,7 @@ export function describeRegistry(engineName: string, startEngine: () => Promise<
       await eventually(async () => (provider.status().problem === undefined ? true : undefined))
     })
 
-    it('gives up a registration that nobody confirms in time, and does not make it later', async () => {
+    it('withdraws a registration that is not confirmed in time, and does not create it later', async () => {
       proxy.refuseConnections()
       const [registry, name] = [await open({ registerTimeoutMs: 150 }, shakyUrl()), service()]
       const description = { service: name, host: '127.0.0.1', port: 7001 }
@@ -409,7 +409,7 @@ export function describeRegistry(engineName: string, startEngine: () => Promise<
       expect(await readFile(join(cacheFolder, file!), 'utf8')).toContain('"port":7001')
     })
 
-    it('waits for the registry until the signal ends the patience', async () => {
+    it('waits for the registry until the signal aborts', async () => {
       proxy.refuseConnections()
       const registry = await open({}, shakyUrl())
       const reason = new Error('enough')

@@ -192,7 +192,7 @@ describe('the guard of a list', () => {
     expect(shown().at(-1)).toBe('live')
   })
 
-  it('asks for another reading when the time is over and one that began earlier comes in', () => {
+  it('requests another read if one that began too early arrives after the grace period', () => {
     const { guard, shown, readings } = guarded()
     guard.connected(0)
     guard.listed(0, 'a', 'b')

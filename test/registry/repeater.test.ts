@@ -38,7 +38,7 @@ it('runs again after the present run when it is kicked meanwhile, and only once 
   expect(hand.runs()).toBe(2)
 })
 
-it('starts no run once it was stopped, and waits for the one under way', async () => {
+it('starts no run once it was stopped, and waits for the current one', async () => {
   const hand = handWork()
   const repeater = new Repeater(hand.work)
   repeater.kick()

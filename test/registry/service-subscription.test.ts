@@ -39,7 +39,7 @@ describe('a subscription', () => {
     },
   )
 
-  it('finds the instances among more bogus ones than a server lets a client watch, and hears of their changes', async () => {
+  it('finds the instances among more bogus ones than a server lets a client watch, and sees their changes', async () => {
     const coordination = { maxWatchBytes: 300_000 }
     const running = await startWith({ temporary: true, port: 0, only: ['coordination'], coordination })
     onTestFinished(() => running.close())

@@ -20,7 +20,7 @@ describe('the registry of fixed addresses', () => {
     await registry.close()
   })
 
-  it('lets providers register, and tells nobody', async () => {
+  it('accepts registrations, which have no effect', async () => {
     const registry = await openRegistry('static:order=127.0.0.1:7001')
     const registration = await registry.register({ service: 'order', host: '127.0.0.1', port: 7009 })
     await registration.update({ weight: 3, state: 'draining' })

@@ -11,13 +11,13 @@ import { type EtcdKeys, keepWatching, type WatchReply } from './watch.ts'
 const CALL_TIMEOUT_MS = 5_000
 const PORT_DEFAULT = 2379
 const PARTS = /^etcd:\/\/(?:([^/?#@:]+):([^/?#@]*)@)?([^/?#@]+)\/?$/
-/** Codes of gRPC after which nobody knows whether the request ran: unknown, deadline exceeded, unavailable. */
+/** gRPC codes that leave the outcome of a request unknown: UNKNOWN, DEADLINE_EXCEEDED, UNAVAILABLE. */
 const UNCERTAIN: readonly unknown[] = [2, 4, 14]
-/** Tokens end with time, with the server that gave them, and when rights change; the request did not run. */
+/** An auth token expires over time, on a server restart and when permissions change. The request did not run. */
 const UNAUTHENTICATED = 16
 const OLD_AUTH_REVISION = 'revision of auth store is old'
 
-/** An etcd from 3.4 on, by the JSON gateway that each of its servers has; needs no driver. */
+/** etcd 3.4 or later, through the JSON gateway of its servers. Needs no driver. */
 export interface EtcdEngine extends Engine {
   /** Fails with `ENGINE_UNREACHABLE` or `ENGINE_REFUSED`; the outcome says whether it may have run. */
   call<Reply>(path: string, request: object, options?: EngineCallOptions): Promise<Reply>
@@ -67,7 +67,7 @@ class Etcd implements EtcdEngine {
   readonly #streams = new Set<AbortController>()
   /** Counts the moves to the next server. */
   #at = 0
-  /** What a server gave for the password. */
+  /** The cached auth token. */
   #token: string | undefined
 
   constructor(url: string, hosts: readonly string[], user: User | undefined, gateway: EtcdGateway) {
@@ -162,7 +162,7 @@ class Etcd implements EtcdEngine {
     try {
       return await exchange(signal ? AbortSignal.any([signal, limit.signal]) : limit.signal)
     } catch (error) {
-      // A caller that gives up is no fault of the server.
+      // A cancellation by the caller is not the server's fault.
       if (isFenbuError(error, 'ENGINE_UNREACHABLE') && !signal?.aborted) this.#failOverFrom(at)
       throw error
     } finally {
@@ -170,7 +170,7 @@ class Etcd implements EtcdEngine {
     }
   }
 
-  /** Moves once, however many requests to a server fail together: otherwise they could lead back to it. */
+  /** Moves to the next server only once for requests that fail together; otherwise they could cycle back to it. */
   #failOverFrom(at: number): void {
     if (at !== this.#at) return
     this.#at++
@@ -178,7 +178,7 @@ class Etcd implements EtcdEngine {
     for (const stream of this.#streams) stream.abort()
   }
 
-  /** Once more with a new token if the one that was shown is none any more. */
+  /** Sends a request, and retries once with a new auth token if the current one is stale. */
   async #send(path: string, request: object, signal: AbortSignal): Promise<IncomingMessage> {
     const sent = await this.#tokenOf(this.#user, signal)
     const answer = await this.#post(path, request, sent, signal)
@@ -188,7 +188,7 @@ class Etcd implements EtcdEngine {
     if (again !== 'stale-token') return again
     throw engineError(
       'ENGINE_REFUSED',
-      `${this.url} refuses ${path}: it does not know the token that it gave`,
+      `${this.url} refuses ${path}: it rejects the auth token that it has just issued`,
     )
   }
 

@@ -2,7 +2,7 @@ import { type IncomingMessage, Agent as PlainAgent, request as requestPlainly } 
 import { request as requestOverTls, Agent as TlsAgent } from 'node:https'
 import { checkClientTls, type TlsOptions } from '../../host/index.ts'
 
-/** The way to the JSON gateways of etcd's servers, over connections that are kept, with TLS or without. */
+/** HTTP client for etcd's gRPC JSON gateway, with keep-alive connections and optional TLS. */
 export class EtcdGateway {
   readonly #scheme: 'http' | 'https'
   readonly #agent: PlainAgent
@@ -14,7 +14,7 @@ export class EtcdGateway {
       tls === undefined ? new PlainAgent(KEEP_ALIVE) : new TlsAgent({ ...KEEP_ALIVE, ...materialOf(tls) })
   }
 
-  /** Resolves with the head of the answer; the rest is read from it. `token` says who asks. */
+  /** Resolves when the response headers have arrived. `token` is etcd's auth token. */
   post(
     host: string,
     path: string,
@@ -49,7 +49,7 @@ export class EtcdGateway {
 
 const KEEP_ALIVE = { keepAlive: true } as const
 
-/** All of an answer that is one JSON document. */
+/** Reads a response body as one JSON document. */
 export async function readJson(answer: IncomingMessage): Promise<unknown> {
   let text = ''
   for await (const chunk of answer.setEncoding('utf8')) text += chunk

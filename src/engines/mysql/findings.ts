@@ -12,7 +12,7 @@ interface State {
 const STATE = `select version() as version, @@innodb_flush_log_at_trx_commit as flush, @@log_bin as hasLog,
   @@sync_binlog as syncLog, @@read_only as readOnly`
 
-/** What a MariaDB or MySQL is like for transactions. */
+/** Checks whether a MariaDB or MySQL server can take part in XA transactions. */
 export async function mysqlFindings(ask: RunQuery): Promise<readonly Finding[]> {
   const { version, readOnly } = (await ask<State>(STATE))[0]!
   const unfit = found([
@@ -31,21 +31,21 @@ export async function mysqlFindings(ask: RunQuery): Promise<readonly Finding[]> 
     {
       is: !(await mayRecover(ask)),
       severity: 'unfit',
-      what: 'this user may not see what is prepared, and could finish nothing after a crash',
+      what: 'this user may not run XA RECOVER, so prepared transactions cannot be resolved after a crash',
       todo: 'run "grant xa_recover_admin on *.* to USER"',
     },
   ])
   return [...unfit, ...(await mysqlDiskFindings(ask))]
 }
 
-/** Those by which it can lose what it has confirmed. */
+/** Checks the settings under which the server can lose acknowledged commits. */
 export async function mysqlDiskFindings(ask: RunQuery): Promise<readonly Finding[]> {
   const { flush, hasLog, syncLog } = (await ask<State>(STATE))[0]!
   return found([
     {
       is: Number(flush) !== 1,
       severity: 'unsafe',
-      what: `innodb_flush_log_at_trx_commit is ${flush}: a power failure undoes the last commits, and what was promised`,
+      what: `innodb_flush_log_at_trx_commit is ${flush}: a power failure loses the last commits and prepared transactions`,
       todo: 'run "set global innodb_flush_log_at_trx_commit = 1", and write it into the configuration',
     },
     {
@@ -57,7 +57,7 @@ export async function mysqlDiskFindings(ask: RunQuery): Promise<readonly Finding
   ])
 }
 
-/** What MySQL answers to a user without the privilege; MariaDB asks for none. */
+/** MySQL's errors for a missing privilege. MariaDB requires none. */
 const DENIED = ['ER_XAER_RMERR', 'ER_SPECIFIC_ACCESS_DENIED_ERROR']
 
 async function mayRecover(ask: RunQuery): Promise<boolean> {
@@ -70,7 +70,10 @@ async function mayRecover(ask: RunQuery): Promise<boolean> {
   }
 }
 
-/** Older ones forget what was prepared, or do not let others end it; MySQL has mended that within 8.0, which was not tried. */
+/**
+ * Older versions lose prepared transactions, or do not let another connection resolve them. MySQL fixed that during
+ * 8.0, which is untested.
+ */
 function supportsXaRecovery(version: string): boolean {
   const [, major, minor] = /^(\d+)\.(\d+)\./.exec(version) ?? []
   const [majorMin, minorMin] = /mariadb/i.test(version) ? [10, 5] : [8, 4]

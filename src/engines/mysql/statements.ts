@@ -1,9 +1,9 @@
 import { assert } from '../../base/index.ts'
 
 /**
- * A statement with its values in the places of `$1`, `$2` and so on; a list stands in parentheses. Texts are written in
- * hexadecimal: the driver's own quoting is wrong under `NO_BACKSLASH_ESCAPES`, and loses what the character set of the
- * connection has not.
+ * Substitutes literals for `$1`, `$2` and so on; an array becomes a list in parentheses. Strings are written in
+ * hexadecimal, because the driver's quoting is wrong under `NO_BACKSLASH_ESCAPES` and loses characters outside the
+ * connection's character set.
  */
 export function mysqlStatement(text: string, values: readonly unknown[]): string {
   return text.replace(/`[^`]*`|\$(\d+)/g, (name, position) =>
@@ -11,9 +11,9 @@ export function mysqlStatement(text: string, values: readonly unknown[]): string
   )
 }
 
-/** The rows of a result, with the bytes of binary columns as texts. */
+/** Returns the rows of a result, with binary columns decoded as strings. */
 export function mysqlRows<Row>(result: unknown): readonly Row[] {
-  // Statements without rows have a header there.
+  // A statement without rows returns a header object.
   if (!Array.isArray(result)) return []
   for (const row of result)
     for (const name in row) if (Buffer.isBuffer(row[name])) row[name] = row[name].toString()

@@ -5,16 +5,16 @@ type State = Readonly<
   Record<'version' | 'prepared' | 'connections' | 'fsync' | 'commits' | 'replica' | 'forgotten', string>
 >
 
-/** The oldest with all that fenbu asks for; 12 has no `gen_random_uuid`. */
+/** Oldest supported version; 12 lacks `gen_random_uuid`. */
 const VERSION_MIN = 13
-/** Whoever looks after a transaction ends it sooner. */
+/** A live coordinator resolves a prepared transaction in far less than a minute. */
 const STATE = `select (current_setting('server_version_num')::int / 10000)::text as version,
   current_setting('max_prepared_transactions') as prepared, current_setting('max_connections') as connections,
   current_setting('fsync') as fsync, current_setting('synchronous_commit') as commits, pg_is_in_recovery()::text as replica,
   (select count(*)::text from pg_prepared_xacts
     where database = current_database() and prepared < now() - interval '1 min') as forgotten`
 
-/** What a PostgreSQL is like for locks, ids and transactions. */
+/** Checks whether a PostgreSQL server is suitable for locks, ids and transactions. */
 export async function postgresFindings(ask: RunQuery): Promise<readonly Finding[]> {
   const { version, fsync, commits, replica, forgotten, ...limits } = (await ask<State>(STATE))[0]!
   const [prepared, connections] = [Number(limits.prepared), Number(limits.connections)]
@@ -52,14 +52,14 @@ export async function postgresFindings(ask: RunQuery): Promise<readonly Finding[
     {
       is: commits === 'off',
       severity: 'unsafe',
-      what: 'synchronous_commit is off: a crash undoes the last commits. Decisions of fenbu are written at once all the same',
+      what: 'synchronous_commit is off: a crash loses the last commits. fenbu still flushes its own commit decisions',
       todo: 'run "alter system set synchronous_commit = on" and "select pg_reload_conf()"',
     },
     {
       is: Number(forgotten) > 0,
       severity: 'advice',
-      what: `${forgotten} prepared transactions are older than a minute: they keep rows locked, and tables from being cleaned`,
-      todo: 'see whose they are with fenbu tx list',
+      what: `${forgotten} prepared transactions are older than a minute: they hold row locks and block vacuum`,
+      todo: 'find their coordinators with fenbu tx list',
     },
   ])
 }

@@ -15,7 +15,10 @@ const END_TIMEOUT_MS = 1_000
 const CONFLICT_BACKOFF_MS_MAX = 32
 const DRIVER = { scheme: 'postgres', name: 'postgres', driver: 'pg' }
 
-/** What is used of a connected `Client` of the package `pg`. A pool will not do: notifications belong to a connection. */
+/**
+ * The part of a connected `pg` `Client` that fenbu uses. A pool does not work, because notifications belong to a
+ * connection.
+ */
 export interface PostgresClient {
   // biome-ignore lint/suspicious/noExplicitAny: rows are what the statement asks for.
   query(text: string, values?: unknown[]): Promise<{ readonly rows: any[]; readonly rowCount: number | null }>
@@ -49,7 +52,7 @@ export interface PostgresEngine extends Engine {
    * `ENGINE_UNREACHABLE` or `ENGINE_REFUSED`; the outcome says whether it may have run.
    */
   query<Row>(text: string, values?: readonly unknown[], options?: EngineCallOptions): Promise<readonly Row[]>
-  /** The same for a statement that is asked often: the server reads and plans it once for each connection. */
+  /** Like `query`, as a named prepared statement, which the server parses once per connection. */
   repeat<Row>(name: string, text: string, values: readonly unknown[]): Promise<readonly Row[]>
   /**
    * Calls the listener for each notification, and after a reconnection; resolves with a function that unsubscribes. Behind a
@@ -61,7 +64,7 @@ export interface PostgresEngine extends Engine {
 /** One connection to a PostgreSQL database, replaced when it is lost, silent or read-only. A client that is handed in stays as it is. */
 export async function openPostgres(to: string | PostgresClient): Promise<PostgresEngine> {
   if (typeof to !== 'string') {
-    // Without its `end`: whoever opened it closes it.
+    // Without `end`: the application closes its own client.
     const client: PostgresClient = { query: to.query.bind(to), on: to.on.bind(to) }
     return new Postgres('postgres: a client that was handed in', async () => client, false)
   }
@@ -100,23 +103,23 @@ export async function loadPostgresParsers(): Promise<(oid: number) => unknown> {
 export async function openPostgresPool(url: string, settings: object = {}): Promise<PostgresPool> {
   const { default: pg } = await loadDriver(DRIVER, () => import('pg'))
   const pool = new pg.Pool({ ...(await postgresConfig(parsePostgresUrl(url), pg.Client)), ...settings })
-  // The next one to ask gets a new connection, or the error.
+  // The next query gets a new connection, or the error.
   pool.on('error', () => {})
   return pool
 }
 
-/** There is no statement of that name, or there is already: somebody in between gives each one another connection. */
+/** A prepared statement is missing or already exists: a pooler is switching server connections. */
 const STATEMENT_NAME_ERROR = /^(26000|42P05)$/
 /** `serialization_failure` and `deadlock_detected`: the transaction was rolled back and can be retried. */
 const CONFLICT = /^(40001|40P01)$/
 /** `read_only_sql_transaction`: the server is a standby, or a primary that was demoted. */
 const READ_ONLY = '25006'
-/** Ends of a connection, and of the server: the statement may have been committed before. */
+/** Connection failures and server shutdowns, after which the statement may have committed. */
 const BROKEN = /^(08|57P)/
-/** Every code of PostgreSQL has a digit; those of broken sockets, such as EPIPE, have none. */
+/** Every SQLSTATE contains a digit; socket errors such as EPIPE do not. */
 const SQLSTATE = /^(?=.*\d)[0-9A-Z]{5}$/
 
-/** Whether the server has answered that a statement failed: then it surely did nothing. */
+/** True if the server reported that the statement failed, so that it certainly had no effect. */
 export function isPostgresRefusal(error: unknown): boolean {
   const code = String((error as { readonly code?: unknown } | null)?.code)
   return SQLSTATE.test(code) && !BROKEN.test(code)
@@ -127,9 +130,9 @@ class Postgres implements PostgresEngine {
   readonly url: string
   readonly #open: () => Promise<PostgresClient & Partial<OwnClient>>
   #client: Promise<PostgresClient & Partial<OwnClient>> | undefined
-  /** A client that was handed in may be anything that takes texts. */
+  /** False for the application's client, which may accept only strings, and behind a pooler. */
   #usesNamedStatements: boolean
-  /** Settles after the statement that was asked for last. */
+  /** Settles after the last queued statement. */
   #last: Promise<unknown> = Promise.resolve()
   readonly #subscriptions = new Subscriptions({
     subscribe: (channel) => this.query(`listen "${channel}"`),
@@ -274,6 +277,6 @@ class Postgres implements PostgresEngine {
   }
 }
 
-/** Among what a write returns: it is on disk when it is said to be, also where other commits are not. */
+/** An expression for a RETURNING clause that makes the commit durable even if `synchronous_commit` is off. */
 export const POSTGRES_ON_DISK = `case current_setting('synchronous_commit') when 'off'
   then set_config('synchronous_commit', 'local', true) end as on_disk`

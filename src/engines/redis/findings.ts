@@ -1,6 +1,6 @@
 import { type Finding, found } from '../finding.ts'
 
-/** What a Redis is like for locks, by its answer to `info`. */
+/** Checks, from its `info` output, whether a Redis server is suitable for locks. */
 export function redisFindings(info: string): readonly Finding[] {
   const settingOf = (name: string): string => redisSetting(info, name)
   const policy = settingOf('maxmemory_policy')
@@ -20,8 +20,8 @@ export function redisFindings(info: string): readonly Finding[] {
     {
       is: settingOf('aof_enabled') === '0',
       severity: 'unsafe',
-      what: 'appendonly is off: after a restart nobody has the locks that he had',
-      todo: 'run "config set appendonly yes"; where it must be right, take an engine that gives fencing tokens',
+      what: 'appendonly is off: a restart loses all locks',
+      todo: 'run "config set appendonly yes"; where correctness depends on the lock, use an engine with fencing tokens',
     },
   ])
 }

@@ -20,7 +20,7 @@ const CALL_TIMEOUT_MS = 5_000
 const NOT_PRIMARY = /\b(READONLY|MASTERDOWN)\b/
 const REDIRECTED = /^(MOVED|ASK) /
 
-/** A script in Lua, which the server runs as one step. */
+/** A Lua script, which the server runs atomically. */
 export interface RedisScript {
   readonly text: string
   readonly sha1: string
@@ -43,9 +43,9 @@ export interface RedisEngine extends Engine {
    * The channel gets the client's `keyPrefix`, as does one that a script derives from a key.
    */
   subscribe(channel: string, listener: () => void): Promise<() => void>
-  /** A setting that `info` does not show. */
+  /** Reads a setting with `config get`. */
   config(name: string): Promise<string | undefined>
-  /** Its settings and its state, a line for each. */
+  /** Returns the output of `info`. */
   info(options?: EngineCallOptions): Promise<string>
 }
 
@@ -140,7 +140,7 @@ class Redis implements RedisEngine {
 
   async config(name: string): Promise<string | undefined> {
     const reply = await this.#send(this.#commands, (client) => client.config('GET', name))
-    // Name and value, as a list or as a map, by the version of the protocol.
+    // The reply is a list in RESP2 and a map in RESP3.
     return Object.values(reply as object).at(-1)
   }
 

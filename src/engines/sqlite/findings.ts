@@ -1,11 +1,11 @@
 import { type Finding, found } from '../finding.ts'
 import type { SqliteConnection } from './sqlite.ts'
 
-/** SQLite runs triggers again when their effects are already written down, and lets nobody watch virtual tables. */
+/** Replaying recorded changes would fire triggers a second time, and changes to virtual tables cannot be recorded. */
 const OBSTACLES = `select 'the trigger ' || name as name from sqlite_schema where type = 'trigger' and name not like 'fenbu_guard_%'
 union all select 'the virtual table ' || name from pragma_table_list where schema = 'main' and type = 'virtual'`
 
-/** What a file has that keeps it from taking part in transactions with other databases. */
+/** Lists the objects that prevent a file from taking part in distributed transactions. */
 export function sqliteObstacles(connection: SqliteConnection): readonly string[] {
   return connection.query<{ name: string }>(OBSTACLES).rows.map(({ name }) => name)
 }

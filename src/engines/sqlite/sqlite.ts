@@ -7,13 +7,13 @@ import { engineError } from '../errors.ts'
 const DRIVER = { scheme: 'sqlite', name: 'driver', driver: 'libsql' }
 
 interface Statement {
-  /** Of a statement that gives no rows, some drivers refuse to ask for them. */
+  /** Some drivers throw if this is called on a statement that returns no rows. */
   all(...values: readonly unknown[]): readonly unknown[]
   run(...values: readonly unknown[]): { readonly changes: number | bigint }
-  /** Whether it gives rows: drivers tell it in one of two ways. */
+  /** Drivers report whether a statement returns rows through one of these two members. */
   readonly reader?: boolean
   columns?(): readonly unknown[]
-  /** Whole numbers come as `bigint`: drivers have one name for it or the other. */
+  /** Drivers enable `bigint` results through one of these two methods. */
   safeIntegers?(isOn: boolean): unknown
   setReadBigInts?(isOn: boolean): unknown
 }
@@ -22,37 +22,40 @@ interface DriverConnection {
   exec(text: string): unknown
   prepare(text: string): Statement
   close(): unknown
-  /** Whether a transaction is open: drivers have one name for it or the other. */
+  /** Drivers report an open transaction through one of these two members. */
   readonly inTransaction?: boolean
   readonly isTransaction?: boolean
 }
 
-/** What is used of `DatabaseSync` of `node:sqlite`, and of the default exports of `libsql` and `better-sqlite3`. */
+/** The part of `node:sqlite`'s `DatabaseSync`, `libsql` or `better-sqlite3` that fenbu uses. */
 export type SqliteDriver = new (path: string) => DriverConnection
 
-/** What a statement gave: rows, and how many there are, or how many it has changed. */
+/** Result of a statement. `rowCount` counts the returned or changed rows. */
 export interface SqliteResult<Row> {
   readonly rows: readonly Row[]
   readonly rowCount: number
 }
 
-/** As many as fit into the statements of one application; each takes a few kilobytes. */
+/** Size of the statement cache. Each entry takes a few kilobytes. */
 const STATEMENTS_MAX = 200
 
-/** How long opening may keep the process waiting, ms. */
+/** Longest time for which opening a file may block, in ms. */
 const OPEN_MS_MAX = 2_000
 
-/** A connection to an SQLite file. All it does is done when it returns; it waits for nobody. */
+/**
+ * A synchronous connection to an SQLite file, over any supported driver. It never waits for locks, but fails with
+ * `SQLITE_BUSY`.
+ */
 export class SqliteConnection {
   readonly path: string
   readonly #connection: DriverConnection
   readonly #statements = new Map<string, Statement>()
 
-  /** What is committed is seen by others at once, and is on disk when the file with the ending `-wal` is synced. */
+  /** With `synchronous = normal`, a commit is visible at once and durable when the `-wal` file is synced. */
   constructor(Driver: SqliteDriver, path: string) {
     this.path = path
     this.#connection = new Driver(path)
-    // Whoever opens a file first after a crash, or for the first time, has it alone for a moment.
+    // The first process to open a new file, or one after a crash, briefly holds an exclusive lock.
     this.exec(`pragma busy_timeout = ${OPEN_MS_MAX}; pragma synchronous = normal; pragma foreign_keys = on`)
     this.exec('pragma busy_timeout = 0')
   }
@@ -65,11 +68,11 @@ export class SqliteConnection {
     return this.run(text.includes('?') ? numbered(text) : text, values.map(bindable), hasFixedColumns)
   }
 
-  /** The same with values as drivers take them: numbers are fractions, also whole ones; others are of type `bigint`. */
+  /** Like `query`, without converting the values: a `number` is bound as REAL and a `bigint` as INTEGER. */
   run<Row>(text: string, values: readonly unknown[], hasFixedColumns = false): SqliteResult<Row> {
     checkStatement(text, values.length)
     const statement = this.#statements.get(text) ?? this.#prepared(text, hasFixedColumns)
-    // An object, since the drivers count places in different ways.
+    // Bound as an object, because drivers number positional parameters differently.
     const bound = values.length === 0 ? [] : [Object.fromEntries(values.map((each, i) => [i + 1, each]))]
     if (!givesRows(statement)) return { rows: [], rowCount: Number(statement.run(...bound).changes) }
     statement.safeIntegers?.(true)
@@ -88,15 +91,15 @@ export class SqliteConnection {
     return givesRows(statement) ? (statement.columns!() as { name: string; type: string | null }[]) : []
   }
 
-  /** Any number of statements, without values. */
+  /** Runs any number of statements, without parameters. */
   exec(text: string): void {
     this.#connection.exec(text)
   }
 
-  /** What is not committed is lost. */
+  /** Rolls back an open transaction and closes the connection. */
   close(): void {
     this.#statements.clear()
-    // Some drivers close only once the last statement is forgotten: until then others would wait for its locks.
+    // Some drivers close only after their last statement is garbage-collected, and hold the locks until then.
     if (this.inTransaction) this.exec('rollback')
     this.#connection.close()
   }
@@ -109,7 +112,7 @@ export class SqliteConnection {
 
   #prepared(text: string, hasFixedColumns: boolean): Statement {
     const statement = this.#connection.prepare(text)
-    // Of those that give rows, drivers remember the columns, also when the table gets others.
+    // Drivers cache the result columns of a statement, even across schema changes.
     if (!hasFixedColumns && givesRows(statement)) return statement
     if (this.#statements.size >= STATEMENTS_MAX) this.#statements.clear()
     this.#statements.set(text, statement)
@@ -121,11 +124,11 @@ function givesRows(statement: Statement): boolean {
   return statement.reader ?? statement.columns!().length > 0
 }
 
-/** Texts, names in quotes, and comments. */
+/** String literals, quoted identifiers and comments. */
 const QUOTED = /'(?:[^']|'')*'|"(?:[^"]|"")*"|`[^`]*`|\[[^\]]*\]|--.*|\/\*[\s\S]*?\*\//g
 const QUOTED_OR_PARAMETER = new RegExp(`${QUOTED.source}|[$?](\\d+)|(\\?)`, 'g')
 
-/** With `$1` for each place. As in SQLite, a plain `?` is the one behind the highest so far. */
+/** Rewrites all parameters as `$n`. As in SQLite, a plain `?` is numbered one above the highest so far. */
 function numbered(text: string): string {
   let highest = 0
   return text.replace(QUOTED_OR_PARAMETER, (found, number?: string, plain?: string) => {
@@ -136,7 +139,7 @@ function numbered(text: string): string {
   })
 }
 
-/** Drivers leave out further statements without a word, and take null for a value that is missing. */
+/** Drivers silently ignore further statements, and bind null for a missing value. */
 function checkStatement(text: string, values: number): void {
   const bare = text.replace(QUOTED, '')
   if (/;\s*\S/.test(bare) && !/^\s*create\s+(temp\w*\s+)?trigger\b/i.test(bare))
@@ -145,11 +148,13 @@ function checkStatement(text: string, values: number): void {
   if (parameters !== values)
     throw engineError(
       'ENGINE_REFUSED',
-      `${shown(text)} has places for ${parameters} values, and was given ${values}`,
+      `${shown(text)} has ${parameters} parameters, but was given ${values} values`,
     )
 }
 
-/** Drivers give numbers to the database as fractions, which a column of texts or of any type would keep as such. */
+/**
+ * Binds integers as `bigint`. Drivers bind every `number` as REAL, which a TEXT or untyped column would store as such.
+ */
 function bindable(value: unknown): unknown {
   if (typeof value === 'boolean') return BigInt(value)
   if (Number.isSafeInteger(value)) return BigInt(value as number)
@@ -171,15 +176,15 @@ export function sqlitePathOf(url: string | URL): string {
 }
 
 /**
- * The path of `sqlite:FILE`, and what opens it: the driver that is given, else that of Node, else the package `libsql`.
- * Fails with `ENGINE_URL_INVALID` or `ENGINE_DRIVER_MISSING`.
+ * Resolves `sqlite:FILE` to its path and a function that opens it. The driver is the given one, else `node:sqlite`,
+ * else `libsql`. Fails with `ENGINE_URL_INVALID` or `ENGINE_DRIVER_MISSING`.
  */
 export async function sqliteOf(
   url: string | URL,
   driver?: SqliteDriver,
 ): Promise<{ readonly path: string; connect(): SqliteConnection }> {
   const path = sqlitePathOf(url)
-  // Drivers say no more than that they cannot open it.
+  // Drivers report only that the file cannot be opened.
   if (!existsSync(dirname(path)))
     throw engineError(
       'ENGINE_URL_INVALID',
@@ -189,7 +194,7 @@ export async function sqliteOf(
   return { path, connect: () => new SqliteConnection(Driver, path) }
 }
 
-/** From Node 22.16 on; before that it does not tell which statements give rows. */
+/** Needs Node 22.16: earlier versions do not report which statements return rows. */
 function driverOfNode(): SqliteDriver | undefined {
   const sqlite = process.getBuiltinModule?.('node:sqlite') as
     | { readonly DatabaseSync: SqliteDriver; readonly StatementSync: { readonly prototype: object } }
@@ -197,22 +202,22 @@ function driverOfNode(): SqliteDriver | undefined {
   return sqlite && 'columns' in sqlite.StatementSync.prototype ? sqlite.DatabaseSync : undefined
 }
 
-/** Others write at the moment. */
+/** True if another connection holds a conflicting lock. */
 export function isSqliteBusy(error: unknown): boolean {
   return resultOf(error).startsWith('SQLITE_BUSY')
 }
 
-/** Whether the statement surely did nothing. Where the disk failed, nobody knows what is on it. */
+/** True if the statement certainly had no effect. After an I/O error the outcome is unknown. */
 export function isSqliteRefusal(error: unknown): boolean {
   return /^SQLITE_(?!IOERR)/.test(resultOf(error))
 }
 
-/** The disk has no room, or the file is as large as it may be. */
+/** True if the disk is full, or the file has reached its size limit. */
 export function isSqliteFull(error: unknown): boolean {
   return resultOf(error) === 'SQLITE_FULL'
 }
 
-/** The disk has failed, or what is on it is no database. */
+/** True after an I/O error, or if the file is corrupt or not a database. */
 export function isSqliteBroken(error: unknown): boolean {
   return /^SQLITE_(IOERR|CORRUPT|NOTADB)/.test(resultOf(error))
 }
@@ -225,7 +230,7 @@ const NAMES: Readonly<Record<number, string>> = {
   26: 'SQLITE_NOTADB',
 }
 
-/** As the manual of SQLite names it; Node gives the number, whose lowest byte is the kind. */
+/** Returns the name of the result code. `node:sqlite` gives a number, whose lowest byte is the primary code. */
 function resultOf(error: unknown): string {
   const { code, errcode } = (error ?? {}) as { readonly code?: unknown; readonly errcode?: unknown }
   if (typeof errcode === 'number') return NAMES[errcode & 0xff] ?? `SQLITE_${errcode}`

@@ -11,8 +11,8 @@ import { engineError } from '../errors.ts'
 type ClientState = CoordinationClient['state']
 
 /**
- * One user's handle of a client that several share. Closing it ends this use: the others go on, and calls made with
- * it afterwards fail with `ENGINE_CLOSED`. The session ends with its last user.
+ * Creates one user's handle of a shared coordination client. After `close()`, calls on this handle fail with
+ * `ENGINE_CLOSED`, and other handles keep working. The session ends with the last handle.
  */
 export function sharedClient(client: CoordinationClient, release: () => Promise<void>): CoordinationClient {
   return SharedClient.open(client, release)
@@ -61,14 +61,14 @@ class SharedClient implements Omit<CoordinationClient, keyof OperationMethods> {
   }
 
   ready: CoordinationClient['ready'] = async (...args) => this.#open('ready').ready(...args)
-  /** For all who share the connection. */
+  /** Affects all handles of the connection. */
   addAuth: CoordinationClient['addAuth'] = async (...args) => this.#open('addAuth').addAuth(...args)
   ensure: CoordinationClient['ensure'] = async (...args) => this.#open('ensure').ensure(...args)
   call: CoordinationClient['call'] = async (...args) => this.#open('call').call(...args)
   serverVersion: CoordinationClient['serverVersion'] = async (...args) =>
     this.#open('serverVersion').serverVersion(...args)
 
-  /** One use with the handle that it is made of: closing either closes both. */
+  /** The derived handle shares this one's lifetime: closing either closes both. */
   within(context: () => CallContext | undefined): CoordinationClient {
     return SharedClient.open(this.#open('within').within(context), () => this.close())
   }
@@ -82,7 +82,7 @@ class SharedClient implements Omit<CoordinationClient, keyof OperationMethods> {
     return this.close()
   }
 
-  /** What goes on after the call ends with this use. */
+  /** Tracks change streams, so that they close with this handle. */
   #own<Result>(result: Result): Result {
     if (result instanceof Changes) {
       this.#changes.add(result)

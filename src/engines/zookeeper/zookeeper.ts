@@ -10,12 +10,12 @@ import type { Engine, EngineCallOptions, EngineHealth } from '../engine.ts'
 import { engineError } from '../errors.ts'
 import { sharedClient } from './shared-client.ts'
 
-/** Time limit of a question to the engine, ms. */
+/** Default timeout of a request, in ms. */
 const ENGINE_TIMEOUT_MS_DEFAULT = 5_000
 
 /** A server that speaks the ZooKeeper protocol: ZooKeeper itself, or fenbu. */
 export interface ZooKeeperEngine extends Engine {
-  /** This use's own handle of the shared client: closing it closes the engine, and nothing for others. */
+  /** This engine's handle of the shared client. Closing it closes this engine only. */
   readonly client: CoordinationClient
 }
 
@@ -27,7 +27,7 @@ interface SharedConnection {
 
 const shared = new Map<string, SharedConnection>()
 
-/** One connection per URL and options, however many use it. Throws `OPTION_…` and `HOST_TLS_INVALID`. */
+/** Shares one connection among all callers with the same URL and options. Throws `OPTION_…` and `HOST_TLS_INVALID`. */
 export function openZooKeeper(url: string, options: CoordinationClientOptions = {}): ZooKeeperEngine {
   if (options.tls !== undefined) checkClientTls(options.tls)
   const complete = completeCoordinationUrl(url)

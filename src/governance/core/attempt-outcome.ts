@@ -1,11 +1,11 @@
 /**
- * How an attempt at an instance ended, as far as it says something about the instance.
+ * Outcome of an attempt, as evidence about the instance.
  *
- * - `ok`: it answered; an error that the method declares is an answer.
- * - `error`: it answered with a failure that nobody declared.
- * - `late`: it shows life, but gave no answer in time.
- * - `failed`: no connection, a lost one, or silence.
- * - `refused`: it is overloaded or about to stop, and the method did not run.
- * - `withdrawn`: the caller gave up, or another attempt of the same call was faster.
+ * - `ok`: it answered, possibly with an error that the method declares.
+ * - `error`: it answered with an undeclared error.
+ * - `late`: it responds to heartbeats, but the call timed out.
+ * - `failed`: the connection could not be made, was lost, or is unresponsive.
+ * - `refused`: it is overloaded or draining, and the method did not run.
+ * - `withdrawn`: the caller cancelled, or another attempt of the same call won.
  */
 export type AttemptOutcome = 'ok' | 'error' | 'late' | 'failed' | 'refused' | 'withdrawn'

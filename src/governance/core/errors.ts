@@ -16,60 +16,60 @@ export type GovernanceErrorCode =
   | 'GOVERNANCE_RULES_UNREACHABLE'
   | 'GOVERNANCE_CLOSED'
 
-/** Errors of deciding whether a call may be made, and of the rules that say so. */
+/** Errors of admission control and of governance rules. */
 export const GOVERNANCE_ERRORS: ErrorTable<GovernanceErrorCode> = {
   GOVERNANCE_LIMITED: {
     outcome: 'not-executed',
-    meaning: 'A rate limit admits no further call at this moment.',
+    meaning: 'A rate limit rejected the call.',
     remedy: 'Try again after retryAfterMs, call less often, or raise the limit.',
   },
   GOVERNANCE_BREAKER_OPEN: {
     outcome: 'not-executed',
-    meaning: 'Too many of the last calls failed or were slow; calls are stopped for a while.',
-    remedy:
-      'Look at what is called. After retryAfterMs a few calls are let through to see whether it is well again.',
+    meaning: 'The circuit breaker is open, because too many recent calls failed or were slow.',
+    remedy: 'Check the callee. After retryAfterMs, a few probe calls test whether it has recovered.',
   },
   GOVERNANCE_BULKHEAD_FULL: {
     outcome: 'not-executed',
-    meaning: 'As many calls as are allowed are under way and waiting, or the wait for a place took too long.',
+    meaning: 'The bulkhead and its queue are full, or the wait for a permit timed out.',
     remedy: 'Try again later, make the calls faster, or raise maxConcurrent or maxQueued.',
   },
   GOVERNANCE_OVERLOADED: {
     outcome: 'not-executed',
-    meaning: 'The process, or what it calls, cannot keep up; less important calls are refused first.',
+    meaning: 'The process or its callee is overloaded. Calls of low priority are rejected first.',
     remedy: 'Try again later or elsewhere; add instances if it lasts.',
   },
   GOVERNANCE_TIMEOUT: {
     outcome: 'unknown',
     meaning: 'A governed function did not end in time; its signal was aborted.',
     remedy:
-      'If the outcome is not-executed it was still waiting for its turn. Otherwise see what it waits for.',
+      'If the outcome is not-executed, the call was still waiting for a rate limit or bulkhead. Otherwise find out why the function is slow.',
   },
   GOVERNANCE_RULES_INVALID: {
     outcome: 'not-executed',
-    meaning: 'Rules contain something unknown, wrong or contradictory; those before them stay in force.',
-    remedy: 'The message names each place in the document and what is allowed there.',
+    meaning:
+      'The rules contain an unknown, invalid or contradictory field. The previous rules stay in force.',
+    remedy: 'Correct the fields; the message gives the path and the allowed values of each.',
   },
   GOVERNANCE_RULES_REJECT_ALL: {
     outcome: 'not-executed',
-    meaning: 'Rules would reject every call that they apply to; those before them stay in force.',
-    remedy: 'If that is meant, say so: --force on the command line, or "force": true in the document.',
+    meaning: 'A rule would reject every call that it selects. The previous rules stay in force.',
+    remedy: 'If that is intended, pass --force on the command line, or set "force": true in the document.',
   },
   GOVERNANCE_RULES_CHANGED: {
     outcome: 'not-executed',
-    meaning: 'Somebody else changed the rules in the meantime.',
-    remedy: 'Read them again, look at the difference, and set them anew.',
+    meaning: 'Another client changed the rules concurrently.',
+    remedy: 'Read the rules again, review the difference, and retry.',
   },
   GOVERNANCE_RULES_NOT_FOUND: {
     outcome: 'not-executed',
-    meaning: 'There are no rules, or none of that version are kept any more.',
-    remedy: 'The message says which versions there are.',
+    meaning: 'There are no rules, or this version is no longer in the history.',
+    remedy: 'Use one of the versions that the message lists.',
   },
   GOVERNANCE_RULES_UNREACHABLE: {
     outcome: 'unknown',
-    meaning: 'Where the rules are kept did not answer, or cannot be read.',
+    meaning: 'The rule source did not answer, or cannot be read.',
     remedy:
-      'Check that it runs, the path and the rights; the cause says more. The last good rules stay in force.',
+      'Check that it is running, its path and its permissions; see the cause. The last good rules stay in force.',
   },
   GOVERNANCE_CLOSED: {
     outcome: 'not-executed',
@@ -84,9 +84,9 @@ export const governanceError: (
   details?: ErrorDetails,
 ) => FenbuError<GovernanceErrorCode> = errorFactory(GOVERNANCE_ERRORS)
 
-/** A call that was not made. */
+/** The error of a call that was rejected before it ran. */
 export class GovernanceRefusal extends FenbuError<GovernanceRefusalCode> {
-  /** When another try makes sense, ms from now; undefined where nobody can tell, infinite if it never does. */
+  /** Suggested delay before a retry, in ms; undefined if unknown, infinite if no retry can succeed. */
   readonly retryAfterMs: number | undefined
 
   constructor(code: GovernanceRefusalCode, message: string, retryAfterMs?: number) {

@@ -77,7 +77,7 @@ export class Fields {
     )
   }
 
-  /** Two fields, each right by itself, that make no sense together. */
+  /** Creates the error for fields that are valid separately but contradict each other. */
   contradiction(reason: string): Error {
     return optionError('OPTION_INVALID', `${this.path}: ${reason}`)
   }

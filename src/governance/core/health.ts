@@ -1,13 +1,13 @@
 import { backoffMs } from '../../base/index.ts'
 
-/** How long an instance is avoided after its first failure, ms; each further one doubles it. */
+/** Time for which an instance is avoided after its first failure, in ms; it doubles with each further one. */
 export const AVOID_MS_MIN = 1_000
 export const AVOID_MS_MAX = 30_000
 
 /**
- * What a caller knows about one address from its own traffic. An instance that could not be reached, lost its
- * connection or gave no sign of life is avoided for a while, and afterwards tried with one call at a time until it
- * shows life. Not a breaker: answers that are errors are answers.
+ * Passive health check of one address. After a connection failure or an idle timeout the instance is avoided with
+ * backoff, then probed with one call at a time until it responds. Unlike a breaker, it counts an error reply as a
+ * response.
  */
 export class Health {
   #failures = 0
@@ -18,7 +18,7 @@ export class Health {
     return this.#failures > 0
   }
 
-  /** Whether calls should go there while there are others to choose from. */
+  /** True if the instance may be picked while there are alternatives. */
   eligible(nowMs: number): boolean {
     return this.#failures === 0 || (nowMs >= this.#avoidUntilMs && this.#inFlight === 0)
   }
@@ -31,14 +31,14 @@ export class Health {
     this.#inFlight--
   }
 
-  /** No connection, a lost one, or silence. A burst of calls that fail together counts once. */
+  /** Records a connection failure or idle timeout. A burst of calls that fail together counts once. */
   failed(nowMs: number): void {
     if (this.#failures > 0 && nowMs < this.#avoidUntilMs) return
     this.#avoidUntilMs = nowMs + backoffMs(AVOID_MS_MIN, AVOID_MS_MAX, this.#failures)
     this.#failures++
   }
 
-  /** It answered something: nothing is held against it any more. */
+  /** Records any response, which resets the failure count. */
   alive(): void {
     this.#failures = 0
     this.#avoidUntilMs = 0

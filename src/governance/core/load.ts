@@ -1,22 +1,25 @@
 import type { AttemptOutcome } from './attempt-outcome.ts'
 
-/** An observation counts half after 0.7 of this, ms: long enough that a slow instance is not asked every second. */
+/**
+ * Time constant of the latency EWMA, in ms (the half-life is 0.7 of it). Long enough that a slow instance is not
+ * retried every second.
+ */
 export const LATENCY_DECAY_MS = 10_000
-/** After this time without an answer nothing is known any more, ms. */
+/** Time without a response after which the latency counts as unknown, in ms. */
 export const LATENCY_FORGET_MS = 30_000
 /** Differences far below this are noise of the network and the machine, ms. */
 export const LATENCY_FLOOR_MS = 1
-/** The first answer of an instance includes its warming up and is not held against it. */
+/** The first response of an instance includes its warm-up, and is not used. */
 const SAMPLES_MIN = 2
-/** An instance that nobody knows and that owes an answer is worse than any known one, ms. */
+/** Cost of an instance with unknown latency and a call in flight, in ms; higher than any known cost. */
 const UNKNOWN_MS = 1_000_000
-/** A refusal makes an instance look twice as slow, at least and at most this, ms. */
+/** A rejection doubles the latency estimate, within these bounds, in ms. */
 const REFUSED_MS_MIN = 50
 const REFUSED_MS_MAX = 1_000
 
 /**
- * The calls of one consumer to one instance: how many are under way, and how long they take. The latency is a
- * peak EWMA: it rises at once with a slow answer and falls slowly with faster ones, or with time.
+ * One consumer's load on one instance: calls in flight, and latency. The latency is a peak EWMA: it rises at once with
+ * a slow response, and decays with faster ones or with time.
  */
 export class Load {
   #inFlight = 0
@@ -24,7 +27,7 @@ export class Load {
   #observedMs = Number.NEGATIVE_INFINITY
   #samples = 0
 
-  /** Attempts under way. */
+  /** Attempts in flight. */
   get inFlight(): number {
     return this.#inFlight
   }
@@ -35,15 +38,17 @@ export class Load {
 
   onEnd(nowMs: number, durationMs: number, outcome: AttemptOutcome): void {
     this.#inFlight--
-    if (outcome === 'failed') return // Says nothing about latency, and keeps others away through its health.
+    if (outcome === 'failed') return // No evidence about latency; `Health` handles it.
     if (outcome === 'ok' || outcome === 'late') this.#observe(nowMs, durationMs)
     else if (outcome === 'refused')
       this.#raise(nowMs, Math.min(Math.max(2 * this.#latencyMs, REFUSED_MS_MIN), REFUSED_MS_MAX))
-    // A failure is no reward for being fast, and of a withdrawn attempt only the least duration is known.
+    // A fast error must not lower the estimate, and a cancelled attempt gives only a lower bound.
     else this.#raise(nowMs, durationMs)
   }
 
-  /** What the next call has to expect there, ms, or 0 if unknown; `pressure`: attempts that it would queue behind. */
+  /**
+   * Expected latency of the next call, in ms; 0 if unknown and idle. `pressure`: attempts that it would queue behind.
+   */
   costMs(nowMs: number, pressure: number): number {
     const idleMs = nowMs - this.#observedMs
     if (this.#samples < SAMPLES_MIN || idleMs > LATENCY_FORGET_MS)

@@ -3,19 +3,19 @@ import type { Load } from './load.ts'
 
 /** One instance of a service as governance sees it. */
 export interface Member {
-  /** The same for the same instance: consistent hashing places it by this. */
+  /** Stable id, which determines the instance's positions on the hash ring. */
   readonly id: string
   /** Share of the calls relative to the others; 0 takes none. */
   readonly weight: number
   /** Shared by all members at one address. */
   readonly health: Health
-  /** Of this consumer's calls to it. */
+  /** This consumer's load on it. */
   readonly load: Load
-  /** When it started, or was first seen; monotonic ms of this process. Warm-up counts from here. */
+  /** Time at which it started or was first seen, by this process's monotonic clock, in ms. Warm-up starts here. */
   readonly startedMs: number
-  /** Where it runs; empty if unknown. */
+  /** Availability zone; empty if unknown. */
   readonly zone: string
   readonly version: string
-  /** What routing rules may ask for; `tag` names its lane. */
+  /** Labels that routing rules can match. `tag` names its lane. */
   readonly tags: Readonly<Record<string, string>>
 }

@@ -2,7 +2,7 @@ import type { AttemptOutcome } from './attempt-outcome.ts'
 
 /** Failures in a row after which an instance is ejected. */
 export const EJECT_AFTER_FAILURES = 5
-/** The first ejection, ms; the nth in short order lasts n times as long. */
+/** Length of the first ejection, in ms; the nth in close succession lasts n times as long. */
 export const EJECT_MS = 30_000
 export const EJECT_MS_MAX = 300_000
 /** Share of the instances that may be ejected at a time; one always may if another is left. */
@@ -15,11 +15,11 @@ interface Record {
 }
 
 /**
- * Takes instances out that answer, but badly: failures that no method declares, or nothing in time, several times in
- * a row. Never the last one, and never many: if most fail, the cause lies elsewhere. Connections are `Health`'s.
+ * Temporarily ejects instances after consecutive undeclared errors or timeouts. It never ejects the last instance or a
+ * large share: if most fail, the cause is elsewhere. Connection failures are handled by `Health`.
  */
 export class OutlierEjection<Choice extends object> {
-  /** Of those that failed last, or were ejected not long ago. */
+  /** Instances that failed their last call or were ejected recently. */
   readonly #records = new Map<Choice, Record>()
   #members: ReadonlySet<Choice> = new Set()
   /** Ejections since the beginning. */
@@ -30,7 +30,7 @@ export class OutlierEjection<Choice extends object> {
     for (const member of this.#records.keys()) if (!this.#members.has(member)) this.#records.delete(member)
   }
 
-  /** How many are ejected now. */
+  /** Number of instances that are ejected now. */
   ejected(nowMs: number): number {
     let count = 0
     for (const { untilMs } of this.#records.values()) if (untilMs > nowMs) count++
@@ -58,12 +58,12 @@ export class OutlierEjection<Choice extends object> {
   #failed(member: Choice, nowMs: number): void {
     let record = this.#records.get(member)
     if (record === undefined) {
-      // A call that was under way when its instance left the list.
+      // The instance left the list while the call was in flight.
       if (!this.#members.has(member)) return
       record = { failures: 0, ejections: 0, untilMs: Number.NEGATIVE_INFINITY }
       this.#records.set(member, record)
     }
-    // What was under way when it was ejected says nothing new.
+    // Calls that were in flight at the ejection do not count.
     if (record.untilMs > nowMs || ++record.failures < EJECT_AFTER_FAILURES || !this.#mayEject(nowMs)) return
     record.ejections = ejectionsLeft(record, nowMs) + 1
     this.total++
@@ -78,7 +78,7 @@ export class OutlierEjection<Choice extends object> {
   }
 }
 
-/** Each span of `EJECT_MS` in service makes one ejection forgotten. */
+/** The ejection count, reduced by one for each `EJECT_MS` back in service. */
 function ejectionsLeft({ ejections, untilMs }: Record, nowMs: number): number {
   if (ejections === 0) return 0
   return Math.max(0, ejections - Math.floor((nowMs - untilMs) / EJECT_MS))

@@ -26,7 +26,7 @@ import {
   resolveLimitOptions,
 } from './limits/limit-options.ts'
 
-/** What decides whether a call is let through. What is left out costs nothing; `{}` takes the defaults. */
+/** Admission control of a call. An omitted feature is off and costs nothing; `{}` enables one with its defaults. */
 export interface PolicyOptions {
   /** One or several rate limits; a call must pass all of them. */
   readonly limit?: LimitOptions | readonly LimitOptions[]
@@ -34,7 +34,7 @@ export interface PolicyOptions {
   readonly breaker?: BreakerOptions
   readonly adaptive?: AdaptiveOptions
   readonly shedding?: SheddingOptions
-  /** Time for a call, waiting for its turn included, ms. By default it has no limit. */
+  /** Timeout of a call, including time spent waiting for admission, in ms. Default: none. */
   readonly timeoutMs?: number
 }
 
@@ -82,7 +82,7 @@ function limitsOf(fields: Fields): readonly ResolvedLimitOptions[] {
   return limit.map((one, at) => resolveLimitOptions(`${fields.path}.limit[${at}]`, one))
 }
 
-/** Why a policy rejects every call; undefined if it does not. */
+/** Returns the reason if a policy rejects every call, and otherwise undefined. */
 export function rejectionOf(policy: ResolvedPolicy): string | undefined {
   if (policy.limits.some(limitRejectsEverything)) return 'limit admits nothing'
   if (policy.bulkhead?.maxConcurrent === 0) return 'bulkhead.maxConcurrent is 0'

@@ -9,35 +9,38 @@ import type { Subset } from './routing/subset.ts'
 import { INSTANCE_WARM_UP_MS, warmUpShare } from './warm-up.ts'
 
 export interface GovernanceOptions<Choice extends Member> {
-  /** Where the caller runs: instances there are preferred. Default empty, no preference. */
+  /** The caller's zone, whose instances are preferred. Default: no preference. */
   readonly zone?: string
   /** Default none. `setRules` changes them. */
   readonly rules?: readonly RoutingRule[]
   /** Time until an instance gets its whole share, ms. Default 60 000; 0 turns warm-up off. */
   readonly warmUpMs?: number
-  /** Whether the circuit breaker would let a call through; whoever it holds back is not chosen. Default all. */
+  /** Returns false for a member whose circuit breaker is open, which is then avoided. Default: always true. */
   readonly permits?: (member: Choice, nowMs: number) => boolean
-  /** Who takes every first attempt that may go to it while it is in no doubt, such as this very process. Default nobody. */
+  /**
+   * Selects a member, such as this process, that gets every first attempt while it is a healthy candidate. Default:
+   * none.
+   */
   readonly prefers?: (member: Choice) => boolean
 }
 
-/** Why an instance is avoided: by its connection, its answers, or a breaker. */
+/** The reason why an instance is avoided: connection failures (`suspected`), outlier ejection, or an open breaker. */
 export type UnhealthyReason = 'suspected' | 'ejected' | 'breaker-open'
 
 /**
- * Chooses the instance for each attempt of the calls to one service: its lane and rules, less those that are
- * suspected, ejected, held back by a breaker or were tried by this call, those nearby first, through the balancer.
- * Whoever is left over is better than nobody.
+ * Picks the instance for each attempt of the calls to one service. It applies lanes and routing rules, skips unhealthy
+ * and already tried instances, prefers the caller's zone, and then asks the balancer. If all candidates are unhealthy,
+ * it still picks one.
  */
 export class ServiceGovernance<Choice extends Member> {
   readonly #balancer: Balancer<Choice>
-  /** Retries take no turns: with two instances, each call would begin at the one that fails. */
+  /** Retries must not advance a round robin: with two instances, every call would start at the failing one. */
   readonly #retryBalancer: Balancer<Choice> = new PowerOfTwoBalancer<Choice>()
   readonly #outliers = new OutlierEjection<Choice>()
   readonly #zone: string
   readonly #permits: ((member: Choice, nowMs: number) => boolean) | undefined
   readonly #prefers: ((member: Choice) => boolean) | undefined
-  /** One for all choices, so that a call makes no garbage. */
+  /** Reused for every pick, to avoid allocation. */
   readonly #context: { -readonly [Key in keyof PickContext]: PickContext[Key] }
   #rules: readonly RoutingRule[]
   #members: readonly Choice[] = []
@@ -59,7 +62,7 @@ export class ServiceGovernance<Choice extends Member> {
     return this.#members
   }
 
-  /** How many instances are ejected now. */
+  /** Number of instances that are ejected now. */
   ejected(nowMs: number): number {
     return this.#outliers.ejected(nowMs)
   }
@@ -85,8 +88,8 @@ export class ServiceGovernance<Choice extends Member> {
   }
 
   /**
-   * Undefined only if no instance that the call may go to takes calls. `fits`: which instances may be chosen at all;
-   * default all. `call`: what rules, lanes and consistent hashing look at; default a call that no rule is about.
+   * Picks an instance; undefined only if the call has no candidate. `fits` restricts the candidates. `call` is the
+   * input of rules, lanes and consistent hashing; without it no rule applies.
    */
   pick(
     nowMs: number,
@@ -115,7 +118,7 @@ export class ServiceGovernance<Choice extends Member> {
     member.load.onStart()
   }
 
-  /** An attempt is over after `durationMs` from when it could be sent. */
+  /** Records the end of an attempt. `durationMs` counts from when it could be sent. */
   onEnd(member: Choice, nowMs: number, durationMs: number, outcome: AttemptOutcome): void {
     member.health.onEnd()
     member.load.onEnd(nowMs, durationMs, outcome)
@@ -131,7 +134,7 @@ export class ServiceGovernance<Choice extends Member> {
     context.weightMax = subset.weightMax * warmUpShare(subset.oldestMs, nowMs, context.warmUpMs)
   }
 
-  /** A further attempt looks in every zone, at those that are well. */
+  /** Picks for a retry, from all zones. */
   #pickAgain(
     { members }: Subset<Choice>,
     nowMs: number,
@@ -141,12 +144,12 @@ export class ServiceGovernance<Choice extends Member> {
     const fitting = fits === undefined ? members : members.filter(fits)
     const fresh = fitting.filter((member) => !tried.includes(member))
     const healthy = fresh.filter((member) => this.#admits(member, nowMs))
-    // Tried but healthy beats untried but suspected only when nothing untried is left.
+    // Prefers untried healthy instances, then untried ones, then any.
     const choices = healthy.length > 0 ? healthy : fresh.length > 0 ? fresh : fitting
     return choices.length === 0 ? undefined : this.#retryBalancer.pick(choices, this.#context)
   }
 
-  /** Why calls avoid the member now, for people; undefined if they do not. */
+  /** Returns the reason why the member is avoided now; undefined if it is healthy. */
   unhealthyReason(member: Choice, nowMs: number): UnhealthyReason | undefined {
     if (!member.health.eligible(nowMs)) return 'suspected'
     if (!this.#outliers.admits(member, nowMs)) return 'ejected'

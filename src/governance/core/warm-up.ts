@@ -2,10 +2,10 @@ import type { Member } from './member.ts'
 
 /** An instance gets its whole share after this time, ms: caches fill, code is compiled. 0 turns warm-up off. */
 export const INSTANCE_WARM_UP_MS = 60_000
-/** Its share in the beginning: with less, a young service would hang on its oldest instance. */
+/** Initial share of the weight. With less, a newly started service would overload its oldest instance. */
 export const WARM_UP_SHARE_MIN = 0.1
 
-/** The share of its weight that something started at `startedMs` gets now, in (0, 1]; rises in a straight line. */
+/** The current share of its weight for an instance started at `startedMs`. It rises linearly to 1. */
 export function warmUpShare(startedMs: number, nowMs: number, warmUpMs: number): number {
   const ageMs = nowMs - startedMs
   if (ageMs >= warmUpMs) return 1

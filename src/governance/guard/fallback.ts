@@ -1,7 +1,7 @@
 import { LAST_GOOD_DEFAULTS, LastGoodAnswers } from '../core/index.ts'
 import type { FallbackOptions } from './guard-options.ts'
 
-/** The answer of a degraded call. */
+/** Supplies the result of a call that failed or was rejected. */
 export class Fallback<Answer> {
   readonly #options: FallbackOptions<Answer>
   readonly #answers: LastGoodAnswers<Answer> | undefined
@@ -15,12 +15,12 @@ export class Fallback<Answer> {
       )
   }
 
-  /** A good answer was given, which may serve later. */
+  /** Stores a successful result for the `last-good` fallback. */
   keep(nowMs: number, key: string, answer: Answer): void {
     this.#answers?.put(nowMs, key, answer)
   }
 
-  /** Throws the error itself where there is no answer in its place. */
+  /** Rethrows `error` if there is no fallback result. */
   async answer(nowMs: number, key: string, error: unknown): Promise<Answer> {
     switch (this.#options.type) {
       case 'value':

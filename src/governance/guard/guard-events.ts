@@ -1,6 +1,6 @@
 import type { BreakerState, GovernanceRefusalCode } from '../core/index.ts'
 
-/** What an observer of a guard is told; one event for each call that did not simply succeed or fail. */
+/** An event for the option `on`. A call that simply succeeds or fails emits none. */
 export type GuardEvent =
   | {
       readonly type: 'refused'
@@ -8,7 +8,7 @@ export type GuardEvent =
       readonly key: string
       readonly retryAfterMs: number | undefined
     }
-  /** Attempt number `attempt` follows after so long. */
+  /** Attempt number `attempt` starts after `afterMs`. */
   | {
       readonly type: 'retry'
       readonly key: string
@@ -16,25 +16,25 @@ export type GuardEvent =
       readonly afterMs: number
       readonly error: unknown
     }
-  /** The attempt before it is slow, and this one begins beside it. */
+  /** A hedged attempt starts, because the previous one is slow. */
   | { readonly type: 'hedge'; readonly key: string; readonly attempt: number }
   | { readonly type: 'timed-out'; readonly key: string }
   | { readonly type: 'fallback'; readonly key: string; readonly error: unknown }
   | { readonly type: 'breaker'; readonly from: BreakerState; readonly to: BreakerState }
 
-/** Counts since the guard was made, and how things stand now. */
+/** Counters since the guard was created, and its current state. */
 export interface GuardStatus {
   readonly name: string
   readonly calls: number
-  /** Attempts after the first of a call; each succeeded, failed, timed out or was refused by itself. */
+  /** Attempts after the first. Each is also counted as succeeded, failed, timed out or refused. */
   readonly retries: number
-  /** Attempts beside a slow one. Where one of the two was faster, the other is counted nowhere else. */
+  /** Hedged attempts. The loser of a hedged pair appears in no other counter. */
   readonly hedges: number
   readonly succeeded: number
   /** The function threw or rejected. */
   readonly failed: number
   readonly timedOut: number
-  /** The caller gave up. */
+  /** The caller aborted. */
   readonly aborted: number
   readonly refused: Readonly<Record<GovernanceRefusalCode, number>>
   /** Calls that the fallback answered, and those that the mock did. */
@@ -44,7 +44,7 @@ export interface GuardStatus {
   readonly breaker: BreakerState | undefined
   readonly bulkhead: { readonly running: number; readonly queued: number } | undefined
   readonly adaptive: { readonly limit: number; readonly inFlight: number } | undefined
-  /** For each limit per key: keys that have one of their own now. */
+  /** Number of tracked keys, for each per-key limit. */
   readonly keys: readonly number[]
 }
 

@@ -14,36 +14,36 @@ import {
 import type { GuardEvent } from './guard-events.ts'
 import { type ResolvedRetryOptions, type RetryOptions, resolveRetryOptions } from './retrier.ts'
 
-/** What to answer when a call was refused or failed. */
+/** The result to return when a call was rejected or failed. */
 export type FallbackOptions<Answer> =
   | { readonly type: 'call'; readonly call: (error: unknown, key: string) => Answer | Promise<Answer> }
   | { readonly type: 'value'; readonly value: Answer }
   /** The last answer that this key got, for up to `entriesMax` keys (default 1 000) and `maxAgeMs` (default 60 000). */
   | { readonly type: 'last-good'; readonly entriesMax?: number; readonly maxAgeMs?: number }
 
-/** What to answer instead of making the call at all. */
+/** The result to return without making the call. */
 export type MockOptions<Answer> =
   | { readonly type: 'call'; readonly call: (key: string) => Answer | Promise<Answer> }
   | { readonly type: 'value'; readonly value: Answer }
 
 export interface GuardOptions<Answer = never> extends PolicyOptions {
-  /** How messages name it. Default `guard`. */
+  /** Name for error messages and `status()`. Default `guard`. */
   readonly name?: string
-  /** Calls the function again after it failed, each time through limits, bulkhead and breaker. By default never. */
+  /** Retries a failed call. Each attempt passes the limits, bulkhead and breaker. Default: no retries. */
   readonly retry?: RetryOptions
   /**
-   * Calls the function a second time beside a slow first one; the first answer counts, and the other's signal is
-   * aborted. Only for a function that may run twice. It goes through limits, bulkhead and breaker, and is paid from the
-   * budget of retries. By default never.
+   * Starts a second attempt while a slow first one is in flight. The first result wins, and the other's signal is
+   * aborted. Only for idempotent functions. A hedge passes the limits, bulkhead and breaker, and is charged to the
+   * retry budget. Default: off.
    */
   readonly hedge?: HedgeOptions
   readonly fallback?: FallbackOptions<Answer>
-  /** Which errors the fallback answers. Default: all but the caller's own abort, which it never sees. */
+  /** Selects the errors that use the fallback. Default: all. The caller's own abort never does. */
   readonly fallbackWhen?: (error: unknown) => boolean
   readonly mock?: MockOptions<Answer>
-  /** Which errors of the function the breaker counts as failures. Default: all. */
+  /** Selects the errors that the breaker counts as failures. Default: all. */
   readonly isFailure?: (error: unknown) => boolean
-  /** Told what happens. What it throws becomes an uncaught exception. */
+  /** Event listener. An error that it throws becomes an uncaught exception. */
   readonly on?: (event: GuardEvent) => void
 }
 

@@ -1,13 +1,13 @@
 import type { Clock, Timers } from '../../base/index.ts'
 import { LoopDelay } from './loop-delay.ts'
 
-/** What a guard takes from its surroundings; tests and simulations give their own. */
+/** Clock, timers and randomness of a guard. Tests and simulations inject their own. */
 export interface GuardWorld {
   readonly clock: Pick<Clock, 'monotonicMs'>
   readonly timers: Timers
-  /** Uniform, from 0 to below 1; spreads retries. */
+  /** Returns a uniform random number in [0, 1), for jitter. */
   random(): number
-  /** How late the event loop has been lately, ms. */
+  /** Recent event-loop delay, in ms. */
   eventLoopDelayMs(): number
 }
 
@@ -26,7 +26,7 @@ export const nodeGuardWorld: GuardWorld = {
 
 let loop: LoopDelay | undefined
 
-/** One for the process, from the first question on. */
+/** Uses one monitor per process, started on first use. */
 function eventLoopDelayMs(): number {
   const nowMs = performance.now()
   loop ??= new LoopDelay(99, nowMs)

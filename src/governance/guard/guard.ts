@@ -25,29 +25,29 @@ import { AdaptiveHook, SheddingHook } from './hooks/overload-hooks.ts'
 import { Retrier } from './retrier.ts'
 
 export interface RunOptions {
-  /** Whose call it is, for limits per key and the last good answer. */
+  /** Key for per-key limits and the `last-good` fallback. */
   readonly key?: string
-  /** Aborting rejects with the signal's reason and gives back what was taken; the function's signal is aborted too. */
+  /** Aborting rejects with the signal's reason, releases the call's permits and aborts the function's signal. */
   readonly signal?: AbortSignal
   /** Default `normal`. */
   readonly priority?: Priority
-  /** What the call costs of a rate limit. Default 1. */
+  /** Rate-limit permits that the call consumes. Default 1. */
   readonly permits?: number
 }
 
-/** What a governed function is given. */
+/** The argument of a governed function. */
 export interface RunContext {
-  /** Aborted when the time is over, the caller gives up, or an attempt beside this one has answered. */
+  /** Aborts on timeout, when the caller aborts, or when a concurrent hedged attempt wins. */
   readonly signal: AbortSignal
-  /** 1, and one more for each retry or hedge of the same run: to ask somebody else, say. */
+  /** Attempt number, from 1; each retry or hedge increments it. Use it to choose another replica. */
   readonly attempt: number
 }
 
 export interface Guard<Answer = never> {
   /**
-   * Calls the function if it may be called, and says how it went. Rejects with `GOVERNANCE_LIMITED`,
-   * `GOVERNANCE_BREAKER_OPEN`, `GOVERNANCE_BULKHEAD_FULL` or `GOVERNANCE_OVERLOADED` (a `GovernanceRefusal`: it was
-   * not called), with `GOVERNANCE_TIMEOUT`, or with what the function rejected with.
+   * Runs the function if it is admitted, and returns its result. Rejects with the function's error, with
+   * `GOVERNANCE_TIMEOUT`, or with a `GovernanceRefusal` if it did not run: `GOVERNANCE_LIMITED`,
+   * `GOVERNANCE_BREAKER_OPEN`, `GOVERNANCE_BULKHEAD_FULL` or `GOVERNANCE_OVERLOADED`.
    */
   run<Result>(
     fn: (context: RunContext) => Result | PromiseLike<Result>,
@@ -59,8 +59,8 @@ export interface Guard<Answer = never> {
 const RUN_DEFAULTS: RunOptions = {}
 
 /**
- * A guard around any async function: rate limits, circuit breaker, bulkhead, adaptive concurrency, load shedding, a
- * time limit, retries and hedges within a budget and a fallback, each only if its option is there. One guard for one thing that is called.
+ * Creates a guard for any async function: rate limits, circuit breaker, bulkhead, adaptive concurrency, load shedding,
+ * timeout, retries, hedging and fallback. Each is on only if its option is given. Use one guard per dependency.
  *
  * ```ts
  * const guard = govern({
@@ -82,9 +82,9 @@ export function govern<Answer = never>(
 class HookedGuard<Answer> implements Guard<Answer> {
   readonly #options: ResolvedGuardOptions<Answer>
   readonly #world: GuardWorld
-  /** Cheap refusals first; what a call waits for after them; the ticket of the breaker when it is about to begin. */
+  /** In order: cheap rejections, then hooks that may wait, then the breaker's ticket just before the call starts. */
   readonly #hooks: readonly Hook[]
-  /** Those that want to know when the function has really ended. */
+  /** The hooks that have `onSettled`. */
   readonly #settling: readonly Hook[]
   readonly #limits: readonly LimitHook[]
   readonly #bulkhead: BulkheadHook | undefined
@@ -92,7 +92,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
   readonly #breaker: BreakerHooks | undefined
   readonly #retrier: Retrier | undefined
   readonly #hedge: HedgeHook | undefined
-  /** For further attempts of all calls together. */
+  /** Shared by the retries and hedges of all calls. */
   readonly #budget: RetryBudget | undefined
   readonly #fallback: Fallback<Answer> | undefined
   readonly #counters: GuardCounters = newCounters()
@@ -202,7 +202,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
     )
   }
 
-  /** The attempt beside one that is slow; undefined where time or budget do not allow it. */
+  /** Creates the hedge of a slow attempt; undefined if the deadline or the budget forbids it. */
   #newHedge(slow: GuardedCall, options: RunOptions, endMs: number): GuardedCall | undefined {
     if (!mayHedge(1, true, this.#now(), endMs, this.#budget)) return undefined
     const hedge = this.#call(options, slow.attempt + 1)
@@ -213,7 +213,10 @@ class HookedGuard<Answer> implements Guard<Answer> {
     return hedge
   }
 
-  /** Undefined if it is not made again: what this guard refused, or cut off, never is. */
+  /**
+   * Returns the delay before a retry, or undefined for none. This guard's own rejections and timeouts are never
+   * retried.
+   */
   #retryAfterMs(call: GuardedCall, attempt: number, error: unknown, endMs: number): number | undefined {
     if (this.#retrier === undefined || !call.began || call.abortedWith(error)) return undefined
     try {
@@ -224,7 +227,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
     }
   }
 
-  /** One attempt; the time for all of them ends at `endMs`. */
+  /** Runs one attempt. `endMs` is the deadline of all attempts. */
   async #governed<Result>(
     fn: (context: RunContext) => Result | PromiseLike<Result>,
     call: GuardedCall,
@@ -295,7 +298,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
     else this.#ended(call, timedOut || this.#isFailure(error) ? 'failure' : 'success', timedOut)
   }
 
-  /** Takes back what the hooks have given to a call that was not made. */
+  /** Releases the permits of a call that never started. */
   #notStarted(call: GuardedCall, error: unknown, signal: AbortSignal | undefined): void {
     const nowMs = this.#now()
     for (const hook of this.#hooks.slice(0, call.admissions)) {
@@ -309,7 +312,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
     this.#emit({ type: 'refused', code, key: call.key, retryAfterMs })
   }
 
-  /** Counts; true if its own time was over. */
+  /** Counts an abort or a timeout; returns true for a timeout. */
   #abortedOrTimedOut(call: GuardedCall, error: unknown, signal: AbortSignal | undefined): boolean {
     if (signal?.aborted) {
       this.#counters.aborted++
@@ -325,7 +328,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
     const { name } = this.#options
     return call.began || call.sibling?.began
       ? governanceError('GOVERNANCE_TIMEOUT', `${name}: it did not end within ${timeoutMs} ms`)
-      : governanceError('GOVERNANCE_TIMEOUT', `${name}: its turn did not come within ${timeoutMs} ms`, {
+      : governanceError('GOVERNANCE_TIMEOUT', `${name}: the call was not admitted within ${timeoutMs} ms`, {
           outcome: 'not-executed',
         })
   }
@@ -358,7 +361,9 @@ class HookedGuard<Answer> implements Guard<Answer> {
   }
 }
 
-/** What a user's observer throws must not change how calls end, and must not go unnoticed. */
+/**
+ * Rethrows an error of a user callback as an uncaught exception, so that it is noticed but does not affect the call.
+ */
 function throwLater(bug: unknown): void {
   queueMicrotask(() => {
     throw bug

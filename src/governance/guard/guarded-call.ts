@@ -2,32 +2,32 @@ import type { Timer } from '../../base/index.ts'
 import type { BreakerTicket, Priority } from '../core/index.ts'
 import type { GuardWorld } from './guard-world.ts'
 
-/** One attempt of a guard: what the hooks need to know of it, and what they remember with it. */
+/** The state of one attempt, shared by the guard and its hooks. */
 export class GuardedCall {
   readonly key: string
   readonly permits: number
   readonly priority: Priority
   /** 1 for the first time that the function is called for one run. */
   readonly attempt: number
-  /** When the function began; until then, when the run did. */
+  /** Start time of the function; until it starts, that of the attempt. */
   startMs: number
-  /** The function was called: from here on the outcome of a time-out is unknown. */
+  /** True once the function was called. From then on, a timeout has an unknown outcome. */
   began = false
-  /** How many hooks have admitted it. */
+  /** Number of hooks that have admitted it. */
   admissions = 0
   ticket: BreakerTicket = 0
-  /** Told when the function has become slow, if another may begin beside it. */
+  /** Called when the hedge delay has passed; undefined if this attempt is not hedged. */
   onSlow: (() => void) | undefined
   slowTimer: Timer | undefined
-  /** The one made beside it. */
+  /** The other attempt of a hedged pair. */
   sibling: GuardedCall | undefined
-  /** Its rival has answered, or ended both. */
+  /** True if its sibling has won, or was aborted. */
   superseded = false
-  /** Told of an abort; whatever the call waits for at the moment, which is never more than one thing. */
+  /** Abort listener of the one operation that the attempt is currently waiting for. */
   onAbort: ((reason: unknown) => void) | undefined
-  /** In a box, as the reason may be anything. */
+  /** Wrapped, because the reason may be any value. */
   #abort: { readonly reason: unknown } | undefined
-  /** Made when the function asks for it: a signal costs more than all the rest of a call. */
+  /** Created on demand, because a signal costs more than the rest of a call. */
   #controller: AbortController | undefined
 
   constructor(key: string, permits: number, priority: Priority, attempt: number, startMs: number) {
@@ -38,7 +38,7 @@ export class GuardedCall {
     this.startMs = startMs
   }
 
-  /** Aborted when the time is over, the caller gives up, or an attempt beside this one has answered. */
+  /** Aborts on timeout, when the caller aborts, or when a concurrent hedged attempt wins. */
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = new AbortController()
@@ -53,11 +53,11 @@ export class GuardedCall {
     this.sibling?.supersede()
   }
 
-  /** Nobody needs it any more: the other one has answered, or what ended that one ends both. */
+  /** Cancels this attempt, because its sibling has won or was aborted. */
   supersede(): void {
     if (this.#abort) return
     this.superseded = true
-    this.#end(new DOMException('the attempt beside this one was faster', 'AbortError'))
+    this.#end(new DOMException('the other attempt of the hedged call was faster', 'AbortError'))
   }
 
   #end(reason: unknown): void {
@@ -74,7 +74,7 @@ export class GuardedCall {
     if (this.#abort) throw this.#abort.reason
   }
 
-  /** Resolves after so long; rejects with the reason of an abort that comes before. */
+  /** Resolves after the delay, or rejects with the reason of an earlier abort. */
   sleep(world: GuardWorld, delayMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
       const timer = world.timers.after(delayMs, () => {

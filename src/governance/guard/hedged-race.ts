@@ -3,8 +3,8 @@ import { Race } from '../core/index.ts'
 import type { GuardedCall } from './guarded-call.ts'
 
 /**
- * Makes the call, and another beside it if `beside` gives one when it has become slow. The first answer counts. If both
- * fail, the error is that of the first one, or of the one that may have run.
+ * Runs an attempt, and a second one from `hedge` if the first becomes slow. The first result wins. If both fail, it
+ * rejects with the earlier error, unless only the later attempt may have run.
  */
 export function hedgedRace<Result>(
   first: GuardedCall,

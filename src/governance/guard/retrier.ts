@@ -12,21 +12,21 @@ import {
 import type { GuardWorld } from './guard-world.ts'
 import { surelyNotRun } from './hedged-race.ts'
 
-/** Further attempts of a call whose function failed. */
+/** Retry options of a guard. */
 export interface RetryOptions {
   /** Attempts after the first. Default 2, at most 10. */
   readonly retries?: number
   /**
-   * Which errors are worth another attempt. Default those that say that nothing was done, by their `outcome`. For a
-   * function that may run twice: `() => true`. What the guard itself refused is never asked for again.
+   * Selects the errors to retry. Default: those whose `outcome` is `not-executed`. For an idempotent function use `()
+   * => true`. The guard's own rejections are never retried.
    */
   readonly when?: (error: unknown) => boolean
   /**
-   * Pause before the second attempt, ms; it doubles for each further one, and up to half of it is taken away by chance.
-   * Default 50. An error with a longer `retryAfterMs` decides instead. Too small: all callers come back at once.
+   * Initial backoff, in ms. It doubles with each retry, and jitter reduces it by up to half. Default 50. A longer
+   * `retryAfterMs` of the error takes precedence. Too small: all callers retry at once.
    */
   readonly delayMs?: number
-  /** What all calls of the guard may add together. */
+  /** Retry budget shared by all calls of the guard. */
   readonly budget?: RetryBudgetOptions
 }
 
@@ -47,7 +47,7 @@ export function resolveRetryOptions(path: string, input: RetryOptions): Resolved
   }
 }
 
-/** Decides whether a call of a guard is made again, and when. */
+/** Decides whether and when a guard retries a call. */
 export class Retrier {
   readonly #options: ResolvedRetryOptions
   readonly #world: GuardWorld
@@ -59,7 +59,7 @@ export class Retrier {
     this.#budget = budget
   }
 
-  /** The pause before the attempt after the given one, which failed, ms; undefined if there is none. */
+  /** Returns the backoff after a failed attempt, in ms; undefined if there is no retry. */
   afterMs(attempt: number, error: unknown, nowMs: number, endMs: number): number | undefined {
     const { retries, when, delayMs } = this.#options
     if (attempt > retries || !when(error)) return undefined
@@ -69,7 +69,7 @@ export class Retrier {
     return this.#budget.takeRetry(nowMs) ? afterMs : undefined
   }
 
-  /** Resolves after so long; rejects with the signal's reason if that is aborted before. */
+  /** Resolves after the delay, or rejects with the signal's reason. */
   sleep(afterMs: number, signal: AbortSignal | undefined): Promise<void> {
     return new Promise((resolve, reject) => {
       const end = (settle: () => void): void => {

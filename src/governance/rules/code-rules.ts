@@ -3,11 +3,11 @@ import { closedError, RuleHolder } from './rule-holder.ts'
 import type { RuleSource } from './rule-source.ts'
 
 export interface CodeRules extends RuleSource {
-  /** Puts other rules in force at once. Throws a `RulesError` and keeps the old ones if they are wrong. */
+  /** Replaces the rules at once. If they are invalid, throws a `RulesError` and keeps the old ones. */
   set(document: RuleDocument): void
 }
 
-/** Rules that the program itself gives. Throws a `RulesError`. */
+/** Creates a rule source from a document in code. Throws a `RulesError`. */
 export function rulesFromCode(document: RuleDocument): CodeRules {
   const source = new CodeRuleSource('rules from code')
   source.set(document)
@@ -19,7 +19,7 @@ class CodeRuleSource extends RuleHolder implements CodeRules {
 
   set(document: RuleDocument): void {
     if (this.closed) throw closedError(this.name)
-    // Through JSON, so that code can say no more than a file, and later changes of the object change nothing.
+    // The JSON round trip limits code to what a file can express, and copies the object.
     this.offer(this.#version + 1, () => RuleBook.parse(JSON.stringify(document) ?? ''))
     if (this.problem) throw this.problem
     this.#version++

@@ -6,7 +6,9 @@ import { RuleHolder } from './rule-holder.ts'
 import type { RuleSource } from './rule-source.ts'
 
 export interface FileRulesOptions {
-  /** How often the file is looked at, ms. Default 250. Events of the file system are not reliable everywhere. */
+  /**
+   * Poll interval, in ms. Default 250. The file is polled because file system events are unreliable on some platforms.
+   */
   readonly pollMs?: number
 }
 
@@ -15,8 +17,8 @@ const POLL_MS_DEFAULT = 250
 const FILE_BYTES_MAX = 4 * RULES_CHARACTERS_MAX
 
 /**
- * Rules from a JSON file, watched. Write a new file aside and rename it, or its first half may be read for a moment
- * (and refused: the old rules stay). A file that goes missing is a problem, not an end of the rules.
+ * Creates a rule source that watches a JSON file. Replace the file by a rename, or a partial write may be read and
+ * rejected. If the file is invalid or missing, `problem` is set and the old rules stay in force.
  */
 export function rulesFromFile(path: string, options: FileRulesOptions = {}): RuleSource {
   stringOption('rulesFromFile', 'path', path ?? null, '')
@@ -30,7 +32,7 @@ class FileRuleSource extends RuleHolder {
   readonly #pollMs: number
   #timer: NodeJS.Timeout | undefined
   #reading: Promise<void>
-  /** What tells one state of the file from another. */
+  /** Fingerprint of the file's metadata at the last poll. */
   #seen = ''
   #text: string | undefined
   #version = 0

@@ -4,7 +4,7 @@ import type { RuleReadyOptions, RuleSource, RulesInForce } from './rule-source.t
 
 const READY_TIMEOUT_MS = 5_000
 
-/** What all sources have in common: the rules in force, the problem with newer ones, and who wants to know. */
+/** Base class of rule sources: holds the rules in force, the latest error and the listeners. */
 export abstract class RuleHolder implements RuleSource {
   readonly name: string
   #current: RulesInForce | undefined
@@ -76,7 +76,7 @@ export abstract class RuleHolder implements RuleSource {
   /** Ends the watching. */
   protected abstract stop(): Promise<void>
 
-  /** Puts rules in force, or keeps the old ones and says why these are wrong. */
+  /** Applies new rules, or keeps the old ones and records the error. */
   protected offer(version: number, book: () => RuleBook): void {
     try {
       this.#current = { version, book: book() }
@@ -87,7 +87,7 @@ export abstract class RuleHolder implements RuleSource {
     }
   }
 
-  /** What was offered before is offered again, after a problem. */
+  /** Clears the problem when the source returns to the current rules. */
   protected unchanged(): void {
     if (this.#problem === undefined) return
     this.#problem = undefined
@@ -109,7 +109,7 @@ export abstract class RuleHolder implements RuleSource {
       try {
         listener(this)
       } catch (bug) {
-        // A listener must not keep the others from their rules, and its bug must not go unnoticed.
+        // A listener's error is rethrown as an uncaught exception, so that the other listeners still run.
         queueMicrotask(() => {
           throw bug
         })

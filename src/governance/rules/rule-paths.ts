@@ -1,7 +1,7 @@
 import { invalidOption, stringOption } from '../../base/index.ts'
 import type { CoordinationClient } from '../../coordination/client/index.ts'
 
-/** First folder in the tree; the same as the registry's. */
+/** Top-level znode, the same as the registry's. */
 const ROOT_DEFAULT = 'fenbu'
 const ROOT = /^[A-Za-z0-9_-]{1,100}$/
 const VERSION_DIGITS = 10
@@ -12,7 +12,7 @@ export interface RulePaths {
   version(version: number): string
 }
 
-/** Where rules lie: `/fenbu/rules/current`, and each version in `/fenbu/rules/history/0000000017`. */
+/** Returns the znode paths: `/fenbu/rules/current`, and one per version, such as `/fenbu/rules/history/0000000017`. */
 export function rulePaths(where: string, root: string | undefined): RulePaths {
   const first = stringOption(where, 'root', root, ROOT_DEFAULT)
   if (!ROOT.test(first)) throw invalidOption(where, 'root', first, 'letters, digits, - and _')
@@ -25,13 +25,13 @@ export function rulePaths(where: string, root: string | undefined): RulePaths {
   }
 }
 
-/** Without one nothing would be said until the first reading fails. */
+/** Rejects a wrong client early; it would otherwise go unnoticed until the first read. */
 export function checkClient(where: string, client: Partial<CoordinationClient> | null): void {
   if (typeof client?.children !== 'function')
     throw invalidOption(where, 'client', client, 'a client of fenbu/coordination, such as app.coordination')
 }
 
-/** Versions that names of history nodes stand for, oldest first. */
+/** Parses the names of history znodes into versions, oldest first. */
 export function versionsOf(names: readonly string[]): readonly number[] {
   return names
     .filter((name) => /^\d{10}$/.test(name))

@@ -1,14 +1,14 @@
 import { governanceError, RuleBook } from '../core/index.ts'
 
-/** What a node of the tree holds: a version of the rules. */
+/** One stored version of the rules. */
 export interface RuleRecord {
   readonly version: number
-  /** When it was set, ms since 1970, for display. */
+  /** Time at which it was set, in ms since 1970; for display. */
   readonly atMs: number
   readonly book: RuleBook
 }
 
-/** A record is the document with its version and time around it; two keys and as many braces. */
+/** Encodes a record as the JSON object `{ version, atMs, document }`. */
 export function encodeRecord(version: number, atMs: number, document: unknown): Uint8Array {
   return new TextEncoder().encode(JSON.stringify({ version, atMs, document }))
 }

@@ -14,19 +14,19 @@ export interface RuleReadyOptions {
   readonly timeoutMs?: number
 }
 
-/** Where rules come from. Whatever happens to it, the last good rules stay in force. */
+/** A watched source of rules. After any failure, the last good rules stay in force. */
 export interface RuleSource extends AsyncClosable {
   /** For messages: `file /etc/shop/rules.json`. */
   readonly name: string
   /** The newest good rules; undefined before there were any. */
   readonly current: RulesInForce | undefined
-  /** Why what is offered now is not in force; undefined while it is. */
+  /** The reason why the source's current content is not in force; undefined if it is. */
   readonly problem: FenbuError | undefined
-  /** Calls the listener after each change of `current` or `problem`; returns what unsubscribes it. */
+  /** Calls the listener after each change of `current` or `problem`. Returns a function that unsubscribes. */
   subscribe(listener: (source: RuleSource) => void): () => void
   /**
-   * Resolves with the first good rules. Rejects with the problem of what is offered at first, or with
-   * `GOVERNANCE_RULES_UNREACHABLE` if nothing is heard in time.
+   * Resolves with the first good rules. Rejects if the first rules are invalid, or with `GOVERNANCE_RULES_UNREACHABLE`
+   * after the timeout.
    */
   ready(options?: RuleReadyOptions): Promise<RulesInForce>
   /** Stops watching; `current` stays. */

@@ -8,28 +8,31 @@ import { decodeRecord, encodeRecord, type RuleRecord } from './rule-record.ts'
 export const RULE_HISTORY_MAX = 20
 
 export interface SetRulesOptions {
-  /** Only if this version is in force; by default whichever is. */
+  /** Replaces the rules only if this version is in force. Default: unconditional. */
   readonly expectedVersion?: number
 }
 
-/** The rules in the coordination tree, for those who change them. */
+/** Reads and changes the rules stored in the coordination service. */
 export interface RuleStore {
   /** The rules in force; undefined if there are none. Fails with `GOVERNANCE_RULES_INVALID` if what is there is damaged. */
   get(): Promise<RuleRecord | undefined>
-  /** Versions that can be read and gone back to, oldest first. */
+  /** Lists the versions in the history, oldest first. */
   versions(): Promise<readonly number[]>
   /** Fails with `GOVERNANCE_RULES_NOT_FOUND`. */
   read(version: number): Promise<RuleRecord>
   /**
-   * Checks rules and puts them in force; resolves with their version. Fails with a `RulesError`, or with
-   * `GOVERNANCE_RULES_CHANGED` if somebody else was faster.
+   * Validates and applies rules, and returns their version. Fails with a `RulesError`, or with
+   * `GOVERNANCE_RULES_CHANGED` after a concurrent change.
    */
   set(document: RuleDocument, options?: SetRulesOptions): Promise<number>
   /** Puts an earlier version in force again, under a new number. */
   rollback(version: number): Promise<number>
 }
 
-/** The client is not closed. `root`: first folder in the tree, default `fenbu`. `wallMs`: for the time of a change. */
+/**
+ * Creates a rule store, which never closes the client. `root`: top-level znode, default `fenbu`. `wallMs`: clock for
+ * timestamps.
+ */
 export function ruleStore(
   client: CoordinationClient,
   options: { readonly root?: string; readonly wallMs?: () => number } = {},
@@ -126,7 +129,7 @@ class TreeRuleStore implements RuleStore {
   }
 }
 
-/** Of a record whose rules may be damaged or too new: they can still be replaced. */
+/** Reads the version even from a damaged or newer record, so that it can still be replaced. */
 function versionIn(data: Uint8Array): number {
   try {
     return decodeRecord('the rules in force', data).version

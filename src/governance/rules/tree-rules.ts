@@ -7,19 +7,19 @@ import { decodeRecord } from './rule-record.ts'
 import type { RuleSource } from './rule-source.ts'
 
 export interface TreeRulesOptions {
-  /** First folder in the tree. Default `fenbu`. */
+  /** Top-level znode. Default `fenbu`. */
   readonly root?: string
-  /** How often the rules are read even if nothing seems to happen, ms. Default 10 000. */
+  /** Interval at which the rules are read even without a watch event, in ms. Default 10 000. */
   readonly verifyMs?: number
 }
 
 const VERIFY_MS_DEFAULT = 10_000
-/** Pause after a reading that failed, ms. */
+/** Retry delay after a failed read, in ms. */
 const RETRY_MS = 500
 
 /**
- * Rules from the coordination tree, watched. As long as nobody has set any there are none: version 0. The client is
- * not closed.
+ * Creates a rule source that watches the coordination service. Until rules are set, it has an empty version 0. It never
+ * closes the client.
  */
 export function rulesFromTree(client: CoordinationClient, options: TreeRulesOptions = {}): RuleSource {
   const where = 'rulesFromTree'
@@ -35,9 +35,9 @@ class TreeRuleSource extends RuleHolder {
   readonly #verifyMs: number
   #timer: NodeJS.Timeout | undefined
   #reading: Promise<void> | undefined
-  /** Something happened while a reading was under way. */
+  /** True if a watch fired during the current read. */
   #again = false
-  /** When the rules in force were set: a tree that began anew counts its versions from 1 again. */
+  /** Timestamp of the current rules. It is compared too, because a rebuilt ensemble restarts its versions at 1. */
   #setAtMs: number | undefined
   /** A watch is set that has not fired. */
   #watching = false
@@ -67,7 +67,7 @@ class TreeRuleSource extends RuleHolder {
     })
   }
 
-  /** Resolves with the time until the next reading, ms. */
+  /** Resolves with the delay before the next read, in ms. */
   async #readOnce(): Promise<number> {
     try {
       await this.#watch()

@@ -2,8 +2,8 @@ import { idError } from './errors.ts'
 import type { Uint64 } from './uint64.ts'
 
 /**
- * Digits in the order of their bytes: texts of one length sort as their numbers do, in databases too. Base 32 is
- * Crockford's: no letters that are taken for digits.
+ * Both alphabets are in byte order, so fixed-length ids sort like their numbers, also in databases. Base 32 is
+ * Crockford's, without letters that look like digits.
  */
 const BASE32 = '0123456789abcdefghjkmnpqrstvwxyz'
 export const BASE62 = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz'
@@ -50,7 +50,7 @@ function digits(value: number, count: number): string {
   return text
 }
 
-/** Leaves the quotient, returns the remainder. In steps of 16 bits, so that a number holds each of them. */
+/** Divides `id` in place and returns the remainder. Works in 16-bit limbs, so that each step is exact in a double. */
 function divide(id: Uint64, by: number): number {
   const parts = [id.high >>> 16, id.high & 0xffff, id.low >>> 16, id.low & 0xffff]
   let remainder = 0
@@ -64,7 +64,7 @@ function divide(id: Uint64, by: number): number {
   return remainder
 }
 
-/** Undefined for what is no text of that many digits, or larger than 64 bits. */
+/** Returns undefined for a wrong length, a wrong digit, or a value above 64 bits. */
 function parse(text: string, alphabet: string, length: number): Uint64 | undefined {
   if (text.length !== length) return undefined
   let high = 0
@@ -81,5 +81,8 @@ function parse(text: string, alphabet: string, length: number): Uint64 | undefin
 }
 
 function invalid(text: unknown, allowed: string): Error {
-  return idError('ID_INVALID', `${JSON.stringify(String(text).slice(0, 40))} is no id: it has ${allowed}`)
+  return idError(
+    'ID_INVALID',
+    `${JSON.stringify(String(text).slice(0, 40))} is not an id: expected ${allowed}`,
+  )
 }

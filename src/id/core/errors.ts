@@ -13,69 +13,69 @@ export type IdErrorCode =
   | 'ID_KEY_UNKNOWN'
   | 'ID_CLOSED'
 
-/** Errors of generated ids. None of them ever stands for an id that was given. */
+/** Errors of id generators. A call that fails has issued no id. */
 export const ID_ERRORS: ErrorTable<IdErrorCode> = {
   ID_CLOCK_BEHIND: {
     outcome: 'not-executed',
     meaning:
-      'The clock was set back, or so many ids were taken at once, that the next one would lie too far ahead of it.',
+      'The next id would be more than aheadMsMax ahead of the clock: the clock was set back, or a burst used up the sequence.',
     remedy:
-      'Wait with take() instead of next(); the message says how long. Check the time service of the machine.',
+      'Use take(), which waits, instead of next(); the message gives the delay. Check the time synchronization of the machine.',
   },
   ID_RESERVATION_OVER: {
     outcome: 'not-executed',
-    meaning: 'The time that was reserved for this worker number is used up, and could not be extended.',
+    meaning: 'The time reserved for this worker id is used up and could not be extended.',
     remedy:
-      'Bring back what gives out worker numbers; ids go on by themselves. Another worker may have the number by now.',
+      'Restore the engine that allocates worker ids; the generator then resumes by itself, possibly with another worker id.',
   },
   ID_TIME_FULL: {
     outcome: 'not-executed',
-    meaning: 'The time no longer fits into the bits that the layout has for it, or lies before its epoch.',
+    meaning: 'The current time does not fit into the time bits of the layout, or is before its epoch.',
     remedy:
-      'Check the clock and epochMs. If the time is over: more timeBits where the layout has bits to spare; else another name with a later epoch, whose ids must be kept apart from the old ones.',
+      'Check the clock and epochMs. If the time bits are exhausted, raise timeBits if the layout has spare bits; otherwise use a new name with a later epoch, and keep its ids apart from the old ones.',
   },
   ID_BUFFER_EMPTY: {
     outcome: 'not-executed',
-    meaning: 'The reserved ids are used up and the next ones are not here yet.',
-    remedy: 'Wait with take() instead of next(); raise the step if this happens often.',
+    meaning: 'The prefetched ids are used up and the next range has not arrived.',
+    remedy: 'Use take(), which waits, instead of next(). Raise stepMin if this happens often.',
   },
   ID_SOURCE_FAILED: {
     outcome: 'not-executed',
-    meaning: 'The store that gives out ranges of ids did not answer, or gave something that cannot be right.',
-    remedy: 'The cause tells what it said; the next call asks again.',
+    meaning: 'The store that allocates ids did not answer, or returned an invalid value.',
+    remedy: 'See the cause. The next call retries.',
   },
   ID_SOURCE_UNSAFE: {
     outcome: 'not-executed',
     meaning:
-      'Redis, MariaDB or MySQL is set up so that it can forget which ids it gave; or a Redis has no record of ids.',
-    remedy: 'The message says what to change; the guide on ids says what to do if its data is lost.',
+      'Redis, MariaDB or MySQL is configured so that it can lose acknowledged writes, or Redis has not been initialized for ids.',
+    remedy: 'Change the setting named in the message. If data was lost, follow the id guide.',
   },
   ID_SOURCE_REWOUND: {
     outcome: 'not-executed',
     meaning:
-      'The engine has forgotten ids that it gave to this generator: its data was deleted or restored. The generator stays stopped.',
+      'The engine has lost allocations that it made to this generator: its data was deleted or restored. The generator stays stopped.',
     remedy:
-      'Stop all processes that make these ids; the guide on ids says how to begin again. A restart alone repeats ids.',
+      'Stop all processes that generate these ids and follow the id guide. A restart alone repeats ids.',
   },
   ID_TIMEOUT: {
     outcome: 'not-executed',
-    meaning: 'take() waited for an id as long as it was allowed to.',
-    remedy: 'The status of the ids says what is missing; raise timeoutMs if that is a matter of time.',
+    meaning: 'take() got no id within timeoutMs.',
+    remedy: 'See status.problem of the generator; raise timeoutMs if the engine is merely slow.',
   },
   ID_INVALID: {
     outcome: 'not-executed',
-    meaning: 'A text or number is no id of that kind.',
-    remedy: 'Treat it like an id that does not exist; the message says what an id looks like.',
+    meaning: 'The value is not a valid id of this form.',
+    remedy: 'Treat it as an unknown id. The message describes the expected form.',
   },
   ID_KEY_UNKNOWN: {
     outcome: 'not-executed',
-    meaning: 'A sealed id names a key that is not in the list.',
-    remedy: 'Keep old keys in the list for as long as ids that they sealed are about.',
+    meaning: 'A sealed id refers to a secret that is not in the list.',
+    remedy: 'Keep old secrets in the list as long as ids sealed with them are in use.',
   },
   ID_CLOSED: {
     outcome: 'not-executed',
-    meaning: 'A source of ids was used after close().',
-    remedy: 'Close it later.',
+    meaning: 'An id generator was used after close().',
+    remedy: 'Call close() later.',
   },
 }
 

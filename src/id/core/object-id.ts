@@ -2,19 +2,19 @@ import { idError } from './errors.ts'
 import { hex16, hex32 } from './hex.ts'
 import type { RandomWord } from './uuid.ts'
 
-/** Numbers that a second has. */
+/** Size of the counter space. */
 const COUNTERS = 2 ** 24
 
 /**
- * ObjectIds as MongoDB's drivers make them: 4 bytes of seconds since 1970, 5 that are drawn once for machine and process, 3 of
- * a counter that begins anywhere. Unlike theirs, one that has counted through within a second takes the next second.
+ * Generates MongoDB ObjectIds: 4 bytes of seconds since 1970, 5 random bytes per process, and a 3-byte counter with a
+ * random start. Unlike MongoDB's drivers, it advances to the next second when the counter is exhausted within one.
  */
 export class ObjectIds {
   readonly #process: string
   readonly #counters: number
   #counter: number
   #second = 0
-  /** Ids of this second: none has a number twice. */
+  /** Ids generated in the current second. */
   #made = 0
 
   constructor(random: RandomWord, counters: number = COUNTERS) {
@@ -51,7 +51,7 @@ export function splitObjectId(id: string): ObjectIdParts {
   if (!/^[0-9a-f]{24}$/i.test(id))
     throw idError(
       'ID_INVALID',
-      `${JSON.stringify(String(id).slice(0, 40))} is no ObjectId: it has 24 hexadecimal digits`,
+      `${JSON.stringify(String(id).slice(0, 40))} is not an ObjectId: expected 24 hexadecimal digits`,
     )
   return {
     timeMs: Number.parseInt(id.slice(0, 8), 16) * 1000,

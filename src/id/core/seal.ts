@@ -4,21 +4,20 @@ import { idError } from './errors.ts'
 import { Speck } from './speck.ts'
 import type { Uint64 } from './uint64.ts'
 
-/** A key by its place in the list, which never changes: new keys go to the end. */
+/** A cipher key. Sealed ids refer to it by its index in the list, so new keys must be appended. */
 export interface SealKey {
   readonly words: readonly number[]
 }
 
-/** Keys have one digit in a sealed id. */
+/** The key index is one base-62 digit of a sealed id. */
 export const SEAL_KEYS_MAX: number = BASE62.length
 
-/** Ids have 63 bits: a column of the type BIGINT takes no more. */
+/** Ids have at most 63 bits, to fit a signed BIGINT. */
 const HIGH_END = 2 ** 31
 
 /**
- * Ordered inside, irregular outside: one to one between ids and texts of twelve letters and digits that tell nothing
- * about their order, their number or their time without the key. It hides and does not protect: of the texts of that
- * form every sixth is some id, so whoever shows one still has to be allowed to see what it names.
+ * Obfuscates ids: a keyed one-to-one mapping to 12 letters and digits that reveal neither order, count nor time. It is
+ * not authentication: about one in six well-formed strings decodes to an id, so access must still be authorized.
  */
 export class Seal {
   readonly #ciphers: readonly Speck[]
@@ -30,7 +29,7 @@ export class Seal {
 
   /** With the newest key. Fails with `ID_INVALID`. */
   seal(id: Readonly<Uint64>): string {
-    if (id.high >= HIGH_END) throw idError('ID_INVALID', 'what has more than 63 bits is no id')
+    if (id.high >= HIGH_END) throw idError('ID_INVALID', 'an id has at most 63 bits')
     const newest = this.#ciphers.length - 1
     return (BASE62[newest] as string) + toBase62((this.#ciphers[newest] as Speck).encrypt(id))
   }
@@ -43,10 +42,10 @@ export class Seal {
     if (!cipher)
       throw idError(
         'ID_KEY_UNKNOWN',
-        `the id was sealed with key ${sealed[0]}; there are ${this.#ciphers.length}, from 0`,
+        `the id was sealed with key ${sealed[0]}, but only ${this.#ciphers.length} secrets are configured (numbered from 0)`,
       )
     const id = cipher.decrypt(fromBase62(sealed.slice(1)))
-    if (id.high >= HIGH_END) throw idError('ID_INVALID', `no id was ever sealed as ${sealed}`)
+    if (id.high >= HIGH_END) throw idError('ID_INVALID', `${sealed} is not a sealed id`)
     return id
   }
 }

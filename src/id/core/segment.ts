@@ -1,6 +1,6 @@
 import { assert } from '../../base/index.ts'
 
-/** Numbers that a store has given to one process for good: `first`, `first + stride`, … up to `last`. */
+/** A range that the store has allocated to one process: `first`, `first + stride`, … up to `last`. */
 export interface IdRange {
   readonly first: number
   readonly last: number
@@ -8,17 +8,17 @@ export interface IdRange {
 }
 
 export interface SegmentOptions {
-  /** Ids that are asked for at first, and at least. */
+  /** Initial and smallest range size. */
   readonly stepMin: number
-  /** At most: what one process may lose when it is killed is twice this. */
+  /** Largest range size. A killed process loses at most twice this many ids. */
   readonly stepMax: number
-  /** For how long a range should last, ms: so long at least ids go on when the store is away. */
+  /** Target lifetime of a range, in ms; it determines how long ids last during a store outage. */
   readonly lastsMs: number
 }
 
 /**
- * Two ranges, of which the second is asked for once a tenth of the first is used, so that nobody waits for the store. It
- * asks for twice as much where a range was used up too soon, and for half where it lasted too long (Leaf's segment).
+ * The double buffer of Leaf's segment mode: the next range is prefetched once a tenth of the current one is used. The
+ * range size doubles if a range was used up too fast, and halves if it lasted too long.
  */
 export class Segment {
   readonly #options: SegmentOptions
@@ -34,12 +34,12 @@ export class Segment {
     this.#step = options.stepMin
   }
 
-  /** Ids that can be taken without the store. */
+  /** Number of buffered ids. */
   get left(): number {
     return this.#leftInCurrent + (this.#following ? countOf(this.#following) : 0)
   }
 
-  /** The next id; undefined if there is none at the moment. */
+  /** Returns the next id, or undefined if the buffer is empty. */
   take(): number | undefined {
     if (this.#current === undefined || this.#next > this.#current.last) {
       if (!this.#following) return undefined
@@ -52,14 +52,14 @@ export class Segment {
     return id
   }
 
-  /** How many ids the store should be asked for now; 0 if there are enough. */
+  /** Number of ids to request from the store now; 0 if no prefetch is due. */
   wanted(): number {
     if (this.#following) return 0
     if (this.#current && this.#leftInCurrent > 0.9 * countOf(this.#current)) return 0
     return this.#step
   }
 
-  /** What the store gave. Ranges of one store grow, and so do the ids. */
+  /** Adds a fetched range. Ranges of one store increase, so the ids do too. */
   add(range: IdRange, nowMs: number): void {
     assert(!this.#following, 'there is room for one more range')
     assert(range.first <= range.last && range.stride >= 1, 'a range has ids')

@@ -2,19 +2,19 @@ import { assert, checkKnownOptions, invalidOption, wholeNumberOption } from '../
 import type { Uint64 } from './uint64.ts'
 
 /**
- * How a snowflake is put together, from the highest bit: time since `epochMs` in steps of `unitMs`, number of the worker,
- * number within the step. All together have at most 63 bits, so that databases keep them as a signed BIGINT.
+ * Bit layout of a snowflake id, from the highest bit: time since `epochMs` in steps of `unitMs`, worker id, sequence
+ * number. The total is at most 63 bits, so that ids fit a signed BIGINT.
  */
 export interface SnowflakeLayout {
   /** Bits of the time. Default 41: 69 years of milliseconds. */
   readonly timeBits: number
-  /** Bits of the worker number. Default 10: 1024 workers. */
+  /** Bits of the worker id. Default 10: 1024 workers. */
   readonly workerBits: number
-  /** Bits of the number within a step of time. Default 12: 4096 ids in a millisecond. */
+  /** Bits of the sequence number within a time step. Default 12: 4096 ids per millisecond. */
   readonly sequenceBits: number
   /** Length of a step, ms. Default 1. */
   readonly unitMs: number
-  /** Where time begins, ms since 1970. Default 2025-01-01 UTC. Never change it: old ids would come again. */
+  /** Start of time, in ms since 1970. Default 2025-01-01 UTC. Never change it: ids would repeat. */
   readonly epochMs: number
 }
 
@@ -26,10 +26,10 @@ export const SNOWFLAKE_LAYOUT: SnowflakeLayout = {
   epochMs: 1_735_689_600_000,
 }
 
-/** Ids that are exact as a JavaScript number: 64 workers with 64 ids in a millisecond each, for 69 years. */
+/** Layout of 53 bits, which fits a JavaScript number: 64 workers with 64 ids per millisecond each, for 69 years. */
 export const NUMBER_LAYOUT: SnowflakeLayout = { ...SNOWFLAKE_LAYOUT, workerBits: 6, sequenceBits: 6 }
 
-/** An id whose bits are a JavaScript number exactly. */
+/** Bits that a JavaScript number holds exactly. */
 export const NUMBER_BITS = 53
 
 export function resolveLayout(given: Partial<SnowflakeLayout> = {}): SnowflakeLayout {
@@ -43,7 +43,7 @@ export function resolveLayout(given: Partial<SnowflakeLayout> = {}): SnowflakeLa
     unitMs: wholeNumberOption(where, 'unitMs', given.unitMs, d.unitMs, 1, 60_000),
     epochMs: wholeNumberOption(where, 'epochMs', given.epochMs, d.epochMs, 0),
   }
-  // Below 32 bits the time never shares a word with both.
+  // Keeps the worker id and the sequence within the low word.
   if (layout.workerBits + layout.sequenceBits > 31)
     throw invalidOption(where, 'workerBits + sequenceBits', bitsBelow(layout), 'at most 31')
   if (bitsOf(layout) > 63)
@@ -55,12 +55,12 @@ export function bitsOf(layout: SnowflakeLayout): number {
   return layout.timeBits + bitsBelow(layout)
 }
 
-/** Of worker and sequence. */
+/** Bits below the time: worker id and sequence. */
 function bitsBelow({ workerBits, sequenceBits }: SnowflakeLayout): number {
   return workerBits + sequenceBits
 }
 
-/** What an id tells about itself. */
+/** The fields of a snowflake id. */
 export interface SnowflakeParts {
   /** Wall clock, ms since 1970; the beginning of its step. */
   readonly timeMs: number
@@ -79,7 +79,7 @@ export function splitSnowflake({ high, low }: Readonly<Uint64>, layout: Snowflak
   }
 }
 
-/** The id of a moment, but for its sequence: what `joinStep` writes is the first of the step. */
+/** Writes the id with this time step and worker id, and sequence 0, into `id`. */
 export function joinStep(step: number, worker: number, layout: SnowflakeLayout, id: Uint64): void {
   assert(step >= 0 && worker < 2 ** layout.workerBits, 'a snowflake has room for what is put into it')
   const below = bitsBelow(layout)

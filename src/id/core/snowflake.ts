@@ -4,8 +4,8 @@ import { joinStep, type SnowflakeLayout } from './snowflake-layout.ts'
 import type { Uint64 } from './uint64.ts'
 
 /**
- * A worker number and the time for which it is nobody else's: [fromMs, untilMs) of the wall clock. Whoever gives out
- * numbers has this on disk before anybody sees it, and gives the number again only for a time that begins later.
+ * A worker id and the wall-clock range [fromMs, untilMs) that is reserved for it. The allocator persists the range
+ * before it is used, and reassigns the worker id only for later times.
  */
 export interface WorkerTime {
   readonly worker: number
@@ -14,9 +14,9 @@ export interface WorkerTime {
 }
 
 /**
- * Makes ids that grow with time and never repeat. It has a time of its own, which follows the clock, never goes back,
- * and runs ahead where more ids are wanted than a step has, by `aheadMsMax` at most. Since no id is made outside of the
- * time that was reserved before, a clock that is set back, a restart or a process that wakes up late repeats none.
+ * Generates increasing, unique snowflake ids from a logical time. That time follows the clock, never goes back, and
+ * runs up to `aheadMsMax` ahead when a step's sequence is exhausted. No id lies outside the reserved range, so a clock
+ * rollback, a restart or a process pause cannot cause a duplicate.
  */
 export class Snowflake implements Readonly<Uint64> {
   /** The words of the newest id. */
@@ -28,7 +28,7 @@ export class Snowflake implements Readonly<Uint64> {
   readonly #firstSequences: number
   readonly #first: Uint64 = { high: 0, low: 0 }
   #worker: number
-  /** Steps that may be used: from #step, exclusively, to #endStep, exclusively. */
+  /** Unused steps lie strictly between `#step` and `#endStep`. */
   #step: number
   #endStep: number
   #sequence: number
@@ -48,25 +48,25 @@ export class Snowflake implements Readonly<Uint64> {
     return this.#worker
   }
 
-  /** For how long it can go on if nobody extends its time, ms. */
+  /** Remaining reserved time, in ms. */
   leftMs(nowMs: number): number {
     const clock = Math.max(this.#step + 1, this.#stepOf(nowMs))
     return Math.max(0, (this.#endStep - clock) * this.#layout.unitMs)
   }
 
-  /** Ids are before this moment: the number may be given to others from here on. */
+  /** Time before which all issued ids lie. The reservation can be released from here on. */
   get usedUntilMs(): number {
     return this.#layout.epochMs + (this.#step + 1) * this.#layout.unitMs
   }
 
-  /** More time for the same number. */
+  /** Extends the reservation of the current worker id. */
   extend(untilMs: number): void {
     this.#endStep = Math.max(this.#endStep, this.#stepOf(untilMs))
   }
 
   /**
-   * Goes on with another number, or with a later time of the same one. The next id `grows` as always; or it `follows the
-   * clock`, which was set back, and may be lower than the last one.
+   * Switches to another worker id, or to a later range of the same one. With `grows` the next id is higher than the
+   * last; with `follows the clock` it uses the rolled-back clock and may be lower.
    */
   change(time: WorkerTime, next: 'grows' | 'follows the clock'): void {
     const before = this.#firstWholeStep(time.fromMs) - 1
@@ -77,7 +77,7 @@ export class Snowflake implements Readonly<Uint64> {
     this.#sequence = this.#lastSequence
   }
 
-  /** Makes the next id; `high` and `low` are its words then. Fails with `ID_…`, and has given none. */
+  /** Generates the next id into `high` and `low`. If it throws `ID_…`, no id was issued. */
   advance(nowMs: number): void {
     const clock = this.#stepOf(nowMs)
     if (clock <= this.#step && this.#sequence < this.#lastSequence) {
@@ -92,17 +92,17 @@ export class Snowflake implements Readonly<Uint64> {
     if (step >= 2 ** this.#layout.timeBits || clock < 0)
       throw idError(
         'ID_TIME_FULL',
-        `no id of this layout has the time of the clock: step ${clock} of 2^${this.#layout.timeBits}`,
+        `the current time does not fit the layout: step ${clock} of 2^${this.#layout.timeBits}`,
       )
     if (step - clock > this.#aheadSteps) throw this.#behind(clock)
     if (step >= this.#endStep)
       throw idError(
         'ID_RESERVATION_OVER',
-        `worker ${this.#worker} has no time left that it reserved; ids go on when it could be extended`,
+        `worker ${this.#worker} has used up its reserved time; ids resume once the reservation is extended`,
       )
     joinStep(step, this.#worker, this.#layout, this.#first)
     this.#step = step
-    // Where few ids are made, all would end in 0 otherwise, and fall into one shard of `id % shards`.
+    // Varies the first sequence number. At low rates all ids would otherwise fall into one shard of `id % shards`.
     this.#sequence = step % this.#firstSequences
   }
 
@@ -110,7 +110,7 @@ export class Snowflake implements Readonly<Uint64> {
     const waitMs = (this.#step + 1 - this.#aheadSteps - clock) * this.#layout.unitMs
     return idError(
       'ID_CLOCK_BEHIND',
-      `the clock is behind the newest id of worker ${this.#worker}; there are ids again in ${Math.max(1, waitMs)} ms`,
+      `the clock is behind the newest id of worker ${this.#worker}; ids resume in ${Math.max(1, waitMs)} ms`,
     )
   }
 
@@ -118,7 +118,7 @@ export class Snowflake implements Readonly<Uint64> {
     return Math.floor((ms - this.#layout.epochMs) / this.#layout.unitMs)
   }
 
-  /** A step that belongs to this worker whole. */
+  /** The first step that lies entirely within the reservation. */
   #firstWholeStep(fromMs: number): number {
     return Math.max(0, Math.ceil((fromMs - this.#layout.epochMs) / this.#layout.unitMs))
   }

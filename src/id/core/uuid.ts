@@ -1,24 +1,24 @@
 import { idError } from './errors.ts'
 import { hex16, hex32 } from './hex.ts'
 
-/** Uniform in [0, 2^32), from a generator that nobody can predict. */
+/** Returns a cryptographically random integer in [0, 2^32). */
 export type RandomWord = () => number
 
-/** How far a clock may be set back without the order of ids following it. */
+/** Largest clock rollback during which ids keep increasing, in ms. */
 const BACK_MS_MAX = 10_000
 
-/** Of the counter: it begins in the lower half, so that half of it is there to count. */
+/** The counter starts in the lower half of its range, which leaves room to increment. */
 const COUNTER_BITS = 26
 
 /**
- * UUIDs of version 7 (RFC 9562 §5.7): 48 bits of time in ms, a counter of 26 bits that begins anywhere in each ms (§6.2,
- * method 1), 48 random bits. Those of one process grow.
+ * Generates version 7 UUIDs (RFC 9562 §5.7): 48 bits of time in ms, a 26-bit counter with a random start in each ms
+ * (§6.2, method 1), and 48 random bits. They increase within one process.
  */
 export class UuidV7 {
   readonly #random: RandomWord
   #timeMs = 0
   #counter = 0
-  /** Of the time: what its ids have in common. */
+  /** The formatted timestamp. */
   #prefix = ''
 
   constructor(random: RandomWord) {
@@ -51,13 +51,13 @@ export function uuidV4(random: RandomWord): string {
 
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-([0-9a-f])[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/i
 
-/** Its version, and its time where it has one. Fails with `ID_INVALID`. */
+/** Returns the version of a UUID, and for version 7 its time. Fails with `ID_INVALID`. */
 export function splitUuid(uuid: string): { readonly version: number; readonly timeMs?: number } {
   const found = UUID.exec(uuid)
   if (!found)
     throw idError(
       'ID_INVALID',
-      `${JSON.stringify(String(uuid).slice(0, 40))} is no UUID of RFC 9562: 8-4-4-4-12 hexadecimal digits`,
+      `${JSON.stringify(String(uuid).slice(0, 40))} is not a UUID of RFC 9562: expected 8-4-4-4-12 hexadecimal digits`,
     )
   const version = Number.parseInt(found[1] as string, 16)
   if (version !== 7) return { version }

@@ -15,7 +15,10 @@ const NO_SUCH_TABLE = 1146
 const TABLE = `create table if not exists fenbu_id (name varbinary(760) primary key, text varbinary(200) not null)
 engine = InnoDB`
 
-/** A table in MariaDB or MySQL. Fails with `ID_SOURCE_UNSAFE` whenever the server does not sync its commits. */
+/**
+ * A store in a MariaDB or MySQL table. Each call fails with `ID_SOURCE_UNSAFE` if the server does not fsync its
+ * commits.
+ */
 export async function openMysqlStore(url: string): Promise<Store> {
   const pool = await openMysqlPool(url)
   const run = async (text: string, ...values: string[]): Promise<unknown> => {
@@ -45,7 +48,7 @@ export async function openMysqlStore(url: string): Promise<Store> {
       try {
         return (await ask<{ text: string }>('select text from fenbu_id where name = $1', key))[0]?.text
       } catch (error) {
-        // Whoever may not make tables can use one that is there.
+        // Created only when it is missing, so that a user without the CREATE privilege can use an existing table.
         if (mysqlErrnoOf(error) !== NO_SUCH_TABLE) throw error
         await run(TABLE)
         return undefined

@@ -5,19 +5,19 @@ import { NODE_WORLD } from '../waiting.ts'
 import { CALL_MS, type Store } from './store.ts'
 
 /**
- * One hash has all records, and a field that only people write. A flush, an eviction or an empty disk takes that away with
- * them, so a Redis that has forgotten is not taken for a new one.
+ * One hash holds all records, and the field `format`, which an operator sets once. A flush, an eviction or an empty
+ * disk removes it with the records, so that data loss is not mistaken for a new installation.
  */
 const HASH = 'fenbu:id'
 const IF_INITIALIZED = `if redis.call('hget', KEYS[1], 'format') ~= '1' then return false end
 local found = redis.call('hget', KEYS[1], ARGV[1]) or ''`
-/** Key. Both give what was there. */
+/** Argument: key. Both scripts return the previous value. */
 const READ = redisScript(`${IF_INITIALIZED} return found`)
-/** Key, text before, text. */
+/** Arguments: key, expected value, new value. */
 const SWAP = redisScript(`${IF_INITIALIZED}
 if found == ARGV[2] then redis.call('hset', KEYS[1], ARGV[1], ARGV[3]) end return found`)
 
-/** With these a write is on disk before it is answered. */
+/** Settings under which a write is on disk before it is acknowledged. */
 const SETTINGS = {
   appendonly: 'yes',
   appendfsync: 'always',
@@ -26,13 +26,13 @@ const SETTINGS = {
 }
 
 /**
- * After `config set appendonly yes` no write is safe until the file has been rewritten, and Redis does not tell that rewrite from
- * a routine one. So what it answers during any is asked again.
+ * After `config set appendonly yes`, no write is durable until the AOF has been rewritten. Redis does not distinguish
+ * that rewrite from a routine one, so any command that runs during a rewrite is retried.
  */
 const REWRITING = /^aof_rewrite_(in_progress|scheduled):1/m
 const RETRY_MS = 50
 
-/** Fails with `ID_SOURCE_UNSAFE` whenever the server could forget a write, or has. */
+/** A store in Redis. Each call fails with `ID_SOURCE_UNSAFE` if the server can lose writes, or has lost its data. */
 export async function openRedisStore(to: string | RedisClient): Promise<Store> {
   const engine = await openRedis(to)
   const unsafe = (why: string): Error => idError('ID_SOURCE_UNSAFE', `${engine.url} could repeat ids: ${why}`)
@@ -42,10 +42,10 @@ export async function openRedisStore(to: string | RedisClient): Promise<Store> {
   }
   const runSafely = async (script: typeof READ, values: string[]): Promise<unknown> => {
     for (let waitedMs = 0; waitedMs < CALL_MS; waitedMs += RETRY_MS) {
-      // Each time, in one round trip: the name may lead to another server by now.
+      // Checked on every call, in the same round trip: the host name may now resolve to another server.
       const checks = Object.entries(SETTINGS).map(checkSetting)
       const [info, found] = await Promise.all([engine.info(), engine.run(script, [HASH], values), ...checks])
-      // It stays for a while when a replica has gone, and in a replica that was promoted.
+      // The backlog stays active for a while after a replica has left, and in a promoted replica.
       if (redisSetting(info, 'repl_backlog_active') !== '0' || redisSetting(info, 'role') !== 'master')
         throw unsafe('it replicates, and a fail-over loses writes; give the ids a Redis without replicas')
       if (!REWRITING.test(info)) return found

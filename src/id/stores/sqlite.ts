@@ -4,11 +4,11 @@ import { NODE_WORLD } from '../waiting.ts'
 import { CALL_MS, type Store } from './store.ts'
 
 const RETRY_MS = 5
-/** `extra` syncs a commit in every mode of the journal; after `exclusive` nothing has to wait for others. */
+/** `extra` fsyncs a commit in every journal mode. After `begin exclusive`, no later statement can be busy. */
 const BEGIN = `pragma synchronous = extra; begin exclusive;
 create table if not exists fenbu_id (name text primary key, text text not null)`
 
-/** A table in a file that the processes of one machine share. The process stands still while a write is synced. */
+/** A store in an SQLite file shared by the processes of one machine. The event loop blocks during each fsync. */
 export async function openSqliteStore(url: string): Promise<Store> {
   const connection = (await sqliteOf(url)).connect()
   const run = async (text: string, ...values: string[]): Promise<SqliteResult<{ text: string }>> => {

@@ -6,7 +6,7 @@ import { openRedisStore } from './redis.ts'
 import { openSqliteStore } from './sqlite.ts'
 import type { Store } from './store.ts'
 
-/** What opens the store that a target names; undefined if it is none, and its locks give out the numbers. */
+/** Returns a function that opens the target's store, or undefined if the target allocates through locks. */
 export function storeOf(target: LocksTarget): (() => Promise<Store>) | undefined {
   const to = normalizeUrl<LocksTarget>(target)
   if (typeof to !== 'string')

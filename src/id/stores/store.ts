@@ -1,10 +1,16 @@
-/** Small texts in an engine that has no fenced locks. Calls end in time; one that fails, or gives false, may have been done. */
+/**
+ * A key-value store with compare-and-set, for engines without fenced locks. A call that fails or returns false may
+ * still have written.
+ */
 export interface Store {
   read(key: string): Promise<string | undefined>
-  /** Writes the text if `before` is there, or nothing where that is undefined. True once no crash can take it back. */
+  /**
+   * Writes `text` if the value equals `before`, or is absent and `before` is undefined. Returns true once the write is
+   * durable.
+   */
   swap(key: string, before: string | undefined, text: string): Promise<boolean>
   close(): Promise<void>
 }
 
-/** How long a call may take, ms. */
+/** Timeout of a call, in ms. */
 export const CALL_MS = 5_000

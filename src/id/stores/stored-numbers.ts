@@ -15,14 +15,14 @@ import type { IdWorld } from '../waiting.ts'
 import type { Numbers, Worker, WorkerRequest } from '../worker.ts'
 import type { Store } from './store.ts'
 
-/** What is reserved with the number itself, ms: until its holder reserves more, that keeps others away. */
+/** Initial reservation, in ms. It keeps other processes off the worker id until the holder reserves more. */
 const INITIAL_RESERVE_MS = 1_000
-/** How often all numbers are tried again while none is free. */
+/** Delay before all worker ids are tried again, in ms. */
 const RESCAN_DELAY_MS = 200
 
 /**
- * Worker numbers and counters without locks. The reservation is the lease: a number is free when its reserved time is over,
- * and who takes it writes its record, which the former holder then cannot.
+ * Allocates worker ids and counters without locks. The reservation serves as the lease: a worker id is free once its
+ * reserved time has passed. A new holder rewrites the record, which fences off the previous one.
  */
 export class StoredNumbers implements Numbers {
   readonly #open: () => Promise<Store>
@@ -31,7 +31,7 @@ export class StoredNumbers implements Numbers {
   readonly #calls = new Set<Promise<unknown>>()
   #store: Promise<Store> | undefined
   #closing: Promise<void> | undefined
-  /** A text is its own version: a counter only grows, and a reservation names its holder. */
+  /** The value serves as its own version: a counter only grows, and a reservation contains its holder. */
   readonly #records: RecordStore = {
     load: async (key) => {
       const text = await this.#request(key, (store) => store.read(key))
@@ -46,7 +46,7 @@ export class StoredNumbers implements Numbers {
     this.#world = world
   }
 
-  /** Tries the numbers from a random one on, so that those who come together seldom meet. */
+  /** Leases a free worker id. The scan starts at a random one, so that concurrent processes rarely collide. */
   async workerNumber(space: string, { count, layout, signal }: WorkerRequest): Promise<Worker> {
     checkName('ids', space)
     await agreeOnLayout(this.#records, space, layout)

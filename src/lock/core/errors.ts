@@ -13,17 +13,18 @@ export type LockErrorCode =
   | 'LOCK_NOT_FENCED'
   | 'LOCK_FENCED_OFF'
 
-/** Errors of taking and holding locks. */
+/** Errors of acquiring and holding locks. */
 export const LOCK_ERRORS: ErrorTable<LockErrorCode> = {
   LOCK_TIMEOUT: {
     outcome: 'not-executed',
-    meaning: 'Others held the lock for as long as the caller was willing to wait.',
-    remedy: 'Try later, wait longer (timeoutMs), or see who holds it for so long.',
+    meaning: 'The lock was held by others until the acquire timeout passed.',
+    remedy: 'Retry later, raise timeoutMs, or find out which process holds the lock so long.',
   },
   LOCK_UNREACHABLE: {
     outcome: 'not-executed',
-    meaning: 'The engine that keeps the locks did not answer, or refused; the caller holds nothing.',
-    remedy: 'The cause says more; check that the engine runs and what it allows.',
+    meaning: 'The lock engine did not answer, or refused the request. The caller holds nothing.',
+    remedy:
+      'See the cause; check that the engine is running and that the credentials have the needed permissions.',
   },
   LOCK_TABLE_UNUSABLE: {
     outcome: 'not-executed',
@@ -34,48 +35,50 @@ export const LOCK_ERRORS: ErrorTable<LockErrorCode> = {
   },
   LOCK_LOST: {
     outcome: 'unknown',
-    meaning: 'A lease ended under its holder: the engine was silent for too long, or gave the lock away.',
-    remedy: 'Stop what the lock protects and take it again; the fencing token keeps out what is under way.',
+    meaning:
+      'The lease expired while it was held: no renewal succeeded within ttlMs, or the engine ended the session.',
+    remedy:
+      'Stop the protected work and acquire the lock again. The fencing token rejects writes that are still in flight.',
   },
   LOCK_RECORD_LOST: {
     outcome: 'not-executed',
     meaning:
-      'The engine has forgotten time that it reserved for a worker number: its data was deleted or restored.',
-    remedy: 'Stop using the number at once: others may be given the same times.',
+      'The engine has lost the time reservation of a worker id: its data was deleted, or restored from a backup.',
+    remedy: 'Stop using the worker id at once: other processes may get the same timestamps.',
   },
   LOCK_RELEASED: {
     outcome: 'not-executed',
-    meaning: 'The reason with which the signal of a lease aborts when its holder closes it.',
-    remedy: 'Close a lease when everything that it protects has ended.',
+    meaning: 'The abort reason of lease.signal after the holder has closed the lease.',
+    remedy: 'Close a lease only after all the work that it protects has finished.',
   },
   LOCK_CLOSED: {
     outcome: 'not-executed',
-    meaning: 'A lock was asked for after close().',
-    remedy: 'Close later, or connect anew.',
+    meaning: 'The locks were used after close().',
+    remedy: 'Call close() later, or connect again.',
   },
   LOCK_PERMITS_DIFFER: {
     outcome: 'not-executed',
-    meaning: 'Those who hold a semaphore or wait for it name another number of permits than the caller.',
+    meaning: 'The current holders or waiters of a semaphore use a different number of permits.',
     remedy:
-      'Name the same number everywhere. To change it, wait until nobody uses the semaphore, or take another name.',
+      'Use the same number everywhere. To change it, wait until the semaphore is unused, or use another name.',
   },
   LOCK_LAYOUT_DIFFERS: {
     outcome: 'not-executed',
-    meaning: 'The worker numbers of this name were first taken for ids of another layout.',
+    meaning: 'The worker ids of this name were first allocated for a different id layout.',
     remedy:
-      "Give the layout of the ids that exist (form: 'number' has one of its own), or take another name for ids that never meet those. If the recorded layout was a mistake, the guide on ids says how to remove it.",
+      "Use the layout of the existing ids (form: 'number' has its own), or use another name for ids that are never mixed with them. If the recorded layout was a mistake, remove it as the id guide describes.",
   },
   LOCK_NOT_FENCED: {
     outcome: 'not-executed',
-    meaning:
-      'A fencing token was needed and there is none: Redis gives none, and only exclusive locks have one.',
-    remedy: 'Use an engine that gives tokens, such as the coordination service, etcd or PostgreSQL.',
+    meaning: 'A fencing token is required but missing. Only exclusive locks have one, and Redis issues none.',
+    remedy: 'Use an engine with fencing tokens: a fenbu server, ZooKeeper, etcd or PostgreSQL.',
   },
   LOCK_FENCED_OFF: {
     outcome: 'not-executed',
     meaning:
-      'What the lock protects has seen a later holder, or a token of another domain; nothing was changed.',
-    remedy: 'Give up: somebody else holds the lock. After a move to other locks, remove the old fence first.',
+      'The resource has already accepted a newer fencing token, or one of another domain. Nothing was changed.',
+    remedy:
+      'Roll back: another process has acquired the lock. After moving to another lock engine, delete the old fence records.',
   },
 }
 

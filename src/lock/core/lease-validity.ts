@@ -1,41 +1,41 @@
-/** One moment on both clocks of a process. */
+/** One reading of the monotonic clock and the wall clock. */
 export interface Moment {
   readonly monotonicMs: number
   readonly wallMs: number
 }
 
-/** How much faster than ours the clock of an engine may run: far more than any quartz does. */
+/** Tolerated rate difference between the engine's clock and ours; far above the drift of real clocks. */
 const DRIFT = 0.01
 
 /**
- * How long this side may believe that a session lives. The engine counts the session's `ttlMs` from the last request
- * that it received, which cannot be before that request was sent: so this side counts from there, and is never later.
+ * The client's conservative estimate of how long its session stays valid. The engine counts `ttlMs` from when it
+ * received the last request. The client counts from when it sent that request, so its deadline is never the later one.
  *
- * The monotonic clock stands still while the machine sleeps, and the wall clock can be set: whichever says that more
- * time has passed is believed.
+ * The monotonic clock stops while the machine is suspended, and the wall clock can be set. The one that shows more
+ * elapsed time is used.
  */
 export class LeaseValidity {
   #ttlMs: number
   #renewedAt: Moment
 
-  /** `sentAt`: when the request was sent that the engine has answered with the session. */
+  /** `sentAt`: send time of the request that confirmed the session. */
   constructor(ttlMs: number, sentAt: Moment) {
     this.#ttlMs = ttlMs * (1 - DRIFT)
     this.#renewedAt = sentAt
   }
 
-  /** The engine answered, for this session, a request that was sent at that moment. */
+  /** Records a successful renewal that was sent at `sentAt`. */
   renewed(sentAt: Moment): void {
     if (sentAt.monotonicMs > this.#renewedAt.monotonicMs) this.#renewedAt = sentAt
   }
 
-  /** The engine holds the session for another time from now on; it said so to a request that was not sent before then. */
+  /** Records a new TTL, which the engine granted to a request sent at or after `sentAt`. */
   granted(ttlMs: number, sentAt: Moment): void {
     this.#ttlMs = ttlMs * (1 - DRIFT)
     this.renewed(sentAt)
   }
 
-  /** Time left, ms; 0 or less once it is over. */
+  /** Remaining validity, in ms; 0 or less once it has expired. */
   leftMs(now: Moment): number {
     const passedMs = Math.max(
       now.monotonicMs - this.#renewedAt.monotonicMs,

@@ -1,34 +1,35 @@
-/** What a place in a queue asks for: the lock alone, the lock together with other readers, or one of several permits. */
+/** Mode of a lock request: exclusive (write), shared (read), or one permit of a semaphore. */
 export type LockMode = 'exclusive' | 'shared' | 'permit'
 
-/** One who holds a lock or waits for it. */
+/** One holder or waiter in the queue of a lock. */
 export interface QueueEntry {
-  /** Chosen by whoever enters, so that it recognises its place when the reply to entering was lost. */
+  /** Chosen by the client, so that it can find its entry when the reply to the enqueue was lost. */
   readonly id: string
   readonly kind: LockMode
-  /** Of a `permit`: how many may hold one at a time, as whoever entered has it. */
+  /** For a `permit`: the size of the semaphore, as this client configured it. */
   readonly permits?: number | undefined
 }
 
-/** `passed`: has left, or has what it waited for and says so. */
+/** A change that a waiter watches for: an entry is removed, or a semaphore entry announces that it was granted. */
 export type EntryEvent = 'removed' | 'granted'
 
+/** State of one entry, derived from the queue alone. */
 export type EntryStatus =
   | { readonly state: 'held' }
-  /** Nothing changes before one of `behind` has left or, where `until` says so, has passed on. */
+  /** The status cannot change until the event `until` happens to one of the entries in `behind`. */
   | { readonly state: 'waiting'; readonly behind: readonly QueueEntry[]; readonly until: EntryEvent }
-  /** Not in the queue any more: whoever kept it took the holder for dead. */
+  /** No longer in the queue: the engine has expired its session. */
   | { readonly state: 'gone' }
-  /** The first of the queue names this other number of permits: by its own, the place could be one holder too many. */
+  /** The head of the queue uses a different number of permits, so granting this entry could exceed the limit. */
   | { readonly state: 'refused'; readonly permits: number | undefined }
 
 /**
- * Where a place stands in a queue, which is in order of arrival. Every engine keeps queues and nothing else: this one
- * function is what a mutex, a read/write lock and a semaphore are.
+ * Computes the status of an entry in a FIFO queue. Engines only store queues; this function alone defines the mutex,
+ * the read/write lock and the semaphore.
  *
- * Nobody waits for more than it must, so a hand-over wakes one: an exclusive place waits for the one before it, a
- * shared one for the last exclusive one. Of those who wait for a permit, the first looks at all who hold one, and each
- * of the others at the one before it, which passes on once it has its permit.
+ * Each waiter watches as little as possible, which avoids the herd effect. An exclusive entry watches its predecessor,
+ * and a shared entry the last exclusive one before it. The first waiter of a semaphore watches all holders; each other
+ * one watches its predecessor, which announces when it is granted.
  */
 export function statusOf(queue: readonly QueueEntry[], id: string): EntryStatus {
   const at = queue.findIndex((entry) => entry.id === id)
@@ -45,7 +46,7 @@ export function statusOf(queue: readonly QueueEntry[], id: string): EntryStatus 
   }
 }
 
-/** What an engine keeps of a place beside its id, in letters and digits: `exclusive`, `shared`, `permit3`. */
+/** Encodes the mode for a key or node name: `exclusive`, `shared`, `permit3`. */
 export function labelOf({ kind, permits }: QueueEntry): string {
   return `${kind}${permits ?? ''}`
 }
@@ -58,8 +59,8 @@ export function entryOf(id: string, label: string): QueueEntry {
 const HELD: EntryStatus = { state: 'held' }
 
 /**
- * Nobody holds a permit behind a place that names another number. That one is about to be refused and to leave; but if
- * those before it left before it looked, it is the first, and holds one.
+ * No entry is granted behind one with a different number of permits. That one is normally refused and removed; but if
+ * its predecessors are removed before it reads the queue, it becomes the head and is granted.
  */
 function permitStatus(before: readonly QueueEntry[], { permits }: QueueEntry): EntryStatus {
   const [first] = before

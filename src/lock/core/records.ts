@@ -1,16 +1,16 @@
-/** A small text that an engine keeps whoever is there. */
+/** A small persistent value that outlives sessions. */
 export interface VersionedRecord {
   readonly text: string
-  /** Another one after each change. */
+  /** Changes with every write. */
   readonly version: string
 }
 
-/** Records that change only for those who know their last version. Calls end and fail as those of a `LockSession`. */
+/** Records with compare-and-set. Calls time out and fail like those of a `LockSession`. */
 export interface RecordStore {
   load(key: string): Promise<VersionedRecord | undefined>
   /**
-   * Writes the record if it has that version, or does not exist where that is undefined. Gives the new version once it
-   * is durable; undefined if somebody else has written it.
+   * Writes the record if it has this version, or if it is absent and `version` is undefined. Returns the new version
+   * once the write is durable, or undefined if the version did not match.
    */
   store(key: string, text: string, version: string | undefined): Promise<string | undefined>
 }

@@ -4,21 +4,21 @@ import type { RecordStore, VersionedRecord } from './records.ts'
 
 const ATTEMPTS_MAX = 3
 
-/** What the record of a worker number says. */
+/** Stored JSON of a worker id's record. */
 interface Reserved {
-  /** Who wrote it: a name that no other holder of the number has had. */
+  /** Identifies the writer; unique among all holders of this worker id. */
   readonly holder: string
   readonly untilMs: number
 }
 
-/** The part of the record that a new holder needs. */
+/** End of the time reserved by earlier holders, in ms since 1970; 0 if there is no record. */
 export function reservedUntilMs(record: VersionedRecord | undefined): number {
   return record === undefined ? 0 : (JSON.parse(record.text) as Reserved).untilMs
 }
 
 /**
- * The record of one worker number, as its holder writes it. Whoever takes the number over writes it first, and from
- * then on the former holder cannot: it does not know the version.
+ * The time reservation of one worker id, as its holder updates it. A new holder first rewrites the record, which
+ * changes its version and so fences off the previous holder.
  */
 export class Reservation {
   readonly #records: RecordStore
@@ -26,7 +26,7 @@ export class Reservation {
   readonly #holder: string
   #version: string | undefined
   #untilMs: number
-  /** The record never says less, whoever writes it: successors begin where this holder has ended. */
+  /** Lower bound of the stored `untilMs`, since later holders only raise it. A lower value proves data loss. */
   #floorMs = 0
   #writing: Promise<void> = Promise.resolve()
 
@@ -42,7 +42,7 @@ export class Reservation {
     return this.#untilMs
   }
 
-  /** Makes the record this holder's, with what it says. */
+  /** Takes over the record without changing the reserved time. */
   async take(): Promise<void> {
     await this.#write(this.#untilMs)
   }
@@ -55,13 +55,13 @@ export class Reservation {
     await this.#change(untilMs, () => untilMs < this.#untilMs)
   }
 
-  /** One after the other: each needs the version of the one before. */
+  /** Serializes the writes, because each needs the version returned by the previous one. */
   async #change(untilMs: number, isWanted: () => boolean): Promise<void> {
     const write = async (): Promise<void> => {
       if (isWanted()) await this.#write(untilMs)
     }
     const writing = this.#writing.then(write, write)
-    // Whoever asked hears of a failure; the next one tries anew.
+    // The caller gets the error; the next write starts afresh.
     this.#writing = writing.catch(() => {})
     await writing
   }
@@ -69,7 +69,7 @@ export class Reservation {
   async #write(untilMs: number): Promise<void> {
     const text = JSON.stringify({ holder: this.#holder, untilMs } satisfies Reserved)
     let cause: unknown
-    // Time may be given back though no reply says so.
+    // A write that shortens the reservation may succeed although its reply is lost.
     this.#floorMs = Math.min(this.#floorMs, untilMs)
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       try {
@@ -93,15 +93,15 @@ export class Reservation {
     )
   }
 
-  /** Somebody has written the record: this holder, by an attempt whose reply was lost, or its successor. */
+  /** Handles a version conflict, caused either by an own write whose reply was lost or by a new holder. */
   async #reloadVersion(): Promise<void> {
     const found = await this.#records.load(this.#key)
     if (reservedUntilMs(found) < this.#floorMs) {
-      const text = `${this.#key} was reserved until ${this.#floorMs}, and the engine now says ${reservedUntilMs(found)}`
+      const text = `${this.#key} was reserved until ${this.#floorMs}, but the engine now has ${reservedUntilMs(found)}`
       throw lockError('LOCK_RECORD_LOST', text)
     }
     if (found === undefined || (JSON.parse(found.text) as Reserved).holder !== this.#holder)
-      throw lockError('LOCK_LOST', `${this.#key}: somebody else has this worker number now`)
+      throw lockError('LOCK_LOST', `${this.#key}: another process has taken over this worker id`)
     this.#version = found.version
   }
 }

@@ -2,11 +2,11 @@ import { isFenbuError, shownError, wholeNumberOption } from '../../base/index.ts
 import { lockError } from './errors.ts'
 import type { RecordStore, VersionedRecord } from './records.ts'
 
-/** A whole number that all processes share, that only grows, and that no crash takes back. */
+/** A durable, increasing integer shared by all processes. */
 export interface SharedCounter {
   /**
-   * Adds `by` and gives the sum: the numbers from the last sum of anybody, excluded, to this one are the caller's alone.
-   * Numbers are lost, never given twice, where a reply is. Fails with `LOCK_UNREACHABLE`; it can be asked again.
+   * Adds `by` and returns the new sum. The numbers in (sum - by, sum] belong to the caller alone. A lost reply leaves a
+   * gap, never a duplicate. Fails with `LOCK_UNREACHABLE`, after which it is safe to retry.
    */
   add(by: number): Promise<number>
 }
@@ -17,16 +17,17 @@ interface Addition {
   reject(error: unknown): void
 }
 
-/** For each key that this process is writing, what waits for the next write. */
+/** Additions that wait for the next write, for each key that this process is writing. */
 export type Additions = Map<string, Addition[]>
 
-/** Each attempt begins with what somebody else has written. */
+/** Limit of compare-and-set conflicts for one write. */
 const ATTEMPTS_MAX = 100
 const FAILURES_MAX = 3
 
 /**
- * One record, changed by compare-and-set: one round trip for whoever was the last to change it. A process has one write
- * under way, so that it does not compete with itself; what comes meanwhile goes into the next one together.
+ * A counter in one record, updated by compare-and-set; without contention an addition takes one round trip. A process
+ * has one write in flight per key, so that it does not compete with itself, and batches the additions that arrive
+ * meanwhile.
  */
 export class RecordCounter implements SharedCounter {
   readonly #records: RecordStore
@@ -49,7 +50,7 @@ export class RecordCounter implements SharedCounter {
     })
   }
 
-  /** Never rejects: those who wait are told. */
+  /** Never rejects: errors go to the waiting callers. */
   async #writeAll(waiting: Addition[]): Promise<void> {
     this.#additions.set(this.#key, waiting)
     while (waiting.length > 0) {
@@ -76,7 +77,7 @@ export class RecordCounter implements SharedCounter {
         if (sum !== undefined) return sum
       } catch (cause) {
         if (isFenbuError(cause, 'LOCK_NOT_FENCED')) throw cause
-        // Whether it was written or not: what is there now is the next beginning.
+        // The outcome is unknown, so the next attempt reloads the record.
         this.#known = undefined
         if (isFenbuError(cause, 'LOCK_CLOSED') || ++failures === FAILURES_MAX)
           throw lockError(
@@ -86,7 +87,10 @@ export class RecordCounter implements SharedCounter {
           )
       }
     }
-    throw lockError('LOCK_UNREACHABLE', `${this.#key}: others were quicker ${ATTEMPTS_MAX} times`)
+    throw lockError(
+      'LOCK_UNREACHABLE',
+      `${this.#key}: compare-and-set lost to other processes ${ATTEMPTS_MAX} times; retry`,
+    )
   }
 
   async #try(by: number): Promise<number | undefined> {

@@ -1,8 +1,8 @@
 import { onAbort } from '../../base/index.ts'
 
 /**
- * Resolves once something happened to one of the items; rejects with the signal's reason, or if one cannot be watched.
- * `watch` begins to look at an item and gives what ends that.
+ * Resolves on the first event of any item. Rejects with the signal's reason, or if a watch cannot be set. `watch`
+ * starts watching one item and returns a function that stops it.
  */
 export async function firstOf<Item>(
   items: readonly Item[],
@@ -19,7 +19,7 @@ export async function firstOf<Item>(
     })
   } finally {
     removeListener()
-    // One that could not be watched has nothing to end.
+    // A watch that failed to start needs no stopping.
     for (const each of watching)
       each.then(
         (end) => end(),

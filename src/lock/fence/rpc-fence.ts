@@ -1,18 +1,18 @@
 import { type CurrentCall, currentCall } from '../../rpc/index.ts'
 import { type FencingToken, fenceHeader, lockError, readFenceHeader } from '../core/index.ts'
 
-/** The key in the metadata of a call. */
+/** Key of the fencing token in the metadata of an RPC call. */
 export const FENCE_METADATA = 'fenbu-fence'
 
 /**
- * Sends a token along with calls: `service.with({ metadata: fenceMetadata(lease.token) })`. The provider finds it with
- * `callFence()`.
+ * Creates call metadata that carries a token: `service.with({ metadata: fenceMetadata(lease.token) })`. The provider
+ * reads it with `callFence()`.
  */
 export function fenceMetadata(token: FencingToken): Readonly<Record<string, string>> {
   return { [FENCE_METADATA]: fenceHeader(token) }
 }
 
-/** The token that came with the call that is being handled. Throws `LOCK_NOT_FENCED` if it brought none. */
+/** Returns the fencing token of the current call. Throws `LOCK_NOT_FENCED` if the call has none. */
 export function callFence(call: CurrentCall = currentCall()): FencingToken {
   const header = call.metadata[FENCE_METADATA]
   const token = header === undefined ? undefined : readFenceHeader(header)

@@ -2,7 +2,7 @@ import { checkKnownOptions, invalidOption, oneOfOption, stringOption } from '../
 import { checkToken, type FencingToken } from '../core/index.ts'
 import { fencedOff } from './memory-fence.ts'
 
-/** `mysql` is MariaDB, too. */
+/** `mysql` includes MariaDB. */
 export type SqlDialect = 'postgres' | 'mysql' | 'sqlite'
 
 export interface SqlFenceOptions {
@@ -11,20 +11,19 @@ export interface SqlFenceOptions {
   readonly table?: string
 }
 
-/** Runs a statement within the transaction that also has the effect; gives the number of rows that it changed. */
+/** Runs a statement in the transaction of the protected write, and returns the number of changed rows. */
 export type ExecuteSql = (text: string, values: readonly string[]) => Promise<number | bigint>
 
 const NAME = /^([A-Za-z_]\w{0,62}\.)?[A-Za-z_]\w{0,60}$/
 const DIALECTS: readonly SqlDialect[] = ['postgres', 'mysql', 'sqlite']
 
 /**
- * Keeps out those whose lock went to somebody else, for rows of a database. The highest token that a resource has seen
- * lies beside what it protects, and is written in the same transaction: so a writer that was frozen past its lease
- * changes nothing, however late it wakes up.
+ * Checks fencing tokens for the rows of a database. The highest accepted token of each resource is stored in the same
+ * database and updated in the same transaction, so a writer that was paused past its lease changes nothing.
  *
  * ```ts
  * const fence = new SqlFence({ dialect: 'postgres' })
- * await client.query(fence.createTable)
+ * await client.query(fence.ensureTable)
  * await client.query('begin')
  * await fence.check(async (text, values) => (await client.query(text, [...values])).rowCount ?? 0, 'sku/42', lease.token)
  * await client.query('update sku set stock = stock - 1 where id = 42')
@@ -32,8 +31,13 @@ const DIALECTS: readonly SqlDialect[] = ['postgres', 'mysql', 'sqlite']
  * ```
  */
 export class SqlFence {
-  /** Run it once, before the first check; harmless if the table is there. */
+  /** The plain `create table if not exists` statement of the fence table, for migration files. */
   readonly createTable: string
+  /**
+   * Statement that creates the fence table if it is missing. Run it once, before the first check. On PostgreSQL it also
+   * avoids creating a second fence table in a role's own schema; on the other dialects it equals `createTable`.
+   */
+  readonly ensureTable: string
   readonly #accept: readonly Statement[]
 
   constructor(options: SqlFenceOptions) {
@@ -55,13 +59,14 @@ export class SqlFence {
   token bigint not null,
   checks bigint not null
 )${dialect === 'mysql' ? ' character set utf8mb4 collate utf8mb4_bin' : ''}`
-    this.createTable = dialect === 'postgres' && !table.includes('.') ? sharedByRoles(table, create) : create
+    this.createTable = create
+    this.ensureTable = dialect === 'postgres' && !table.includes('.') ? sharedByRoles(table, create) : create
     this.#accept = STATEMENTS[dialect](table)
   }
 
   /**
-   * To be called in the transaction of the effect, before it; the row of the resource stays locked until that ends.
-   * Throws `LOCK_FENCED_OFF` if the resource has seen a later token, or one of another domain: then roll back.
+   * Call it in the transaction, before the protected write; the resource's row stays locked until the transaction ends.
+   * Throws `LOCK_FENCED_OFF` if the resource has accepted a newer token, or one of another domain: roll back then.
    */
   async check(execute: ExecuteSql, resource: string, token: FencingToken): Promise<void> {
     checkToken('SqlFence', token)
@@ -102,11 +107,11 @@ interface Statement {
   values(resource: string, domain: string, token: string): readonly string[]
 }
 
-/** Run one after the other; the last changes one row if the token is accepted, and none if not. */
+/** Statements to run in order. The last one changes one row if the token is accepted, and none otherwise. */
 const STATEMENTS: Readonly<Record<SqlDialect, (table: string) => readonly Statement[]>> = {
   postgres: (table) => [upsert(table, '$1, $2, $3')],
   sqlite: (table) => [upsert(table, '?, ?, ?')],
-  // Its upsert has no condition, and drivers count what it changed differently. The first statement locks the row.
+  // MySQL's upsert has no condition, and drivers count its rows differently. The first statement locks the row.
   mysql: (table) => [
     {
       text: `insert into ${table} values (?, ?, ?, 0) on duplicate key update checks = checks`,

@@ -8,18 +8,19 @@ import type { WaitLimit } from './wait-limit.ts'
 
 const RETRY_MS = 50
 
+/** One attempt to acquire a lock: the entry to add, and the queue to add it to. */
 export interface AcquireRequest {
-  /** What people call it, for messages. */
+  /** Description for error messages, such as `lock sku/42`. */
   readonly what: string
   readonly queue: string
   readonly entry: QueueEntry
-  /** Told if others are ahead. */
+  /** Called if the entry has to wait behind others. */
   readonly onQueued: (() => void) | undefined
 }
 
 /**
- * Stands in the queue until the place has what it asks for; gives its token. However else it ends, the place is given
- * up, even if nobody knows yet whether it was taken: nothing of a caller that went away keeps others out.
+ * Enqueues the entry, waits until it is granted, and returns its fencing token. On any failure the entry is removed,
+ * even if the outcome of the enqueue is unknown, so that a caller that gave up never blocks others.
  */
 export async function acquire(
   session: KeepAliveSession,
@@ -36,7 +37,7 @@ export async function acquire(
       request.onQueued?.()
       await wait(session, request, entries, waitLimit, world)
     } else if (entries.at(-1)!.id === entry.id) return token
-    // Also if it never waited itself: whoever is behind it may have looked before it did.
+    // Also if it never waited: the waiter behind it may have read the queue before it did.
     if (entry.kind === 'permit') void session.markGranted(queue, entry)
     return token
   } catch (error) {
@@ -47,8 +48,8 @@ export async function acquire(
 }
 
 /**
- * The same place however often it is asked for: a request whose reply was lost may have run, and another place behind
- * it would wait for the first one for ever.
+ * Retries with the same entry id. A request whose reply was lost may have run, and a second entry would wait behind the
+ * first one forever.
  */
 async function enqueue(
   session: KeepAliveSession,
@@ -78,7 +79,7 @@ async function wait(
   const unsubscribe = session.onEnd((reason) => ended.abort(reason))
   const signal = AbortSignal.any([waitLimit.cancellation.signal, ended.signal])
   const recheck = new Recheck(session.engine, queue, world)
-  // Between two connections no socket would keep the process alive.
+  // While the engine reconnects, no socket keeps the process alive.
   const stopKeepAlive = world.keepAlive()
   let entries = initial
   try {
@@ -87,16 +88,16 @@ async function wait(
       const status = statusOf(entries, entry.id)
       if (status.state === 'held') return
       if (status.state === 'gone')
-        throw lockError('LOCK_LOST', `${what}: the engine dropped the place in the queue`)
+        throw lockError('LOCK_LOST', `${what}: the engine removed the waiter from the queue`)
       if (status.state === 'refused') {
-        // A process may end of this error, and its place would keep out those with the right number until its session does.
+        // The process may exit on this error. Its entry would then block other waiters until its session expires.
         await waitLimit.await(session.dequeue(queue, entry))
         throw lockError(
           'LOCK_PERMITS_DIFFER',
-          `${what}: permits is ${entry.permits}, and those who use it have ${status.permits}; name that number, or another semaphore`,
+          `${what}: permits is ${entry.permits}, but the semaphore is in use with ${status.permits}; use that number, or another name`,
         )
       }
-      if (waitLimit.timeoutMs === 0) throw lockError('LOCK_TIMEOUT', `${what} is held by somebody else`)
+      if (waitLimit.timeoutMs === 0) throw lockError('LOCK_TIMEOUT', `${what} is already held`)
       const entriesAhead = entries.findIndex(({ id }) => id === entry.id)
       await recheck.due(status, entriesAhead, signal)
       entries = await retryRead(signal, world, () => waitLimit.await(session.engine.list(queue)))
@@ -108,7 +109,7 @@ async function wait(
   }
 }
 
-/** Questions harm nobody: they are asked again for as long as somebody waits and the session lives. */
+/** Retries a read until it succeeds, the caller stops waiting or the session expires. */
 async function retryRead<Answer>(
   signal: AbortSignal,
   world: LockWorld,

@@ -1,6 +1,6 @@
 /**
- * An end that may come, once. Its `AbortSignal` and its reason are made when somebody asks for them: a signal, an event
- * and a stack trace take more CPU than all the requests of a lock that is free.
+ * A one-time cancellation that creates its `AbortSignal` and its reason on demand. A signal, an event and a stack trace
+ * cost more CPU than all the requests of an uncontended lock.
  */
 export class CancellationToken {
   #makeReason: (() => unknown) | undefined
@@ -30,7 +30,7 @@ export class CancellationToken {
     if (this.#makeReason) throw this.signal.reason
   }
 
-  /** Calls the listener when it comes, or at once if it has; returns what unsubscribes it. */
+  /** Calls the listener on cancellation, or at once if that has happened. Returns a function that removes it. */
   onCancel(listener: (reason: unknown) => void): () => void {
     const notify = (): void => listener(this.signal.reason)
     this.#listeners ??= new Set()

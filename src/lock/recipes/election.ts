@@ -4,25 +4,27 @@ import type { LockWorld } from '../world.ts'
 import type { WaitLimit } from './wait-limit.ts'
 
 const CAMPAIGN_RETRY_MS = 500
-/** A minute of them in a row: an engine that starts up refuses for a while, one that took a right away for ever. */
+/** One minute of consecutive refusals. A starting engine refuses briefly; a revoked permission is permanent. */
 const REFUSALS_MAX = 120
 
-/** What an election needs of the locks. */
+/** The exclusive lock whose holder is the leader. */
 export interface LeaderLock {
   readonly ttlMs: number
-  /** For one election. */
+  /** Creates the wait limit of one campaign. */
   waitLimit(): WaitLimit
   acquire(waitLimit: WaitLimit): Promise<FencedLease>
 }
 
-/** One process that wants an office until its work is done. */
+/** One participant in a leader election. It campaigns again after each lost term, until its work completes. */
 export class Candidate {
   readonly #lock: LeaderLock
   readonly #world: LockWorld
-  /** None until the engine has let it stand once: a wrong password or a missing driver is told at once. */
+  /**
+   * 0 until the engine has accepted this candidate once, so that a wrong password or a missing driver fails at once.
+   */
   #refusalsLeft = 0
   readonly #resigned = new AbortController()
-  /** The work of the present term, or of the last. */
+  /** The work of the current or last term. */
   #working: Promise<unknown> | undefined
 
   constructor(leaderLock: LeaderLock, world: LockWorld) {
@@ -40,7 +42,7 @@ export class Candidate {
       this.#refusalsLeft = REFUSALS_MAX
       const term = termUntil(stops, lease)
       try {
-        // Noted before it begins: its first line may close the locks.
+        // Recorded before it starts, because the work may call `close()` synchronously.
         const working = Promise.resolve().then(() => {
           term.signal.throwIfAborted()
           return work(term)
@@ -49,7 +51,7 @@ export class Candidate {
         const result = await working
         if (term.isHeld()) return result
       } catch (error) {
-        // What fails because its term is over is begun again by whoever is elected next.
+        // A failure after the term has ended is ignored: the next leader runs the work again.
         if (term.isHeld()) throw error
       } finally {
         await lease.close()
@@ -58,8 +60,8 @@ export class Candidate {
   }
 
   /**
-   * Ends the term, and waits for its work. Work that goes on regardless, or itself waits for this, gets the time that a
-   * frozen leader gets.
+   * Ends the term and waits for its work. Work that ignores its signal, or that itself waits for this call, gets
+   * `ttlMs`, like a paused leader.
    */
   async resign(reason: Error): Promise<void> {
     this.#resigned.abort(reason)
@@ -98,7 +100,9 @@ function isConnectionFailure(cause: unknown): boolean {
   return isFenbuError(cause) && (cause.code === 'ENGINE_UNREACHABLE' || cause.outcome === 'unknown')
 }
 
-/** Over for the work as soon as it is told to stop, while the lock keeps successors out until it has. */
+/**
+ * A view of the lease that ends as soon as a stop signal aborts. The lock itself stays held until the work has stopped.
+ */
 function termUntil(stops: readonly AbortSignal[], lease: FencedLease): FencedLease {
   const signal = AbortSignal.any([lease.signal, ...stops])
   return {

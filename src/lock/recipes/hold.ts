@@ -3,7 +3,7 @@ import type { FencedLease } from '../lease.ts'
 import type { KeepAliveSession } from '../session/keep-alive-session.ts'
 import { CancellationToken } from './cancellation-token.ts'
 
-/** A place in a queue that has what it asked for. */
+/** A queue entry that has been granted. */
 export interface GrantedEntry {
   readonly session: KeepAliveSession
   readonly queue: string
@@ -11,7 +11,7 @@ export interface GrantedEntry {
   readonly token: bigint | undefined
 }
 
-/** What stands on one place: a lease, or several of the same holder where the lock is re-entrant. */
+/** A granted entry and its leases: one, or several of the same owner if the lock is re-entrant. */
 export class Hold {
   readonly session: KeepAliveSession
   readonly token: FencingToken | undefined
@@ -30,17 +30,17 @@ export class Hold {
     this.#held = held
     this.#unsubscribe = session.onEnd((reason) => {
       for (const lease of [...this.#leases]) lease.end(reason)
-      // The engine may go on with a session that only this side has given up.
+      // The session may have expired only by this client's clock, and still be alive in the engine.
       void this.#dequeue()
     })
   }
 
-  /** Whether another lease can stand on it. */
+  /** True while further leases can be added. */
   get alive(): boolean {
     return this.#dequeueing === undefined && this.session.alive
   }
 
-  /** Calls the listener when the place is given up. */
+  /** Calls the listener when the removal of the entry starts. */
   onReleased(listener: () => void): void {
     this.#releaseListeners.push(listener)
   }
@@ -52,13 +52,13 @@ export class Hold {
     return lease
   }
 
-  /** The place is given up with the last lease. */
+  /** Removes the entry when the last lease is released. */
   async release(lease: HeldLease): Promise<void> {
     this.#leases.delete(lease)
     if (this.#leases.size === 0) await this.#dequeue()
   }
 
-  /** All of it, for the end of everything. */
+  /** Closes all leases. */
   async close(): Promise<void> {
     await Promise.all([...this.#leases].map((lease) => lease.close()))
   }
@@ -73,7 +73,7 @@ export class Hold {
   }
 }
 
-/** Where there is no token, its type is `Lease`. */
+/** Exposed as a plain `Lease` if it has no token. */
 class HeldLease implements FencedLease {
   readonly name: string
   readonly token!: FencingToken
@@ -99,7 +99,7 @@ class HeldLease implements FencedLease {
     return this.isHeld() ? this.#hold.session.remainingMs() : 0
   }
 
-  /** The lock is lost. */
+  /** Reports that the lock was lost. */
   end(reason: Error): void {
     this.#cancellation.cancel(() => reason)
   }

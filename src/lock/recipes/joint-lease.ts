@@ -1,7 +1,7 @@
 import type { Lease } from '../lease.ts'
 import type { JointLease } from '../locks.ts'
 
-/** Several leases as one, which is over with the first of them. */
+/** Combines several leases into one, which ends when any of them ends. */
 export function jointLease<Each extends Lease>(leases: readonly Each[]): JointLease<Each> {
   const close = async (): Promise<void> => {
     await Promise.all(leases.map((lease) => lease.close()))

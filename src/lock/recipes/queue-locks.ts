@@ -37,7 +37,7 @@ const NAMES_MAX = 100
 const WORKERS_DEFAULT = 1_024
 const WORKERS_MAX = 2 ** 22
 
-/** Locks over any engine that keeps queues. */
+/** Implements `Locks` on any `LockEngine`. */
 export class QueueLocks implements Locks<FencedLease> {
   readonly #engine: LockEngine
   readonly #options: ResolvedLocksOptions
@@ -89,7 +89,7 @@ export class QueueLocks implements Locks<FencedLease> {
       while (taken.size < spec.length) {
         const next = spec[taken.size]!
         taken.set(next.name, await this.#leaseWithin(next, resolved, waitLimit))
-        // From the first one again: to wait for a lost one with later ones in hand could be a deadlock.
+        // Start again from the first: waiting for a lost lock while holding later ones could deadlock.
         if ([...taken.values()].some((lease) => !lease.isHeld())) await waitLimit.await(releaseAll())
       }
       return jointLease(names.map((name) => taken.get(name)!))
@@ -118,7 +118,7 @@ export class QueueLocks implements Locks<FencedLease> {
     }
     const candidate = new Candidate(leaderLock, this.#world)
     this.#candidates.add(candidate)
-    // In an outage there is no connection that would.
+    // During an outage, no connection keeps the process alive.
     const stopKeepAlive = this.#world.keepAlive()
     try {
       return await candidate.lead(work, resolved.signal)
@@ -175,7 +175,7 @@ export class QueueLocks implements Locks<FencedLease> {
   async #close(): Promise<void> {
     const reason = lockError('LOCK_CLOSED', 'the locks were closed')
     this.#closed.cancel(() => reason)
-    // Before any lock goes: a leader's work may hold others.
+    // Leaders resign before any lock is released, because their work may hold other locks.
     await Promise.all([...this.#candidates].map((candidate) => candidate.resign(reason)))
     await Promise.all([...this.#holds].map((hold) => hold.close()))
     await this.#sessions.close()
@@ -192,13 +192,16 @@ export class QueueLocks implements Locks<FencedLease> {
     }
   }
 
-  /** Of whichever session is alive when they are used: what they say outlives it. */
+  /** The engine's records, through whichever session is alive at each call. Records outlive sessions. */
   #records(what: string, ttlMs: number): RecordStore & { resolveStore(): Promise<RecordStore> } {
     const resolveStore = async (): Promise<RecordStore> => {
       this.#closed.throwIfCancelled()
       const { records } = (await this.#sessions.get(ttlMs)).engine
       if (records) return records
-      throw lockError('LOCK_NOT_FENCED', `${what}: ${this.#engine.url} can forget what it confirmed`)
+      throw lockError(
+        'LOCK_NOT_FENCED',
+        `${what}: ${this.#engine.url} can lose acknowledged writes; use an engine with fencing tokens`,
+      )
     }
     return {
       resolveStore,
@@ -207,7 +210,7 @@ export class QueueLocks implements Locks<FencedLease> {
     }
   }
 
-  /** Whoever waits within a handler waits no longer than the call that is handled. */
+  /** Inside an RPC handler, the wait also ends with the deadline or cancellation of the call. */
   #waitLimit({ timeoutMs, signal }: ResolvedLockOptions, what: string): WaitLimit {
     const call = runningCall()
     const signals = [signal, call?.signal].filter((each) => each !== undefined)
@@ -232,7 +235,7 @@ export class QueueLocks implements Locks<FencedLease> {
     return await this.#reentrant.lease(spec, owner, acquire, waitLimit)
   }
 
-  /** In another session if one ends meanwhile. */
+  /** Acquires the lock, and retries in a new session if the current one expires meanwhile. */
   async #hold(
     { what, queue, kind, permits }: LockSpec,
     ttlMs: number,
@@ -272,7 +275,7 @@ function lockSpec(method: string, name: string, kind: LockMode, permits?: number
   }
 }
 
-/** 64 random bits in hex. Node draws entropy for many UUIDs at once, and for `randomBytes` each time. */
+/** 64 random bits in hex. `randomUUID` is cheaper than `randomBytes`, because Node caches its entropy. */
 function newEntryId(): string {
   const uuid = randomUUID()
   return uuid.slice(0, 8) + uuid.slice(-8)

@@ -18,7 +18,7 @@ export class Recheck {
   readonly #session: LockSession
   readonly #queue: string
   readonly #world: LockWorld
-  /** The watch stays in place over periodic re-checks, for as long as the waiter waits for the same places. */
+  /** The watch is kept across periodic re-checks, as long as the waiter waits for the same entries. */
   #watch: { readonly target: string; readonly end: AbortController } | undefined
   #changedAtMs = 0
   #lastTarget = ''

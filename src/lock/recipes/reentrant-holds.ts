@@ -3,7 +3,7 @@ import type { FencedLease } from '../lease.ts'
 import type { Hold } from './hold.ts'
 import type { WaitLimit } from './wait-limit.ts'
 
-/** One kind of lock of one name. */
+/** A lock's name and mode. `what` describes it in error messages. */
 export interface LockSpec {
   readonly what: string
   readonly name: string
@@ -14,17 +14,17 @@ export interface LockSpec {
 
 interface Acquisition {
   readonly hold: Promise<Hold>
-  /** Whether it had to queue, as soon as that is known. */
+  /** Resolves with true if the request had to wait, as soon as that is known. */
   readonly queued: Promise<boolean>
 }
 
 type Acquire = (onQueued: () => void) => Promise<Hold>
 
-/** Re-entrant locks that are held or being taken: who asks again under the same owner gets the same hold. */
+/** Tracks the re-entrant locks that are held or being acquired, so that requests of one owner share one hold. */
 export class ReentrantHolds {
   readonly #byLock = new Map<string, Map<unknown, Acquisition>>()
 
-  /** A lease of the lock, which is taken unless this owner has it. */
+  /** Returns a lease, and acquires the lock first unless this owner holds it. */
   async lease(lock: LockSpec, owner: unknown, acquire: Acquire, waitLimit: WaitLimit): Promise<FencedLease> {
     for (;;) {
       const known = this.#byLock.get(keyOf(lock))?.get(owner)
@@ -65,16 +65,16 @@ function begin(acquire: Acquire): Acquisition {
   return { hold, queued: Promise.race([queued, Promise.allSettled([hold]).then(() => false)]) }
 }
 
-/** Waits with whoever asked first. Undefined if that one got nothing: its patience may end before this one's. */
+/** Waits for the owner's earlier request. Returns undefined if that failed: its timeout may be the shorter one. */
 async function join(
   { what }: LockSpec,
   { hold, queued }: Acquisition,
   waitLimit: WaitLimit,
 ): Promise<Hold | undefined> {
-  // A hold that is there wins, though it had to queue.
+  // A completed hold wins the race, even if it had to wait.
   const first = await waitLimit.await(Promise.race([hold, queued]).catch(() => undefined))
   if (first === true) {
-    if (waitLimit.timeoutMs === 0) throw lockError('LOCK_TIMEOUT', `${what} is held by somebody else`)
+    if (waitLimit.timeoutMs === 0) throw lockError('LOCK_TIMEOUT', `${what} is already held`)
     waitLimit.queued = true
   }
   return await waitLimit.await(hold.catch(() => undefined))

@@ -1,15 +1,17 @@
 import type { LockWorld } from '../world.ts'
 import { CancellationToken } from './cancellation-token.ts'
 
-/** How long somebody is willing to wait: for a time, until the locks are closed, until a signal aborts. */
+/** Everything that ends the wait for a lock: the acquire timeout, the caller's signals, and `close()`. */
 export class WaitLimit {
   readonly cancellation: CancellationToken = new CancellationToken()
   readonly timeoutMs: number
-  /** There is a queue, and this one stands in it: from now on it is others who make it wait. */
+  /** True once the request waits behind others. A timeout then means contention, not an unreachable engine. */
   queued = false
   readonly #end: () => void
 
-  /** `late` makes the reason once the time is over. With a time of 0 only what needs no waiting is taken. */
+  /**
+   * `timeoutError` creates the error of a timeout. A `timeoutMs` of 0 sets no timer: callers treat it as a try-lock.
+   */
   constructor(
     world: LockWorld,
     timeoutMs: number,
@@ -33,7 +35,7 @@ export class WaitLimit {
     }
   }
 
-  /** Of what comes first: the promise, or the end of the patience, which rejects. */
+  /** Settles like the promise, or rejects if the wait is cancelled first. */
   await<Value>(promise: Promise<Value>): Promise<Value> {
     return new Promise((resolve, reject) => {
       const unsubscribe = this.cancellation.onCancel(reject)

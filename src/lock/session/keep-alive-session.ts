@@ -3,15 +3,18 @@ import { LeaseValidity, lockError, type Moment, type QueueEntry } from '../core/
 import { type LockWorld, momentOf } from '../world.ts'
 import type { LockSession } from './lock-session.ts'
 
-/** Renewals within the life of a session, and how soon what failed is tried again. */
+/** Renewals per TTL, and attempts per TTL after a failure. */
 const RENEWALS_PER_TTL = 3
 const RETRIES_PER_TTL = 12
-/** How long the engine is told what it must hear, in lives of the session: after one it has dropped the places. */
+/**
+ * Time for which a dequeue or `markGranted` is retried, in TTLs. An engine that is unreachable for one TTL expires the
+ * entries itself.
+ */
 const RETRY_WINDOW_TTLS = 3
 
 /**
- * Keeps a session with an engine alive, and knows by this side's own clocks when it may be over: not later than the
- * engine gives away what the session holds. What is over once stays over.
+ * Renews a session, and declares it expired by the local clocks no later than the engine does. An expired session never
+ * becomes alive again.
  */
 export class KeepAliveSession {
   readonly engine: LockSession
@@ -22,19 +25,19 @@ export class KeepAliveSession {
   #renewal: Timer
   #deadline: Timer
   #lastFailure: unknown
-  /** What the term and the timers go by. */
+  /** The TTL that the validity and the timers currently use. */
   #ttlMs: number
-  /** No server was asked for the session before this that has yet to say for how long it holds it. */
+  /** Time of the last connection change. A request that is granted a new TTL cannot have been sent before it. */
   #movedAt: Moment
 
-  /** `sentAt`: when the session was asked for. */
+  /** `sentAt`: send time of the request that confirmed the session. */
   constructor(engine: LockSession, sentAt: Moment, world: LockWorld) {
     this.engine = engine
     this.#world = world
     this.#ttlMs = engine.ttlMs
     this.#movedAt = sentAt
     this.#validity = new LeaseValidity(engine.ttlMs, sentAt)
-    engine.onEnd((reason) => this.#expire('the engine says that the session is over', reason))
+    engine.onEnd((reason) => this.#expire('the engine ended it', reason))
     engine.onMove?.(() => {
       this.#followTtlChange()
       this.#movedAt = momentOf(world)
@@ -43,23 +46,23 @@ export class KeepAliveSession {
     this.#renewal = this.#renewAfter(engine.ttlMs / RENEWALS_PER_TTL)
   }
 
-  /** Judged now, by the clocks: a timer that is late does not prolong it. */
+  /** Checks the clocks on each call, so that a late timer does not extend the session. */
   get alive(): boolean {
     this.#checkExpiry()
     return this.#endReason === undefined
   }
 
-  /** How long it lasts if nothing more is heard, ms. */
+  /** Remaining validity without a further renewal, in ms. */
   remainingMs(): number {
     return this.alive ? this.#validity.leftMs(momentOf(this.#world)) : 0
   }
 
-  /** Why it is over. */
+  /** The reason for the expiry; undefined while the session is alive. */
   get end(): Error | undefined {
     return this.#endReason
   }
 
-  /** Calls the listener once, at the end; returns what unsubscribes it. */
+  /** Calls the listener once, when the session ends. Returns a function that removes it. */
   onEnd(listener: (reason: Error) => void): () => void {
     if (this.#endReason !== undefined) listener(this.#endReason)
     else this.#listeners.add(listener)
@@ -67,14 +70,14 @@ export class KeepAliveSession {
   }
 
   /**
-   * Gives a place up. Resolves once the engine has confirmed it, or must have dropped the place by itself. Never
-   * rejects: there is nothing that its caller could do.
+   * Removes an entry. Resolves once the engine has confirmed the removal, or must have expired the entry. Never
+   * rejects, because the caller could do nothing about it.
    */
   async dequeue(queue: string, entry: QueueEntry): Promise<void> {
     await this.#retry(() => this.engine.dequeue(queue, entry))
   }
 
-  /** Tells whoever waits for this place that it has what it waited for. Never rejects. */
+  /** Notifies the waiter behind this entry that it was granted. Never rejects. */
   async markGranted(queue: string, entry: QueueEntry): Promise<void> {
     await this.#retry(() => this.engine.markGranted(queue, entry))
   }
@@ -107,7 +110,7 @@ export class KeepAliveSession {
     let perTtl = RENEWALS_PER_TTL
     try {
       await this.engine.renew()
-      // Past the deadline a waiter may have seen the places as ended, before the engine had written this renewal.
+      // A reply after the deadline does not count: a waiter may already have seen the entries as expired.
       if (this.alive) this.#validity.renewed(sentAt)
     } catch (error) {
       this.#lastFailure = error
@@ -121,7 +124,7 @@ export class KeepAliveSession {
     this.#renewal = this.#renewAfter(delayMs)
   }
 
-  /** Servers of one engine may grant different times. */
+  /** Adopts a changed TTL: the servers of one engine may grant different ones. */
   #followTtlChange(): void {
     const { ttlMs } = this.engine
     if (ttlMs === this.#ttlMs || this.#endReason !== undefined) return
@@ -147,12 +150,12 @@ export class KeepAliveSession {
   #checkExpiry(): void {
     this.#followTtlChange()
     if (this.#validity.leftMs(momentOf(this.#world)) > 0) return
-    this.#expire(`the engine confirmed nothing for ${this.engine.ttlMs} ms`, this.#lastFailure)
+    this.#expire(`no renewal was confirmed for ${this.engine.ttlMs} ms`, this.#lastFailure)
   }
 
   #expire(why: string, cause: unknown): void {
     if (this.#endReason !== undefined) return
-    this.#endReason = lockError('LOCK_LOST', `the session that held the lock is over: ${why}`, { cause })
+    this.#endReason = lockError('LOCK_LOST', `the session that held the lock has ended: ${why}`, { cause })
     this.#renewal.cancel()
     this.#deadline.cancel()
     const listeners = [...this.#listeners]

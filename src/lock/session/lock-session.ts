@@ -1,40 +1,43 @@
 import type { EntryEvent, QueueEntry, RecordStore } from '../core/index.ts'
 
-/** An outside server that keeps the queues of locks. */
+/** An external server that stores lock queues. Each folder in `engines/` implements this and `LockSession`. */
 export interface LockEngine {
   /** Without credentials. */
   readonly url: string
-  /** Opens a session that the engine ends `ttlMs` after it last heard of it, or as near to that as it can. */
+  /**
+   * Opens a session that expires `ttlMs` after its last renewal, or after the nearest time that the engine supports.
+   */
   open(ttlMs: number): Promise<LockSession>
   close(): Promise<void>
 }
 
-/** What entering a queue gives. */
+/** Result of `enqueue`. */
 export interface Enqueued {
-  /** In order of arrival, with the place that entered. */
+  /** The queue in FIFO order, including the new entry. */
   readonly entries: readonly QueueEntry[]
-  /** Higher than that of every place that entered this queue before; undefined where the engine cannot promise it. */
+  /** Higher than the token of every earlier entry of this queue; undefined if the engine cannot guarantee that. */
   readonly token: bigint | undefined
 }
 
 /**
- * A session with an engine: its places in queues are there as long as it lives, and then go by themselves. Every call
- * ends within a time limit of the engine's own, and may fail with any error whose `outcome` is honest.
+ * A session with an engine. Its queue entries are ephemeral: the engine removes them when the session expires. Every
+ * call has a timeout, and may fail with any error that has a correct `outcome`.
  */
 export interface LockSession {
-  /** As the engine grants it now: it can change while the session moves to another server, see `onMove`. */
+  /** The TTL that the engine currently grants. It can change when the session moves to another server; see `onMove`. */
   readonly ttlMs: number
-  /** Names the space in which tokens rise; undefined where there are none. */
+  /** Domain of the fencing tokens; undefined if the engine issues none. */
   readonly tokenDomain: string | undefined
-  /** Undefined where a change that was confirmed can be lost. */
+  /** Undefined if the engine can lose acknowledged writes. */
   readonly records: RecordStore | undefined
-  /** Takes the last place of a queue, in one round trip. Again with the same id: finds the place that is there. */
+  /** Appends an entry in one round trip. Idempotent: a retry with the same id returns the existing entry. */
   enqueue(queue: string, entry: QueueEntry): Promise<Enqueued>
-  /** The queue in order of arrival, not older than the last reply to this session. */
+  /** Reads the queue in FIFO order. The result is at least as new as the last reply to this session. */
   list(queue: string): Promise<readonly QueueEntry[]>
   /**
-   * Resolves once one of the places, as this session listed them, has departed in that way, also where it had before;
-   * may resolve early, or never if the notification is lost. Rejects with the signal's reason.
+   * Resolves once the event has happened to one of the entries, which must come from this session's `list` or
+   * `enqueue`; also if it happened before the call. May resolve early, or never if the notification is lost. Rejects
+   * with the signal's reason.
    */
   waitFor(
     queue: string,
@@ -42,22 +45,22 @@ export interface LockSession {
     event: EntryEvent,
     signal: AbortSignal,
   ): Promise<void>
-  /** Tells whoever waits for this place that it has what it waited for. */
+  /** Marks a semaphore entry as granted, which notifies the waiter behind it. */
   markGranted(queue: string, entry: QueueEntry): Promise<void>
-  /** Gives a place up, also one of which nobody knows whether it was taken. Fine if it is gone. */
+  /** Removes an entry, also one whose enqueue had an unknown outcome. Idempotent. */
   dequeue(queue: string, entry: QueueEntry): Promise<void>
   /**
-   * Resolves if the engine held the session when it was asked, and holds it for another `ttlMs` from then: with all its
-   * places, also those whose `enter` is not answered yet.
+   * Extends the session by `ttlMs`, with all its entries, including those whose `enqueue` is in flight. Rejects if the
+   * session has expired.
    */
   renew(): Promise<void>
-  /** Calls the listener once, when the engine says that the session is over. */
+  /** Calls the listener once, when the engine reports that the session has expired. */
   onEnd(listener: (reason: Error) => void): void
   /**
-   * Calls the listener when the session has lost its server, before another is asked for it, and again when one has taken
-   * it. Absent where `ttlMs` never changes.
+   * Calls the listener when the session loses its server, before another one is contacted, and again once it has
+   * reconnected. Absent if `ttlMs` never changes.
    */
   onMove?(listener: () => void): void
-  /** Leaves all its places. Never rejects: what the engine does not hear of goes by itself. */
+  /** Removes all entries of the session. Never rejects: entries that cannot be removed expire. */
   close(): Promise<void>
 }

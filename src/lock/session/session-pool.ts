@@ -4,10 +4,10 @@ import { type LockWorld, momentOf } from '../world.ts'
 import { KeepAliveSession } from './keep-alive-session.ts'
 import type { LockEngine, LockSession } from './lock-session.ts'
 
-/** Each is a connection to some engines, and renewals to all. */
+/** Each session costs renewals, and on some engines a connection. */
 const TTLS_MAX = 16
 
-/** The sessions of one process with an engine: one for each `ttlMs`, replaced when it is over. */
+/** The sessions of one process with an engine: one per `ttlMs`, replaced when it expires. */
 export class SessionPool {
   readonly #engine: LockEngine
   readonly #world: LockWorld
@@ -19,13 +19,13 @@ export class SessionPool {
     this.#world = world
   }
 
-  /** One that was alive a moment ago. Fails with `LOCK_UNREACHABLE` or `LOCK_TABLE_UNUSABLE`. */
+  /** Returns a live session. Fails with `LOCK_UNREACHABLE` or `LOCK_TABLE_UNUSABLE`. */
   async get(ttlMs: number): Promise<KeepAliveSession> {
     if (this.#closed) throw lockError('LOCK_CLOSED', 'the locks were closed')
     const known = this.#byTtl.get(ttlMs)
     const session = await known
     if (session?.alive) return session
-    // Others may have seen its end first, and opened the next one.
+    // A concurrent caller may already have opened the replacement.
     const next = this.#byTtl.get(ttlMs)
     return await (next === undefined || next === known ? this.#replace(ttlMs, session) : next)
   }
@@ -53,14 +53,14 @@ export class SessionPool {
     let session: LockSession | undefined
     try {
       session = await this.#engine.open(ttlMs)
-      // Opening takes several round trips, and most of a short life where the machine is busy.
+      // Validity starts at a renewal: opening takes several round trips, which can use up most of a short TTL.
       const sentAt = momentOf(this.#world)
       await session.renew()
       return new KeepAliveSession(session, sentAt, this.#world)
     } catch (cause) {
       await session?.close()
       if (isFenbuError(cause, 'LOCK_TABLE_UNUSABLE')) throw cause
-      throw lockError('LOCK_UNREACHABLE', `${this.#engine.url} opened no session`, { cause })
+      throw lockError('LOCK_UNREACHABLE', `cannot open a session with ${this.#engine.url}`, { cause })
     }
   }
 }

@@ -5,19 +5,19 @@ import type { WaitLimit } from '../recipes/wait-limit.ts'
 import type { LockWorld } from '../world.ts'
 import type { WorkerNumber } from './worker-number.ts'
 
-/** How often all numbers are tried again while none is free. */
+/** Delay before all worker ids are tried again, in ms. */
 const RESCAN_DELAY_MS = 200
-/** Nobody else can use the number before a reservation is over. */
+/** Longest reservation, in ms. No other process can use the worker id until it ends. */
 const RESERVE_MS_MAX = 3_600_000
 
-/** What taking a number needs of the locks. */
+/** The operations that worker-id allocation needs. */
 export interface NumberedLocks {
   readonly records: RecordStore
-  /** The lock of that name if it is free; fails with `LOCK_TIMEOUT` if not. */
+  /** Acquires the lock if it is free; otherwise fails with `LOCK_TIMEOUT`. */
   tryLock(name: string): Promise<FencedLease>
 }
 
-/** Tries the numbers from a random one on, so that those who come together seldom meet. */
+/** Leases a free worker id. The scan starts at a random one, so that concurrent processes rarely collide. */
 export async function takeWorkerNumber(
   locks: NumberedLocks,
   space: string,
@@ -39,7 +39,7 @@ export async function takeWorkerNumber(
   }
 }
 
-/** A number that comes too late is given back. */
+/** Applies the wait limit, and releases a worker id that arrives after it. */
 async function within(
   waitLimit: WaitLimit,
   trying: Promise<WorkerNumber | undefined>,
@@ -52,7 +52,7 @@ async function within(
   }
 }
 
-/** Undefined: somebody has it, or what its last holder reserved is not over. */
+/** Returns undefined if the worker id is locked, or its last reservation has not ended. */
 async function tryNumber(
   { records, tryLock }: NumberedLocks,
   space: string,
@@ -73,7 +73,7 @@ async function tryNumber(
       if (lease.isHeld()) return heldNumber(lease, number, reservation, world)
     }
   } catch (error) {
-    // The last holder was frozen, not gone, and has just reserved more.
+    // `LOCK_LOST`: the previous holder was only paused, and has just extended its reservation.
     if (!isFenbuError(error, 'LOCK_LOST')) {
       await lease.close()
       throw error

@@ -1,48 +1,48 @@
 import type { FencedLease } from '../lease.ts'
 
 /**
- * A number from 0 that no other process has, and a span of time that nobody else will ever have with it: what
- * generators of unique ids need, which put a time and a number into each id.
+ * A leased worker id with exclusive time ranges, for generators that put a timestamp and a worker id into each id.
  *
- * What is promised, whatever clocks say and however long a process is frozen: the spans that two holders of one number
- * have reserved do not overlap. It is promised by the record of the number, which is written before a span is used, and
- * which only the latest holder can write; not by the lease, and not by anybody's clock.
+ * The ranges reserved by two holders of one worker id never overlap, regardless of clocks and process pauses. This
+ * rests on the worker id's record, which is written before a range is used and which only the latest holder can write.
+ * It does not rest on the lease.
  *
- * So its holder uses times from `freeFromMs` (included) to `reservedUntilMs` (excluded), and no others. It may use up
- * what it has reserved after the lease was lost, when the engine is down or while another process has the number.
+ * The holder uses only times in [`freeFromMs`, `reservedUntilMs`). It may use up its range even after the lease was
+ * lost, while the engine is down or another process has the worker id.
  */
 export interface WorkerNumber extends FencedLease {
   readonly number: number
-  /** Everything that earlier holders reserved is below, ms since 1970. It was over by this process's clock. */
+  /** End of all earlier holders' reservations, in ms since 1970. By this process's clock it is in the past. */
   readonly freeFromMs: number
-  /** What this holder has reserved so far ends here; equal to `freeFromMs` until the first `reserve`. */
+  /** End of this holder's reservation, in ms since 1970; equal to `freeFromMs` until the first `reserve`. */
   readonly reservedUntilMs: number
   /**
-   * Reserves all times below `untilMs`, ms since 1970; resolves once that is durable. A time that is reserved already
-   * costs nothing. At most an hour ahead of this process's clock; reserve less: a number whose holder is gone is not given out before its reservation is over.
+   * Reserves all times below `untilMs` (ms since 1970), and resolves once that is durable. Does no I/O if they are
+   * already reserved. The limit is one hour ahead of the local clock. If the holder crashes, the worker id is
+   * unavailable until the reservation ends.
    *
-   * Fails with `LOCK_LOST` once somebody else has the number, and with `LOCK_UNREACHABLE` where the engine does not
-   * answer; `reservedUntilMs` then stays, and it can be tried again. After `LOCK_RECORD_LOST` nothing is reserved any more.
+   * Fails with `LOCK_LOST` once another process has the worker id. After `LOCK_UNREACHABLE`, `reservedUntilMs` is
+   * unchanged and the call can be retried. After `LOCK_RECORD_LOST`, no reservation is valid any more.
    */
   reserve(untilMs: number): Promise<void>
   /**
-   * Gives back the times from `untilMs` on, none of which was used or ever will be: the next holder need not wait until
-   * they are over. Fails like `reserve`.
+   * Releases the times from `untilMs` on, so that the next holder need not wait for them. The caller must never use
+   * them. Fails like `reserve`.
    */
   giveBack(untilMs: number): Promise<void>
 }
 
 export interface WorkerOptions {
-  /** Numbers go from 0 to one less. Everybody must name the same. Default 1 024. */
+  /** Number of worker ids, which start at 0. Must be the same in all processes. Default 1 024. */
   readonly count?: number
   /**
-   * Any text that says how number and time become an id. The first that is named for a space is kept for ever; who names
-   * another gets `LOCK_LAYOUT_DIFFERS`. Default: nothing is compared.
+   * Any text that describes the bit layout of the ids. The first one given for a space is stored permanently, and any
+   * other fails with `LOCK_LAYOUT_DIFFERS`. Default: no check.
    */
   readonly layout?: string
-  /** As for a lock: how long a number stays taken when its holder falls silent, ms. */
+  /** Time after which the lease of an unresponsive holder expires, in ms. */
   readonly ttlMs?: number
-  /** How long to wait for a number while all are taken or reserved, ms; 0 tries each once. */
+  /** Time to wait while all worker ids are taken or reserved, in ms; 0 tries each one once. */
   readonly timeoutMs?: number
   readonly signal?: AbortSignal
 }

@@ -9,7 +9,7 @@ const CACHE_FORMAT = 1
 
 export type CachedLists = ReadonlyMap<string, readonly Instance[]>
 
-/** For whom the file was written: a file of another registry or application is as wrong as a damaged one. */
+/** The registry and application of a cache file. A file with another owner is treated as damaged. */
 export interface CacheOwner {
   readonly registry: string
   readonly app: string
@@ -60,7 +60,7 @@ function parseObject(text: string): Readonly<Record<string, unknown>> | undefine
     const value: unknown = JSON.parse(text)
     return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : undefined
   } catch {
-    // The caller says that the file is damaged.
+    // The caller reports the file as damaged.
     return undefined
   }
 }

@@ -1,12 +1,12 @@
 import type { Instance } from './instance.ts'
 
-/** Bounds of one registration, for what we write and for what others wrote. */
+/** Limits of one registration, applied both when writing and when reading. */
 const NAME_LENGTH_MAX = 200
 const WEIGHT_MAX = 10_000
 const METADATA_ENTRIES_MAX = 64
 const METADATA_VALUE_LENGTH_MAX = 1024
 
-/** The rule of one field: what it must be, in words for the error, and the check. */
+/** Validation of one field. `allowed` describes it for the error message. */
 interface FieldRule {
   readonly allowed: string
   readonly check: (value: unknown) => boolean
@@ -17,7 +17,7 @@ const name: FieldRule = {
   check: (value) => isText(value, NAME_LENGTH_MAX) && value !== '',
 }
 
-/** One table for both doors: the options of `register` and the records read from a registry. */
+/** Validates both the options of `register` and the records read from a registry. */
 export const INSTANCE_FIELDS: Readonly<Record<keyof Instance, FieldRule>> = {
   id: name,
   service: name,
@@ -53,7 +53,7 @@ export function invalidField(fields: Readonly<Record<string, unknown>>): keyof I
   return names.find((field) => !INSTANCE_FIELDS[field].check(fields[field]))
 }
 
-/** Control characters and halves of surrogate pairs: nobody can type them, and no path can hold the latter. */
+/** Control characters and lone surrogates. The latter cannot be encoded in a path. */
 const UNPRINTABLE = /[\p{Cc}\p{Cs}]/u
 const SEMANTIC_VERSION = /^\d{1,9}\.\d{1,9}\.\d{1,9}(-[0-9A-Za-z.-]+)?(\+[0-9A-Za-z.-]+)?$/
 

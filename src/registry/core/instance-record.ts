@@ -2,15 +2,14 @@ import type { Instance } from './instance.ts'
 import { invalidField } from './instance-fields.ts'
 
 /**
- * How a registration is written: one JSON object, UTF-8, the fields of `Instance` and `format`. Fields that this
- * version does not know are ignored, so that a later one can add some; what it could not read any more raises
- * `format`.
+ * Version of the instance record: one UTF-8 JSON object with the fields of `Instance` and `format`. Unknown fields are
+ * ignored, so that later versions can add some. An incompatible change raises `format`.
  */
 export const RECORD_FORMAT: number = 1
-/** Longer records are not ours: 64 metadata entries at their bound fit. */
+/** Size limit of a record; it fits 64 metadata entries of the maximum length. */
 const RECORD_BYTES_MAX = 512 * 1024
 
-/** Why a record was not taken; a stable word for counters. */
+/** Reason why a record was ignored. The values are stable metric labels. */
 export type IgnoredReason = 'too-large' | 'not-json' | 'unknown-format' | 'invalid-field' | 'wrong-place'
 
 export type DecodedRecord =
@@ -21,7 +20,7 @@ export function encodeInstance(instance: Instance): Uint8Array {
   return new TextEncoder().encode(JSON.stringify({ format: RECORD_FORMAT, ...instance }))
 }
 
-/** Reads what a node holds. Anyone can write there, so whatever is wrong with it comes back as a reason. */
+/** Decodes a znode's data. Any client can write there, so an invalid record is returned as a reason, not thrown. */
 export function decodeInstance(bytes: Uint8Array, location: { service: string; id: string }): DecodedRecord {
   if (bytes.length > RECORD_BYTES_MAX) return ignored('too-large', `${bytes.length} bytes`)
   const decoded = readInstance(parse(bytes))
@@ -55,7 +54,7 @@ function parse(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
   } catch {
-    // Bytes of someone else: the reason `not-json` is the report.
+    // The caller reports this as `not-json`.
     return undefined
   }
 }

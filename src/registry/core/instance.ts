@@ -1,20 +1,20 @@
-/** One process that provides a service, as its registration says. */
+/** One registered provider of a service. */
 export interface Instance {
   /** Unique for each registration: a restarted process is another instance. */
   readonly id: string
   readonly service: string
-  /** Where its RPC server listens. */
+  /** Address of its RPC server. */
   readonly host: string
   readonly port: number
   /** Semantic version of the service it provides, such as `1.2.0`. */
   readonly version: string
-  /** Separates sets of instances that must not see each other, such as regions or tenants. Default `default`. */
+  /** Separates sets of instances that must not see each other, such as regions. Default `default`. */
   readonly group: string
   /** Share of the calls relative to the others, 0 to 10 000; 0 takes no new calls. Default 100. */
   readonly weight: number
-  /** Where it runs, for callers that prefer near instances; empty if unknown. */
+  /** Availability zone, for callers that prefer nearby instances; empty if unknown. */
   readonly zone: string
-  /** `draining`: finishes what it has, takes nothing new. */
+  /** `draining`: finishes its calls in flight, and accepts no new ones. */
   readonly state: InstanceState
   /** Wall clock of the registration, ms, for display and warm-up. */
   readonly registeredMs: number
@@ -24,9 +24,9 @@ export interface Instance {
 export type InstanceState = 'up' | 'draining'
 
 /**
- * `live`: as the registry says now. `cached`: from the cache file, the registry did not answer yet.
- * `kept`: the registry lost the connection, or sent a list that looks like a loss of its own; this is the last
- * good one (with what is new in the doubtful one).
+ * Origin of a list. `live`: the registry's current state. `cached`: from the cache file, because the registry has not
+ * answered yet. `kept`: the last good list plus any new instances, because the connection is lost or the registry sent
+ * a list that suggests it has lost data.
  */
 export type ListSource = 'live' | 'cached' | 'kept'
 
@@ -35,12 +35,12 @@ export interface InstanceList {
   readonly service: string
   /** Counts up with every change (of the instances or the source) that this process has seen, from 1. */
   readonly revision: number
-  /** In the order of their ids. */
+  /** Sorted by id. */
   readonly instances: readonly Instance[]
   readonly source: ListSource
 }
 
-/** What a provider says of itself; the rest has defaults. */
+/** The fields that a provider passes to `register`. */
 export interface InstanceDescription {
   readonly service: string
   readonly host: string
@@ -57,7 +57,7 @@ export interface InstanceDescription {
   readonly metadata?: Readonly<Record<string, string>>
 }
 
-/** What may change while an instance is registered. */
+/** The fields that can change while an instance is registered. */
 export interface InstanceChange {
   readonly weight?: number
   readonly state?: InstanceState

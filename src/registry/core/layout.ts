@@ -1,10 +1,10 @@
 /**
- * Where things are in the tree. Below the URL's path (`zookeeper://host/shop`):
+ * Default root of the znode layout. Below the URL's path (`zookeeper://host/shop`):
  *
  *     /fenbu/services/<service>/providers/<instance id>     ephemeral, an instance record
  *
- * Names are percent-encoded, so that a service may be called anything; beside `providers` there is room for what
- * else belongs to a service.
+ * Names are percent-encoded, so any service name is allowed. The level `providers` leaves room for other data of a
+ * service.
  */
 export const DEFAULT_ROOT = 'fenbu'
 
@@ -20,7 +20,7 @@ export function providerPath(root: string, service: string, id: string): string 
   return `${providersPath(root, service)}/${encodeName(id)}`
 }
 
-/** The folders of a path from the top, without the path itself. */
+/** The ancestors of a path, from the top. */
 export function foldersOf(path: string): readonly string[] {
   const folders: string[] = []
   for (let at = path.indexOf('/', 1); at !== -1; at = path.indexOf('/', at + 1))
@@ -28,12 +28,12 @@ export function foldersOf(path: string): readonly string[] {
   return folders
 }
 
-/** `.` and `..` are no names in a tree and the encoder leaves them as they are. */
+/** `.` and `..` are invalid znode names, and `encodeURIComponent` does not escape them. */
 function encodeName(name: string): string {
   return /^\.{1,2}$/.test(name) ? name.replaceAll('.', '%2E') : encodeURIComponent(name)
 }
 
-/** Undefined for a name that no encoder wrote. */
+/** Returns undefined for a name that `encodeName` cannot have produced. */
 export function decodeName(encoded: string): string | undefined {
   try {
     const name = decodeURIComponent(encoded)

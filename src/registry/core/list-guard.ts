@@ -1,14 +1,14 @@
 import type { Instance, ListSource } from './instance.ts'
 
 export interface ListGuardOptions {
-  /** How long a list that looks like a loss of the registry is doubted before a second reading decides. */
+  /** Grace period before a second read confirms a suspicious list, in ms. */
   readonly confirmGraceMs: number
 }
 
 export type ListGuardInput =
-  /** A list from the cache file, taken while the registry has not answered. */
+  /** A list from the cache file, used until the registry answers. */
   | { readonly type: 'cached'; readonly instances: readonly Instance[] }
-  /** A complete reading of the registry. It may have begun before the present connection. */
+  /** A complete read of the registry. It may have begun before the current connection. */
   | {
       readonly type: 'listed'
       readonly begunMs: number
@@ -22,45 +22,51 @@ export type ListGuardInput =
 export interface ListGuardOutput {
   /** The list that callers shall use from now on. */
   publish(instances: readonly Instance[], source: ListSource): void
-  /** Read the list again then: what it says is believed. */
+  /** Requests a read at this time, whose result will be accepted. */
   readAgainAt(ms: number): void
 }
 
-/** The last list that was believed. */
+/** The last accepted list. */
 interface GoodList {
   readonly instances: readonly Instance[]
   readonly cached: boolean
 }
 
-/** A list is being doubted. */
+/** The pending confirmation of a suspicious list. */
 interface Confirmation {
-  /** A reading from then on decides; undefined until the first reading of the present connection. */
+  /** A read that begins at or after this time decides. Undefined until the first read on the current connection. */
   untilMs: number | undefined
-  /** Connected since then while in doubt; undefined while the connection is away. */
+  /** Start of the current connected period; undefined while disconnected. */
   connectedSinceMs: number | undefined
-  /** Time in doubt with the connections before this one, ms. */
+  /** Connected time spent on this confirmation during earlier connections, in ms. */
   earlierMs: number
 }
 
-/** Each new connection starts the grace anew, but a link that flaps cannot put the decision off for ever. */
+/**
+ * Each new connection restarts the grace period. This limit keeps a flapping link from postponing the decision forever.
+ */
 const GRACES_MAX = 3
 
 /**
- * Decides which list of a service callers see. A registry that was restarted, or that a partition keeps from the
- * providers, sends lists that are empty or nearly so while every provider is alive: following them would turn a
- * loss of the registry into one of the service. So a list is doubted when more instances went within one grace than
- * are left: callers keep the good list, with what is new in the doubtful one, until a reading after the
- * grace says the same. Instances that were draining have said goodbye and are not missed; one of several that dies
- * is believed at once.
+ * Empty-list protection: decides which instance list callers see. A registry that has restarted, or is partitioned from
+ * the providers, sends empty or nearly empty lists while all providers are alive. Following them would turn a registry
+ * outage into a service outage.
  *
- * A list of an earlier process (`cached`) is doubted only against an empty one: it may be days old.
+ * A list is therefore suspicious if more instances vanished within one grace period than remain. Callers keep the last
+ * good list, plus any new instances, until a read after the grace period confirms the loss. Draining instances do not
+ * count as lost, and the loss of one among several is accepted at once.
+ *
+ * A cached list may be days old, so only an empty list is suspicious against it.
  */
 export class ListGuard {
   readonly #options: ListGuardOptions
   #good: GoodList | undefined
   #published: { readonly instances: readonly Instance[]; readonly source: ListSource } | undefined
   #confirmation: Confirmation | undefined
-  /** Gone without a farewell within the last grace, believed: a partition takes instances one after the other. */
+  /**
+   * Instances that vanished without draining in the last grace period. They add up, because a partition expires
+   * sessions one by one.
+   */
   #lost: { readonly instance: Instance; readonly goneMs: number }[] = []
 
   constructor(options: ListGuardOptions) {
@@ -115,7 +121,7 @@ export class ListGuard {
     this.#take(instances, out)
   }
 
-  /** The second reading agreed: what is gone is gone. */
+  /** Accepts a list that the second read has confirmed. */
   #confirm(instances: readonly Instance[], out: ListGuardOutput): void {
     this.#lost = []
     this.#take(instances, out)
@@ -127,7 +133,7 @@ export class ListGuard {
     this.#publish(instances, 'live', out)
   }
 
-  /** When the reading that decides may begin. Doubt begins, or goes on with a new connection, here. */
+  /** Returns the time from which a read decides. Starts the confirmation, or resumes it on a new connection. */
   #confirmAtMs(begunMs: number, nowMs: number, out: ListGuardOutput): number {
     const { confirmGraceMs } = this.#options
     this.#confirmation ??= { untilMs: undefined, connectedSinceMs: nowMs, earlierMs: 0 }
@@ -153,7 +159,7 @@ export class ListGuard {
 
   #forgetLost(instances: readonly Instance[], nowMs: number): void {
     if (this.#lost.length === 0) return
-    // While a list is doubted, those that were lost before it wait for the same decision.
+    // During a confirmation, earlier losses wait for the same decision.
     const sinceMs = this.#confirmation ? Number.NEGATIVE_INFINITY : nowMs - this.#options.confirmGraceMs
     const isIn = lookup(instances)
     this.#lost = this.#lost.filter((one) => one.goneMs > sinceMs && !isIn(one.instance))
@@ -171,7 +177,7 @@ export class ListGuard {
   }
 }
 
-/** Those that were up and are gone. */
+/** Returns the instances that were up and have vanished. */
 function missing(before: readonly Instance[], now: readonly Instance[]): readonly Instance[] {
   const isIn = lookup(now)
   return before.filter((instance) => instance.state === 'up' && !isIn(instance))
@@ -182,7 +188,9 @@ function union(kept: readonly Instance[], fresh: readonly Instance[]): readonly 
   return [...fresh, ...kept.filter((instance) => !isIn(instance))].sort(byId)
 }
 
-/** Finds instances in a list. A process that came back on the same address under a new id is the same. */
+/**
+ * Returns a membership test. A process that restarted on the same address under a new id counts as the same instance.
+ */
 function lookup(list: readonly Instance[]): (instance: Instance) => boolean {
   const ids = new Set(list.map(({ id }) => id))
   const addresses = new Set(list.map(addressOf))
@@ -193,7 +201,7 @@ function addressOf({ host, port }: Instance): string {
   return `${host} ${port}`
 }
 
-/** The order of every list. */
+/** The sort order of all lists. */
 export function byId(a: Instance, b: Instance): number {
   return a.id < b.id ? -1 : a.id > b.id ? 1 : 0
 }
@@ -202,7 +210,7 @@ export function sameList(a: readonly Instance[], b: readonly Instance[]): boolea
   return a.length === b.length && a.every((instance, at) => sameInstance(instance, b[at]))
 }
 
-/** Instances are made by `pick`, so their JSON has one order. */
+/** `pick` gives all instances the same key order, so their JSON can be compared. */
 function sameInstance(a: Instance, b: Instance | undefined): boolean {
   return a === b || JSON.stringify(a) === JSON.stringify(b)
 }

@@ -6,8 +6,8 @@ import type { RegistryContext } from './registry-context.ts'
 import { unlessMissing } from './tree-errors.ts'
 
 /**
- * Nodes of registrations that ended while the registry did not answer. They go with the session, but the session may
- * go on for as long as the process: so they are removed as soon as the registry answers again.
+ * Deletes the znodes of registrations that ended during a registry outage. They are ephemeral, but the session may last
+ * as long as the process, so they are removed as soon as the registry answers again.
  */
 export class OrphanedNodes {
   readonly #context: RegistryContext
@@ -26,7 +26,7 @@ export class OrphanedNodes {
     this.#repeater.kick()
   }
 
-  /** What is left then ends with the session. */
+  /** Stops retrying. Remaining znodes expire with the session. */
   async close(): Promise<void> {
     this.#end.abort()
     await this.#repeater.stop()

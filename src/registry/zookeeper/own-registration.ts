@@ -20,24 +20,23 @@ import type { OrphanedNodes } from './orphaned-nodes.ts'
 import type { RegistryContext } from './registry-context.ts'
 import { isRefusal, unlessExisting, unlessMissing } from './tree-errors.ts'
 
-/** Repairs within one check: more in a row means that someone else fights for the node. */
+/** Repairs within one check. More in a row mean that another client keeps changing the znode. */
 const REPAIRS_MAX = 5
-/** Consumers get the time of so many readings to see a farewell. */
+/** Time for consumers to see the draining state, in multiples of `coalesceMs`. */
 const DRAIN_READS = 2
 const EMPTY: Uint8Array = new Uint8Array(0)
 
 /**
- * One registration that keeps itself true. Nothing that was written once is taken for granted: on every
- * connection, every new session, every event of its node and every `verifyMs` it reads the node and repairs what
- * differs. A node that another session owns is deleted and made anew, since it would vanish with that session:
- * it is this process's own former registration.
+ * A self-healing registration. It reads its znode and repairs any difference on every connection, new session and watch
+ * event, and every `verifyMs`. A znode owned by another session is left from this process's previous session and would
+ * expire with it, so it is deleted and re-created.
  */
 export class OwnRegistration implements Registration {
   instance: Instance
   readonly #context: RegistryContext
   readonly #path: string
   readonly #repeater: Repeater
-  /** Those who wait for a change to be read back, and for which. */
+  /** Callers that wait for a change to be read back, with the generation of that change. */
   readonly #waiters = new Map<Waiter<void>, number>()
   readonly #onNode = (): void => this.#repeater.kick()
   #wanted: Instance
@@ -45,7 +44,7 @@ export class OwnRegistration implements Registration {
   #generation = 1
   #attempt = 0
   #verifiedSession: bigint | undefined
-  /** Ends the repair under way when the registration leaves. */
+  /** Cancels the repair in flight on deregistration. */
   readonly #end = new AbortController()
   #leaving: Promise<void> | undefined
   readonly #orphans: OrphanedNodes
@@ -62,18 +61,18 @@ export class OwnRegistration implements Registration {
     this.#repeater.kick()
   }
 
-  /** It was read back in the session that is in force. */
+  /** True if the znode was read back in the current session. */
   get verified(): boolean {
     const session = this.#context.client.session
     return session !== undefined && session.id === this.#verifiedSession
   }
 
-  /** Look now: the connection or the session changed. */
+  /** Triggers a check, after a change of the connection or the session. */
   kick(): void {
     this.#repeater.kick()
   }
 
-  /** Resolves once what is wanted now was read back. */
+  /** Resolves once the current desired state was read back. */
   confirmed(signal: AbortSignal): Promise<void> {
     const waiter = new Waiter<void>(signal, (settled) => this.#waiters.delete(settled))
     if (!signal.aborted) this.#waiters.set(waiter, this.#generation)
@@ -137,7 +136,7 @@ export class OwnRegistration implements Registration {
     this.#refuseWaiters(error)
   }
 
-  /** Returns the session that owns the node, once the node reads as wanted. */
+  /** Returns the owning session, once the znode matches the desired state. */
   async #repair(wanted: Instance): Promise<bigint> {
     const { client } = this.#context
     const data = encodeInstance(wanted)
@@ -180,7 +179,7 @@ export class OwnRegistration implements Registration {
 
   async #remove(): Promise<void> {
     const { client, options, url } = this.#context
-    // Without a session there is no node: there never was one, or it went with the session.
+    // Without a session there is no znode.
     if (client.session === undefined || client.state === 'closed') return
     const signal = AbortSignal.timeout(options.changeTimeoutMs)
     if (this.#verifiedSession !== undefined && this.#wanted.state === 'up')
@@ -203,14 +202,14 @@ export class OwnRegistration implements Registration {
     }
   }
 
-  /** Consumers that see it drain do not take its end for a loss of the registry. Without it they notice later. */
+  /** Shows the instance as draining, so that consumers accept its removal at once and not after the grace period. */
   async #announceDraining(signal: AbortSignal): Promise<void> {
     const { client, options } = this.#context
     const leaving = encodeInstance({ ...this.#wanted, state: 'draining' })
     try {
       await unlessMissing(client.set(this.#path, leaving, { signal }))
     } catch (error) {
-      // The removal that follows meets the same registry, and says what is wrong.
+      // The removal that follows will hit the same problem and report it.
       this.#context.report(this, error)
       return
     }

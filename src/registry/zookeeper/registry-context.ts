@@ -3,7 +3,7 @@ import type { IgnoredReason } from '../core/index.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 import { noneIgnored } from '../status.ts'
 
-/** What registrations and subscriptions of one registry share. */
+/** State shared by the registrations and subscriptions of one registry. */
 export class RegistryContext {
   readonly client: CoordinationClient
   readonly options: ResolvedRegistryOptions
@@ -17,17 +17,17 @@ export class RegistryContext {
     this.options = options
   }
 
-  /** The last problem that is not over. */
+  /** Message of the latest unresolved error. */
   get problem(): string | undefined {
     return [...this.#problems.values()].at(-1)?.message
   }
 
-  /** What goes wrong with the work of `owner`. */
+  /** The unresolved error of `owner`. */
   problemOf(owner: object): Error | undefined {
     return this.#problems.get(owner)
   }
 
-  /** Something goes wrong with the work of `owner`, and is tried again. */
+  /** Records an error of `owner`, which retries and later calls `recovered`. */
   report(owner: object, error: unknown): void {
     this.#problems.delete(owner)
     this.#problems.set(owner, error instanceof Error ? error : new Error(String(error)))

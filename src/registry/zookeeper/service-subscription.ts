@@ -18,18 +18,17 @@ import { ServiceList } from '../service-list.ts'
 import type { RegistryContext } from './registry-context.ts'
 import { isRefusal, unlessMissing } from './tree-errors.ts'
 
-/** Records read at a time. */
+/** Concurrent record reads. */
 const READS_IN_FLIGHT_MAX = 256
 /**
- * So many records are watched whatever they are. Where there are more, those that are no instances are not: anybody may leave
- * anything there, and a server ends the connection of who watches too much.
+ * Up to this many children are watched unconditionally. Beyond it, only valid instances are: any client can add znodes,
+ * and a server disconnects a client with too many watches.
  */
 const WATCHED_UNSEEN_MAX = 1_000
 
 /**
- * Keeps the list of one service. Watches say *that* something changed, a reading says *what*: names of all
- * instances, and the records of those that are new or changed. Bursts of changes come together in one reading
- * (`coalesceMs`), and every `verifyMs` the names are read even if nothing seems to have changed.
+ * Maintains the instance list of one service. A watch event triggers a read of all child names and of the new or
+ * changed records. Bursts of events are coalesced (`coalesceMs`), and the names are also read every `verifyMs`.
  */
 export class ServiceSubscription {
   readonly list: ServiceList
@@ -41,9 +40,9 @@ export class ServiceSubscription {
   readonly #guardOutput: ListGuardOutput
   readonly #published: (instances: readonly Instance[], source: ListSource) => void
   readonly #records = new Map<string, DecodedRecord>()
-  /** Names whose record changed since it was last asked for. */
+  /** Names whose record has changed since its last read. */
   readonly #stale = new Set<string>()
-  /** Ends the reading under way when nobody watches any more: it may wait for a registry that never answers. */
+  /** Cancels the read in flight on close, since it may wait for an unreachable registry. */
   readonly #end = new AbortController()
   #readAgainAtMs: number | undefined
   #attempt = 0
@@ -71,14 +70,14 @@ export class ServiceSubscription {
     this.#repeater.kick()
   }
 
-  /** The registry has not answered: go on with the list of an earlier run. */
+  /** Falls back to a cached list, because the registry has not answered. */
   useCached(instances: readonly Instance[]): void {
     this.#guard.step({ type: 'cached', instances }, this.#guardOutput)
   }
 
   connected(): void {
     this.#guard.step({ type: 'connected', nowMs: performance.now() }, this.#guardOutput)
-    // What changed meanwhile fires the watches; after a new session everything is read anew.
+    // Changes made meanwhile fire the watches; after a new session everything is read again.
     this.#repeater.kick()
   }
 
@@ -110,12 +109,12 @@ export class ServiceSubscription {
     }
   }
 
-  /** A reading that begins then is the second one. */
+  /** True if a read that begins at this time confirms a suspicious list. */
   #decides(begunMs: number): boolean {
     return this.#readAgainAtMs !== undefined && begunMs >= this.#readAgainAtMs
   }
 
-  /** A reading that came a moment before its time, as timers may, is made once more. */
+  /** If the confirming read ran slightly early, as timers can, it is scheduled again. */
   #nextReadDelayMs(): number {
     const { verifyMs } = this.#context.options
     if (this.#readAgainAtMs === undefined) return verifyMs
@@ -140,7 +139,7 @@ export class ServiceSubscription {
   }
 
   async #read(begunMs: number): Promise<readonly Instance[]> {
-    // Not on the word of a server that lags behind.
+    // A lagging server must not confirm a loss.
     if (this.#decides(begunMs)) await this.#context.client.sync(this.#path, { signal: this.#end.signal })
     const names = await this.#names()
     for (const name of [...this.#records.keys()]) if (!names.has(name)) this.#forget(name)
@@ -159,13 +158,13 @@ export class ServiceSubscription {
     for (;;) {
       const found = await unlessMissing(client.children(this.#path, options))
       if (found !== undefined) return new Set(found.children)
-      // Nobody has ever provided it; the watch fires when someone does.
+      // The service has never had a provider; the watch fires when the first one registers.
       if ((await client.exists(this.#path, options)) === undefined) return new Set()
     }
   }
 
   async #readRecord(name: string, readBeforeWatch: boolean): Promise<void> {
-    // Before the reading: the event of a later change may come together with the reply.
+    // Cleared before the read, because the event of a later change may arrive together with the reply.
     this.#stale.delete(name)
     try {
       let record = await this.#fetch(name, !readBeforeWatch)
@@ -212,14 +211,14 @@ export class ServiceSubscription {
 
   readonly #onFolder = (): void => this.#repeater.kick()
 
-  /** One listener for all records: the path says which. */
+  /** One listener for all records; the event's path identifies the record. */
   readonly #onRecord = (event: { readonly path: string }): void => {
     this.#stale.add(event.path.slice(this.#path.length + 1))
     this.#repeater.kick()
   }
 }
 
-/** Waits for all, also where one fails: none may come in late, over what a later reading says. */
+/** Waits for all reads even if one fails, so that a late reply cannot overwrite the result of a later read. */
 async function allDone(readings: readonly Promise<void>[]): Promise<void> {
   const failed = (await Promise.allSettled(readings)).find((one) => one.status === 'rejected')
   if (failed) throw failed.reason

@@ -1,6 +1,6 @@
 import { isFenbuError } from '../../base/index.ts'
 
-/** Answers that asking again will not change; everything else is a matter of the connection and is retried. */
+/** Permanent errors. All others are connection problems and are retried. */
 const REFUSALS: ReadonlySet<string> = new Set([
   'COORDINATION_AUTH_FAILED',
   'COORDINATION_BAD_ARGUMENTS',

@@ -23,15 +23,15 @@ export class ZooKeeperRegistry implements Registry {
   readonly #orphans: OrphanedNodes
   readonly #registrations = new Set<OwnRegistration>()
   readonly #subscriptions = new Map<string, ServiceSubscription>()
-  /** What was let go and has not ended yet; awaited by `close`. */
+  /** Cleanups that run in the background; `close` awaits them. */
   readonly #ending = new Set<Promise<void>>()
   readonly #unsubscribe: () => void
   #cacheTimer: NodeJS.Timeout | undefined
-  /** The registry had its time to answer: whoever waits may have the cached list. */
+  /** True once `cacheTimeoutMs` has passed, from when cached lists may be used. */
   #cacheTimedOut = false
   #closing: Promise<void> | undefined
 
-  /** `release` gives the client back. */
+  /** `release` closes this registry's handle of the client. */
   constructor(context: RegistryContext, cache: CacheFile | undefined, release: () => Promise<void>) {
     this.#context = context
     this.#orphans = new OrphanedNodes(context)
@@ -166,7 +166,7 @@ export class ZooKeeperRegistry implements Registry {
     return Object.fromEntries(sources)
   }
 
-  /** Ends in the background; what fails is in `status().problem` until nothing is left of it. */
+  /** Tracks a cleanup. Its error shows in `status().problem` until the orphaned znodes are removed. */
   #finishInBackground(ending: Promise<void>): void {
     const ended: Promise<void> = ending
       .catch((error: unknown) => this.#context.report(this.#orphans, error))
@@ -179,7 +179,7 @@ export class ZooKeeperRegistry implements Registry {
     this.#unsubscribe()
     for (const subscription of this.#subscriptions.values()) subscription.list.close()
     for (const registration of this.#registrations) this.#finishInBackground(registration.deregister())
-    // What could not be removed ends with the session, which ends with the client.
+    // Znodes that could not be removed expire with the session.
     await Promise.all(this.#ending)
     await this.#orphans.close()
     await this.#cache?.close()

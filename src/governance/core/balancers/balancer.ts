@@ -1,21 +1,21 @@
 import type { Member } from '../member.ts'
 
-/** Chooses among members that may all be called. Each user of a service has a balancer of its own. */
+/** A load-balancing algorithm. Each consumer of a service has its own balancer. */
 export interface Balancer<Choice extends Member> {
-  /** All members of the service, whenever they change; before the first `pick`. */
+  /** Receives all members of the service before the first `pick`, and after each change. */
   update?(members: readonly Choice[]): void
-  /** `choices` has at least one member, each with a weight above 0. Keeps neither argument. */
+  /** Picks one of `choices`, which is not empty and has only positive weights. Must not retain its arguments. */
   pick(choices: readonly Choice[], context: PickContext): Choice
 }
 
-/** What a choice may depend on besides the members. */
+/** Inputs of a pick besides the members. */
 export interface PickContext {
   readonly nowMs: number
-  /** Draws a uniform integer below 2^32. */
+  /** Returns a uniform random integer below 2^32. */
   readonly random: () => number
   readonly warmUpMs: number
-  /** No choice weighs more now. */
+  /** Upper bound of the current weights. */
   readonly weightMax: number
-  /** Calls with the same key belong to the same instance; undefined if it does not matter. */
+  /** Key for consistent hashing; undefined if the call has none. */
   readonly hashKey: string | undefined
 }

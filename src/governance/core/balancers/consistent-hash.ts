@@ -3,12 +3,12 @@ import type { Balancer, PickContext } from './balancer.ts'
 import { HashRing } from './hash-ring.ts'
 import { PowerOfTwoBalancer } from './power-of-two.ts'
 
-/** Nobody has more than this times its fair share of the attempts under way. */
+/** No instance gets more than this multiple of its fair share of the attempts in flight. */
 export const LOAD_BOUND = 1.25
 
 /**
- * Calls with the same key go to the same instance, unless that is full: then to the next on the ring (Mirrokni,
- * Thorup, Zadimoghaddam, "Consistent hashing with bounded loads"). Calls without a key go where answers are fastest.
+ * Sends calls with the same key to the same instance, or to the next on the ring if that one is full (Mirrokni, Thorup,
+ * Zadimoghaddam, "Consistent hashing with bounded loads"). Calls without a key use p2c.
  */
 export class ConsistentHashBalancer<Choice extends Member> implements Balancer<Choice> {
   readonly #keyless = new PowerOfTwoBalancer<Choice>()
@@ -29,7 +29,7 @@ export class ConsistentHashBalancer<Choice extends Member> implements Balancer<C
   }
 }
 
-/** Who may take one more: somebody always may, because the bound is above the fair share. */
+/** Returns a test for spare capacity. Some member always passes, because the bound is above the fair share. */
 function capacityCheck(choices: readonly Member[]): (member: Member) => boolean {
   let weight = 0
   let inFlight = 1

@@ -1,9 +1,9 @@
 import type { Member } from '../member.ts'
 import { hash32 } from './hash.ts'
 
-/** Points on the ring for a weight of 100: shares of equals then differ by about a tenth. */
+/** Virtual nodes for a weight of 100. The shares of equal members then differ by about 10 %. */
 const POINTS_PER_100 = 160
-/** Bounds the ring: an instance of any weight has no more. */
+/** Limit of virtual nodes per instance. */
 const POINTS_MAX = 1_600
 
 interface Point<Choice> {
@@ -12,8 +12,8 @@ interface Point<Choice> {
 }
 
 /**
- * Members at many points of a circle of 2^32 places, as many as their weight says. The points of a member depend on
- * itself alone: whoever comes or goes moves only the keys next to its own points.
+ * A hash ring of size 2^32 with virtual nodes in proportion to weight. A member's positions depend only on its id, so
+ * adding or removing it moves only the keys next to them.
  */
 export class HashRing<Choice extends Member> {
   readonly #points: readonly Point<Choice>[]
@@ -24,7 +24,7 @@ export class HashRing<Choice extends Member> {
       .sort((a, b) => a.at - b.at || (a.member.id < b.member.id ? -1 : 1))
   }
 
-  /** The first member, clockwise from the key, that `accepts` takes; undefined if it takes none. */
+  /** Returns the first member clockwise from the key that passes `accepts`; undefined if none does. */
   walk(key: string, accepts: (member: Choice) => boolean): Choice | undefined {
     const start = this.#firstFrom(hash32(key, 0))
     for (let i = 0; i < this.#points.length; i++) {

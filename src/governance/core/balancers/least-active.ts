@@ -2,7 +2,10 @@ import type { Member } from '../member.ts'
 import { weightNow } from '../warm-up.ts'
 import type { Balancer, PickContext } from './balancer.ts'
 
-/** The one with the fewest of this consumer's attempts under way for its weight; by weight among equals. */
+/**
+ * Picks the member with the fewest attempts in flight from this consumer, relative to its weight. Ties are broken by
+ * weighted random choice.
+ */
 export class LeastActiveBalancer<Choice extends Member> implements Balancer<Choice> {
   pick(choices: readonly Choice[], { nowMs, random, warmUpMs }: PickContext): Choice {
     let chosen = choices[0]!
@@ -14,7 +17,7 @@ export class LeastActiveBalancer<Choice extends Member> implements Balancer<Choi
       if (active > lowest) continue
       total = active < lowest ? weight : total + weight
       lowest = active
-      // Each of the equals replaces those before it with its share of their weight so far: the end is fair to all.
+      // Weighted reservoir sampling among the tied members.
       if (total === weight || (random() / 0x1_0000_0000) * total < weight) chosen = choice
     }
     return chosen

@@ -3,15 +3,17 @@ import { weightNow } from '../warm-up.ts'
 import type { Balancer, PickContext } from './balancer.ts'
 import { weightedIndex } from './random.ts'
 
-/** Draws by weight without looking at all choices; then all are looked at. */
+/** Rejection-sampling attempts before falling back to a linear scan. */
 const TRIES_MAX = 8
-/** Of two with different weights, the second is taken only if it is clearly cheaper: weights are a wish, too. */
+/**
+ * If the weights differ, the second sample wins only if it is clearly cheaper, so that weights still shape the traffic.
+ */
 const CLEARLY_CHEAPER = 0.7
 
 /**
- * Two drawn by weight, then the one from which an answer is to be expected sooner: its latency (`Load`) times those
- * it would queue behind. Avoids slow instances without a herd running to the fastest (Mitzenmacher, "The power of
- * two choices"; finagle's peak EWMA). Its cost does not depend on the number of instances.
+ * Power of two choices: samples two members by weight, and picks the one with the lower latency × calls in flight. This
+ * avoids slow instances without herding onto the fastest (Mitzenmacher, "The power of two choices"; Finagle's peak
+ * EWMA). A pick takes constant time.
  */
 export class PowerOfTwoBalancer<Choice extends Member> implements Balancer<Choice> {
   pick(choices: readonly Choice[], context: PickContext): Choice {
@@ -33,7 +35,10 @@ function costMs({ load }: Member, weight: number, { nowMs, weightMax }: PickCont
   return load.costMs(nowMs, (load.inFlight * weightMax) / weight)
 }
 
-/** A place in proportion to the weights: the whole part of a ticket is the place, the fraction must fit the weight. */
+/**
+ * Samples an index by weight, with rejection sampling: the integer part of a ticket is the index, and the fraction must
+ * fit the weight.
+ */
 function sampleIndex(choices: readonly Member[], context: PickContext): number {
   for (let tries = 0; tries < TRIES_MAX; tries++) {
     const ticket = (context.random() / 0x1_0000_0000) * choices.length
@@ -44,7 +49,7 @@ function sampleIndex(choices: readonly Member[], context: PickContext): number {
   return weightedIndex(choices, context)
 }
 
-/** A second place that differs from the first. */
+/** Samples a second index that differs from the first. */
 function otherIndex(choices: readonly Member[], first: number, context: PickContext): number {
   if (choices.length === 2) return 1 - first
   for (let tries = 0; tries < TRIES_MAX; tries++) {

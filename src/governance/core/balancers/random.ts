@@ -2,14 +2,14 @@ import type { Member } from '../member.ts'
 import { weightNow } from '../warm-up.ts'
 import type { Balancer, PickContext } from './balancer.ts'
 
-/** Each call independently, in proportion to the weights. */
+/** Weighted random choice. */
 export class RandomBalancer<Choice extends Member> implements Balancer<Choice> {
   pick(choices: readonly Choice[], context: PickContext): Choice {
     return choices[weightedIndex(choices, context)]!
   }
 }
 
-/** A place in `choices`, in proportion to the weights; looks at all of them. */
+/** Samples an index by weight, in linear time. */
 export function weightedIndex(choices: readonly Member[], { nowMs, random, warmUpMs }: PickContext): number {
   let total = 0
   for (const choice of choices) total += weightNow(choice, nowMs, warmUpMs)

@@ -3,8 +3,8 @@ import { weightNow } from '../warm-up.ts'
 import type { Balancer, PickContext } from './balancer.ts'
 
 /**
- * In turn. With different weights in the smooth order: everyone earns its weight each turn, the richest is chosen
- * and pays what all have earned; a weight of 5 beside 1 and 1 gives a a b a c a a, never five in a row.
+ * Smooth weighted round robin. On each pick every member gains its weight; the highest is chosen and loses the total.
+ * Weights 5, 1, 1 give a a b a c a a, never five in a row.
  */
 export class RoundRobinBalancer<Choice extends Member> implements Balancer<Choice> {
   readonly #currentWeights = new WeakMap<Choice, number>()

@@ -1,10 +1,14 @@
 import { Fields } from '../fields.ts'
 
+/** Options of a circuit breaker. */
 export interface BreakerOptions {
-  /** Judge the last so many ms, or, with `windowCalls`, the last so many calls. Default 10 000 ms. */
+  /** Length of the sliding window, in ms; or set `windowCalls` for a count-based window. Default 10 000 ms. */
   readonly windowMs?: number
   readonly windowCalls?: number
-  /** Calls that the window must hold before it is judged. Default 20, or `windowCalls` if that is less. Too small: a single failure opens it. */
+  /**
+   * Calls that the window must hold before the breaker can open. Default 20, or `windowCalls` if that is less. Too
+   * small: a single failure opens it.
+   */
   readonly minCalls?: number
   /** Opens when this share of the calls failed. Default 0.5. */
   readonly failureRatio?: number
@@ -12,19 +16,19 @@ export interface BreakerOptions {
   readonly slowCallMs?: number
   /** Opens when this share of the calls was slow. Default 0.8. */
   readonly slowRatio?: number
-  /** How long it stays open the first time, ms; each further time doubles it. Default 5 000. */
+  /** Initial open duration, in ms; it doubles each time the probes fail. Default 5 000. */
   readonly openMs?: number
   /** Longest time that it stays open, ms. Default 60 000. */
   readonly openMsMax?: number
-  /** Calls let through to judge whether it may close. Default 5. */
+  /** Number of probe calls in the half-open state. Default 5. */
   readonly probes?: number
-  /** A probe that has not ended after so long is given up, ms. Default 10 000. */
+  /** Time after which unfinished probes are abandoned, in ms. Default 10 000. */
   readonly probeTimeoutMs?: number
 }
 
 export interface ResolvedBreakerOptions {
   readonly windowMs: number
-  /** Undefined: the window is one of time. */
+  /** Undefined for a time-based window. */
   readonly windowCalls: number | undefined
   readonly minCalls: number
   readonly failureRatio: number
@@ -85,7 +89,7 @@ function refuseContradictions(fields: Fields, options: ResolvedBreakerOptions): 
     )
   if (openMs > openMsMax)
     throw fields.contradiction(
-      `openMs is ${openMs} and openMsMax ${openMsMax}; the first is to be the smaller`,
+      `openMs is ${openMs} and openMsMax ${openMsMax}; openMs must not be the larger`,
     )
   if (fields.has('slowRatio') && !fields.has('slowCallMs'))
     throw fields.contradiction('slowRatio without slowCallMs: no call would be slow; give both')

@@ -2,31 +2,30 @@ import { assert, backoffMs } from '../../../base/index.ts'
 import type { ResolvedBreakerOptions } from './breaker-options.ts'
 import { CountedOutcomes, type OutcomeWindow, TimedOutcomes } from './outcome-window.ts'
 
-/** `ignored`: says nothing about the one called, such as a call that the caller gave up or that was refused here. */
+/** `ignored`: no evidence about the callee, as when the caller cancelled or the call was rejected locally. */
 export type CallOutcome = 'success' | 'failure' | 'ignored'
 export type BreakerState = 'closed' | 'open' | 'half-open'
 
-/** A breaker at one moment. */
+/** A snapshot of a circuit breaker. */
 export interface BreakerStats {
   readonly state: BreakerState
-  /** Calls of its window, those that failed, and those that were slow. */
+  /** Calls in the window: all, failed and slow. */
   readonly calls: number
   readonly failures: number
   readonly slow: number
-  /** Times that it opened since it was made. */
+  /** Number of times that it has opened. */
   readonly openings: number
-  /** How long until it lets a call through, ms; 0 if it would now. */
+  /** Time until it permits a call, in ms; 0 if it does now. */
   readonly retryAfterMs: number
 }
 
-/** Names the phase that a call began in; 0 is no ticket. What ends in another phase says nothing about this one. */
+/** Identifies the phase in which a call began; 0 means rejected. Results from an earlier phase are ignored. */
 export type BreakerTicket = number
 
 /**
- * Stops calls to what fails or is slow, so that they fail fast or go elsewhere. Closed: calls pass and are judged over
- * a window. Open: none pass, for `openMs`, doubled with each time it opens again until `openMsMax`. Half-open: up to
- * `probes` calls pass; once all have ended well enough it closes and forgets, as soon as too many have failed or were
- * slow it opens again. Time passes only by its inputs.
+ * A circuit breaker. Closed: calls pass, and their outcomes are recorded in a sliding window. Open: no call passes for
+ * `openMs`, which doubles on each reopening up to `openMsMax`. Half-open: up to `probes` calls pass; it closes once all
+ * have ended below the thresholds, and reopens as soon as too many failed or were slow. Time is an input.
  */
 export class Breaker {
   readonly #options: ResolvedBreakerOptions
@@ -35,9 +34,9 @@ export class Breaker {
   #phase: BreakerTicket = 1
   /** Times that it opened since it was last closed. */
   #opened = 0
-  /** Since it was made. */
+  /** Times that it has opened in total. */
   #openings = 0
-  /** When it may be tried again; in half-open, when the probes that have not ended are given up. */
+  /** End of the open state; in half-open, the time at which unfinished probes are abandoned. */
   #untilMs = 0
   #probesStarted = 0
   #probesEnded = 0
@@ -50,12 +49,12 @@ export class Breaker {
     this.#window = windowCalls === undefined ? new TimedOutcomes(windowMs) : new CountedOutcomes(windowCalls)
   }
 
-  /** An open one whose time is over is `half-open`: the next call is a probe. */
+  /** An open breaker whose time has passed reports `half-open`: the next call is a probe. */
   state(nowMs: number): BreakerState {
     return this.#state === 'open' && nowMs >= this.#untilMs ? 'half-open' : this.#state
   }
 
-  /** What it has seen, for people. */
+  /** Returns a snapshot for monitoring. */
   stats(nowMs: number): BreakerStats {
     return {
       state: this.state(nowMs),
@@ -72,17 +71,17 @@ export class Breaker {
     return this.stats(nowMs)
   }
 
-  /** Whether `acquire` would give a ticket now. Changes nothing, so that a balancer may ask for every candidate. */
+  /** True if `acquire` would succeed now. Has no side effect, so a balancer can call it for every candidate. */
   wouldPermit(nowMs: number): boolean {
     if (this.#state === 'closed' || nowMs >= this.#untilMs) return true
     return this.#state === 'half-open' && this.#probesStarted < this.#options.probes
   }
 
-  /** A ticket for one call, to be handed back to `onEnd`; 0 if it may not be made. */
+  /** Returns a ticket for one call, to be passed to `onEnd`; 0 if the call is rejected. */
   acquire(nowMs: number): BreakerTicket {
     if (this.#state === 'closed') return this.#phase
     if (!this.wouldPermit(nowMs)) return 0
-    // All probes of a round started and some never ended: a new round takes its place.
+    // Starts a new round of probes, also if some of the previous round never ended.
     if (this.#state === 'open' || this.#probesStarted === this.#options.probes) this.#startProbing()
     this.#probesStarted++
     this.#untilMs = nowMs + this.#options.probeTimeoutMs
@@ -97,7 +96,7 @@ export class Breaker {
     else if (outcome !== 'ignored') this.#recorded(nowMs, failed, slow)
   }
 
-  /** How long until asking again makes sense, ms; 0 if a call would be permitted now. */
+  /** Time until a retry can succeed, in ms; 0 if a call is permitted now. */
   retryAfterMs(nowMs: number): number {
     if (this.wouldPermit(nowMs)) return 0
     return Math.max(1, Math.ceil(Math.min(this.#untilMs - nowMs, this.#options.openMsMax)))

@@ -1,7 +1,7 @@
 import { CountWindow } from '../windows/count-window.ts'
 import { TimeWindow } from '../windows/time-window.ts'
 
-/** What a breaker remembers of the calls that ended. */
+/** A breaker's sliding window of call outcomes. */
 export interface OutcomeWindow {
   record(nowMs: number, failed: boolean, slow: boolean): void
   calls(nowMs: number): number

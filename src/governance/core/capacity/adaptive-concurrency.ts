@@ -1,18 +1,19 @@
 import { Fields } from '../fields.ts'
 import { type Priority, shareOf } from './priority.ts'
 
+/** Options of an adaptive concurrency limit. */
 export interface AdaptiveOptions {
-  /** Calls under way at a time, to begin with. Default 20. */
+  /** Initial concurrency limit. Default 20. */
   readonly initialLimit?: number
-  /** Default 4. Too small: a bad start is never left, for want of calls to learn from. */
+  /** Default 4. Too small: too few calls are measured for the limit to recover. */
   readonly minLimit?: number
   /** Default 1 000. */
   readonly maxLimit?: number
-  /** How many times the long-term duration a call may take before the limit falls. Default 1.5. */
+  /** Multiple of the baseline latency above which the limit falls. Default 1.5. */
   readonly tolerance?: number
-  /** Calls allowed to queue in what is called, by which the limit grows while durations are steady. Default 4. */
+  /** Calls allowed to queue at the callee; the limit grows by this while latency is steady. Default 4. */
   readonly queueSize?: number
-  /** Durations of so long are one sample, ms. Default 100. */
+  /** Length of one latency sample, in ms. Default 100. */
   readonly sampleMs?: number
 }
 
@@ -34,7 +35,7 @@ export function resolveAdaptiveOptions(path: string, input: unknown = {}): Resol
   const maxLimit = fields.wholeNumber('maxLimit', Math.max(minLimit, d.maxLimit), 1)
   if (minLimit > maxLimit)
     throw fields.contradiction(
-      `minLimit is ${minLimit} and maxLimit ${maxLimit}; the first is to be the smaller`,
+      `minLimit is ${minLimit} and maxLimit ${maxLimit}; minLimit must not be the larger`,
     )
   const initialDefault = Math.min(maxLimit, Math.max(minLimit, d.initialLimit))
   return {
@@ -47,24 +48,24 @@ export function resolveAdaptiveOptions(path: string, input: unknown = {}): Resol
   }
 }
 
-/** A sample of fewer calls says too little. */
+/** Fewest calls in a sample. */
 const SAMPLE_CALLS_MIN = 10
-/** Weight of one sample in the usual duration. */
+/** Weight of one sample in the baseline latency. */
 const BASELINE_WEIGHT = 0.01
-/** How much of a change one sample may make. */
+/** Fraction by which one sample moves the limit towards its target. */
 const SMOOTHING = 0.2
-/** What dropped calls leave of the limit; those of one sample's time count once, as they come in bursts. */
+/** Multiplicative decrease after a dropped call. Drops come in bursts, so it applies once per `sampleMs`. */
 const DROP_FACTOR = 0.9
-/** One sample at most halves what the limit aims at. */
+/** One sample can at most halve the target. */
 const GRADIENT_MIN = 0.5
-/** After so many samples with the limit filled, one is taken at half of it. */
+/** After this many saturated samples, one is taken at half the limit. */
 const SAMPLES_BETWEEN_PROBES = 50
 
 /**
- * Finds how many calls may be under way, after Gradient2 of Netflix's concurrency-limits: while calls take as long as
- * usual the limit grows, when they take longer it falls. Calls that fill the limit also make the queue that slows
- * them, and a mean over them would make any queue usual in the end; so what is usual is learnt from calls that do not
- * fill it, and every now and then from a sample at half the limit. By priority, calls may fill the limit or a share.
+ * An adaptive concurrency limit, based on Gradient2 of Netflix's concurrency-limits: it grows while latency stays at
+ * the baseline, and falls when latency rises. A plain moving average would absorb queueing delay into the baseline. The
+ * baseline is therefore learned from unsaturated samples, and periodically from a probe at half the limit. Each
+ * priority may use a share of the limit.
  */
 export class AdaptiveConcurrency {
   readonly #options: ResolvedAdaptiveOptions
@@ -78,7 +79,7 @@ export class AdaptiveConcurrency {
   #filledSamples = 0
   #droppedMs = Number.NEGATIVE_INFINITY
   #probing = false
-  /** Calls that began earlier still felt the full limit. */
+  /** Calls that began before this time still ran under the full limit. */
   #probeFromMs = Number.POSITIVE_INFINITY
 
   constructor(options: ResolvedAdaptiveOptions) {
@@ -94,7 +95,7 @@ export class AdaptiveConcurrency {
     return this.#inFlight
   }
 
-  /** Takes a place; false if calls of this priority have filled theirs. */
+  /** Acquires a permit; false if the share of this priority is used up. */
   acquire(priority: Priority): boolean {
     if (this.#inFlight >= shareOf(this.limit, priority)) return false
     this.#inFlight++
@@ -102,7 +103,7 @@ export class AdaptiveConcurrency {
     return true
   }
 
-  /** `dropped`: it timed out or was refused for overload. What failed by itself says nothing: `ignored`. */
+  /** `dropped`: the call timed out or was rejected for overload. `ignored`: it failed for another reason. */
   onEnd(nowMs: number, durationMs: number, ended: 'success' | 'dropped' | 'ignored'): void {
     this.#inFlight--
     if (this.#probing && this.#inFlight <= this.limit) this.#probeFromMs = Math.min(this.#probeFromMs, nowMs)
@@ -130,7 +131,7 @@ export class AdaptiveConcurrency {
   }
 
   #sampled(meanMs: number): void {
-    // Calls that do not use half of the limit say nothing about it.
+    // A sample that uses less than half of the limit is no evidence about it.
     const filled = this.#sampleInFlightMax * 2 >= this.#limit
     if (this.#probing || this.#baselineMs === 0) this.#baselineMs = meanMs
     else if (!filled || meanMs < this.#baselineMs)

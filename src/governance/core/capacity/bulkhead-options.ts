@@ -1,11 +1,12 @@
 import { Fields } from '../fields.ts'
 
+/** Options of a bulkhead, a fixed limit of concurrent calls. */
 export interface BulkheadOptions {
-  /** Calls under way at a time. */
+  /** Limit of calls in flight. */
   readonly maxConcurrent: number
-  /** Calls that wait for a place; one more is refused. Default 0: nobody waits. */
+  /** Limit of calls that wait for a permit; further ones are rejected. Default 0. */
   readonly maxQueued?: number
-  /** Longest wait for a place, ms. Default 1 000. Too large: callers wait for what they no longer want. */
+  /** Longest wait for a permit, in ms. Default 1 000. Too large: calls run after their result is no longer needed. */
   readonly maxWaitMs?: number
 }
 
@@ -23,8 +24,8 @@ export function resolveBulkheadOptions(path: string, input: unknown): ResolvedBu
     maxWaitMs: fields.durationMs('maxWaitMs', BULKHEAD_DEFAULTS.maxWaitMs),
   }
   if (fields.has('maxWaitMs') && options.maxQueued === 0)
-    throw fields.contradiction('maxWaitMs without maxQueued: nobody would wait; give both')
+    throw fields.contradiction('maxWaitMs without maxQueued has no effect; give both')
   if (options.maxConcurrent === 0 && options.maxQueued > 0)
-    throw fields.contradiction('maxConcurrent is 0 and maxQueued is not: whoever waits would wait in vain')
+    throw fields.contradiction('maxConcurrent is 0 and maxQueued is not: queued calls would never run')
   return options
 }

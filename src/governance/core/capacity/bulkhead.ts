@@ -2,8 +2,8 @@ import { assert } from '../../../base/index.ts'
 import type { ResolvedBulkheadOptions } from './bulkhead-options.ts'
 
 /**
- * So many calls at a time, and so many that wait, first come first served. Who waits is known by a token of the
- * caller's own (an object); the caller keeps time for it and tells when it gave up.
+ * A concurrency limit with a bounded FIFO queue. The caller supplies an object for each waiter, runs its timer, and
+ * calls `giveUp` when that fires.
  */
 export class Bulkhead<Waiter extends object> {
   readonly #options: ResolvedBulkheadOptions
@@ -22,22 +22,22 @@ export class Bulkhead<Waiter extends object> {
     return this.#waiting.size
   }
 
-  /** Takes a place if there is one. Nobody overtakes those who wait. */
+  /** Acquires a permit if one is free. Never overtakes a waiter. */
   enter(): boolean {
     if (this.#running >= this.#options.maxConcurrent) return false
-    assert(this.#waiting.size === 0, 'nobody waits while there is a place')
+    assert(this.#waiting.size === 0, 'no call waits while a permit is free')
     this.#running++
     return true
   }
 
-  /** Waits for a place; false if too many wait already. */
+  /** Queues a waiter; false if the queue is full. */
   queue(waiter: Waiter): boolean {
     if (this.#waiting.size >= this.#options.maxQueued) return false
     this.#waiting.add(waiter)
     return true
   }
 
-  /** Gives a place back. Returns who has it now, to be started. */
+  /** Releases a permit. Returns the waiter that now holds it, which the caller must start. */
   leave(): Waiter | undefined {
     for (const next of this.#waiting) {
       this.#waiting.delete(next)
@@ -48,7 +48,7 @@ export class Bulkhead<Waiter extends object> {
     return undefined
   }
 
-  /** A waiter gave up. False if it has a place already, which it must then give back. */
+  /** Removes a waiter. False if it already holds a permit, which it must then release. */
   giveUp(waiter: Waiter): boolean {
     return this.#waiting.delete(waiter)
   }

@@ -2,12 +2,16 @@ import { Fields } from '../fields.ts'
 import { TimeWindow } from '../windows/time-window.ts'
 import { PRIORITY_SHARES, type Priority } from './priority.ts'
 
+/** Options of load shedding by event-loop delay. */
 export interface SheddingOptions {
-  /** Delay of the event loop from which the process counts as loaded, ms. Default 50. Too small: pauses of the garbage collector shed calls. */
+  /**
+   * Event-loop delay from which the process counts as loaded, in ms. Default 50. Too small: garbage collection pauses
+   * shed calls.
+   */
   readonly loadedDelayMs?: number
-  /** Delay from which all calls but the most important are shed, ms. Default 500. */
+  /** Event-loop delay from which all calls below `high` priority are shed, in ms. Default 500. */
   readonly overloadedDelayMs?: number
-  /** How far back the best throughput and the shortest duration are remembered, ms. Default 10 000. */
+  /** Window of the peak throughput and the minimum latency, in ms. Default 10 000. */
   readonly windowMs?: number
 }
 
@@ -29,7 +33,7 @@ export function resolveSheddingOptions(path: string, input: unknown = {}): Resol
   )
   if (loadedDelayMs > overloadedDelayMs)
     throw fields.contradiction(
-      `loadedDelayMs is ${loadedDelayMs} and overloadedDelayMs ${overloadedDelayMs}; the first is to be the smaller`,
+      `loadedDelayMs is ${loadedDelayMs} and overloadedDelayMs ${overloadedDelayMs}; loadedDelayMs must not be the larger`,
     )
   return { loadedDelayMs, overloadedDelayMs, windowMs: fields.durationMs('windowMs', d.windowMs, 100) }
 }
@@ -38,9 +42,9 @@ const BUCKETS = 20
 const ENDED = 0
 
 /**
- * Refuses calls of a process that cannot keep up, before they cost anything. Loaded by the delay of its event loop,
- * it takes no more at a time than it has shown it can do (Sentinel's system rule, Little's law): the best throughput
- * of the last while times the shortest duration; less of it for what is less important.
+ * Rejects calls early when the process cannot keep up. While the event loop is delayed, concurrency is limited to the
+ * measured capacity: recent peak throughput × minimum latency (Little's law, as in Sentinel's system rule). Lower
+ * priorities get a smaller share.
  */
 export class LoadShedder {
   readonly #options: ResolvedSheddingOptions
@@ -56,12 +60,12 @@ export class LoadShedder {
     this.#ended = new TimeWindow(options.windowMs, BUCKETS, 1)
   }
 
-  /** What the host measured, a few times a second. */
+  /** Receives the host's measurement, a few times per second. */
   onEventLoopDelay(delayMs: number): void {
     this.#delayMs = delayMs
   }
 
-  /** `inFlight`: calls under way in the process, without this one. */
+  /** `inFlight`: calls in flight in the process, excluding this one. */
   admits(nowMs: number, inFlight: number, priority: Priority): boolean {
     if (this.#delayMs < this.#options.loadedDelayMs) return true
     if (this.#delayMs >= this.#options.overloadedDelayMs && priority !== 'high') return false
@@ -74,7 +78,7 @@ export class LoadShedder {
     if (durationMs < this.#shortestMs) this.#shortestMs = durationMs
   }
 
-  /** Calls at a time that the process has shown it can do; infinite as long as it has shown nothing. */
+  /** Measured capacity, in concurrent calls; infinite until there is a measurement. */
   capacity(nowMs: number): number {
     this.#rotate(nowMs)
     const shortestMs = Math.min(this.#shortestMs, this.#shortestBeforeMs)

@@ -1,14 +1,13 @@
-/** How important a call is when not all can be served, most important first. */
+/** Call priorities under overload, highest first. */
 export const PRIORITIES = ['high', 'normal', 'low'] as const
 export type Priority = (typeof PRIORITIES)[number]
 
 /**
- * Which share of a capacity calls of a priority may fill. What is above the share of the less important is reserved
- * for the more important: `low` is refused first, and `high` always finds a tenth that nobody else may fill.
+ * Share of a capacity that each priority may use. `low` is rejected first, and the last tenth is reserved for `high`.
  */
 export const PRIORITY_SHARES: Readonly<Record<Priority, number>> = { high: 1, normal: 0.9, low: 0.5 }
 
-/** How many calls of this priority and below may be under way within `capacity`; at least 1, so that none starves. */
+/** Concurrency up to which a call of this priority is admitted; at least 1, so that no priority starves. */
 export function shareOf(capacity: number, priority: Priority): number {
   return Math.max(1, Math.floor(capacity * PRIORITY_SHARES[priority]))
 }

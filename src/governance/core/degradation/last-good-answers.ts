@@ -1,11 +1,11 @@
 export const LAST_GOOD_DEFAULTS = { entriesMax: 1_000, maxAgeMs: 60_000 } as const
 export const LAST_GOOD_ENTRIES_MAX = 1_000_000
 
-/** The last good answer of each key, for the most recently used `entriesMax` keys. */
+/** An LRU cache of the last successful result of each key. */
 export class LastGoodAnswers<Answer> {
   readonly #entriesMax: number
   readonly #maxAgeMs: number
-  /** In order of use, the longest unused first. */
+  /** Least recently used first. */
   readonly #answers = new Map<string, { readonly answer: Answer; readonly atMs: number }>()
 
   constructor(entriesMax: number, maxAgeMs: number) {
@@ -27,7 +27,7 @@ export class LastGoodAnswers<Answer> {
     }
   }
 
-  /** An answer in a box, as `undefined` may be one; undefined if there is none or it is too old. */
+  /** Returns the result in a wrapper, since it may itself be `undefined`; undefined if it is missing or too old. */
   get(nowMs: number, key: string): { readonly answer: Answer } | undefined {
     const found = this.#answers.get(key)
     if (found === undefined) return undefined

@@ -1,14 +1,14 @@
 import type { Admission, Limiter } from './limiter.ts'
 
 /**
- * A limiter of its own for each key, for at most `keysMax` keys. At the bound, the key that was not used for the
- * longest time makes room, if its limiter has nothing to remember; otherwise newcomers share one limiter. So no key
- * gets more than its limit, however many keys somebody invents.
+ * One limiter per key, for at most `keysMax` keys. At that bound, the least recently used key is evicted if its limiter
+ * is back in its initial state; otherwise new keys share one limiter. So no key exceeds its limit, however many keys a
+ * client invents.
  */
 export class KeyedLimiter {
   readonly #make: () => Limiter
   readonly #keysMax: number
-  /** In order of use, the longest unused first. */
+  /** Least recently used first. */
   readonly #limiters = new Map<string, Limiter>()
   readonly #shared: Limiter
 

@@ -16,17 +16,17 @@ export const COLD_FACTOR_DEFAULT = 3
 export const LIMIT_KEYS_MAX = 1_000_000
 
 interface Keyed {
-  /** So many keys have a limit of their own, instead of one for all calls. At the bound newcomers share one. */
+  /** Limits each key separately, for up to this many keys. Further keys share one limit. */
   readonly keysMax?: number
 }
 
 /** One rate limit. */
 export type LimitOptions =
-  /** Bursts up to `burst` (default: what one second brings, at least 1), then `perSecond`. */
+  /** Allows bursts up to `burst` (default `perSecond`, at least 1), then `perSecond`. */
   | ({ readonly type: 'token-bucket'; readonly perSecond: number; readonly burst?: number } & Keyed)
   /** At most `permits` in any `windowMs` (default 1 000). */
   | ({ readonly type: 'sliding-window'; readonly permits: number; readonly windowMs?: number } & Keyed)
-  /** Evenly spaced; calls wait up to `maxWaitMs` (default 500) for their turn. */
+  /** Spaces calls evenly; a call waits up to `maxWaitMs` (default 500). */
   | ({ readonly type: 'pacing'; readonly perSecond: number; readonly maxWaitMs?: number } & Keyed)
   /** Evenly spaced, from `perSecond / coldFactor` (default 3) up to `perSecond` within `warmUpMs` (default 10 000). */
   | ({
@@ -60,7 +60,7 @@ const KNOWN = {
 
 const ALL_KNOWN = [...new Set(Object.values(KNOWN).flat())]
 
-/** Checks one limit. A rate or number of 0 is allowed here: `rejectsEverything` tells. */
+/** Validates one limit. A rate of 0 is allowed here; see `limitRejectsEverything`. */
 export function resolveLimitOptions(path: string, input: unknown): ResolvedLimitOptions {
   const type = new Fields(path, input, ALL_KNOWN).oneOf('type', undefined, LIMIT_TYPES)
   const fields = new Fields(path, input, KNOWN[type])
@@ -126,13 +126,13 @@ export function limitRejectsEverything(limit: ResolvedLimitOptions): boolean {
   }
 }
 
-/** As they are asked: those per key first, so that a call that its key may not make takes nothing from all others. */
+/** Sorts per-key limits first, so that a call rejected for its key consumes nothing of a global limit. */
 export function inCheckOrder(limits: readonly ResolvedLimitOptions[]): readonly ResolvedLimitOptions[] {
   const isForAll = ({ keysMax }: ResolvedLimitOptions): number => (keysMax === undefined ? 1 : 0)
   return limits.toSorted((one, other) => isForAll(one) - isForAll(other))
 }
 
-/** The limiter of options: one for all calls, whatever `keysMax` says. */
+/** Creates a single limiter, ignoring `keysMax`. */
 export function makeLimiter(limit: ResolvedLimitOptions): Limiter {
   switch (limit.type) {
     case 'token-bucket':
@@ -146,7 +146,7 @@ export function makeLimiter(limit: ResolvedLimitOptions): Limiter {
   }
 }
 
-/** The limiter of options with `keysMax`. */
+/** Creates a per-key limiter. */
 export function makeKeyedLimiter(limit: ResolvedLimitOptions, keysMax: number): KeyedLimiter {
   return new KeyedLimiter(() => makeLimiter(limit), keysMax)
 }

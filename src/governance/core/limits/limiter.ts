@@ -1,17 +1,17 @@
 /**
- * The answer of a limiter in one number, so that asking allocates nothing. 0: admitted. Above 0: admitted, and to be
- * started after so many ms. Below 0: refused, and worth another try after so many ms (−∞: it never fits).
+ * A limiter's decision as one number, to avoid allocation. 0: admitted. Positive: admitted after this delay in ms.
+ * Negative: rejected, with the negated retry-after in ms (−∞: it can never be admitted).
  */
 export type Admission = number
 
 export interface Limiter {
-  /** Admits so many permits (default 1) at once, or none. What was admitted counts, whether it is used or not. */
+  /** Takes all `permits` (default 1) or none. Taken permits are never returned. */
   take(nowMs: number, permits?: number): Admission
-  /** True if it would do the same as a new one, so that it may be forgotten. */
+  /** True if the limiter is in its initial state, so that it can be evicted. */
   rested(nowMs: number): boolean
 }
 
-/** How long a refused one is to wait; whole milliseconds, at least 1. */
+/** Retry-after of a rejection, in whole ms; at least 1. */
 export function retryAfterMsOf(admission: Admission): number {
   return Math.max(1, Math.ceil(-admission))
 }

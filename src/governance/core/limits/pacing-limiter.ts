@@ -1,9 +1,11 @@
 import { type Admission, type Limiter, refusal } from './limiter.ts'
 
-/** Differences of this size are errors of rounding, ms. */
+/** Tolerance for rounding errors, in ms. */
 const EPSILON_MS = 1e-6
 
-/** A leaky queue: starts are `1 / perSecond` apart, and whoever would wait longer than `maxWaitMs` is refused. */
+/**
+ * A leaky bucket: calls start `1 / perSecond` apart, and a call that would wait longer than `maxWaitMs` is rejected.
+ */
 export class PacingLimiter implements Limiter {
   readonly #intervalMs: number
   readonly #maxWaitMs: number

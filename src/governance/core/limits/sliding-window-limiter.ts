@@ -5,7 +5,7 @@ import { type Admission, type Limiter, refusal } from './limiter.ts'
 const BUCKETS = 10
 const PERMITS = 0
 
-/** In any span of `windowMs` at most `permits`. What left the window is missed for up to a tenth of it longer. */
+/** Admits at most `permits` in any `windowMs`. A permit may be counted for up to a tenth of the window longer. */
 export class SlidingWindowLimiter implements Limiter {
   readonly #permitsMax: number
   readonly #window: TimeWindow

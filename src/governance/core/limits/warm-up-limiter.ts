@@ -3,9 +3,9 @@ import { type Admission, type Limiter, refusal } from './limiter.ts'
 const EPSILON_MS = 1e-6
 
 /**
- * Pacing whose rate rises from `perSecond / coldFactor` to `perSecond` within `warmUpMs` of full use, and falls again
- * while it idles: caches and pools behind it get time to fill. Warmth is kept as saved permits: idling saves them,
- * and taking a saved one costs the longer, the more of them there are.
+ * Pacing whose rate rises from `perSecond / coldFactor` to `perSecond` during `warmUpMs` of full use, and falls again
+ * while idle, which gives caches and pools time to fill. Idle time stores permits, and the more are stored, the longer
+ * each takes.
  */
 export class WarmUpLimiter implements Limiter {
   readonly #warmMs: number
@@ -19,7 +19,7 @@ export class WarmUpLimiter implements Limiter {
   constructor(perSecond: number, warmUpMs: number, coldFactor: number, maxWaitMs: number) {
     this.#warmMs = 1_000 / perSecond
     const coldMs = this.#warmMs * coldFactor
-    // The line from the cold interval to the warm one, so long that the area under it is `warmUpMs`.
+    // The interval falls linearly from cold to warm; the area under that line is `warmUpMs`.
     this.#savedMax = (2 * warmUpMs) / (this.#warmMs + coldMs)
     this.#slope = (coldMs - this.#warmMs) / this.#savedMax
     this.#saved = this.#savedMax
@@ -44,7 +44,7 @@ export class WarmUpLimiter implements Limiter {
     return nowMs >= this.#nextMs && this.#saved >= this.#savedMax
   }
 
-  /** An idle `warmUpMs` cools a warm one down completely. */
+  /** Stores permits for idle time. After an idle `warmUpMs` the limiter is completely cold. */
   #cool(nowMs: number): void {
     if (nowMs <= this.#nextMs) return
     const idleMs = nowMs - this.#nextMs

@@ -1,4 +1,4 @@
-/** How one instance answered a broadcast. */
+/** One instance's result of a broadcast. */
 export interface BroadcastAnswer<Id> {
   readonly instance: Id
   readonly error: unknown
@@ -6,8 +6,8 @@ export interface BroadcastAnswer<Id> {
 }
 
 /**
- * Broadcast: every instance once, none again. Ends when all have ended, or when time is up; one failure does not hide
- * the answers of the others. For caches to be emptied and switches to be set.
+ * Collects the results of one call to every instance, without retries. It completes when all have answered or time is
+ * up. One failure does not hide the other results.
  */
 export class Broadcast<Id> {
   readonly #pending: Set<Id>
@@ -21,7 +21,7 @@ export class Broadcast<Id> {
     return this.#pending.size === 0
   }
 
-  /** In the order in which they came. */
+  /** In order of arrival. */
   get answers(): readonly BroadcastAnswer<Id>[] {
     return this.#answers
   }
@@ -34,7 +34,7 @@ export class Broadcast<Id> {
     if (this.#pending.delete(instance)) this.#answers.push({ instance, error, value: undefined })
   }
 
-  /** Time is up, or the caller is gone: whoever has not answered failed with `error`. */
+  /** Fails all pending instances with `error`, after a timeout or cancellation. */
   end(error: unknown): void {
     for (const instance of this.#pending) this.onFailure(instance, error)
   }

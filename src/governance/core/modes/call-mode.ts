@@ -1,44 +1,47 @@
-/** What becomes of a call: one file each in this folder. Hedging is added to failover for idempotent methods. */
+/** The fault-tolerance modes, one file each in this folder. Hedging extends failover for idempotent methods. */
 export const CALL_MODES = ['failover', 'failfast', 'failsafe', 'failback', 'forking', 'broadcast'] as const
 export type CallMode = (typeof CALL_MODES)[number]
 
 export const CALL_MODE_DEFAULT: CallMode = 'failover'
 
-/** How an attempt ended without the method's own answer. */
+/** An attempt that ended without a result from the method. */
 export interface FailedAttempt {
   /** 1 for the first. */
   readonly attempt: number
-  /** Not written, refused before the handler, or above the last call that a leaving server took. */
+  /**
+   * True if the request was not sent, was rejected before the handler, or is beyond the last call that a draining
+   * server accepted.
+   */
   readonly surelyNotRun: boolean
-  /** What the refusal says of trying there again (`pushBackMs`): so many ms, infinite for never. */
+  /** The server's retry-after, in ms; infinite for never. */
   readonly pushBackMs?: number | undefined
 }
 
-/** What the caller allows. */
+/** The caller's retry settings. */
 export interface RetryPolicy {
   readonly retries: number
   /** Running the method twice does no harm. */
   readonly idempotent: boolean
 }
 
-/** What a decision about one more attempt depends on besides the failure. */
+/** Inputs of a retry decision besides the failure. */
 export interface RetrySituation {
   readonly nowMs: number
   readonly deadlineMs: number
   /** There are instances that this call has not tried. */
   readonly untried: boolean
-  /** Asked last, and only if the attempt will be made. Undefined: no budget. */
+  /** Checked last, so that it is charged only for retries that happen. Undefined: unlimited. */
   readonly budget: RetryAllowance | undefined
 }
 
-/** A `RetryBudget`, as a mode sees it. */
+/** The part of `RetryBudget` that a mode uses. */
 export interface RetryAllowance {
   takeRetry(nowMs: number): boolean
 }
 
 /**
- * `retry`: another attempt after `afterMs`. `wait`: others of this call are still under way. `later`: the caller
- * gets an empty answer now, and the call is made again in the background. `ignore`: the caller gets an empty answer.
+ * The action after a failed attempt. `retry`: try again after `afterMs`. `wait`: other attempts are still in flight.
+ * `later`: return an empty result now and retry in the background. `ignore`: return an empty result.
  */
 export type NextStep =
   | { readonly type: 'retry' | 'later'; readonly afterMs: number }

@@ -1,14 +1,14 @@
 import { type FailedAttempt, IGNORE, type NextStep } from './call-mode.ts'
 
-/** Between the attempts in the background, ms. */
+/** Delay between background retries, in ms. */
 export const FAILBACK_DELAY_MS = 5_000
 export const FAILBACK_RETRIES = 3
-/** Calls of one service that wait for their next attempt; what comes on top is given up. */
+/** Limit of calls per service that wait for a background retry; further ones are dropped. */
 export const FAILBACK_WAITING_MAX = 1_000
 
 /**
- * Failback: the caller gets an empty answer, and the call is made again in the background, a few times. For
- * notifications. Only what surely did not run or is idempotent; nothing is kept if this process ends.
+ * Failback, for notifications: the caller gets an empty result, and the call is retried in the background if it
+ * certainly did not run or is idempotent. Pending retries are lost when the process exits.
  */
 export function failbackStep(failed: FailedAttempt, idempotent: boolean, waiting: number): NextStep {
   const again = failed.attempt <= FAILBACK_RETRIES && (failed.surelyNotRun || idempotent)

@@ -1,6 +1,6 @@
 import { FAIL, type NextStep } from './call-mode.ts'
 
-/** Failfast: one attempt. For what must not be repeated by anyone, or is repeated by the caller. */
+/** Failfast: one attempt, for calls that must not be retried or that the caller retries itself. */
 export function failfastStep(): NextStep {
   return FAIL
 }

@@ -6,22 +6,22 @@ import {
   type RetrySituation,
 } from './call-mode.ts'
 
-/** An attempt waits at least this long before its instance counts as silent, ms. */
+/** Smallest per-attempt timeout for an unresponsive instance, in ms. */
 export const ATTEMPT_TIMEOUT_MS_MIN = 50
 export const RETRIES_DEFAULT = 2
 export const RETRIES_MAX = 10
 
 /**
- * The retry rule: again only if it surely did not run, or running twice does no harm. What the method itself
- * answered, an error too, is never asked for again.
+ * The retry rule: retry only if the attempt certainly did not run, or the method is idempotent. A result of the method
+ * itself, even an error, is never retried.
  */
 export function mayRetry(failed: FailedAttempt, policy: RetryPolicy): boolean {
   return failed.attempt <= policy.retries && (failed.surelyNotRun || policy.idempotent)
 }
 
 /**
- * Failover: another attempt within the same deadline, at once if there is an instance that was not tried, else when
- * the refusal says. Never against a push-back that says never, or beyond the budget.
+ * Failover: retries within the same deadline, at once on an untried instance, or else after the server's retry-after.
+ * It respects the retry budget and a push-back that forbids retries.
  */
 export function failoverStep(
   failed: FailedAttempt,
@@ -36,9 +36,9 @@ export function failoverStep(
 }
 
 /**
- * How long an instance may stay silent before the call looks elsewhere, ms: an equal share of the time left for each
- * attempt left, so that frozen instances cannot eat the whole deadline. A slow instance that shows life keeps the
- * call: declaring a method idempotent must not make it fail sooner.
+ * Time for which an instance may be unresponsive before the call fails over, in ms. The remaining time is divided among
+ * the remaining attempts, so that a frozen instance cannot use up the deadline. A slow instance that answers heartbeats
+ * keeps the call: declaring a method idempotent must not make it fail sooner.
  */
 export function attemptTimeoutMs(remainingMs: number, attempt: number, retries: number): number {
   const attemptsLeft = Math.max(1, retries + 2 - attempt)

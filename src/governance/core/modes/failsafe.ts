@@ -1,6 +1,6 @@
 import { IGNORE, type NextStep } from './call-mode.ts'
 
-/** Failsafe: a failure is counted and forgotten, the caller gets an empty answer. For audit logs and the like. */
+/** Failsafe, for calls such as audit logs: a failure is counted and ignored, and the caller gets an empty result. */
 export function failsafeStep(): NextStep {
   return IGNORE
 }

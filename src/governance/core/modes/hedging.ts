@@ -2,24 +2,24 @@ import { Fields } from '../fields.ts'
 import type { RetryAllowance } from './call-mode.ts'
 import type { LatencyHistogram } from './latency-histogram.ts'
 
-/** A second attempt when the first is slower than this share of the calls. */
+/** Latency percentile after which a hedged attempt starts. */
 export const HEDGE_PERCENTILE_DEFAULT = 0.95
-/** A percentile of fewer calls says nothing. */
+/** Fewest measured calls for a meaningful percentile. */
 export const HEDGE_CALLS_MIN = 100
-/** Attempts of one call side by side. */
+/** Limit of concurrent attempts of one call. */
 export const HEDGE_ATTEMPTS_MAX = 2
 
-/** A second attempt beside a slow first one; only for what may run twice. */
+/** Hedging: starts a second attempt while a slow first one is still in flight. Only for idempotent calls. */
 export type HedgeOptions =
-  /** After so long, ms. */
+  /** Hedges after a fixed delay, in ms. */
   | { readonly delayMs: number }
-  /** When it is slower than this share of the calls. Default 0.95. */
+  /** Hedges after this percentile of the measured latency. Default 0.95. */
   | { readonly percentile?: number }
 
 export interface HedgePolicy {
-  /** Fixed, ms; or by the percentile of what was measured, above 0 and below 1. */
+  /** A fixed delay in ms, or a latency percentile between 0 and 1. */
   readonly delay: { readonly ms: number } | { readonly percentile: number }
-  /** Running the method twice does no harm. A method that may not run twice is never hedged. */
+  /** Only idempotent methods are hedged. */
   readonly idempotent: boolean
 }
 
@@ -32,7 +32,7 @@ export function resolveHedgeOptions(path: string, hedge: HedgeOptions): HedgePol
     : { percentile: fields.ratio('percentile', HEDGE_PERCENTILE_DEFAULT) }
 }
 
-/** When a backup attempt may begin, ms after the first; undefined for never, or not yet known. */
+/** Delay of the hedged attempt, in ms; undefined if there is none, or too few calls were measured. */
 export function hedgeDelayMs(
   { delay, idempotent }: HedgePolicy,
   latencies: LatencyHistogram,
@@ -42,7 +42,7 @@ export function hedgeDelayMs(
   return latencies.count >= HEDGE_CALLS_MIN ? latencies.percentile(delay.percentile) : undefined
 }
 
-/** Whether the backup begins now that its time has come; it counts as a retry. `running`: attempts in the `Race`. */
+/** Decides whether a due hedge starts, and charges it to the retry budget. `running`: attempts in the `Race`. */
 export function mayHedge(
   running: number,
   untried: boolean,

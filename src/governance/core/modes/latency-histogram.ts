@@ -1,12 +1,12 @@
-/** Each bucket is so many times as wide as the one before: a percentile is off by 5 % at most. */
+/** Growth factor of the buckets, which bounds the error of a percentile. */
 const GROWTH = 1.1
 const SMALLEST_MS = 0.05
 /** The last one begins above a minute. */
 const BUCKETS = 150
-/** Half of what is remembered is forgotten this often, ms. */
+/** Interval at which the older of the two generations is discarded, in ms. */
 const ROTATION_MS = 30_000
 
-/** How long the calls of one method took in the last while; in a fixed number of buckets. */
+/** Recent latencies of one method, in logarithmic buckets. */
 export class LatencyHistogram {
   #current = new Uint32Array(BUCKETS)
   #previous = new Uint32Array(BUCKETS)
@@ -24,7 +24,7 @@ export class LatencyHistogram {
     this.#currentCount++
   }
 
-  /** What so large a share of the calls did not exceed, ms; 0 if there were none. */
+  /** Latency at this quantile (0 to 1), in ms; 0 if there are no calls. */
   percentile(share: number): number {
     let left = share * this.count
     for (let i = 0; i < BUCKETS && left > 0; i++) {
@@ -36,7 +36,7 @@ export class LatencyHistogram {
 
   #rotate(nowMs: number): void {
     const emptied = this.#previous.fill(0)
-    // After a long silence nothing is remembered.
+    // After a long idle period both generations are discarded.
     if (nowMs - this.#rotatedMs >= 2 * ROTATION_MS) this.#current.fill(0)
     this.#previousCount = nowMs - this.#rotatedMs >= 2 * ROTATION_MS ? 0 : this.#currentCount
     this.#previous = this.#current

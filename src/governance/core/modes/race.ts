@@ -1,6 +1,6 @@
 import { FAIL, type NextStep, WAIT } from './call-mode.ts'
 
-/** Attempts of one call that run side by side: the first answer counts, the others are cancelled. */
+/** Concurrent attempts of one call. The first result wins, and the others are cancelled. */
 export class Race {
   #running = 0
   #won = false
@@ -13,7 +13,7 @@ export class Race {
     this.#running++
   }
 
-  /** True for the first answer: whoever still runs is to be cancelled. */
+  /** True for the first result; the caller must then cancel the other attempts. */
   onAnswer(): boolean {
     this.#running--
     const first = !this.#won
@@ -21,7 +21,7 @@ export class Race {
     return first
   }
 
-  /** Fails only when nobody is left who could answer. */
+  /** Fails the call only when no attempt is left. */
   onFailure(): NextStep {
     this.#running--
     return this.#running > 0 || this.#won ? WAIT : FAIL

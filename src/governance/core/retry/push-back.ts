@@ -1,12 +1,12 @@
 /**
- * A longer push-back is taken as "not again": no call lasts a day. Too small: what a limit per hour says of one instance
- * would keep a call from the others.
+ * A longer push-back means "do not retry". With a small bound, one instance's hourly limit would also stop retries on
+ * the others.
  */
 export const PUSH_BACK_MS_MAX: number = 24 * 60 * 60 * 1000
 
 /**
- * What a refused attempt says about trying again (gRPC's A6 calls it push-back): wait so many ms, or, below 0, not
- * again. Undefined: it says nothing. Infinite: do not try again. Whatever stands there came from a peer.
+ * Reads the push-back of an error (gRPC proposal A6): a delay in ms, infinite for "do not retry", or undefined if there
+ * is none. The value comes from a peer; a negative or excessive one means "do not retry".
  */
 export function pushBackMs(error: unknown): number | undefined {
   if (typeof error !== 'object' || error === null || !('retryAfterMs' in error)) return undefined

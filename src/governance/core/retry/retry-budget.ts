@@ -1,12 +1,13 @@
 import { Fields } from '../fields.ts'
 import { TimeWindow } from '../windows/time-window.ts'
 
+/** Options of a retry budget, which limits the extra load from retries and hedges. */
 export interface RetryBudgetOptions {
-  /** Retries for each first attempt. Default 0.2. Too large: a struggling service is flooded with repetitions. */
+  /** Retries allowed per first attempt. Default 0.2. Too large: retries flood a struggling service. */
   readonly ratio?: number
   /** Retries a second that are always allowed, for callers with little traffic. Default 10. */
   readonly minPerSecond?: number
-  /** How long calls and retries count, ms. Default 10 000. */
+  /** Length of the sliding window, in ms. Default 10 000. */
   readonly windowMs?: number
 }
 
@@ -33,8 +34,8 @@ const CALLS = 0
 const RETRIES = 1
 
 /**
- * Bounds what retries add to a service in trouble: in the `windowMs` that end with a retry there are at most `ratio` of
- * the calls of that time plus `minPerSecond` for each second of it, and never more. One budget for all calls of a client to a service.
+ * Prevents retry storms: in the `windowMs` before any retry, retries number at most `ratio` × calls plus `minPerSecond`
+ * per second. All calls of one client to one service share a budget.
  */
 export class RetryBudget {
   readonly #options: ResolvedRetryBudgetOptions
@@ -54,12 +55,12 @@ export class RetryBudget {
 
   /** Retries that may be made now. */
   balance(nowMs: number): number {
-    // Calls that may be too old earn nothing, retries that may be count: so the bound holds exactly.
+    // The oldest bucket counts for retries but not for calls, so the bound holds exactly.
     const earned = this.#always + this.#options.ratio * this.#window.recent(nowMs, CALLS)
     return Math.max(0, Math.floor(earned + EPSILON) - this.#window.total(nowMs, RETRIES))
   }
 
-  /** Takes one retry from the budget; false if there is none left, and the attempt's error is the call's. */
+  /** Takes one retry from the budget; false if it is exhausted. */
   takeRetry(nowMs: number): boolean {
     if (this.balance(nowMs) < 1) return false
     this.#window.add(nowMs, RETRIES, 1)
@@ -67,5 +68,5 @@ export class RetryBudget {
   }
 }
 
-/** 0.2 of 5 calls is to be a whole retry. */
+/** Tolerance for rounding, so that 0.2 × 5 calls is a whole retry. */
 const EPSILON = 1e-9

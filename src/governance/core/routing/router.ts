@@ -16,8 +16,8 @@ interface Lane<Choice extends Member> {
 }
 
 /**
- * Which instances a call may go to at all: those of its lane, then those that the first matching rule says. All sets
- * are made when the list or the rules change; a call only chooses among them.
+ * Selects the candidate instances of a call: first by lane (tag routing), then by the first matching rule. All subsets
+ * are precomputed when the instances or the rules change.
  */
 export class Router<Choice extends Member> {
   readonly #rules: readonly RoutingRule[]
@@ -38,7 +38,7 @@ export class Router<Choice extends Member> {
     this.#main = this.#lane(members.filter((member) => member.tags['tag'] === undefined))
   }
 
-  /** Where the call may go; nobody, if its rule would rather refuse it. */
+  /** Returns the candidates; empty if no instance fits a rule with `ifNone: 'refuse'`. */
   route(call: RoutedCall | undefined, random: () => number): Subset<Choice> {
     // A lane without instances of its own is served by the main one.
     const lane = (call?.tag === undefined ? undefined : this.#lanes.get(call.tag)) ?? this.#main

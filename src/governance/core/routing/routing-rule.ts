@@ -1,42 +1,42 @@
 import { checkKnownOptions, invalidOption } from '../../../base/index.ts'
 import type { Member } from '../member.ts'
 
-/** What rules and lanes look at in a call. */
+/** The properties of a call that routing uses. */
 export interface RoutedCall {
   readonly method: string
-  /** The lane it belongs to; instances of other lanes never see it. Undefined for the main one. */
+  /** The call's lane; undefined for the main lane. */
   readonly tag?: string | undefined
   /** For consistent hashing. */
   readonly hashKey?: string | undefined
   readonly metadata?: Readonly<Record<string, string>> | undefined
 }
 
-/** Which calls a rule is about: all of it must be true. */
+/** Selects calls; all given conditions must match. */
 export interface CallMatch {
-  /** A name, or the beginning of one and `*`. */
+  /** A name, or a prefix followed by `*`. */
   readonly method?: string
   readonly metadata?: Readonly<Record<string, string>>
 }
 
-/** Which instances: all of it must be true. */
+/** Selects instances; all given conditions must match. */
 export interface RouteTarget {
   /** Share of the calls relative to the rule's other targets, 0 to 10 000. Default 100. */
   readonly weight?: number
-  /** A version, or its first parts: `1.4` is every 1.4.x. */
+  /** A version or a version prefix: `1.4` matches every 1.4.x. */
   readonly version?: string
   readonly zone?: string
   readonly tags?: Readonly<Record<string, string>>
 }
 
 /**
- * Calls that match go to the targets in proportion to their weights: one target is a condition, two with different
- * weights a canary. The first rule that matches a call decides.
+ * Sends matching calls to the targets in proportion to their weights. One target gives conditional routing, and two a
+ * canary release. The first matching rule applies.
  */
 export interface RoutingRule {
   /** Default every call. */
   readonly when?: CallMatch
   readonly to: readonly RouteTarget[]
-  /** What if no instance fits the target: `all` instances (default), or `refuse` the call. */
+  /** Action if no instance fits the target: use `all` instances (default), or `refuse` the call. */
   readonly ifNone?: 'all' | 'refuse'
 }
 

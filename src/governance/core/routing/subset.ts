@@ -1,21 +1,25 @@
 import type { Member } from '../member.ts'
 
-/** Own-zone instances take all calls of their zone until more than two in seven of them are out. */
+/** Overprovisioning factor: calls stay in the caller's zone while at least 5/7 of its weight is healthy. */
 export const ZONE_OVERPROVISION = 1.4
-/** While somebody is out, all are looked at this often, ms: so late may one come back. */
+/**
+ * Interval at which health is re-evaluated while an instance is unhealthy, in ms. It bounds the delay of its return.
+ */
 export const HEALTH_POLL_MS = 20
 
-/** Members that calls of one kind may go to; made when members or rules change, not for each call. */
+/**
+ * The candidates of one route, with cached health and zone preference. It is rebuilt only when members or rules change.
+ */
 export class Subset<Choice extends Member> {
   readonly members: readonly Choice[]
   readonly weightMax: number
-  /** When the warmest of them started. */
+  /** Start time of the oldest member. */
   readonly oldestMs: number
   readonly #zone: string
   readonly #nearWeight: number
-  /** Those that were well when they were last looked at; everybody if nobody was. */
+  /** Members that were healthy at the last refresh; all members if none was. */
   #healthy: readonly Choice[]
-  /** Of these, those in the caller's own zone. */
+  /** The healthy members in the caller's zone. */
   #near: readonly Choice[]
   #allUnhealthy = false
   /** Part of the calls that stays in the zone. */
@@ -24,7 +28,7 @@ export class Subset<Choice extends Member> {
 
   constructor(members: readonly Choice[], zone: string) {
     this.members = members
-    // Not by one call with all of them: who writes to the registry decides how many there are.
+    // No spread into `Math.max`: the registry determines the number of members, which could overflow the stack.
     this.weightMax = members.reduce((most, { weight }) => Math.max(most, weight), 0)
     this.oldestMs = members.reduce(
       (least, { startedMs }) => Math.min(least, startedMs),
@@ -37,17 +41,17 @@ export class Subset<Choice extends Member> {
     this.#nearShare = this.#near.length > 0 ? 1 : 0
   }
 
-  /** Nobody is out, or it was looked at a moment ago. */
+  /** True if all members were healthy at the last refresh, or it was recent. */
   isFresh(nowMs: number): boolean {
     return nowMs < this.#freshUntilMs
   }
 
-  /** Nobody is well: whoever is drawn must do. */
+  /** True if no member is healthy, in which case any may be picked. */
   get allUnhealthy(): boolean {
     return this.#allUnhealthy
   }
 
-  /** Finds out who is well. */
+  /** Re-evaluates the health of all members. */
   refresh(nowMs: number, admits: (member: Choice) => boolean): void {
     const healthy = this.members.filter(admits)
     const all = healthy.length === this.members.length
@@ -58,7 +62,7 @@ export class Subset<Choice extends Member> {
     this.#nearShare = (ZONE_OVERPROVISION * totalWeight(this.#near)) / this.#nearWeight
   }
 
-  /** Whom this call goes to: a zone that lost much shares its calls with all others. */
+  /** Returns the candidates of one call. A degraded zone spills part of its calls to all zones. */
   preferred(random: () => number): readonly Choice[] {
     if (this.#near.length === 0) return this.#healthy
     return this.#nearShare >= 1 || random() / 0x1_0000_0000 < this.#nearShare ? this.#near : this.#healthy

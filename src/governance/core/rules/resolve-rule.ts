@@ -10,19 +10,22 @@ import type { EffectiveRules, FallbackRule, MockRule } from './rule.ts'
 import { RULE_SIDES, type RuleSelector, type RuleSide } from './rule.ts'
 import { NAME_LENGTH_MAX } from './selector.ts'
 
-/** A rule, checked. */
+/** A validated rule. */
 export interface ResolvedRule {
   readonly selector: RuleSelector
   readonly side: RuleSide
   readonly settings: EffectiveRules
-  /** Why it rejects every call; undefined if it does not. */
+  /** The reason if the rule rejects every call. */
   readonly rejection: string | undefined
 }
 
 const SELECTORS = ['service', 'method', 'group'] as const
 const OTHER_FIELDS = ['retries', 'balancer', 'routing', 'fallback', 'mock', 'priority'] as const
 const KNOWN = [...SELECTORS, 'side', 'note', ...POLICY_FIELDS, ...OTHER_FIELDS]
-/** What one side cannot do: a provider does not choose instances, a consumer has no event loop of the provider's. */
+/**
+ * Fields that do not apply to a side: a provider picks no instances, and a consumer cannot measure the provider's event
+ * loop.
+ */
 const NOT_FOR: Readonly<Record<RuleSide, readonly string[]>> = {
   consumer: ['shedding'],
   provider: ['breaker', 'timeoutMs', 'retries', 'balancer', 'routing', 'fallback', 'mock'],
@@ -37,7 +40,7 @@ export function resolveRule(path: string, input: unknown): ResolvedRule {
   const policy = resolvePolicy(fields)
   const settings = { ...present(policy), ...others(fields) } as EffectiveRules
   if (Object.keys(settings).length === 0)
-    throw fields.contradiction('it selects calls and says nothing about them')
+    throw fields.contradiction('it selects calls but sets nothing for them')
   return { selector: selectorOf(fields), side, settings, rejection: rejectionOf(policy) }
 }
 

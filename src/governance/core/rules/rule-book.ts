@@ -3,10 +3,10 @@ import type { EffectiveRules, RuleDocument, RuleTarget } from './rule.ts'
 import { checkRules, parseRules } from './rule-document.ts'
 import { compareSpecificity, selects } from './selector.ts'
 
-/** Targets whose rules are remembered; more than this many methods start it anew. */
+/** Size of the cache of resolved targets, which is cleared when full. */
 const TARGETS_MAX = 10_000
 
-/** Checked rules, and what they say of each target. Never changes. */
+/** An immutable, validated set of rules, which resolves the effective settings of each target. */
 export class RuleBook {
   readonly document: RuleDocument
   /** The least specific first. */
@@ -18,19 +18,19 @@ export class RuleBook {
     this.#rules = rules.toSorted((one, other) => compareSpecificity(one.selector, other.selector))
   }
 
-  /** Throws a `RulesError`. */
+  /** Validates a document. Throws a `RulesError`. */
   static of(document: unknown): RuleBook {
     const checked = checkRules(document)
     return new RuleBook(checked.document, checked.rules)
   }
 
-  /** Of JSON text. Throws a `RulesError`. */
+  /** Parses and validates JSON text. Throws a `RulesError`. */
   static parse(text: string): RuleBook {
     const checked = parseRules(text)
     return new RuleBook(checked.document, checked.rules)
   }
 
-  /** The same object each time for the same target. */
+  /** Returns the effective settings of a target. The result is cached. */
   rulesFor(target: RuleTarget): EffectiveRules {
     const key = [target.side, target.service, target.method, target.group].join('\u0000')
     const found = this.#found.get(key)

@@ -1,7 +1,7 @@
 import type { Rule, RuleDocument } from './rule.ts'
 import { selectorInWords, selectorKey } from './selector.ts'
 
-/** What changed from one document to another, a sentence each; empty if they say the same. */
+/** Describes the differences between two documents, one sentence each; empty if they are equivalent. */
 export function diffRules(before: RuleDocument, after: RuleDocument): readonly string[] {
   const [old, now] = [bySelector(before), bySelector(after)]
   const sentences: string[] = []
@@ -54,7 +54,7 @@ function content({ service: _s, method: _m, group: _g, side: _side, ...rest }: R
   return rest
 }
 
-/** Values by their path. An answer that a rule gives is one value, whatever it contains. */
+/** Flattens an object into values by path. A fallback or mock value counts as one leaf. */
 function leaves(value: unknown, path = ''): ReadonlyMap<string, string> {
   const isAnswer = /(?:fallback|mock)\.value$/.test(path)
   if (typeof value !== 'object' || value === null || isAnswer || Object.keys(value).length === 0)

@@ -6,27 +6,27 @@ import { RULE_FORMAT, type RuleDocument } from './rule.ts'
 import { selectorInWords, selectorKey } from './selector.ts'
 
 const RULES_MAX = 1_000
-/** So that a document fits into a node of the coordination tree. */
+/** Size limit of a document, so that it fits into a znode. */
 export const RULES_CHARACTERS_MAX: number = 256 * 1024
 const DEPTH_MAX = 32
-/** A message that names more than this helps nobody. */
+/** Limit of problems listed in one error message. */
 const PROBLEMS_SHOWN = 10
 
 export interface RuleProblem {
-  /** Where in the document: `rules[2].limit.perSecond`. */
+  /** Location in the document: `rules[2].limit.perSecond`. */
   readonly path: string
-  /** The path, what is there, and what is allowed. */
+  /** The path, the value found and the allowed values. */
   readonly reason: string
 }
 
-/** Rules that are not taken. The message names each problem. */
+/** The error of a rejected rule document, with all its problems. */
 export class RulesError extends FenbuError<GovernanceErrorCode> {
   readonly problems: readonly RuleProblem[]
 
   constructor(code: 'GOVERNANCE_RULES_INVALID' | 'GOVERNANCE_RULES_REJECT_ALL', reasons: readonly string[]) {
     const shown = reasons.slice(0, PROBLEMS_SHOWN).join('; ')
     const more = reasons.length > PROBLEMS_SHOWN ? `; and ${reasons.length - PROBLEMS_SHOWN} more` : ''
-    super(code, GOVERNANCE_ERRORS[code].outcome, `rules are not taken: ${shown}${more}`)
+    super(code, GOVERNANCE_ERRORS[code].outcome, `the rules were rejected: ${shown}${more}`)
     this.problems = reasons.map((reason) => ({ path: /^[^\s:]+/.exec(reason)?.[0] ?? '', reason }))
   }
 }
@@ -115,14 +115,14 @@ function parsed(text: string): unknown {
   }
 }
 
-/** `__proto__` becomes a prototype wherever somebody copies the object. */
+/** Rejects `__proto__`, which would set the prototype when the object is copied. */
 function rejectProto(key: string, value: unknown): unknown {
   if (key === '__proto__')
     throw optionError('OPTION_INVALID', 'document: a key is __proto__; use another name')
   return value
 }
 
-/** Brackets that are open at a time, those within texts left out; found before a recursive parser could meet them. */
+/** Measures the nesting depth of JSON text without recursion, before it is parsed. */
 function depthOf(text: string): number {
   let [depth, deepest, quoted] = [0, 0, false]
   for (let at = 0; at < text.length; at++) {

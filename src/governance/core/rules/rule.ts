@@ -10,20 +10,20 @@ export const RULE_FORMAT = 1
 export const RULE_SIDES = ['consumer', 'provider'] as const
 export type RuleSide = (typeof RULE_SIDES)[number]
 
-/** How often a call is tried again, and what bounds all retries together. */
+/** The retry count of a call, and the retry budget. */
 export interface RetryRule extends RetryBudgetOptions {
   /** Attempts after the first. Default 2. */
   readonly max?: number
 }
 
-/** An answer that is data: what rules can say of fallbacks. */
+/** A fallback that can be expressed as data. */
 export type FallbackRule =
   | { readonly type: 'value'; readonly value: unknown }
   | { readonly type: 'last-good'; readonly entriesMax?: number; readonly maxAgeMs?: number }
 
 export type MockRule = { readonly type: 'value'; readonly value: unknown }
 
-/** Which calls a rule is about: a name, or the beginning of names and `*`. What is left out is any. */
+/** Selects calls by a name, or by a prefix followed by `*`. An omitted field matches anything. */
 export interface RuleSelector {
   readonly service?: string
   readonly method?: string
@@ -31,9 +31,8 @@ export interface RuleSelector {
 }
 
 /**
- * What holds for the calls that it selects. Of several rules that select a call the most specific one that has a
- * field decides that field: the service decides first, then the method, then the group; a name is more specific than
- * a beginning, and a longer beginning than a shorter one.
+ * Settings for the selected calls. Each field is taken from the most specific matching rule that sets it. Specificity
+ * is compared by service, then method, then group; a name beats a prefix, and a longer prefix a shorter one.
  */
 export interface Rule extends RuleSelector, PolicyOptions {
   /** Default `consumer`. */
@@ -44,16 +43,16 @@ export interface Rule extends RuleSelector, PolicyOptions {
   readonly fallback?: FallbackRule
   readonly mock?: MockRule
   readonly priority?: Priority
-  /** For people. */
+  /** A free-text comment. */
   readonly note?: string
 }
 
 /** The rules of an application: JSON. */
 export interface RuleDocument {
   readonly format: typeof RULE_FORMAT
-  /** Rules that reject every call are meant, and not a slip. */
+  /** Allows rules that reject every call. */
   readonly force?: boolean
-  /** For people. */
+  /** A free-text comment. */
   readonly note?: string
   readonly rules: readonly Rule[]
 }
@@ -66,7 +65,7 @@ export interface RuleTarget {
   readonly group: string
 }
 
-/** What holds for a target, checked and with all defaults. A field that no rule names is absent. */
+/** The validated settings of a target, with defaults filled in. A field that no rule sets is absent. */
 export interface EffectiveRules extends Partial<Omit<ResolvedPolicy, 'timeoutMs'>> {
   readonly timeoutMs?: number
   readonly retries?: ResolvedRetryBudgetOptions & { readonly max: number }

@@ -1,11 +1,11 @@
 import { RULE_SIDES, type RuleSelector, type RuleSide, type RuleTarget } from './rule.ts'
 
-/** Whom a rule is about, as one key: two rules with the same one would contradict each other. */
+/** Encodes a selector as a key. Two rules with the same key would conflict. */
 export function selectorKey(side: RuleSide, { service, method, group }: RuleSelector): string {
   return JSON.stringify([side, service ?? '*', method ?? '*', group ?? '*'])
 }
 
-/** `calls to order.buy of group cn`, for people. */
+/** Describes a selector for messages: `calls to order.buy of group cn`. */
 export function selectorInWords(
   side: RuleSide = RULE_SIDES[0],
   { service, method, group }: RuleSelector,
@@ -36,7 +36,7 @@ function matches(pattern: string | undefined, name: string): boolean {
   return pattern.endsWith('*') ? name.startsWith(pattern.slice(0, -1)) : name === pattern
 }
 
-/** A name beats every beginning. */
+/** An exact name beats every prefix. */
 function specificity(pattern: string | undefined): number {
   if (pattern === undefined) return -1
   return pattern.endsWith('*') ? pattern.length - 1 : NAME_LENGTH_MAX + 1

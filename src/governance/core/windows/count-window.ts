@@ -1,15 +1,15 @@
 import { assert } from '../../../base/index.ts'
 
-/** The marks of the last `size` events: how many there are, and how many of them have a mark. */
+/** A ring buffer of the last `size` events, which counts how many have each flag. */
 export class CountWindow {
-  /** One bit for each mark. */
+  /** One bit per flag. */
   readonly #events: Uint8Array
   readonly #counts: Uint32Array
   #next = 0
   #length = 0
 
   constructor(size: number, flags: number) {
-    assert(size > 0 && flags > 0 && flags <= 8, 'a window has a size and up to 8 marks')
+    assert(size > 0 && flags > 0 && flags <= 8, 'a window has a size and up to 8 flags')
     this.#events = new Uint8Array(size)
     this.#counts = new Uint32Array(flags)
   }
@@ -18,7 +18,7 @@ export class CountWindow {
     return this.#length
   }
 
-  /** Bit n of `marks` is mark n. */
+  /** Bit n of `flags` is flag n. */
   push(flags: number): void {
     if (this.#length === this.#events.length) this.#count(this.#events[this.#next]!, -1)
     else this.#length++

@@ -1,9 +1,9 @@
 import { assert } from '../../../base/index.ts'
 
 /**
- * Sums over the recent past, in buckets of equal length that are forgotten whole. It never forgets too early: a sum
- * holds everything of the last `windowMs` and at most one bucket more, so that what must not exceed a bound in any
- * window does not. Allocates nothing after its construction. A clock that goes back is taken to stand still.
+ * Sliding-window sums in buckets of equal length. A sum covers the last `windowMs` and at most one bucket more, so a
+ * limit based on it is never exceeded. It allocates nothing after construction, and treats a clock that goes back as
+ * stopped.
  */
 export class TimeWindow {
   /** Whole milliseconds, so that the edges of buckets are exact. */
@@ -37,13 +37,13 @@ export class TimeWindow {
     return this.#totals[column]!
   }
 
-  /** Of nothing that is older than `windowMs`, and not of all that is younger: without the oldest bucket. */
+  /** The sum without the oldest bucket, so that it contains nothing older than `windowMs`. */
   recent(nowMs: number, column: number): number {
     this.#advance(nowMs)
     return this.#totals[column]! - this.#cells[this.#row(this.#newest - this.#bucketCount + 1) + column]!
   }
 
-  /** The largest sum of one bucket that is over; 0 if there is none. */
+  /** The largest sum of a completed bucket; 0 if there is none. */
   largestBucket(nowMs: number, column: number): number {
     this.#advance(nowMs)
     let largest = 0
@@ -52,7 +52,7 @@ export class TimeWindow {
     return largest
   }
 
-  /** How long until at least `amount` of what the sum holds now is forgotten, ms; infinite if it holds less. */
+  /** Time until at least `amount` has left the window, in ms; infinite if the sum is smaller. */
   forgottenAfterMs(nowMs: number, column: number, amount: number): number {
     this.#advance(nowMs)
     let sum = 0

@@ -1,7 +1,7 @@
-/** Fractions smaller than this are errors of rounding. What they let through is owed, so they never add up. */
+/** Tolerance for rounding errors. The balance may go slightly negative, so they do not accumulate. */
 const TOKEN_EPSILON = 1e-9
 
-/** Tokens that come at a constant rate and are kept up to `burst`. It starts full. */
+/** A token bucket with a constant refill rate and the capacity `burst`. It starts full. */
 export class TokenBucket {
   readonly #perMs: number
   readonly #burst: number
@@ -21,11 +21,11 @@ export class TokenBucket {
     return true
   }
 
-  /** How long until so many tokens are there if nobody takes any, ms; infinite if that never happens. */
+  /** Time until this many tokens are available, in ms; infinite if they never are. */
   waitMs(nowMs: number, tokens: number): number {
     this.#refill(nowMs)
     if (this.#tokens + TOKEN_EPSILON >= tokens) return 0
-    // In the middle of what counts as there: whoever rounds this up to a whole ms is not told one too many.
+    // Aims at the middle of the tolerance, so that rounding up does not add a millisecond.
     const missing = tokens - TOKEN_EPSILON / 2 - this.#tokens
     return tokens > this.#burst ? Number.POSITIVE_INFINITY : missing / this.#perMs
   }

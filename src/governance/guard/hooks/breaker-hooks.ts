@@ -9,10 +9,13 @@ import type { GuardWorld } from '../guard-world.ts'
 import type { GuardedCall } from '../guarded-call.ts'
 import type { Hook } from './hook.ts'
 
-/** Takes part twice: refuses before a call waits for anything, and takes the ticket when it is about to start. */
+/**
+ * The breaker's two hooks: `gate` rejects before a call waits for anything, and `ticket` acquires just before it
+ * starts.
+ */
 export class BreakerHooks {
   readonly breaker: Breaker
-  /** Asks and changes nothing. */
+  /** Checks without side effects. */
   readonly gate: Hook
   readonly ticket: Hook
   readonly #name: string

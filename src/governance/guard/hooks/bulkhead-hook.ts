@@ -8,7 +8,7 @@ interface Waiter {
   readonly admit: () => void
 }
 
-/** A place among those under way, kept until the function has really ended. */
+/** Holds a bulkhead permit until the function has settled, even after a timeout. */
 export class BulkheadHook implements Hook {
   readonly #name: string
   readonly #options: ResolvedBulkheadOptions
@@ -54,9 +54,9 @@ export class BulkheadHook implements Hook {
       }
       const { maxConcurrent, maxQueued, maxWaitMs } = this.#options
       if (!this.#bulkhead.queue(waiter))
-        throw this.#refusal(`${maxConcurrent} calls are under way and ${maxQueued} waiting`)
+        throw this.#refusal(`${maxConcurrent} calls are in flight and ${maxQueued} waiting`)
       timer = this.#world.timers.after(maxWaitMs, () =>
-        giveUp(this.#refusal(`no place became free within ${maxWaitMs} ms`)),
+        giveUp(this.#refusal(`no permit became free within ${maxWaitMs} ms`)),
       )
       call.onAbort = giveUp
     })

@@ -3,14 +3,14 @@ import type { GuardWorld } from '../guard-world.ts'
 import type { GuardedCall } from '../guarded-call.ts'
 import type { Hook } from './hook.ts'
 
-/** Tells a call when its function has become slow. The last hook: time in a queue does not make a function slow. */
+/** Starts the hedge timer. It is the last hook, so that queueing time does not count as latency. */
 export class HedgeHook implements Hook {
   readonly #policy: HedgePolicy
   readonly #world: GuardWorld
   readonly #latencies = new LatencyHistogram()
 
   constructor(delay: HedgePolicy['delay'], world: GuardWorld) {
-    // Whoever gives the option says so.
+    // Setting the option declares the function idempotent.
     this.#policy = { delay, idempotent: true }
     this.#world = world
   }
@@ -24,7 +24,7 @@ export class HedgeHook implements Hook {
   onEnd(call: GuardedCall, nowMs: number, outcome: CallOutcome): void {
     if (call.onSlow === undefined) return
     call.slowTimer?.cancel()
-    // Who was overtaken took at least so long. Without those the percentile would sink with every hedge.
+    // A superseded attempt took at least this long. Without these samples the percentile would fall with every hedge.
     if (outcome === 'success' || call.superseded) this.#latencies.record(nowMs, nowMs - call.startMs)
   }
 }

@@ -6,10 +6,10 @@ export interface Hook {
   /** Admits the call at once (undefined), after a wait, or refuses it by throwing a `GovernanceRefusal`. */
   onStart(call: GuardedCall): Promise<void> | undefined
   /**
-   * The result of a call that it admitted is known. `ignored`: the call was refused by a later hook, or the caller
-   * gave up. `timedOut` calls are failures too.
+   * Reports the outcome of an admitted call. `ignored`: a later hook rejected it, or the caller aborted. A `timedOut`
+   * call is also a failure.
    */
   onEnd?(call: GuardedCall, nowMs: number, outcome: CallOutcome, timedOut: boolean): void
-  /** The function has really ended, which may be later than its time limit, or never began. */
+  /** Reports that the function has settled, possibly after its timeout, or will never start. */
   onSettled?(): void
 }

@@ -30,7 +30,7 @@ export class LimitHook implements Hook {
     else this.#keyed = makeKeyedLimiter(options, keysMax)
   }
 
-  /** Keys with a limit of their own now; undefined if it is one for all. */
+  /** Number of tracked keys; undefined for a global limit. */
   get keys(): number | undefined {
     return this.#keyed?.keys
   }

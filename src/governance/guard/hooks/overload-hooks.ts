@@ -10,7 +10,7 @@ import type { GuardWorld } from '../guard-world.ts'
 import type { GuardedCall } from '../guarded-call.ts'
 import type { Hook } from './hook.ts'
 
-/** As many calls at a time as go well. */
+/** Applies an adaptive concurrency limit. */
 export class AdaptiveHook implements Hook {
   readonly #name: string
   readonly #adaptive: AdaptiveConcurrency
@@ -29,7 +29,7 @@ export class AdaptiveHook implements Hook {
     const { limit, inFlight } = this.status
     throw new GovernanceRefusal(
       'GOVERNANCE_OVERLOADED',
-      `${this.#name}: ${inFlight} calls are under way, and it goes well with ${limit}; calls of ${call.priority} priority wait`,
+      `${this.#name}: ${inFlight} calls are in flight and the adaptive limit is ${limit}; calls of ${call.priority} priority are rejected`,
     )
   }
 
@@ -39,7 +39,7 @@ export class AdaptiveHook implements Hook {
   }
 }
 
-/** No more calls than this process can do. */
+/** Sheds load by event-loop delay. */
 export class SheddingHook implements Hook {
   readonly #name: string
   readonly #shedder: LoadShedder
@@ -58,7 +58,7 @@ export class SheddingHook implements Hook {
     if (!this.#shedder.admits(this.#world.clock.monotonicMs(), this.#inFlight, call.priority))
       throw new GovernanceRefusal(
         'GOVERNANCE_OVERLOADED',
-        `${this.#name}: the event loop is ${Math.round(delayMs)} ms late with ${this.#inFlight} calls under way; calls of ${call.priority} priority are shed`,
+        `${this.#name}: the event loop is ${Math.round(delayMs)} ms late with ${this.#inFlight} calls in flight; calls of ${call.priority} priority are shed`,
       )
     this.#inFlight++
     return undefined

@@ -4,7 +4,7 @@ import type { LockEngine, LockSession } from '../../session/lock-session.ts'
 import { EtcdLockSession, type GrantedLease } from './etcd-session.ts'
 import { base64, ROOT, type TransactionReply, text } from './requests.ts'
 
-/** Locks in an etcd. */
+/** Lock engine for etcd. */
 export class EtcdLocks implements LockEngine {
   readonly url: string
   readonly #engine: EtcdEngine
@@ -26,7 +26,7 @@ export class EtcdLocks implements LockEngine {
     await this.#engine.close()
   }
 
-  /** Chosen by whoever came first: revisions are counted anew in an etcd that was set up anew. */
+  /** Reads or creates the random token domain. A rebuilt etcd restarts its revisions, and gets a new domain. */
   async #tokenDomain(): Promise<string> {
     const key = base64(ROOT)
     const read = { request_range: { key } }

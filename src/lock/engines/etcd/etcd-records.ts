@@ -4,7 +4,7 @@ import { base64, type Range, type TransactionReply, text as textOf } from './req
 
 const ROOT = 'fenbu/records'
 
-/** One key for each record; its version is the revision of its last change. */
+/** One etcd key per record; the version is its `mod_revision`. */
 export class EtcdRecords implements RecordStore {
   readonly #engine: EtcdEngine
 

@@ -15,13 +15,15 @@ import {
   type TransactionReply,
 } from './requests.ts'
 
-/** A lease as etcd grants it, in seconds. */
+/** Reply of `lease/grant`; the TTL is in seconds. */
 export interface GrantedLease {
   readonly ID: string
   readonly TTL: string
 }
 
-/** Places are keys that go with one lease; the revision that made a key never comes again, so that is its token. */
+/**
+ * A session is an etcd lease, and an entry is a key attached to it. The key's `create_revision` is the fencing token.
+ */
 export class EtcdLockSession implements LockSession {
   readonly ttlMs: number
   readonly tokenDomain: string
@@ -29,7 +31,7 @@ export class EtcdLockSession implements LockSession {
   readonly #engine: EtcdEngine
   readonly #lease: string
   readonly #timeoutMs: number
-  /** Ids of the places that the server is known to have. */
+  /** Ids of the entries whose enqueue was confirmed. */
   readonly #own = new Set<string>()
   #ended: (reason: Error) => void = () => {}
 
@@ -76,7 +78,7 @@ export class EtcdLockSession implements LockSession {
     try {
       await this.#engine.call('kv/txn', request)
     } catch (error) {
-      // Nothing can be made or kept in a lease that is over.
+      // An expired lease has no keys left and accepts no new ones.
       if (!String(error).includes('lease not found')) throw error
     }
     this.#own.delete(entry.id)
@@ -91,7 +93,7 @@ export class EtcdLockSession implements LockSession {
       options,
     )
     if (Number(result.TTL ?? 0) > 0) return
-    const reason = lockError('LOCK_LOST', `${this.#engine.url}: the lease ${this.#lease} is over`)
+    const reason = lockError('LOCK_LOST', `${this.#engine.url}: the lease ${this.#lease} has expired`)
     this.#ended(reason)
     throw reason
   }
@@ -100,7 +102,7 @@ export class EtcdLockSession implements LockSession {
     this.#ended = listener
   }
 
-  /** Its keys go with the lease; if the server does not hear of it, they go when its time is over. */
+  /** Revoking deletes the lease's keys. If the request is lost, they expire with the lease. */
   async close(): Promise<void> {
     await Promise.allSettled([this.#engine.call('lease/revoke', { ID: this.#lease })])
   }

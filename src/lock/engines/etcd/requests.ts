@@ -1,11 +1,12 @@
+// Key layout of lock queues in etcd, and the requests that change it.
 import { entryOf, labelOf, type QueueEntry } from '../../core/index.ts'
 
-/** Everything lies below this key, whose own value names the space of the tokens. */
+/** Prefix of all lock keys. The value of this key itself is the token domain. */
 export const ROOT = 'fenbu/locks'
-/** Instead of a place: whoever asked for it went away before anybody knew whether it had been made. */
+/** Stored value that cancels an entry whose enqueue had an unknown outcome, so that a delayed enqueue has no effect. */
 const TOMBSTONE = 'given up'
 
-/** 64-bit numbers are text in the JSON of the gateway, bytes are base64. */
+/** In the gateway's JSON, 64-bit numbers are strings and bytes are base64. */
 interface KeyValue {
   readonly key: string
   readonly value?: string
@@ -25,12 +26,12 @@ export interface TransactionReply {
   readonly responses: readonly { readonly response_range?: Range }[]
 }
 
-/** A place with what is needed to wait for its end. */
+/** An entry with the data needed to watch it. `passed` is true once it was marked as granted. */
 export interface StoredEntry extends QueueEntry {
   readonly key: string
   readonly token: bigint
   readonly passed: boolean
-  /** The revision of everything when it was listed. */
+  /** Revision of the store when the entry was listed. */
   readonly listedAt: bigint
 }
 
@@ -39,7 +40,7 @@ function keyOf(queue: string, entry: QueueEntry): string {
   return `${prefixOf(queue)}${entry.id}-${labelOf(entry)}`
 }
 
-/** All places of the queue, in order of arrival. */
+/** Range request for all entries of the queue, in creation order. */
 export function rangeOf(queue: string): object {
   const prefix = prefixOf(queue)
   const end = `${prefix.slice(0, -1)}0`
@@ -62,7 +63,7 @@ export function entriesOf({ kvs = [] }: Range, revision: string): readonly Store
     })
 }
 
-/** Makes the key unless it is there, and lists the queue either way. */
+/** Creates the key if it is absent, and lists the queue in both cases. */
 export function enqueueRequest(queue: string, entry: QueueEntry, lease: string): object {
   const key = base64(keyOf(queue, entry))
   const list = { request_range: rangeOf(queue) }
@@ -73,14 +74,14 @@ export function enqueueRequest(queue: string, entry: QueueEntry, lease: string):
   }
 }
 
-/** Deletes the key; one that is not there yet will not be made any more in this session. */
+/** Deletes the key if it is `certain` to exist; otherwise writes a tombstone, which expires with the lease. */
 export function dequeueRequest(queue: string, entry: QueueEntry, lease: string, certain: boolean): object {
   const key = base64(keyOf(queue, entry))
   if (certain) return { success: [{ request_delete_range: { key } }] }
   return { success: [{ request_put: { key, value: base64(TOMBSTONE), lease } }] }
 }
 
-/** Writes to the key only if it is there. */
+/** Rewrites the key if it exists, which raises its version and fires its watches. */
 export function markGrantedRequest(queue: string, entry: QueueEntry, lease: string): object {
   const key = base64(keyOf(queue, entry))
   return {

@@ -6,7 +6,7 @@ import { PostgresLockSession } from './postgres-session.ts'
 import { lockStatements } from './statements.ts'
 import { Sweeper } from './sweeper.ts'
 
-/** Locks in a table of one PostgreSQL database, over one connection. */
+/** Lock engine for one PostgreSQL database, over one connection. */
 export class PostgresLocks implements LockEngine {
   readonly url: string
   readonly #to: string | PostgresClient
@@ -33,7 +33,7 @@ export class PostgresLocks implements LockEngine {
   }
 
   async close(): Promise<void> {
-    // Of one that could not be opened, whoever asked for a lock has heard.
+    // A failure to open has already been reported to the caller of the lock.
     const engine = await this.#engine?.catch(() => undefined)
     await engine?.close()
   }

@@ -2,7 +2,7 @@ import type { PostgresEngine } from '../../../engines/index.ts'
 import type { RecordStore, VersionedRecord } from '../../core/index.ts'
 import type { LockStatements } from './statements.ts'
 
-/** One row for each record. */
+/** One row of `fenbu_lock_record` per record. */
 export class PostgresRecords implements RecordStore {
   readonly #engine: PostgresEngine
   readonly #statements: LockStatements

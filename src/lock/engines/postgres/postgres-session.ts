@@ -7,23 +7,24 @@ import { PostgresRecords } from './postgres-records.ts'
 import type { LockStatements } from './statements.ts'
 import type { Sweeper } from './sweeper.ts'
 
-/** As the database keeps it. */
+/** An entry as it is stored in the JSON column. `passed` is true once it was marked as granted. */
 interface StoredEntry extends QueueEntry {
   readonly token: string
-  /** When it ends unless it is renewed, ms since 1970 by the clock of the server. */
+  /** Expiry time, in ms since 1970 by the server's clock. */
   readonly ends: number
   readonly passed: boolean
 }
 
 interface Row {
-  /** JSON. */
+  /** The entries, as JSON. */
   readonly places: string
   readonly now?: string
 }
 
 /**
- * Places have a life of their own in the database, which renewals prolong. Tokens are as durable as the rows beside
- * them: what they fence must lie in the same database, so that a replica that takes over has lost both or neither.
+ * The database has no sessions for locks: each entry has an expiry time, which renewals extend. Tokens are only as
+ * durable as the database. The fenced rows must therefore be in the same database, so that a failover loses both or
+ * neither.
  */
 export class PostgresLockSession implements LockSession {
   readonly ttlMs: number
@@ -32,9 +33,12 @@ export class PostgresLockSession implements LockSession {
   readonly #engine: PostgresEngine
   readonly #statements: LockStatements
   readonly #sweeper: Sweeper
-  /** The queues of the own places, from when they are asked for: their life runs while the reply is on its way. */
+  /**
+   * Queue of each own entry. An entry is renewed from the moment it is sent, since its TTL runs before the reply
+   * arrives.
+   */
   readonly #own = new Map<string, string>()
-  /** Those that the server is not known to have. */
+  /** Ids of the entries whose enqueue is not confirmed yet. */
   readonly #enqueueing = new Set<string>()
   #ended: (reason: Error) => void = () => {}
 
@@ -83,7 +87,7 @@ export class PostgresLockSession implements LockSession {
       })
       const entry = entriesOf(row).find((each) => each.id === id)
       if (entry === undefined || (entry.passed && event === 'granted')) wake()
-      // Nobody speaks for the dead.
+      // An entry that expires sends no notification.
       const timer = setTimeout(wake, entry === undefined ? 0 : entry.ends - Number(row!.now))
       return () => {
         clearTimeout(timer)
@@ -111,7 +115,7 @@ export class PostgresLockSession implements LockSession {
     const kept = new Set(rows.flatMap(entriesOf).map(({ id }) => id))
     const lost = ids.find((id) => !kept.has(id) && this.#own.has(id) && !this.#enqueueing.has(id))
     if (lost === undefined) return
-    const reason = lockError('LOCK_LOST', `${this.#engine.url} has no place ${lost} any more`)
+    const reason = lockError('LOCK_LOST', `${this.#engine.url}: the lock entry ${lost} has expired`)
     this.#ended(reason)
     throw reason
   }

@@ -1,22 +1,24 @@
 import { POSTGRES_ON_DISK } from '../../../engines/index.ts'
 
 /**
- * The statements on the lock tables of one schema. Each queue is one row, changed in one step; a place is `{ id, kind, token,
- * ends, passed }`, its times by the clock of the server; that of a semaphore has `permits`, too. Tokens are microseconds since
- * 1970, or one more than the last, so they rise even if the row of an unused lock was swept meanwhile. Every column that is
- * read is text, which the application's type parsers leave alone.
+ * The statements on the lock tables of one schema. Each queue is one row, changed atomically. Its column `places` holds
+ * the entries as `{ id, kind, token, ends, passed }`, plus `permits` for a semaphore; times are by the server's clock.
+ * A token is the time in microseconds since 1970, or the last token plus one, so tokens increase even if an unused row
+ * was swept. Every column is read as text, which the application's type parsers leave alone.
  */
 export interface LockStatements {
   readonly domain: string
-  /** Queue, id, kind, life in ms, permits or null. Returns the places; the own one is the last unless it was there. */
+  /**
+   * Queue, id, kind, TTL in ms, permits or null. Returns the entries; the new one is last unless it already existed.
+   */
   readonly enqueue: string
-  /** Queue. Returns the places and the time of the server. */
+  /** Queue. Returns the entries and the server's time. */
   readonly list: string
   /** Queue, id. */
   readonly dequeue: string
   /** Queue, id. */
   readonly markGranted: string
-  /** Queues, ids, life in ms. Rows are locked in one order, so that two renewals cannot deadlock. */
+  /** Queues, ids, TTL in ms. Rows are locked in one order, so that two renewals cannot deadlock. */
   readonly renew: string
   /** Number of rows. Deletes up to that many unused rows, wherever they are. */
   readonly sweep: string
@@ -30,13 +32,15 @@ export interface LockStatements {
   readonly storeRecord: string
 }
 
-/** One moment for all of a statement: a place that counts as ended does so everywhere in it. */
+/** Constant within a statement, so that an entry counts as expired either everywhere in it or nowhere. */
 const NOW_MS = '(extract(epoch from statement_timestamp()) * 1000)::bigint'
-/** Later than that by what the statement waited for others. */
+/** The actual time, which includes any wait for row locks. */
 const CLOCK_MS = '(extract(epoch from clock_timestamp()) * 1000)::bigint'
 const NOW_US = '(extract(epoch from statement_timestamp()) * 1000000)::bigint'
 
-/** The places of a row, changed by an expression over `place`, without those that the condition leaves out. */
+/**
+ * The row's unexpired entries that meet `condition`, each mapped by `expression`. Both refer to an entry as `place`.
+ */
 function entriesWith(expression: string, condition: string): string {
   return `(select coalesce(jsonb_agg(${expression} order by number), '[]')
   from jsonb_array_elements(queues.places) with ordinality as listed(place, number)
@@ -52,7 +56,7 @@ function newEntry(token: string): string {
 const NEXT_TOKEN = `greatest(queues.token + 1, ${NOW_US})`
 const IS_KNOWN = `${entriesWith('place', "place->>'id' = $2")} <> '[]'`
 
-/** Nobody has entered or left for a day, and no place is alive. A holder that crashed leaves its place behind. */
+/** No enqueue or dequeue for a day, and no live entry. A holder that crashed leaves an expired one behind. */
 const IS_UNUSED = `used_at < now() - interval '1 day' and ${entriesWith('place', 'true')} = '[]'`
 
 /** `schema` is a quoted identifier. */

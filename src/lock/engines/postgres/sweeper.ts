@@ -1,7 +1,7 @@
 import type { PostgresEngine } from '../../../engines/index.ts'
 import type { LockStatements } from './statements.ts'
 
-/** Each entry adds at most one row, and pays for the examination of ten. */
+/** Each enqueue adds at most one row, and pays for the examination of ten. */
 const ENTRIES_PER_SWEEP = 100
 const ROWS_PER_SWEEP = 1_000
 const ROWS_AT_START = 10_000

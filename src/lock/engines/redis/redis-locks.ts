@@ -3,7 +3,7 @@ import { openRedis, type RedisClient, type RedisEngine } from '../../../engines/
 import type { LockEngine, LockSession } from '../../session/lock-session.ts'
 import { RedisLockSession } from './redis-session.ts'
 
-/** Locks in one Redis, over one connection. */
+/** Lock engine for Redis or Valkey. */
 export class RedisLocks implements LockEngine {
   readonly url: string
   readonly #to: string | RedisClient
@@ -22,7 +22,7 @@ export class RedisLocks implements LockEngine {
   }
 
   async close(): Promise<void> {
-    // Of one that could not be opened, whoever asked for a lock has heard.
+    // A failure to open has already been reported to the caller of the lock.
     const engine = await this.#engine?.catch(() => undefined)
     await engine?.close()
   }

@@ -6,17 +6,19 @@ import { renewalLimit } from '../renewal-limit.ts'
 import { DEQUEUE, ENQUEUE, LIST, MARK_GRANTED, RENEW, STATE } from './scripts.ts'
 
 /**
- * Places have a life of their own on the server, which renewals prolong. There are no tokens: a Redis that restarts
- * without its last writes, or a replica that takes over without them, has forgotten who held what and would count anew.
+ * Redis has no sessions: each entry has an expiry time, which renewals extend. There are no fencing tokens, because a
+ * restart or a failover can lose the last writes, and a counter would then repeat values.
  */
 export class RedisLockSession implements LockSession {
   readonly ttlMs: number
   readonly tokenDomain = undefined
   readonly records = undefined
   readonly #engine: RedisEngine
-  /** The own places of each queue, from when they are asked for: their life runs while the reply is on its way. */
+  /**
+   * Own entries by queue. An entry is renewed from the moment it is sent, since its TTL runs before the reply arrives.
+   */
   readonly #own = new Map<string, Set<string>>()
-  /** Those that the server is not known to have. */
+  /** Entries whose enqueue is not confirmed yet. */
   readonly #enqueueing = new Set<string>()
   #ended: (reason: Error) => void = () => {}
 
@@ -53,7 +55,7 @@ export class RedisLockSession implements LockSession {
       })
       const lastsMs = Number(state)
       if (lastsMs === 0 || (lastsMs < 0 && event === 'granted')) wake()
-      // Nobody speaks for the dead.
+      // An entry that expires sends no notification.
       const timer = setTimeout(wake, lastsMs < 0 ? this.ttlMs : lastsMs)
       return () => {
         clearTimeout(timer)
@@ -102,7 +104,7 @@ export class RedisLockSession implements LockSession {
     if (lost === undefined) return
     const reason = lockError(
       'LOCK_LOST',
-      `${this.#engine.url} has no place ${lost} in the queue ${queue} any more`,
+      `${this.#engine.url}: the entry ${lost} in the queue ${queue} has expired`,
     )
     this.#ended(reason)
     throw reason
@@ -113,7 +115,7 @@ export class RedisLockSession implements LockSession {
   }
 }
 
-/** In one slot of a cluster, whatever the name of the lock. */
+/** The hash tag puts the three keys of a queue into one Cluster slot. */
 function keysOf(queue: string): readonly string[] {
   return ['places', 'ends', 'passed'].map((part) => `fenbu:{${queue}}:${part}`)
 }

@@ -1,10 +1,10 @@
 import { type RedisScript, redisScript } from '../../../engines/index.ts'
 
 /**
- * A queue is three keys: the places by number of arrival, the same by when they end (ms since 1970, by the clock of the
- * server), and those that have passed on. The keys go with the last place. Each script drops the places of the dead
- * first; a message on the channel of a place notifies its waiters. The message is only a hint, so an ACL that forbids the
- * channel does not fail the script.
+ * A queue is three keys: `places` (entries by arrival), `ends` (entries by expiry time, in ms since 1970 by the
+ * server's clock) and `passed` (entries marked as granted). The keys expire with the last entry. Each script first
+ * removes expired entries, and notifies waiters on the entry's channel. The message is only a hint, so an ACL that
+ * forbids the channel does not fail the script.
  */
 const NOW = `
 local places, ends, passed = KEYS[1], KEYS[2], KEYS[3]
@@ -25,7 +25,7 @@ for _, dead in ipairs(redis.call('ZRANGEBYSCORE', ends, '-inf', now)) do drop(de
 `
 const BEGIN = `${NOW}${SWEEP}`
 
-/** Arguments: the place, its life in ms. Gives all places in order of arrival. A free lock takes half the commands. */
+/** Arguments: entry, TTL in ms. Returns the queue in FIFO order. An uncontended lock takes a fast path. */
 export const ENQUEUE: RedisScript = redisScript(`${NOW}
 if redis.call('EXISTS', places, ends) == 0 then
   redis.call('ZADD', places, '1', ARGV[1])
@@ -45,7 +45,7 @@ return redis.call('ZRANGE', places, 0, -1)`)
 export const LIST: RedisScript = redisScript(`${BEGIN}
 return redis.call('ZRANGE', places, 0, -1)`)
 
-/** Arguments: a life in ms, places. Gives those that are not there any more. */
+/** Arguments: TTL in ms, entries. Returns the entries that no longer exist. */
 export const RENEW: RedisScript = redisScript(`${BEGIN}
 local gone = {}
 for at = 2, #ARGV do
@@ -55,13 +55,13 @@ end
 keep()
 return gone`)
 
-/** Argument: the place. The only one of a queue has nobody to tell. */
+/** Argument: entry. The only entry of a queue has no waiter to notify. */
 export const DEQUEUE: RedisScript = redisScript(`
 local first = redis.call('ZRANGE', KEYS[1], '0', '1')
 if #first == 1 and first[1] == ARGV[1] then return redis.call('DEL', unpack(KEYS)) end${BEGIN}
 drop(ARGV[1])`)
 
-/** Argument: the place. */
+/** Argument: entry. */
 export const MARK_GRANTED: RedisScript = redisScript(`${BEGIN}
 if redis.call('ZSCORE', places, ARGV[1]) then
   redis.call('SADD', passed, ARGV[1])
@@ -69,7 +69,7 @@ if redis.call('ZSCORE', places, ARGV[1]) then
   keep()
 end`)
 
-/** Argument: the place. Gives how long it lasts unless it is renewed, ms; 0 if it is gone; -1 if it has passed on. */
+/** Argument: entry. Returns its remaining TTL in ms, 0 if it is gone, or -1 if it was marked as granted. */
 export const STATE: RedisScript = redisScript(`${BEGIN}
 if redis.call('SISMEMBER', passed, ARGV[1]) == 1 then return -1 end
 local last = redis.call('ZSCORE', ends, ARGV[1])

@@ -1,25 +1,25 @@
 import { entryOf, labelOf, type QueueEntry } from '../../core/index.ts'
 
-/** A place as it lies in the tree: `<root>/lock%3Asku%2F42/9f86d081884c7d65-exclusive-0000000007`. */
+/** An entry as a znode: `<root>/lock%3Asku%2F42/9f86d081884c7d65-exclusive-0000000007`. */
 export interface NodeEntry extends QueueEntry {
   readonly path: string
-  /** A counter of 32 bits that wraps. */
+  /** The znode's sequence number: 32 bits, wrapping. */
   readonly number: number
 }
 
 const NODE = /^([0-9a-f]{16})-(exclusive|shared|permit\d+)-(-?\d{9,10})$/
 
-/** The folder of a queue; names may hold anything, paths may not. */
+/** Path of the parent znode of a queue. The name is percent-encoded, because paths forbid some characters. */
 export function folderOf(root: string, queue: string): string {
   return `${root}/${encodeURIComponent(queue)}`
 }
 
-/** What the server puts the number behind. */
+/** Path of a new entry, to which the server appends the sequence number. */
 export function nodePrefix(folder: string, entry: QueueEntry): string {
   return `${folder}/${entry.id}-${labelOf(entry)}-`
 }
 
-/** The places in the order in which they were taken; whatever else lies in the folder is none. */
+/** Parses child names into entries in creation order. Other children are ignored. */
 export function entriesOf(folder: string, names: readonly string[]): readonly NodeEntry[] {
   const entries: NodeEntry[] = []
   for (const name of names) {
@@ -27,6 +27,6 @@ export function entriesOf(folder: string, names: readonly string[]): readonly No
     if (id !== undefined)
       entries.push({ ...entryOf(id, label!), path: `${folder}/${name}`, number: Number(number) })
   }
-  // The difference of two counters that wrap says which came first, as long as they are less than half a turn apart.
+  // Serial number arithmetic: correct across a wrap while the numbers are less than 2^31 apart.
   return entries.sort((a, b) => (a.number - b.number) | 0)
 }

@@ -2,11 +2,11 @@ import type { CoordinationClient } from '../../../engines/index.ts'
 import type { EntryEvent } from '../../core/index.ts'
 import { unless } from './unless.ts'
 
-/** Who waits for nodes to go or to change. However many wait for one, the server watches it once. */
+/** Shares one server watch per znode among all local waiters. */
 export class NodeWatches {
   readonly #client: CoordinationClient
   readonly #waiting = new Map<string, Set<() => void>>()
-  /** One function for all: the client keeps a listener once for each node. */
+  /** One listener for all znodes, because the client registers a given listener only once per znode. */
   readonly #onEvent = ({ path }: { readonly path: string }): void => {
     for (const wake of this.#waiting.get(path) ?? []) wake()
   }
@@ -15,7 +15,10 @@ export class NodeWatches {
     this.#client = client
   }
 
-  /** Calls `wake` once the node has gone or, for `passed`, was written to; perhaps earlier. Gives what ends it. */
+  /**
+   * Calls `wake` when the znode is deleted or, for `granted`, written; possibly earlier. Returns a function that stops
+   * it.
+   */
   async watch(path: string, event: EntryEvent, signal: AbortSignal, wake: () => void): Promise<() => void> {
     this.#waiting.set(path, (this.#waiting.get(path) ?? new Set()).add(wake))
     const end = (): void => {
@@ -24,7 +27,7 @@ export class NodeWatches {
       if (waiting?.size === 0) this.#waiting.delete(path)
     }
     try {
-      // `exists` would watch a node that is gone for its return, for ever.
+      // Not `exists`: on a deleted znode it would leave a watch that never fires.
       const node = await unless(
         'COORDINATION_NO_NODE',
         this.#client.get(path, { watch: this.#onEvent, signal }),

@@ -1,6 +1,6 @@
 import { isFenbuError } from '../../../base/index.ts'
 
-/** Undefined if it fails with that code. */
+/** Returns the result of the operation, or undefined if it fails with this code. */
 export async function unless<Result>(code: string, operation: Promise<Result>): Promise<Result | undefined> {
   try {
     return await operation

@@ -5,11 +5,11 @@ import { lockError } from '../../core/index.ts'
 import type { LockEngine, LockSession } from '../../session/lock-session.ts'
 import { ZooKeeperLockSession } from './zookeeper-session.ts'
 
-/** Where the locks lie in the tree. */
+/** Parent znode of all queues. */
 const ROOT = '/fenbu/locks'
 const UUID = /^[0-9a-f-]{36}$/
 
-/** Locks in the tree of ZooKeeper or of a fenbu server. */
+/** Lock engine for ZooKeeper and fenbu servers. */
 export class ZooKeeperLocks implements LockEngine {
   readonly url: string
   readonly #fullUrl: string
@@ -21,7 +21,7 @@ export class ZooKeeperLocks implements LockEngine {
     this.#tls = tls
   }
 
-  /** The session is that of a coordination client with this timeout, which others in this process may share. */
+  /** Uses the session of a coordination client with this timeout, which other modules in the process may share. */
   async open(ttlMs: number): Promise<LockSession> {
     const tls = this.#tls && { tls: this.#tls }
     const engine = await openCoordinationEngine(this.#fullUrl, { sessionTimeoutMs: ttlMs, ...tls })
@@ -42,13 +42,13 @@ export class ZooKeeperLocks implements LockEngine {
 }
 
 /**
- * Chosen by whoever came first to this tree, and gone with it: transactions are numbered anew in a tree that was set up
- * anew, and a token of the former one must not be taken for an early one of this.
+ * Reads or creates the random token domain. A rebuilt ensemble restarts its zxids and gets a new domain, so that its
+ * tokens are never compared with the old ones.
  */
 async function tokenDomain({ client }: ZooKeeperEngine): Promise<string> {
   await client.ensure(ROOT, new TextEncoder().encode(randomUUID()))
   const { data, stat } = await client.get(ROOT)
   const text = new TextDecoder().decode(data)
-  // An operator may have made the node, to give it an ACL.
+  // An operator may have created the znode without data, to set its ACL.
   return UUID.test(text) ? text : `${stat.ctimeMs}-${stat.czxid}`
 }

@@ -3,10 +3,10 @@ import type { RecordStore, VersionedRecord } from '../../core/index.ts'
 import { unless } from './unless.ts'
 
 const ROOT = '/fenbu/records'
-/** As a condition it is none; but ZooKeeper 3.8 gives it to a node that was changed 2³² - 1 times. */
+/** As an expected version, -1 matches anything. But ZooKeeper 3.8 also gives it to a znode after 2³² - 1 writes. */
 const ANY_VERSION = -1
 
-/** One node for each record. */
+/** One znode per record. */
 export class ZooKeeperRecords implements RecordStore {
   readonly #client: CoordinationClient
 
@@ -15,7 +15,7 @@ export class ZooKeeperRecords implements RecordStore {
   }
 
   async load(key: string): Promise<VersionedRecord | undefined> {
-    // This server may not have seen yet what another has confirmed.
+    // This server may lag behind a write that another one has acknowledged.
     await this.#client.sync(pathOf(key))
     const node = await unless('COORDINATION_NO_NODE', this.#client.get(pathOf(key)))
     return node && { text: new TextDecoder().decode(node.data), version: String(node.stat.version) }
@@ -31,7 +31,7 @@ export class ZooKeeperRecords implements RecordStore {
   /** Resolves with the new version. */
   async #replace(path: string, data: Uint8Array, version: number): Promise<string> {
     if (version !== ANY_VERSION) return String((await this.#client.set(path, data, { version })).version)
-    // It was -1 before exactly if it is 0 afterwards.
+    // The version was -1 before the write exactly if it is 0 after it.
     await this.#client.multi([
       { type: 'set', path, data },
       { type: 'check', path, version: 0 },

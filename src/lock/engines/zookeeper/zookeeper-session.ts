@@ -9,14 +9,17 @@ import { unless } from './unless.ts'
 import { ZooKeeperRecords } from './zookeeper-records.ts'
 
 const EMPTY: Uint8Array = new Uint8Array(0)
-/** The server removes folders that are empty; more in a row means that something else deletes them. */
+/**
+ * Attempts to create the parent. The server removes empty containers; more losses in a row mean that something else
+ * deletes them.
+ */
 const FOLDERS_MAX = 5
-/** A renewal that gets no answer must end while there is time for another. */
+/** A renewal times out after a third of the TTL, which leaves time to retry it. */
 const RENEWALS_PER_TTL = 3
 
 /**
- * Places are ephemeral sequential nodes in the folder of their queue: they go with the session of the client. The
- * transaction that creates a node has a number that never comes again, so that is its token.
+ * The standard ZooKeeper lock recipe: entries are ephemeral sequential znodes under the container znode of their queue.
+ * A znode's `czxid` is its fencing token.
  */
 export class ZooKeeperLockSession implements LockSession {
   readonly tokenDomain: string
@@ -25,7 +28,7 @@ export class ZooKeeperLockSession implements LockSession {
   readonly #root: string
   readonly #id: bigint
   readonly #watches: NodeWatches
-  /** Paths of the own places; undefined while nobody knows whether the node was created. */
+  /** Path of each own entry; undefined while the outcome of its creation is unknown. */
   readonly #own = new Map<string, string | undefined>()
   #ttlMs: number
   #ended: (reason: Error) => void = () => {}
@@ -46,8 +49,8 @@ export class ZooKeeperLockSession implements LockSession {
   }
 
   /**
-   * Each server brings the time-out that is asked for into limits of its own. The shortest counts: a new leader of ZooKeeper
-   * knows only the one that the session began with.
+   * The shortest timeout granted so far. Each server clamps the requested timeout to its own limits, and a new
+   * ZooKeeper leader knows only the one that the session started with.
    */
   get ttlMs(): number {
     const { session } = this.#engine.client
@@ -102,7 +105,7 @@ export class ZooKeeperLockSession implements LockSession {
 
   async renew(): Promise<void> {
     await this.#client().exists(this.#root, { timeoutMs: Math.ceil(this.ttlMs / RENEWALS_PER_TTL) })
-    // The answer is worth nothing if it came to a later session.
+    // Throws if the reply belongs to a later session.
     this.#client()
   }
 
@@ -122,18 +125,18 @@ export class ZooKeeperLockSession implements LockSession {
   async close(): Promise<void> {
     const paths = [...this.#own.values()].filter((path) => path !== undefined)
     this.#own.clear()
-    // The session may go on for others; if it ends now, its nodes go with it.
+    // The session may be shared and stay open, so its znodes are deleted explicitly.
     if (this.#isAlive) await Promise.allSettled(paths.map((path) => this.#client().delete(path)))
     await this.#engine.close()
   }
 
-  /** Both requests leave together. Undefined: there is no folder. */
+  /** Pipelines the create and the listing. Returns undefined if the parent does not exist. */
   async #create(folder: string, entry: QueueEntry): Promise<Enqueued | undefined> {
     const client = this.#client()
     this.#own.set(entry.id, undefined)
     const creating = client.create(nodePrefix(folder, entry), EMPTY, { mode: 'ephemeral-sequential' })
-    // Behind the creations of all who enter at this moment: a fenbu server holds back a write that has many reads in front
-    // of it, which costs another sync.
+    // Deferred behind all creates of this tick: a fenbu server delays a write that has many reads ahead of it, which
+    // costs another fsync.
     const listing = Promise.resolve().then(() => client.children(folder))
     const [created, listed] = await Promise.allSettled([creating, listing])
     if (created.status === 'rejected') {
@@ -147,24 +150,24 @@ export class ZooKeeperLockSession implements LockSession {
     return { entries: entriesOf(folder, children), token: created.value.stat.czxid }
   }
 
-  /** The server removes it some time after its last place. */
+  /** Creates a container znode, which the server removes some time after its last child. */
   async #createFolder(folder: string): Promise<void> {
     const creating = this.#client().create(folder, EMPTY, { mode: 'container' })
     try {
       await unless('COORDINATION_NODE_EXISTS', creating)
     } catch (cause) {
       if (!isFenbuError(cause, 'COORDINATION_NO_NODE')) throw cause
-      // Somebody deleted all of it, and with it the name of the space that tokens rise in: begin anew.
+      // The root was deleted, and the token domain with it. A new session creates both again.
       const reason = lockError('LOCK_LOST', `${this.#engine.url}: ${this.#root} was deleted`, { cause })
       this.#ended(reason)
       throw reason
     }
   }
 
-  /** A place whose creation was not answered, if there is one. */
+  /** Looks for an entry whose create got no reply. */
   async #find(folder: string, id: string): Promise<Enqueued | undefined> {
     const client = this.#client()
-    // The connection may lead to another server now, which has not seen it yet.
+    // The client may have reconnected to a server that has not applied the create yet.
     await client.sync(folder)
     const listed = await unless('COORDINATION_NO_NODE', client.children(folder))
     const entries = entriesOf(folder, listed?.children ?? [])
@@ -179,13 +182,16 @@ export class ZooKeeperLockSession implements LockSession {
     return this.#engine.client.session?.id === this.#id
   }
 
-  /** For calls of this session: made at once, they are sent in it or not at all. */
+  /**
+   * Returns the client, or throws if its session has changed. A call made at once is sent in this session or not at
+   * all.
+   */
   #client(): CoordinationClient {
     if (!this.#isAlive) throw this.#expiredError()
     return this.#engine.client
   }
 
   #expiredError(): Error {
-    return lockError('LOCK_LOST', `${this.#engine.url}: the session 0x${this.#id.toString(16)} is over`)
+    return lockError('LOCK_LOST', `${this.#engine.url}: the session 0x${this.#id.toString(16)} has expired`)
   }
 }
