@@ -135,7 +135,7 @@ describe('fenbu server', () => {
   it('names a data folder that cannot be made, and why', async () => {
     const { exitCode, stderr } = await fenbu('server', '--port', '0', '--data', 'package.json/data')
     expect(exitCode).toBe(EXIT.FAILED)
-    expect(stderr).toMatch(/package\.json\/data cannot be made: a part of the path is a file/)
+    expect(stderr).toMatch(/package\.json\/data cannot be created: a part of the path is a file/)
     expect(stderr).toContain('SERVER_DATA_UNUSABLE')
   })
 

@@ -82,7 +82,7 @@ describe('servers without data', () => {
     })
   })
 
-  test('join a cluster that took them in later, and are told the members by it', () => {
+  test('join a running cluster that has added them, and learn the members from it', () => {
     const groups = [groupOf({ id: 'id of a:1', address: 'a:1' })]
     expect(
       decideBootstrap(newServer('a:1'), answersOf(report('b:1', { clusterId: CLUSTER, groups }))),
@@ -99,7 +99,7 @@ describe('servers without data', () => {
     )
     expect(verdict).toEqual({
       waiting: [
-        expect.stringMatching(/member lost at a:1.*never votes.*cluster remove lost.*cluster add a:1/),
+        expect.stringMatching(/member lost at a:1.*cannot act as that member.*cluster remove lost.*cluster add a:1/),
       ],
     })
   })

@@ -58,7 +58,7 @@ const remove = ({ address }: Member, node: string): Promise<unknown> =>
 const status = ({ address }: Member) =>
   fenbu('cluster', 'status', '--server', address, '--timeout-ms', `${TIMEOUT_MS}`)
 
-test('a server that has not heard of the last newcomer removes nobody but whom it is told to', async () => {
+test('a server that has not yet seen the newest member removes only the requested one', async () => {
   const others = [await started('b'), await started('c')]
   const newcomer = await started('d')
   const group = groupWith(others)
@@ -98,7 +98,7 @@ test('a change that may have been made stays unknown, whatever is refused after 
   await expect(remove(await started('a', groupWith([DEAD]), failing), DEAD.id)).rejects.toMatchObject(unknown)
 })
 
-test('the status in the middle of a change has each member once, and lets nobody follow who cannot', async () => {
+test('the status during a change lists each member once, and shows no unreachable one as a follower', async () => {
   const { stdout } = await status(
     await started('a', groupWith([DEAD], [DEAD, { ...DEAD, id: 'b' as NodeId }])),
   )

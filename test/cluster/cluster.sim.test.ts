@@ -21,7 +21,7 @@ const SHARES: Readonly<Record<string, number>> = {
   'snapshot installed': 0.05,
 }
 
-test('whatever befalls three servers, nothing acknowledged is lost, and the map is linearizable', async () => {
+test('under random faults, three servers lose nothing acknowledged, and the map is linearizable', async () => {
   const shares = new Map<string, number>()
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++)
     for (const what of await ran(seed, runChaos(seed, ['a', 'b', 'c'])))

@@ -31,7 +31,7 @@ test('a node whose state two others do not share must stop; the two need not', (
   expect(sound.judged()).toBeUndefined()
 })
 
-test('of two nodes that differ both stop: nobody knows who is right', () => {
+test('two nodes that differ both stop, because neither is a majority', () => {
   const { digests, judged } = comparison()
   digests.own(512, 1)
   digests.received('b', 512, 2)

@@ -5,7 +5,7 @@ import { encodeGroupFrame } from '../../src/cluster/peers/group/group-frames.ts'
 import { networkPeers, type Peers } from '../../src/cluster/peers/index.ts'
 import type { Message, NodeId, WriteId } from '../../src/consensus/index.ts'
 
-test('a claim leaves when the write is durable that it rests on, in its order among others, and not before', () => {
+test('an acknowledgement is sent in order, and only once its write is durable', () => {
   const sent: string[] = []
   const group = {
     members: () => undefined,

@@ -17,13 +17,13 @@ function hello(bootId: string, written: number, kind = 0): PeerFrameOf<'hello'> 
   return { type: 'hello', ...versions, ...who, kind, bootId, written, nonce: new Uint8Array(0) }
 }
 
-test('a running node is not taken for one that lost data when its hello is overtaken by its sign of life', () => {
+test('a running node is not suspected of data loss when its ping overtakes its hello', () => {
   const self = { clusterId: 'c', nodeId: 'self' as NodeId, incarnation: '1' }
   const known = new KnownNodes(self, 'own life', new VirtualTime().clock, 1_000)
   known.admit(hello('first', 67), CLOSED)
   known.recordWritten('a', 68)
   expect(() => known.admit(hello('first', 67, 1), CLOSED)).not.toThrow()
-  // And what was heard is not forgotten by that.
+  // The higher count is retained.
   expect(() => known.admit(hello('second', 67), CLOSED)).toThrow(
     expect.objectContaining({ code: 'CLUSTER_DATA_OLDER' }),
   )

@@ -1,7 +1,7 @@
 import { isFenbuError, type Random } from '../../src/base/index.ts'
 import { below, chance, type HistoryClient, pick } from '../../src/sim/index.ts'
 
-/** Whoever can be asked to change and read a map: a client of real servers, or a server in virtual time. */
+/** Access to a map: a client of real servers, or a server in virtual time. */
 export interface MapClient {
   get(key: string): Promise<{ readonly value: Uint8Array; readonly version: number } | undefined>
   put(key: string, value: Uint8Array, ifVersion?: number): Promise<Change>

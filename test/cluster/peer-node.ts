@@ -28,7 +28,7 @@ export interface PeerNodeOptions {
   readonly peers?: PeerOptions
 }
 
-/** A node that writes down what it hears, on loopback; the end of the test closes it. */
+/** A node on loopback that records what it receives. It is closed at the end of the test. */
 export class PeerNode {
   readonly peers: Peers
   readonly group: PeerGroup
@@ -57,7 +57,7 @@ export class PeerNode {
         this.#reached.emit(peer)
       },
       lost: (peer) => void this.events.push(`lost ${peer}`),
-      disconnected: (peer) => void this.received.push(`${peer} fell silent`),
+      disconnected: (peer) => void this.received.push(`${peer} disconnected`),
     })
   }
 
@@ -68,7 +68,7 @@ export class PeerNode {
       world: { ...nodeDialWorld, random: nodeRandom },
       identity: { clusterId, nodeId: id as NodeId, incarnation },
       credentials,
-      // Members of these tests know each other: nobody has to answer a stranger.
+      // All nodes of these tests know each other, so none connects back to a non-member.
       address: '',
       written,
       onProblem: (_peer, reason) => void observed.problems.push(reason),

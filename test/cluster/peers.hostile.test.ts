@@ -75,9 +75,9 @@ hostilePeers({
   codes: { huge: 'HOST_FRAME_TOO_LARGE', nonsense: 'HOST_FRAME_INVALID' },
 })
 
-it('a stranger with another state than the members is no reason for a node to stop', async () => {
-  const [attacked, honest, stranger] = await Promise.all(
-    ['attacked', 'honest', 'stranger'].map((id) => PeerNode.open(id)),
+it('a non-member with a different digest does not stop a node', async () => {
+  const [attacked, honest, outsider] = await Promise.all(
+    ['attacked', 'honest', 'outsider'].map((id) => PeerNode.open(id)),
   )
   const time = new VirtualTime()
   const replica = networkPeers(attacked!.peers, {
@@ -97,13 +97,13 @@ it('a stranger with another state than the members is no reason for a node to st
     hosts.members([attacked!.member])
     await expect.poll(() => speaker.events).toContain('reachable attacked')
     hosts.send(attacked!.member.id, encodeGroupFrame({ type: 'digest', index: 512, digest: 2 }))
-    // Answered after the digest was heard.
+    // Answered after the digest was received.
     await new Promise((resolve) => speaker.group.request(attacked!.member.id, bytes('?'), resolve))
     time.after(60_000, () => undefined)
     time.runNext()
     return replica.divergence()
   }
-  expect(await verdictAfter(stranger!)).toBeUndefined()
+  expect(await verdictAfter(outsider!)).toBeUndefined()
   expect(await verdictAfter(honest!)).toContain('honest')
 })
 
@@ -147,17 +147,19 @@ it('a visitor who names address after address does not make a node connect to al
   })
   await once(silent, 'listening')
   const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`
-  const door = `127.0.0.1:${listener.address.port}`
-  const wishes = Array.from({ length: 40 }, () => askServer(door, { ask: 'add', address }))
-  await expect(Promise.any(wishes.map((wish) => wish.then(() => '', String)))).resolves.toContain('under way')
-  await Promise.allSettled(wishes)
-  expect(met).toBeLessThan(wishes.length)
+  const adminAddress = `127.0.0.1:${listener.address.port}`
+  const requests = Array.from({ length: 40 }, () => askServer(adminAddress, { ask: 'add', address }))
+  await expect(Promise.any(requests.map((request) => request.then(() => '', String)))).resolves.toContain(
+    'in progress',
+  )
+  await Promise.allSettled(requests)
+  expect(met).toBeLessThan(requests.length)
 })
 
 const credentials = { secret: 'a secret of enough letters' }
 const DATA_OLDER: PeerFrame = { type: 'refusal', code: 'CLUSTER_DATA_OLDER', message: 'stop' }
 
-it('whoever has the port of a dead member, and not the secret, cannot tell a node to stop', async () => {
+it('an impostor on the port of a dead member, without the secret, cannot stop a node', async () => {
   const node = await callerOfImpostor((socket) =>
     socket.once('data', () => socket.write(frameOf(DATA_OLDER))),
   )

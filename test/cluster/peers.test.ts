@@ -40,18 +40,18 @@ test('members over TLS know each other by a name in the certificate, which no cl
       credentials: { tls: { ...tls, serverName: 'localhost' }, certificateName },
       listener: { tls: { ...tls, requireClientCertificate: true } },
     })
-  const [a, b, stranger] = [
+  const [a, b, outsider] = [
     await open('a', 'localhost'),
     await open('b', 'localhost'),
     await open('c', 'nobody'),
   ]
   await pair(a, b)
-  stranger.group.members([a.member])
-  a.group.members([a.member, b.member, stranger.member])
+  outsider.group.members([a.member])
+  a.group.members([a.member, b.member, outsider.member])
   await expect.poll(() => a.problems.map(({ code }) => code)).toContain('CLUSTER_UNAUTHENTICATED')
 })
 
-test('a node is refused, and told why, that does not know the secret or belongs elsewhere', async () => {
+test('a node with the wrong secret or cluster id is refused with the reason', async () => {
   const host = await PeerNode.open('host', { credentials: SECRET })
   const refused = async (id: string, options: Parameters<typeof PeerNode.open>[1]) => {
     const node = await PeerNode.open(id, { credentials: SECRET, ...options })
@@ -90,7 +90,7 @@ test('a second node under the identity of a living one is refused, and let in on
   await expect.poll(() => copy.events).toContain('reachable host')
 })
 
-test('a node that comes back with less on its disk than it had is told to stop', async () => {
+test('a node that restarts with older data is ordered to stop', async () => {
   const host = await PeerNode.open('host')
   const shown: number[] = []
   let written = 10
@@ -104,7 +104,7 @@ test('a node that comes back with less on its disk than it had is told to stop',
   await expect.poll(() => before.events).toContain('reachable host')
   written = 30
   await expect.poll(() => shown).toContain(30)
-  // Heard after the sign of life that came with it.
+  // Received after the ping that preceded it.
   await ask(before, host, 'did you hear?')
   await before.close()
   const older = await PeerNode.open('a', { written: () => 20 })
@@ -115,7 +115,7 @@ test('a node that comes back with less on its disk than it had is told to stop',
   await expect.poll(() => whole.events).toContain('reachable host')
 })
 
-test('a removed node is refused for ever, one that nobody spoke of is let in', async () => {
+test('a removed node is refused permanently, and an unknown one is admitted', async () => {
   const [host, a, newcomer] = [
     await PeerNode.open('host'),
     await PeerNode.open('a'),
@@ -129,7 +129,7 @@ test('a removed node is refused for ever, one that nobody spoke of is let in', a
   await expect.poll(() => newcomer.events).toEqual(['reachable host'])
 })
 
-test('a node that leaves a group takes nobody in it for removed', async () => {
+test('a node that closes a group does not treat its members as removed', async () => {
   const [host, a] = [await PeerNode.open('host'), await PeerNode.open('a')]
   host.group.members([host.member, a.member])
   host.group.close()
@@ -137,18 +137,18 @@ test('a node that leaves a group takes nobody in it for removed', async () => {
   await expect.poll(() => a.events).toContain('reachable host')
 })
 
-test('whoever answers at the address of a member and is another node is not taken for it', async () => {
+test('a different node at the address of a member is not accepted as that member', async () => {
   const [a, b] = [await PeerNode.open('a'), await PeerNode.open('b')]
   a.group.members([a.member, { ...b.member, id: 'lost' as typeof b.member.id }])
   await expect
     .poll(() => a.problems[0])
     .toMatchObject({
       code: 'CLUSTER_NODE_REPLACED',
-      message: expect.stringMatching(/address of node lost, and node b answers there/),
+      message: expect.stringMatching(/address of node lost, but node b answers there/),
     })
 })
 
-test('a peer that comes back is connected again, and what waited for an answer is told that none will come', async () => {
+test('a restarted peer is reconnected, and pending requests end without an answer', async () => {
   const [a, b] = [await PeerNode.open('a'), await PeerNode.open('b')]
   await pair(a, b)
   const { port } = b.listener.address
@@ -172,7 +172,7 @@ test('a peer that is gone is said to have fallen silent behind the last thing it
   await pair(a, b)
   for (let i = 0; i < 3; i++) a.group.send(b.member.id, bytes(`${i}`))
   await a.close()
-  await expect.poll(() => b.received).toEqual(['a: 0', 'a: 1', 'a: 2', 'a fell silent'])
+  await expect.poll(() => b.received).toEqual(['a: 0', 'a: 1', 'a: 2', 'a disconnected'])
 })
 
 test('what a slow peer has no room for is dropped and counted, never piled up', async () => {

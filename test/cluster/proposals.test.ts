@@ -57,7 +57,7 @@ test('a change that the leader committed ends once it is applied here', () => {
   expect(ends).toEqual([{ type: 'committed', index: 12 }])
 })
 
-/** A leader, and what a member has heard of the entries that it asked for. */
+/** A leader, and the acknowledgements that a follower has received for its proposals. */
 function askedByMember(count: number) {
   const leader = node('a')
   for (let i = 0; i < count; i++) leader.proposals.askForPeer({ ...wish, epoch: 3 }, leader.ended)
@@ -66,7 +66,7 @@ function askedByMember(count: number) {
   return { ...leader, commit, heard: () => leader.ends.map(({ type }) => type) }
 }
 
-test('a member hears at the next tick, and once, of all its entries that were committed', () => {
+test('committed proposals of a follower are acknowledged together, at the next tick', () => {
   const { commit, heard, pass } = askedByMember(2)
   commit(1)
   commit(2)
@@ -76,14 +76,14 @@ test('a member hears at the next tick, and once, of all its entries that were co
   expect(heard()).toEqual(['committed', 'committed'])
 })
 
-test('a member hears at once of an entry that was refused, behind those that went well', () => {
+test('a rejected proposal is answered at once, after the committed ones', () => {
   const { proposals, commit, heard } = askedByMember(2)
   commit(1)
   proposals.end(2 as RequestId, { type: 'rejected', reason: 'no room' })
   expect(heard()).toEqual(['committed', 'rejected'])
 })
 
-test('a member hears at once that what it told was heard: no entry says so', () => {
+test('a report is acknowledged at once, because no entry confirms it', () => {
   const { proposals, ended, ends } = node('a')
   proposals.askForPeer({ ...wish, type: 'report', epoch: 3 }, ended)
   expect(ends).toEqual([{ type: 'committed', index: 10 }])
@@ -108,7 +108,7 @@ test('without a leader nothing is asked', () => {
   expect(asked).toEqual([])
 })
 
-test('a leader takes no request of an earlier epoch: whoever asked has given it up', () => {
+test('a leader rejects a request of an earlier epoch, which its sender has abandoned', () => {
   const { proposals, ended, ends, proposed } = node('a', 5)
   proposals.askHere({ ...wish, epoch: 4 }, ended)
   expect([ends[0]?.type, proposed]).toEqual(['rejected', []])
@@ -116,7 +116,7 @@ test('a leader takes no request of an earlier epoch: whoever asked has given it 
   expect(proposed).toHaveLength(1)
 })
 
-test('a change whose answer is lost is over when a later leader has begun', () => {
+test('a proposal whose response is lost is final once a later leader has begun', () => {
   const { proposals, asked, ends, ended, pass } = node('b')
   proposals.ask(wish, ended)
   asked[0]!({ type: 'unknown', reason: 'the connection broke' })

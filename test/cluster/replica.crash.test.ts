@@ -25,7 +25,7 @@ afterEach(() => {
   for (const folder of folders.splice(0)) rmSync(folder, { recursive: true })
 })
 
-/** What one node promised over all its lives, and what they met. */
+/** The writes that one node acknowledged over all its restarts, and the faults that occurred. */
 class Node {
   readonly folder: string
   readonly random: ReturnType<typeof seededRandom>

@@ -39,7 +39,7 @@ describe('a replica', () => {
     expect(applied.length).toBeGreaterThan(1)
   })
 
-  test('starts again from its snapshot and the entries after it, and lets go of the ones before', async () => {
+  test('restarts from its snapshot and the entries after it, and truncates the earlier ones', async () => {
     const run = new ReplicaRun(1)
     const first = await run.open({ snapshotAfterEntries: 10 })
     for (let i = 0; i < 25; i++) await run.until(first.replica.propose(bytes(`entry ${i}`)))
@@ -76,7 +76,7 @@ describe('a replica', () => {
     })
   })
 
-  test('ends what is under way when it is closed, and takes nothing after', async () => {
+  test('finishes the writes in flight when it is closed, and accepts none afterwards', async () => {
     const run = new ReplicaRun(1)
     const { replica, applied } = await run.open()
     const last = replica.propose(bytes('a'))
@@ -87,7 +87,7 @@ describe('a replica', () => {
     await expect(replica.readBarrier()).rejects.toMatchObject({ code: 'CLUSTER_CLOSED' })
   })
 
-  test('stops when the disk fails: what was under way is unknown, what comes later did not happen', async () => {
+  test('stops when the disk fails: writes in flight are unknown, and later ones are not executed', async () => {
     const run = new ReplicaRun(1)
     const { replica, failures } = await run.open()
     await run.until(replica.propose(bytes('a')))
@@ -114,11 +114,11 @@ describe('a replica', () => {
         const acknowledged: string[] = []
         const refused: string[] = []
         let number = 0
-        let underWay = 0
+        let inFlight = 0
         const burst = (count: number): void => {
           for (let i = 0; i < count; i++) {
             const text = `${number++}`.padEnd(700, '.')
-            underWay++
+            inFlight++
             replica
               .propose(bytes(text))
               .then(
@@ -128,7 +128,7 @@ describe('a replica', () => {
                   refused.push(text)
                 },
               )
-              .finally(() => underWay--)
+              .finally(() => inFlight--)
           }
         }
         run.leaveFree(left)
@@ -140,7 +140,7 @@ describe('a replica', () => {
         expect(refused.length, 'the disk was full').toBeGreaterThan(0)
         run.disk.place('ballast', new Uint8Array(0))
         await run.idle(5000)
-        expect(underWay).toBe(0)
+        expect(inFlight).toBe(0)
         burst(1)
         await run.idle(1000)
         expect(acknowledged).toContain(`${number - 1}`.padEnd(700, '.'))

@@ -42,13 +42,13 @@ export class ReplicaRun {
   }
 
   async until<Result>(work: Promise<Result>, maxEvents = 50_000): Promise<Result> {
-    let isOver = false
+    let isFinished = false
     const note = (): void => {
-      isOver = true
+      isFinished = true
     }
     work.then(note, note)
-    await this.time.run(settle, maxEvents, () => isOver)
-    if (!isOver) throw new Error(`seed ${this.seed}: not over after ${maxEvents} events`)
+    await this.time.run(settle, maxEvents, () => isFinished)
+    if (!isFinished) throw new Error(`seed ${this.seed}: not over after ${maxEvents} events`)
     return work
   }
 

@@ -17,15 +17,15 @@ test('a state that is not what its snapshot was taken of is refused, though ever
   const time = new VirtualTime()
   const disk = new VirtualDisk(time, seededRandom('disk'), { capacityBytes: 2 ** 28 })
   const until = async <Result>(work: Promise<Result>): Promise<Result> => {
-    let isOver = false
+    let isFinished = false
     const note = (): void => {
-      isOver = true
+      isFinished = true
     }
     work.then(note, note)
     await time.run(
       () => new Promise((resolve) => setImmediate(resolve)),
       50_000,
-      () => isOver,
+      () => isFinished,
     )
     return work
   }

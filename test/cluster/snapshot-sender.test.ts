@@ -22,7 +22,7 @@ test('a snapshot is offered again to a server that did not answer, as one that h
     (_to, frame, answered) => {
       asked.push(frame.type)
       const wanted = (offset: number): GroupFrame => ({ type: 'wanted', offset })
-      // The first offer is taken, and nobody answers it.
+      // The first offer is sent but never answered.
       if (asked.length > 1) time.after(1, () => answered(wanted(frame.type === 'part' ? BYTES : 0)))
       return true
     },

@@ -81,7 +81,7 @@ test('between requests a slice is no longer than they have earned, and a whole o
 
 test.each<[string, (snapshot: LargeSnapshot) => unknown]>([
   ['the next one is due', (snapshot) => snapshot.apply(64 * MIB)],
-  ['somebody waits for its end', ({ snapshotter }) => snapshotter.idle()],
+  ['a caller waits for it', ({ snapshotter }) => snapshotter.idle()],
   ['the replica has failed', ({ snapshotter }) => snapshotter.stop(new Error('failed'))],
   ['the log has no room', (snapshot) => Object.assign(snapshot, { isLogFull: true }).snapshotter.retry()],
 ])('a snapshot rests no more once %s', async (_, happen) => {

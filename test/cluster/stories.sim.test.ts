@@ -69,7 +69,7 @@ describe('a cluster of three', () => {
     expect((await cluster.settled(reading)).entry?.version).toBe(1)
   })
 
-  test('sends a reader away after a while who has seen more than it will hear of, so that he asks another', async () => {
+  test('rejects a read after a while if the client has seen a later index, so that it tries another server', async () => {
     const cluster = await started(['a', 'b', 'c'])
     const reader = follower(cluster)
     cluster.isolate(reader)
@@ -81,7 +81,7 @@ describe('a cluster of three', () => {
     })
   })
 
-  test('hands over the lead before its leader stops, so that nobody has to miss it first', async () => {
+  test('transfers the leadership before its leader stops, so that no election timeout is needed', async () => {
     const cluster = await started(['a', 'b', 'c'])
     const leader = cluster.leader!
     const before = cluster.time.nowMs
@@ -110,7 +110,7 @@ describe('a cluster of three', () => {
     const cluster = await started(['a', 'b', 'c'])
     const leader = cluster.leader!
     const asked = follower(cluster)
-    // The leader hears of it, and nobody hears from the leader any more.
+    // The leader receives it, but its own messages are dropped.
     for (const node of cluster.nodes) if (node !== leader) cluster.cut(leader, node)
     await expect(cluster.settled(put(asked, 'key', 'lost'))).rejects.toMatchObject({
       outcome: 'not-executed',
@@ -140,7 +140,7 @@ describe('a cluster of three', () => {
     expect([...outcomes].sort()).toEqual(['executed', 'not-executed'])
   })
 
-  test('refuses changes without a majority, and serves what it has to whoever asks for no more', async () => {
+  test('rejects writes without a majority, and still serves local reads', async () => {
     const cluster = await started(['a', 'b', 'c'])
     await cluster.settled(put(cluster.leader!, 'key', 'old'))
     await cluster.run(200)
@@ -186,7 +186,7 @@ describe('a server that was away', () => {
     expect(cluster.problems).toEqual([])
   })
 
-  test('is told to stop if its disk has forgotten what it had written', async () => {
+  test('is ordered to stop if its disk has lost writes', async () => {
     const cluster = await started(['a', 'b', 'c'])
     const node = follower(cluster)
     node.kill(false)
@@ -290,13 +290,13 @@ test('a node that knows the secret and is no member can neither propose nor send
   const cluster = await started(['a', 'b', 'c'])
   const { member, map } = cluster.leader!
   const { epoch, lastIndex } = map!.status()
-  const stranger = cluster.newcomer('stranger', 'x')
-  stranger.start()
-  await cluster.until(() => stranger.map !== undefined)
-  await cluster.settled(stranger.map!.close())
-  const way = stranger.peers!.group('kv hosts', { message: () => undefined, request: () => undefined })
+  const outsider = cluster.newcomer('outsider', 'x')
+  outsider.start()
+  await cluster.until(() => outsider.map !== undefined)
+  await cluster.settled(outsider.map!.close())
+  const way = outsider.peers!.group('kv hosts', { message: () => undefined, request: () => undefined })
   way.members([member])
-  await cluster.until(() => stranger.peers!.status()[0]!.connected)
+  await cluster.until(() => outsider.peers!.status()[0]!.connected)
   for (const frame of [
     { type: 'propose', epoch, data: Uint8Array.of(1) },
     { type: 'part', offset: 0, bytes: Uint8Array.of(1) },
@@ -306,9 +306,12 @@ test('a node that knows the secret and is no member can neither propose nor send
         way.request(member.id, encodeGroupFrame(frame), resolve),
       ),
     )
-    expect(decodeGroupFrame(answer!)).toMatchObject({ reason: expect.stringContaining('x is no member') })
+    expect(decodeGroupFrame(answer!)).toMatchObject({ reason: expect.stringContaining('x is not a member') })
   }
-  expect([map!.replica.ignored.get('request of a stranger'), map!.status().lastIndex]).toEqual([2, lastIndex])
+  expect([map!.replica.ignored.get('request from a non-member'), map!.status().lastIndex]).toEqual([
+    2,
+    lastIndex,
+  ])
 })
 
 test('a server that was away follows a leader that joined meanwhile, and takes its snapshot', async () => {

@@ -315,7 +315,7 @@ export function describeBehaviour(engineName: string, startEngine: () => Promise
       expect([created.count, listed.count, changed.count, deleted.count]).toEqual([1, 1, 1, 1])
     })
 
-    it('tells of a change before any reply that shows it, also of its own', async () => {
+    it('delivers an event before any reply that shows the change, also for its own writes', async () => {
       const path = await root()
       const order: string[] = []
       await client.get(path, { watch: () => order.push('event') })
@@ -361,7 +361,7 @@ export function describeBehaviour(engineName: string, startEngine: () => Promise
       expect(states).toEqual([])
     })
 
-    it('tells of every change of a node and its list of children, until that is closed', async () => {
+    it('delivers every change of a node and its list of children, until the watch is closed', async () => {
       const path = await root()
       const node = `${path}/node`
       const changes = await client.watch(node)
@@ -384,7 +384,7 @@ export function describeBehaviour(engineName: string, startEngine: () => Promise
       await changes.close()
     })
 
-    it('tells of everything below a node, by their paths under the chroot', async () => {
+    it('delivers every change below a node, with paths relative to the chroot', async () => {
       const path = await root()
       const inner = open({}, path)
       const [told, onlyBelow] = [[] as Change[], await inner.watch('/a', { recursive: true })]
@@ -609,7 +609,7 @@ export function describeBehaviour(engineName: string, startEngine: () => Promise
       expect(await failure(client.setAcl(path, []))).toMatchObject({ code: 'OPTION_INVALID' })
     })
 
-    it('is told of credentials that it does not know, and the client goes on without them', async () => {
+    it('rejects unknown credentials, and the client continues without them', async () => {
       const unknown = { scheme: 'nonsense', secret: 'alice:s3cret' }
       const refused = await failure(open({ credentials: [unknown] }).ready({ timeoutMs: 60_000 }))
       expect(refused).toMatchObject({ code: 'COORDINATION_AUTH_FAILED', outcome: 'not-executed' })
@@ -681,7 +681,7 @@ export function describeBehaviour(engineName: string, startEngine: () => Promise
       })
     })
 
-    it('goes on with its session after the server was away: ephemerals stay, watches tell what was missed', async () => {
+    it('resumes its session after a server restart: ephemerals stay, and watches report missed changes', async () => {
       const path = await root()
       const states: string[] = []
       client.onState((state) => states.push(state))

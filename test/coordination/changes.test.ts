@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { CHANGES_MAX, type Change, Changes } from '../../src/coordination/core/operations/changes.ts'
 
-it('changes that nobody reads are kept up to a bound, and then become one that says so', async () => {
+it('unread changes are buffered up to a limit, and then become one missed event', async () => {
   const changes = new Changes('/a', () => {})
   for (let i = 0; i <= CHANGES_MAX; i++) changes.push({ type: 'created', path: `/a/${i}` })
   changes.push({ type: 'deleted', path: '/a/0' })

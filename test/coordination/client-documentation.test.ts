@@ -11,7 +11,7 @@ import { OPERATION_METHODS } from '../../src/coordination/client/index.ts'
 const REPOSITORY = fileURLToPath(new URL('../..', import.meta.url))
 const COMPILER = join(dirname(createRequire(import.meta.url).resolve('typescript/package.json')), 'bin/tsc')
 
-// The methods come out of the table of operations by types: whoever writes a program must not notice.
+// The methods are derived from the operation table by types, and must still show their documentation.
 it('an editor shows what each method of the client does, from the declarations of the package', async () => {
   const lines = OPERATION_METHODS.map((name) => `client.${name}`)
   const program = [

@@ -60,7 +60,7 @@ describe('a client that meets a server which', () => {
     expect(process.memoryUsage().rss - before).toBeLessThan(GROWTH_BYTES_MAX)
   })
 
-  it('never stops telling of changes is read at no more cost than it sends', async () => {
+  it('floods events costs no more memory than it sends', async () => {
     const event = frame(int(-1), Buffer.alloc(8), int(0), int(3), int(3), int(2), Buffer.from('/a'))
     const many = Buffer.concat(Array.from({ length: 2_000 }, () => event))
     let sent = 0

@@ -8,7 +8,7 @@ const owning = (count: number): Session =>
   ({ ephemerals: new Set(Array.from({ length: count }, (_, i) => `${i}`)) }) as unknown as Session
 
 describe('sessions of many nodes that are closed together', () => {
-  it('end one after the other; small ones wait for nobody, and nobody for a client that is gone', async () => {
+  it('end one at a time; small ones do not wait, and a closed connection delays none', async () => {
     const endings = new CloseQueue((action) => void setImmediate(action))
     const [first, gone, last, small] = [owning(2_000), owning(2_000), owning(2_000), owning(1)]
     const begun: string[] = []

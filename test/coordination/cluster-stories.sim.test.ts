@@ -65,7 +65,7 @@ describe('a tree on three servers', () => {
     expect(faults).toEqual([])
   })
 
-  test('tells watchers on every server of a change', async () => {
+  test('notifies the watchers on every server of a change', async () => {
     const cluster = await started()
     const clients = await joinedAll(cluster)
     await cluster.settled(clients[0]!.create('/a'))
@@ -78,7 +78,7 @@ describe('a tree on three servers', () => {
     expect(clients.map(({ events }) => events)).toEqual(Array(3).fill([`${EVENT_TYPE.DATA_CHANGED} /a`]))
   })
 
-  test('loses emptied containers and nodes whose time to live is over, also after a restart, and no others', async () => {
+  test('deletes emptied containers and expired TTL nodes, also after a restart, and no others', async () => {
     const cluster = await started('reaping', 5)
     const maker = await joined(cluster, cluster.leader!)
     await cluster.settled(
@@ -178,7 +178,7 @@ describe('a session', () => {
     expect(faults).toEqual([])
   })
 
-  test('has its full time again under a new leader, which has not heard from its client yet', async () => {
+  test('gets a full timeout from a new leader, which has had no report of it yet', async () => {
     const cluster = await started()
     const client = await joined(cluster, cluster.leader!)
     const { session } = client
@@ -233,16 +233,16 @@ test('a server that was away for many snapshots is back soon, though clients go 
   const [away, steady] = followers(cluster) as [TreeNode, TreeNode]
   const writer = await joined(cluster, steady)
   await cluster.settled(writer.create('/a'))
-  let isOver = false
+  let isFinished = false
   const writing = (async () => {
-    while (!isOver) await writer.set('/a', 'x'.repeat(500))
+    while (!isFinished) await writer.set('/a', 'x'.repeat(500))
   })()
   await cluster.run(500)
   away.kill(false)
   await cluster.run(3_000)
   away.start()
   await cluster.until(() => isServing(away), 3_000)
-  isOver = true
+  isFinished = true
   await cluster.settled(writing)
   expect(faults).toEqual([])
 })
@@ -288,7 +288,7 @@ describe('a server that is cut off', () => {
     await cluster.until(() => !last.isOpen)
   })
 
-  test('lets nobody in only to read who could write in a moment: it looks for the others when it starts', async () => {
+  test('admits no read-only client right after its start, while it still connects to its peers', async () => {
     const cluster = await started()
     const again = followers(cluster)[0]!
     again.kill(false)
@@ -345,7 +345,7 @@ describe('a tree that is restored from a backup', () => {
     await cluster.until(() => cluster.isWell && isServing(node))
   }
 
-  test('tells a client that came after the backup that its session is over, and what it watched has changed', async () => {
+  test('expires a session that was opened after the backup, and fires its watches', async () => {
     const cluster = await started()
     const saved = cluster.leader!
     const backup = saved.copyOfDisk()
@@ -401,7 +401,7 @@ describe('a tree that is restored from a backup', () => {
         await restore(cluster, saved, backup, Date.UTC(2030, 0, 1, 0, minute))
         const session = Object.assign(new TreeSession(), holder.session, { leaseEndsMs: 0 })
         expect(await cluster.settled(TreeClient.join(cluster, saved, faults, session))).toBeUndefined()
-        expect(session.id, 'told that its session is over').toBe(0n)
+        expect(session.id, 'the session has expired').toBe(0n)
         const client = await lock('/restored')
         const found = ['/kept', '/before', '/last'].map((path) => client.exists(path))
         expect(await cluster.settled(Promise.all(found))).toEqual([true, false, false])

@@ -20,7 +20,7 @@ const SHARES: Readonly<Record<string, number>> = {
   'session ended': 0.1,
 }
 
-test('whatever befalls some servers, their clients see one tree, and their sessions keep their word', async () => {
+test('under random faults, clients see one tree, and the session guarantees hold', async () => {
   const shares = new Map<string, number>()
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++)
     for (const what of await ran(seed)) shares.set(what, (shares.get(what) ?? 0) + 1)

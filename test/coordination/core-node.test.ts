@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { ByteReader, ByteWriter } from '../../src/bytes/index.ts'
 import { OPEN_ACL, operations, type Stat, stat, type Zxid } from '../../src/coordination/core/index.ts'
-// Past the door: these limits take billions of requests to reach from outside.
+// Uses internals, because these limits take billions of requests to reach from outside.
 import { Freeze } from '../../src/coordination/core/snapshot/freeze.ts'
 import { Tree } from '../../src/coordination/core/tree/tree.ts'
 import { STAT_BYTES, STAT_OFFSET } from '../../src/coordination/core/wire/stat.ts'

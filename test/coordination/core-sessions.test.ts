@@ -141,7 +141,7 @@ describe('a session', () => {
     expect(coordinator.machine.tree.get('/e')).toBeUndefined()
   })
 
-  test('a refused write does not count as a sign of life', () => {
+  test('a refused write does not count as activity', () => {
     const coordinator = new MemoryCoordinator()
     const { session } = coordinator.connect('alice')
     const { lastIndex } = session
@@ -225,7 +225,7 @@ describe('leases', () => {
     expect(endedAtOnce([])).toEqual([])
   })
 
-  test('that ended are named again each tick, until the session is forgotten or heard from', () => {
+  test('that ended are returned again each tick, until the session is forgotten or touched', () => {
     const leases = new SessionLeases(100)
     const alice = session(1_000)
     const bob = session(1_000)

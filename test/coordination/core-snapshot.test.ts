@@ -106,7 +106,7 @@ describe('a snapshot', () => {
   })
 })
 
-test('a clone goes on by itself, and its fingerprint tells it from the original only once they differ', () => {
+test('a clone is independent, and its fingerprint differs from the original only once their states do', () => {
   const { coordinator, alice } = populated()
   const clone = coordinator.machine.clone()
   const before = clone.fingerprint()
@@ -143,7 +143,7 @@ test('ACL lists are shared, and gone with the last node that has them', () => {
   expect(acls.size).toBe(before)
 })
 
-/** An output that nobody listens to. */
+/** An output that discards everything. */
 function silent(): CoordinationOutput {
   return new Proxy({} as CoordinationOutput, { get: () => () => {} })
 }

@@ -135,7 +135,7 @@ describe('traps of the protocol', () => {
   })
 })
 
-test('a NUL in a path is told before a missing parent is; any other bad character after it', () => {
+test('a NUL in a path is reported before a missing parent, and any other bad character after it', () => {
   const { coordinator, alice } = setUp()
   const errors = ['/none/a\0', '/none/a\u0001', '/a\u0001'].map((path) => {
     coordinator.request(alice, 1, operations.create, create(path))

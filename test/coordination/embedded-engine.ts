@@ -23,7 +23,7 @@ export interface EmbeddedOptions {
   readonly wrapFiles?: (files: Files) => Files
   /** The server's time, in place of the machine's. */
   readonly time?: ManualTime
-  /** Told when the server can go on no longer. */
+  /** Called when the server fails. */
   readonly onFailure?: (error: Error) => void
 }
 
@@ -60,7 +60,7 @@ interface Running {
 }
 
 async function open(root: string, port: number, options: EmbeddedOptions): Promise<Running> {
-  // Nobody cuts the power of this machine: a sync for each write would only take time.
+  // These tests cut no power, so an fsync for each write would only take time.
   const files = nodeFiles(root, { durable: false })
   const seen = options.wrapFiles?.(files) ?? files
   const { time } = options

@@ -3,7 +3,7 @@ import { EVENT_TYPE, operations as op } from '../../src/coordination/core/index.
 import { type EmbeddedEngine, startEmbedded } from './embedded-engine.ts'
 import { EMPTY, eventOf, RawClient } from './raw-client.ts'
 
-/** Together more events than are told at once. */
+/** Together they cause more events than are delivered in one tick. */
 const WATCHERS = 60
 const CHANGES = 8_000
 
@@ -39,7 +39,7 @@ function changeMuch(writer: RawClient): void {
 const sent = (): number => engine.server.status().statistics.sent
 
 describe('a transaction that changes much before many who watch it', () => {
-  it('leaves others their turns, and everybody is told all of it', async () => {
+  it('lets other requests run in between, and every watcher receives all of it', async () => {
     const { writer, watchers } = await crowd()
     const honest = await join()
     const before = sent()
@@ -52,7 +52,7 @@ describe('a transaction that changes much before many who watch it', () => {
       expect(eventOf(await watchers.at(-1)!.next())).toMatchObject({ type: EVENT_TYPE.DATA_CHANGED })
   })
 
-  it('is told to each of them before anything else, though it asks while others are told', async () => {
+  it('reaches each watcher before any other packet, even if it sends a request during the delivery', async () => {
     const { writer, watchers } = await crowd()
     changeMuch(writer)
     await writer.next()
@@ -68,7 +68,7 @@ describe('a transaction that changes much before many who watch it', () => {
     }
   })
 
-  it('is followed by the next one of the same client only when all have heard of it', async () => {
+  it('is followed by the next write of the same client only after all watchers have received it', async () => {
     const { writer } = await crowd()
     const before = sent()
     changeMuch(writer)

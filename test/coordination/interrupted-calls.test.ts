@@ -175,7 +175,7 @@ describe('a client whose connection ends', () => {
     await expect(direct.get('/a/mine')).rejects.toMatchObject({ code: 'COORDINATION_NO_AUTH' })
   })
 
-  it('proves later what it was told meanwhile, unless that was taken back', async () => {
+  it('sends the credentials that were added meanwhile, unless they were withdrawn', async () => {
     const { port } = engine.listener.address
     await engine.kill()
     const digest = (user: string) => ({ scheme: 'digest', secret: `${user}:secret` })
@@ -232,7 +232,7 @@ describe('a persistent watch whose connection ends', () => {
     expect(await client.isWatched('/a')).toBe(false)
   })
 
-  // The server is not asked for a one-shot watch where it tells of every change already.
+  // No one-shot watch is sent for a node that a persistent watch covers.
   it.each([
     ['', async (work: () => void) => work()],
     [

@@ -26,7 +26,7 @@ function sessionOver(connections: readonly number[], answerSync: (request: Uint8
   }
 }
 
-it('a linearizable read is made again when a connection ends between its sync and itself', async () => {
+it('a linearizable read is retried when the connection breaks between its sync and the read', async () => {
   const session = sessionOver([1, 2, 2, 2], syncReply)
   expect(await readLinearizably(session, READ, () => ({}))).toBe('read')
   expect(session.asked).toEqual(['sync', 'read', 'sync', 'read'])

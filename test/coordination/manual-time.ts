@@ -5,7 +5,7 @@ interface Due extends Timer {
   readonly action: () => void
 }
 
-/** Time that passes when it is told to. */
+/** A clock that the test advances. */
 export class ManualTime implements Clock, Timers {
   nowMs = 0
   #due: Due[] = []

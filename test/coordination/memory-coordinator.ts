@@ -39,7 +39,7 @@ export interface MemoryConnection {
 export class MemoryCoordinator {
   readonly machine: CoordinationMachine = new CoordinationMachine()
   readonly connections: MemoryConnection[] = []
-  /** Everything the machine told, as text. */
+  /** All output of the machine, as text. */
   readonly told: string[] = []
   /** Data of every entry applied. */
   readonly entries: Entry[] = []

@@ -122,11 +122,11 @@ for (const [name, start] of [
       expect(stat).toMatchObject({ version: 0, dataLength: 10, numChildren: 0 })
     })
 
-    it('is told when a node exists already', async () => {
+    it('gets an error when a node exists already', async () => {
       await expect(create('/nzc')).rejects.toMatchObject({ name: 'NODE_EXISTS' })
     })
 
-    it('is told when a parent is missing', async () => {
+    it('gets an error when a parent is missing', async () => {
       await expect(create('/nzc/none/a')).rejects.toMatchObject({ name: 'NO_NODE' })
     })
 
@@ -160,7 +160,7 @@ for (const [name, start] of [
       expect(await call((done) => client.exists('/nzc/leaf', null, done))).toEqual([null])
     })
 
-    it('is told when what it removes is not there', async () => {
+    it('gets an error when it removes a missing node', async () => {
       await expect(call((done) => client.remove('/nzc/none', -1, done))).rejects.toMatchObject({
         name: 'NO_NODE',
       })
@@ -191,21 +191,21 @@ for (const [name, start] of [
       ).rejects.toMatchObject({ name: 'NO_AUTH' })
     })
 
-    it('is told of a creation that it waited for', async () => {
+    it('is notified of a creation that it waited for', async () => {
       const { watcher, event } = watching()
       await call((done) => client.exists('/nzc/soon', watcher, done))
       await create('/nzc/soon')
       expect((await event).getType()).toBe(library.Event.NODE_CREATED)
     })
 
-    it('is told of a change of data', async () => {
+    it('is notified of a change of data', async () => {
       const { watcher, event } = watching()
       await call((done) => client.getData('/nzc/soon', watcher, done))
       await call((done) => client.setData('/nzc/soon', Buffer.from('x'), -1, done))
       expect((await event).getType()).toBe(library.Event.NODE_DATA_CHANGED)
     })
 
-    it('is told of a change among children', async () => {
+    it('is notified of a change among children', async () => {
       const { watcher, event } = watching()
       await call((done) => client.getChildren('/nzc/soon', watcher, done))
       await create('/nzc/soon/child')
@@ -213,7 +213,7 @@ for (const [name, start] of [
       expect((await event).getPath()).toBe('/nzc/soon')
     })
 
-    it('is told of a deletion', async () => {
+    it('is notified of a deletion', async () => {
       const { watcher, event } = watching()
       await call((done) => client.exists('/nzc/soon/child', watcher, done))
       await call((done) => client.remove('/nzc/soon/child', -1, done))

@@ -27,7 +27,7 @@ const SYSTEM_ERROR = -1
 
 type Answer = 'commit' | 'full' | 'reject' | 'unknown' | 'later' | 'unheard'
 
-/** A log that does what it is told with each proposal. */
+/** A log whose response to each proposal the test controls. */
 class ScriptedLog implements LogAccess {
   maxEntryBytes: number = ENTRY_BYTES_MAX
   readonly epoch = 1
@@ -192,7 +192,7 @@ describe('the proposals of a coordination server', () => {
     ])
   })
 
-  it('end the connection of a request that no entry can hold, and nobody else', async () => {
+  it('close the connection of a request that no entry can hold, and no other', async () => {
     const { log, peers } = await start(2)
     const [other, large] = peers as [Peer, Peer]
     log.maxEntryBytes = 1024
@@ -281,7 +281,7 @@ describe('the proposals of a coordination server', () => {
     expect(peers.map(({ isGone }) => isGone)).toEqual([true, false])
   })
 
-  it('that were applied here close nobody, though the word of the leader got lost', async () => {
+  it("that were applied here close no connection, though the leader's response was lost", async () => {
     const { log, peers } = await start(1)
     log.answers = ['unheard']
     peers[0]!.set(10)
@@ -355,7 +355,7 @@ describe('a coordination server', () => {
     },
   )
 
-  it('tells monitors of entries that it could not apply', async () => {
+  it('reports entries that it could not apply to monitors', async () => {
     const { log, server } = await start(1)
     expect(server.answerWord('mntr')).toContain('zk_ignored_entries\t0\n')
     log.propose(Uint8Array.of(255), () => undefined)

@@ -114,8 +114,8 @@ export function randomRequest(random: Random): { operation: AnyOperation; reques
 type Kind = keyof typeof operations
 
 /**
- * How much more often than the others. ZooKeeper 3.8 does not answer a check by itself, and takes anybody's watch for the
- * caller's in checkWatches.
+ * Relative weights of the operations. ZooKeeper 3.8 does not answer a check by itself, and its checkWatches also
+ * matches other clients' watches.
  */
 const WEIGHTS: Partial<Record<Kind, number>> = {
   create: 4,

@@ -20,7 +20,7 @@ it('keeps a node that was written to after its end was proposed, for its whole t
   expect([500, 600, 601].map(survivesAt)).toEqual([true, true, false])
 })
 
-it('finds a node at the first look after its time, though nothing was written since', () => {
+it('finds a node in the first scan after its expiry, though nothing was written since', () => {
   const [server, time] = [new MemoryCoordinator(), new VirtualTime()]
   const found: string[] = []
   new Reaper(time, 60_000, server.machine, (path) => found.push(path)).start()

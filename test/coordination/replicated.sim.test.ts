@@ -14,7 +14,7 @@ const SHARES: Readonly<Record<string, number>> = {
   'row cut short': 0.01,
 }
 
-it('keeps its word to clients that go from server to server, whatever befalls the servers', () => {
+it('keeps its guarantees to clients that move between servers, under random faults', () => {
   const seeds = Math.ceil(100 * effort)
   const tally = new Tally(treeModel)
   for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {

@@ -28,9 +28,9 @@ async function join(port: number): Promise<RawClient> {
 }
 
 async function answerTo(port: number, word: string): Promise<string> {
-  const stranger = await RawClient.open(port)
-  stranger.write(new TextEncoder().encode(word))
-  return new TextDecoder().decode(await stranger.rest())
+  const outsider = await RawClient.open(port)
+  outsider.write(new TextEncoder().encode(word))
+  return new TextDecoder().decode(await outsider.rest())
 }
 
 /** Bytes that the server holds for peers that do not read. */
@@ -91,7 +91,7 @@ describe('a hostile client', () => {
     expect(await honest.next()).toMatchObject({ xid: 2, error: 0 })
   })
 
-  it('gets no recursive watch below 32 levels, while one above tells of any depth', async () => {
+  it('gets no recursive watch below 32 levels, while one above covers any depth', async () => {
     const client = await join(await start())
     const level = (depth: number): string => '/a'.repeat(depth)
     const refused = { error: ERROR_CODE.BAD_ARGUMENTS }
@@ -120,7 +120,7 @@ describe('a hostile client', () => {
     expect(await create(4_097, 0)).toMatchObject({ error: 0 })
   })
 
-  it('that does not read its events is closed at the bound; other watchers are told', async () => {
+  it('that does not read its events is closed at the limit; other watchers receive theirs', async () => {
     const port = await start({
       // No session ends while its client only listens, however long this takes.
       time: new ManualTime(),
@@ -168,7 +168,7 @@ describe('a hostile client', () => {
     60_000,
   )
 
-  it('of many that all watch much: whoever watches most is closed at the bound of them all', async () => {
+  it('of many with large watch sets: the largest is closed at the shared limit', async () => {
     const port = await start({ server: { maxAllWatchBytes: MIB } })
     const [honest, greedy, modest] = [await join(port), await join(port), await join(port)]
     await honest.request(1, op.exists, { path: '/a', watch: true })
@@ -235,7 +235,7 @@ describe('a hostile client', () => {
     expect(await client.create('/room-again')).toMatchObject({ error: 0 })
   })
 
-  it('that gives a node a long ACL and asks for it again and again stops nobody for long', async () => {
+  it('that gives a node a long ACL and requests it repeatedly blocks no other client for long', async () => {
     const port = await start()
     const [honest, greedy] = [await join(port), await join(port)]
     const create = (entries: number) => {
@@ -316,7 +316,7 @@ describe('a hostile client', () => {
     }
   })
 
-  it('is closed when it says a four-letter word or another handshake in the middle', async () => {
+  it('is closed when it sends a four-letter word or a second handshake mid-session', async () => {
     const port = await start()
     const word = await join(port)
     word.write(new TextEncoder().encode('ruok'))
@@ -328,7 +328,7 @@ describe('a hostile client', () => {
     await again.closed
   })
 
-  it('is told of other clients only where the server allows that', async () => {
+  it('learns of other clients only if the server allows that', async () => {
     const port = await start()
     for (const word of ['cons', 'dump', 'wchc', 'wchp', 'crst', 'gtmk'])
       expect(await answerTo(port, word)).toBe(`${word} is not executed because it is not in the whitelist.\n`)
@@ -362,7 +362,7 @@ describe('a hostile client', () => {
     expect(await honest.create('/still-here')).toMatchObject({ error: 0 })
   })
 
-  it('that sends packets of chance disturbs nobody', async () => {
+  it('that sends random packets disturbs no other client', async () => {
     const port = await start()
     const honest = await join(port)
     const codes = fc.oneof(

@@ -172,7 +172,7 @@ describe('requests to the server', () => {
     expect(await failure).toMatchObject({ code: 'CLUSTER_FAILED' })
   })
 
-  it('that are under way when the server stops are answered first', async () => {
+  it('that are in flight when the server stops are answered first', async () => {
     const port = await start()
     const writer = await join(port)
     disk.hold()

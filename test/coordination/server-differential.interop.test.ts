@@ -22,7 +22,7 @@ const NO_OPERATION = 4_242
 const TICK_MS = 500
 /** A node of the session that ends next because its client is silent. */
 const LAST_NODE = '/last-node'
-/** How long other clients are silent while somebody's session runs out. */
+/** Time for which the other clients are idle while one session expires. */
 const PING_EVERY_MS = 200
 
 /** What all connections of a server are made to do; both servers get the same. */
@@ -36,14 +36,14 @@ type Action =
       readonly requests: readonly Request[]
       readonly end?: number
     }
-  | { readonly type: 'stranger'; readonly hello: Hello }
+  | { readonly type: 'outsider'; readonly hello: Hello }
 
 interface Slot {
   client: RawClient
   readonly sessionId: bigint
   readonly password: Uint8Array
   lastZxid: bigint
-  /** What it got while somebody waited for something else. */
+  /** Packets that arrived during a wait for a different one. */
   readonly kept: unknown[]
 }
 
@@ -91,8 +91,8 @@ class Side {
         return this.#expire(action.slot)
       case 'batch':
         return this.#batch(action.slot, action.requests, action.end)
-      case 'stranger':
-        return this.#stranger(action.hello)
+      case 'outsider':
+        return this.#outsider(action.hello)
     }
   }
 
@@ -109,7 +109,7 @@ class Side {
     return { timeoutMs: answer.timeoutMs, readOnly: answer.readOnly }
   }
 
-  /** Its client comes back with the shortest time there is, leaves a node, and is never heard of again. */
+  /** Resumes the session with the shortest timeout, creates a node, and abandons the session. */
   async #expire(index: number): Promise<unknown> {
     await this.#resume(index, [], 1)
     const node = { path: LAST_NODE, data: null, acl: OPEN_ACL, flags: 1 }
@@ -165,7 +165,7 @@ class Side {
     return end === NO_OPERATION ? { packets, resumed: await this.#resume(index, []) } : packets
   }
 
-  async #stranger(hello: Hello): Promise<unknown> {
+  async #outsider(hello: Hello): Promise<unknown> {
     const client = await RawClient.open(this.#port)
     const { lastZxidSeen } = hello
     client.hello({ ...hello, ...(lastZxidSeen && { lastZxidSeen: lastZxidSeen + this.#zxidBase }) })
@@ -215,7 +215,7 @@ function randomAction(random: Random, side: Side): Action {
   if (kind === 0) return { type: 'resume', slot, paths: ['/a', '/b', '/a/x', '/none'].slice(random(4)) }
   if (kind === 1)
     return {
-      type: 'stranger',
+      type: 'outsider',
       hello: random(2) === 0 ? { sessionId: BigInt(1 + random(1_000)) } : { lastZxidSeen: 1_000_000n },
     }
   const requests = upToAcl(Array.from({ length: 1 + random(BATCH_MAX) }, () => randomRequest(random)))

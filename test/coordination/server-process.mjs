@@ -1,5 +1,5 @@
-// A coordination server as a process of its own: `node server-process.mjs <folder> [port] [tickMs]` prints its port
-// and serves until it is killed, or until whoever started it is gone. Runs what `tsc -b` built.
+// A coordination server in its own process: `node server-process.mjs <folder> [port] [tickMs]` prints its port and
+// serves until it is killed or its parent exits. Runs the output of `tsc -b`.
 import { CoordinationServer } from '../../dist/coordination/server/index.js'
 import { nodeFiles } from '../../dist/host/disk/index.js'
 import { Listener, nodeClock, nodeRandom, nodeTimers } from '../../dist/host/index.js'

@@ -7,7 +7,7 @@ import { type ServerProcess, startServerProcess } from './server-process.ts'
 const ROUNDS = Number(process.env['FENBU_ROUNDS'] ?? Math.ceil(8 * effort))
 /** Acknowledged in a round before the server may be killed. */
 const ACKNOWLEDGED_MIN = 100
-/** Up to so many more, by chance: it dies anywhere in its work. */
+/** Up to this many more, at random, so that it dies at any point of its work. */
 const ACKNOWLEDGED_MORE = 300
 const WRITERS = 4
 const IN_FLIGHT = 16
@@ -23,7 +23,7 @@ afterEach(async () => {
 })
 
 describe(`a coordination server that is killed (FENBU_SEED=${firstSeed}, FENBU_ROUNDS=${ROUNDS})`, () => {
-  it('has everything that it acknowledged, once, in order, and nothing that nobody asked for', async () => {
+  it('has everything that it acknowledged, once, in order, and nothing that was not requested', async () => {
     const random = randomFrom(firstSeed)
     server = await startServerProcess()
     const progress = new Progress()
@@ -47,7 +47,7 @@ describe(`a coordination server that is killed (FENBU_SEED=${firstSeed}, FENBU_R
   }, 300_000)
 })
 
-/** Creates numbered nodes and counts a version up, and knows what it was told. */
+/** Creates numbered nodes, increments a version, and records the acknowledgements. */
 class Writer {
   readonly client: CoordinationClient
   readonly #folder: string
@@ -109,7 +109,7 @@ class Writer {
   }
 }
 
-/** What all writers were told together. */
+/** Total acknowledgements of all writers. */
 class Progress {
   #left = 0
   #reached = (): void => {}

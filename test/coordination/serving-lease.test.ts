@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import type { LogAccess, Session } from '../../src/coordination/core/index.ts'
-// Past the door: what a server tells its leader is between the two.
+// Uses internals, because the reports between a member and its leader are not visible to clients.
 import {
   readReport,
   ServingLease,
@@ -11,7 +11,7 @@ import { ManualTime } from './manual-time.ts'
 
 const NO_ANSWER = (): void => undefined
 
-it('tells the leader whom it heard from before a snapshot took the place of its sessions', () => {
+it('reports the sessions that were active before a snapshot replaced the state', () => {
   const time = new ManualTime()
   const reports: (readonly bigint[])[] = []
   const reportToLeader = (data: Uint8Array): void => void reports.push(readReport(data).sessionIds)

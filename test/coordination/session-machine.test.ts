@@ -22,7 +22,7 @@ const out: SessionOutput = {
   state: (state) => told.push(state),
 }
 
-/** What was told since the last time. */
+/** The output since the last call. */
 function since(): string[] {
   return told.splice(0)
 }
@@ -152,7 +152,7 @@ describe('the session of a client', () => {
     expect(since().filter((each) => each === 'lost')).toEqual(['lost'])
   })
 
-  it('is buried where it still lives, before a new one begins', () => {
+  it('is closed on a server that still has it, before a new one begins', () => {
     connectAt(0, first)
     machine.disconnected(100, out)
     passUntil(9_050, 100)
@@ -207,7 +207,7 @@ describe('the session of a client', () => {
     expect(since()).toEqual([])
   })
 
-  it('ends without an answer when the connection ends or the time is over', () => {
+  it('ends without an answer when the connection closes or the timeout passes', () => {
     connectAt(0, first)
     machine.close(100, out)
     since()

@@ -37,13 +37,13 @@ async function join(port: number, hello = {}): Promise<Joined> {
   return { client, sessionId: answer.sessionId, password: answer.password! }
 }
 
-/** A server of ticks of 50 ms, and so of sessions of 100 ms to 1 s, whose time the test tells. */
+/** A server on a manual clock, with ticks of 50 ms and so sessions of 100 ms to 1 s. */
 async function startTimed(): Promise<{ port: number; time: ManualTime }> {
   const time = new ManualTime()
   return { port: await start({ ...SHORT, time }), time }
 }
 
-/** The server has heard the client. */
+/** Resolves once the server has received a packet from the client. */
 async function ping(client: RawClient): Promise<void> {
   client.sendBody(RESERVED_XID.PING, op.ping.code)
   expect(await client.next()).toMatchObject({ xid: RESERVED_XID.PING })
@@ -112,12 +112,12 @@ describe('a session', () => {
     expect(again.sessionId).toBe(sessionId)
   })
 
-  it('outlives a server process that was too busy to hear its client', async () => {
+  it('outlives a server process that was too busy to read from its client', async () => {
     const { port, time } = await startTimed()
     const { client } = await join(port, { timeoutMs: 300 })
     await client.create('/mine', EMPTY, 1)
     time.stall(900)
-    // The client is not heard at once: it could be on its way over another connection.
+    // The client's packet is not available at once: it could be on a connection that is not accepted yet.
     time.advance(100)
     // A write stands in the log behind an expiry, if there is one.
     const set = await client.request(2, op.setData, { path: '/mine', data: EMPTY, version: 0 })
@@ -147,7 +147,7 @@ describe('a session', () => {
     })
   })
 
-  it('that nobody resumes after a restart ends when its full time has passed', async () => {
+  it('that is not resumed after a restart expires after a full timeout', async () => {
     const { port, time } = await startTimed()
     const before = await join(port, { timeoutMs: 200 })
     await before.client.create('/mine', EMPTY, 1)
@@ -208,7 +208,7 @@ describe('the client', () => {
     }
   })
 
-  it('says that its session is lost by its own clock, buries it, and begins another', async () => {
+  it('declares its session lost by its own clock, closes it, and opens another', async () => {
     await start(SHORT)
     const client = connect(engine!.url, { sessionTimeoutMs: 1_500 })
     await client.create('/mine', EMPTY, { mode: 'ephemeral' })
@@ -233,11 +233,11 @@ describe('the client', () => {
     expect(client.session?.count).toBe(2)
     expect(await gone).toBe('deleted')
     expect(await client.exists('/mine')).toBeUndefined()
-    expect(ofRoot, 'what happened up to the burial is told').toEqual(['children-changed'])
+    expect(ofRoot, 'changes up to the close of the lost session are delivered').toEqual(['children-changed'])
     await client.close()
   })
 
-  it('tells calls that waited for a lost session so, and takes those made after for the next', async () => {
+  it('fails the calls that waited for a lost session, and sends later ones in the next', async () => {
     await start(SHORT)
     const client = connect(engine!.url, { sessionTimeoutMs: 1_500 })
     await client.ready()
@@ -252,7 +252,7 @@ describe('the client', () => {
     await client.close()
   })
 
-  it('begins again with a server that lost everything, and tells every watch that it may have missed something', async () => {
+  it('starts over with a server that lost everything, and reports a possible miss to every watch', async () => {
     await start(SHORT)
     const client = connect(engine!.url, { sessionTimeoutMs: 1_000 })
     const other = connect(engine!.url)

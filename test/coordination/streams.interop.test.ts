@@ -14,7 +14,7 @@ import { frameOf, RawClient } from './raw-client.ts'
 
 const STREAMS = Math.round(2_000 * effort)
 const REQUESTS_MAX = 8
-/** Whoever watches everything is compared after so many. */
+/** Number of operations between two comparisons of the recursive watchers. */
 const LOOK_EVERY = 100
 /** No session ends by itself between two streams. */
 const SESSION_MS = 40_000
@@ -27,7 +27,7 @@ interface Stream {
   readonly closes: boolean
 }
 
-/** One of the servers, the session that the stream before left there, and somebody who watches everything. */
+/** One server, with the session of the previous stream and a client that watches the whole tree. */
 class Side {
   readonly #name: string
   readonly #port: number
@@ -74,7 +74,7 @@ class Side {
     return rebased({ same, timeoutMs, packets }, this.#zxidBase)
   }
 
-  /** What whoever watches everything was told since the last time. */
+  /** The events that the recursive watcher has received since the last call. */
   async events(): Promise<unknown> {
     this.#watcher!.sendBody(RESERVED_XID.PING, op.ping.code)
     return rebased(await this.#until(this.#watcher!, [], RESERVED_XID.PING), this.#zxidBase)

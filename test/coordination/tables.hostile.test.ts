@@ -40,7 +40,7 @@ it('watches that are too long to be hashed count for so much that few of them fi
   expect(watches.bytes).toBeGreaterThan(2 ** 20)
 })
 
-it('lists that are too long to be hashed are told apart without being read to their end', () => {
+it('lists that are too long to be hashed are distinguished without being read to their end', () => {
   const table = new AclTable()
   const listOf = (end: string) =>
     table.intern([{ permissions: 1, id: { scheme: 'digest', id: `${'x'.repeat(16_384)}:${end}` } }])

@@ -122,7 +122,7 @@ function parsed(text: string): { operation: AnyOperation; request: unknown } {
   }
 }
 
-/** `crwda` for world:anyone; `none` for an empty list; `scheme:id` for everything to somebody. */
+/** `crwda` for world:anyone; `none` for an empty list; `scheme:id` for all permissions to that identity. */
 function aclOf(text: string): typeof OPEN_ACL {
   if (text === 'none') return []
   const [scheme = '', ...id] = text.split(':')

@@ -118,7 +118,7 @@ export function describeTraps(engineName: string, startEngine: () => Promise<Por
       expect(await client.next()).toMatchObject({ xid: 3, error: 0 })
     })
 
-    it('tells of a deletion once where both kinds of watch are set', async () => {
+    it('sends one event for a deletion when both kinds of watch are set', async () => {
       const path = await root()
       await client.request(2, op.getData, { path, watch: true })
       await client.request(3, op.getChildren, { path, watch: true })
@@ -138,7 +138,7 @@ export function describeTraps(engineName: string, startEngine: () => Promise<Por
       expect(named.path).toBe(`${path}/0000000002`)
     })
 
-    it('names the session as owner of an ephemeral node, and nobody of another', async () => {
+    it('names the session as owner of an ephemeral node, and no owner for other nodes', async () => {
       const path = await root()
       const { client: owner, answer } = await RawClient.join(engine.port)
       open.push(owner)
@@ -161,7 +161,7 @@ export function describeTraps(engineName: string, startEngine: () => Promise<Por
       expect(await client.request(4, op.getData, { path, watch: false })).toMatchObject({ zxid: zxid + 2n })
     })
 
-    it('keeps watches with the connection, and tells what was missed before the reply to setWatches', async () => {
+    it('keeps watches with the connection, and sends missed events before the reply to setWatches', async () => {
       const path = await root()
       const { client: before, answer } = await RawClient.join(engine.port)
       const { zxid } = await before.request(2, op.getData, { path, watch: true })
@@ -278,7 +278,7 @@ export function describeTraps(engineName: string, startEngine: () => Promise<Por
       client.end()
     })
 
-    it('tells monitors what state it is in', async () => {
+    it('reports its state to monitors', async () => {
       const mntr = await word(engine.port, 'mntr')
       for (const line of [
         /^zk_server_state\tstandalone$/m,

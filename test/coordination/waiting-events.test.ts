@@ -8,21 +8,21 @@ import { EVENT_TYPE } from '../../src/coordination/core/wire/watch-event.ts'
 function connection() {
   const own = {
     identities: [],
-    gone: false,
+    isClosed: false,
     isHeldBack: false,
-    heard: 0,
-    event: () => void own.heard++,
+    received: 0,
+    event: () => void own.received++,
     holdBack(isHeld: boolean) {
       own.isHeldBack = isHeld
     },
     exceededWatchLimit() {
-      own.gone = true
+      own.isClosed = true
     },
   }
   return own as typeof own & SessionOwner
 }
 
-/** Watchers of whom only a few are told in a turn, and the author of so many events that those wait. */
+/** Watchers of which only a few are served per tick, and the author of enough events to fill the queue. */
 function crowd() {
   let nowMs = 0
   const due: (() => void)[] = []
@@ -40,7 +40,7 @@ function crowd() {
 }
 
 describe('events that wait for their watchers', () => {
-  it('hold their author back until they are told, not until others stop writing', () => {
+  it('hold their author back until they are delivered, not until others stop writing', () => {
     const { watchers, author, write, turn } = crowd()
     expect(author.isHeldBack).toBe(true)
     for (let i = 0; i < 500; i++) {
@@ -49,20 +49,20 @@ describe('events that wait for their watchers', () => {
     }
     expect(author.isHeldBack).toBe(false)
     for (let i = 0; i < 500; i++) turn()
-    expect(watchers.map(({ heard }) => heard)).toEqual(watchers.map(() => 2_500))
+    expect(watchers.map(({ received }) => received)).toEqual(watchers.map(() => 2_500))
   })
 
   it('count by the length of their paths, too: who lags behind is closed', () => {
     const { watchers, write } = crowd()
     write(undefined, 70, '/'.padEnd(1_000_000, 'x'))
-    expect(watchers.every(({ isClosed: gone }) => gone)).toBe(true)
+    expect(watchers.every(({ isClosed }) => isClosed)).toBe(true)
   })
 
-  it('are not kept beyond the bound if each watcher has heard ahead of its turn', () => {
+  it('are not kept beyond the limit if each watcher has received them early', () => {
     const { events, watchers, author, write, turn } = crowd()
     for (const watcher of watchers) events.deliverTo(watcher)
     write(undefined, 250_000)
     turn()
-    expect([author.isHeldBack, watchers.some(({ isClosed: gone }) => gone)]).toEqual([false, false])
+    expect([author.isHeldBack, watchers.some(({ isClosed }) => isClosed)]).toEqual([false, false])
   })
 })

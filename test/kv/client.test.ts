@@ -16,7 +16,7 @@ test('what a map cannot take is refused with what it takes, and the client goes 
     [() => map.put('colour', wrong('red')), 'kv: value is "red"; allowed: a Uint8Array'],
     [() => map.put('colour', wrong(undefined)), 'kv: value is undefined; allowed: a Uint8Array'],
     [() => map.put('colour', new Uint8Array(5_000_000)), 'a value of 5000000 bytes is longer'],
-    [() => map.put(wrong(5), red), 'a key is a text of 1 to 1024 bytes'],
+    [() => map.put(wrong(5), red), 'a key must be a string of 1 to 1024 bytes'],
     [
       () => map.put('colour', red, { ifVersion: wrong('1') }),
       'kv: ifVersion is "1"; allowed: a whole number',
@@ -53,7 +53,7 @@ test('a server that is alone has no map, and its silence is explained', async ({
   })
 })
 
-test('a server that hangs is left for the next one, and nobody claims to know what became of a change', async ({
+test('a server that hangs is abandoned for the next one, and the outcome of a write is unknown', async ({
   expect,
 }) => {
   const hanging = await openServer(() => undefined)
@@ -105,7 +105,7 @@ test('a change that was not sent when the client is closed is not sent after it'
   expect(put).toMatchObject({ reason: { code: 'KV_CLOSED', outcome: 'not-executed' } })
 })
 
-/** A server that answers as it is told; resolves with its address. */
+/** Starts a scripted server and resolves with its address. */
 async function openServer(
   answerTo: (frame: MapFrame, connection: Connection) => MapFrame | undefined,
 ): Promise<string> {

@@ -97,7 +97,7 @@ describe('three servers of a cluster', () => {
     })
     expect(await fenbu('cluster', 'remove', leaving, ...at)).toMatchObject({
       exitCode: 1,
-      stderr: expect.stringContaining('is no member'),
+      stderr: expect.stringContaining('is not a member'),
     })
   })
 
@@ -205,10 +205,10 @@ it('members and clients speak TLS on the same port, and no client passes for a m
   })
 })
 
-it('a server that is not in its own list is told what to write', async () => {
+it('a server that is not in its own list gets an error that names the fix', async () => {
   await expect(startServer({ port: 7001, cluster: { members: ['10.0.0.1:7430'] } })).rejects.toMatchObject({
     code: 'OPTION_INVALID',
-    message: expect.stringMatching(/reach at 127.0.0.1:7001; set cluster.address/),
+    message: expect.stringMatching(/address, 127.0.0.1:7001; set cluster.address/),
   })
 })
 

@@ -19,7 +19,7 @@ const NEW_SESSION = Buffer.concat([
 ])
 
 describe('a fenbu server', () => {
-  it('keeps its identity and what it was told over restarts', async () => {
+  it('keeps its identity and its data over restarts', async () => {
     const data = await temporaryFolder()
     const first = await start({ data })
     await withClient(first.url, (client) => client.create('/kept', Uint8Array.of(7)))
@@ -39,7 +39,7 @@ describe('a fenbu server', () => {
     expect(existsSync(server.data)).toBe(false)
   })
 
-  it('shares its folder with nobody, and gives it back', async () => {
+  it('locks its folder against other servers, and releases it', async () => {
     const data = await temporaryFolder()
     const first = await start({ data })
     await expect(startServer({ data, port: 0 })).rejects.toMatchObject({ code: 'SERVER_DATA_IN_USE' })
@@ -133,7 +133,7 @@ describe('a fenbu server', () => {
     await start({ data })
   })
 
-  it('does not listen beyond this machine unless it is told to', async () => {
+  it('listens on loopback only unless configured otherwise', async () => {
     const data = await temporaryFolder()
     await expect(startServer({ data, port: 0, host: '0.0.0.0' })).rejects.toMatchObject({
       code: 'HOST_EXPOSED',

@@ -13,7 +13,7 @@ async function open(): Promise<{ server: TestServer; client: Client; channel: Ch
   return { server, client, channel }
 }
 
-it('blocks publishers, who are told why, and takes their messages afterwards', async () => {
+it('blocks publishers with a reason, and accepts their messages afterwards', async () => {
   const { server, client, channel } = await open()
   server.faults.blockPublishers('low on disk')
   channel.publish('', 'q', 'late')

@@ -109,7 +109,7 @@ export class ClusterProcesses {
     return (await this.report(server)).groups.find((group) => group.name === name)
   }
 
-  /** The server that leads the group. Servers tell nobody outside of an election, so they are asked until one has won. */
+  /** The leader of the group. Servers do not announce elections, so they are polled until one has won. */
   async leader(name: string): Promise<number> {
     for (;;) {
       for (let server = 0; server < this.count; server++) {

@@ -28,8 +28,8 @@ export interface Outcome {
 }
 
 /**
- * Clients write and read while the servers are struck by one trouble after the other; then all heals, and everything is read
- * once more. `name` is that of keys that were never used before.
+ * Runs clients while the faults are injected in sequence, then heals the cluster and reads everything again. `name`
+ * prefixes keys that were never used before.
  */
 export async function runWithFaults(
   cluster: ClusterProcesses,
@@ -38,12 +38,12 @@ export async function runWithFaults(
   faults: readonly Fault[],
 ): Promise<Outcome> {
   const history = new History({ monotonicMs: () => performance.now() })
-  const clients = { isOver: false }
+  const clients = { isStopped: false }
   const maps = cluster.places.addresses.map((address) => connect(`fenbu://${address}`))
   const running = Array.from({ length: CLIENTS }, async (_, number) => {
     const client = history.client()
     const own = random.split(`client ${number}`)
-    for (let i = 0; !clients.isOver; i++) {
+    for (let i = 0; !clients.isStopped; i++) {
       const isDone = await doSomething(mapClientOf(pick(own, maps), name), client, own, `${number} ${i}`)
       await pause(isDone ? below(own, 5) : 50)
     }
@@ -53,7 +53,7 @@ export async function runWithFaults(
       await pause(300 + below(random, 700))
       await inject(cluster, fault, below(random, cluster.count), 300 + below(random, 1_500))
     }
-    clients.isOver = true
+    clients.isStopped = true
     await Promise.all(running)
     const untilMs = performance.now() + RECOVERY_MS
     const reader = history.client()
@@ -64,7 +64,7 @@ export async function runWithFaults(
           if (performance.now() > untilMs) throw new Error(`no recovery: ${await cluster.story()}`)
         }
   } finally {
-    clients.isOver = true
+    clients.isStopped = true
     await Promise.all(maps.map((map) => map.close()))
   }
   const { events } = history

@@ -6,7 +6,7 @@ const TIMEOUT_MS = 60_000
 
 const keyOf = (number: number): string => `kept/${number}`
 
-/** Puts something into the map that nobody changes any more; resolves once that is acknowledged. */
+/** Puts a key that is never changed again. Resolves once it is acknowledged. */
 export async function keep({ places }: ClusterProcesses, number: number): Promise<void> {
   await withMap(places.addresses.join(), (map) =>
     map.put(keyOf(number), Uint8Array.of(number), { timeoutMs: TIMEOUT_MS }),

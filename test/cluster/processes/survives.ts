@@ -10,7 +10,7 @@ import type { Hosts } from './hosts.ts'
 import { keep, missing } from './marker-keys.ts'
 
 const FOR_MS = lastingMs(60_000)
-/** Troubles between two times at which all heals, and the history until then is judged. */
+/** Number of faults between two checks of the history, for which the cluster is healed. */
 const ROUNDS = 8
 export const TIMEOUT_MS = 300_000 + 2 * FOR_MS
 

@@ -18,7 +18,7 @@ export async function runChaos(seed: number, names: readonly string[]): Promise<
   const cluster = new VirtualCluster(MapNode, `${seed}`, names, pick(random, [15, 60, 100_000]))
   const history = new History(cluster.time.clock)
   for (const node of cluster.nodes) node.start()
-  const clients = { isOver: false }
+  const clients = { isFinished: false }
   const running = Array.from({ length: CLIENTS }, (_, client) =>
     runClient(cluster, history, random.split(`client ${client}`), clients),
   )
@@ -26,7 +26,7 @@ export async function runChaos(seed: number, names: readonly string[]): Promise<
     await cluster.run(below(random, 900))
     injectFault(cluster, random, seen)
   }
-  clients.isOver = true
+  clients.isFinished = true
   cluster.heal()
   for (const node of cluster.nodes) if (!node.isUp) node.start()
   await cluster.until(() => cluster.isWell, RECOVERY_MS)
@@ -84,11 +84,11 @@ export async function runClient(
   cluster: VirtualCluster<MapNode>,
   history: History,
   random: Random,
-  clients: { readonly isOver: boolean },
+  clients: { readonly isFinished: boolean },
 ): Promise<void> {
   let client = history.client()
   const name = random.uint32()
-  for (let number = 0; !clients.isOver; number++) {
+  for (let number = 0; !clients.isFinished; number++) {
     await pause(cluster, 1 + below(random, 40))
     const { map } = pick(random, cluster.nodes)
     if (!map) continue
@@ -120,7 +120,7 @@ function mapClientOf(map: ReplicatedMap): MapClient {
   }
 }
 
-/** Every node is asked for every key until it answers: whoever lost anything shows it here. */
+/** Reads every key from every node, with retries, so that any lost write shows. */
 async function readAll(cluster: VirtualCluster<MapNode>, history: History): Promise<void> {
   const untilMs = cluster.time.nowMs + RECOVERY_MS
   const client = history.client()

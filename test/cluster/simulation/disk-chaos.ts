@@ -7,8 +7,8 @@ import { VirtualCluster } from './virtual-cluster.ts'
 const ROUNDS = 6
 
 /**
- * Three servers whose disks tear and fail; so many of them also destroy what they had acknowledged. In the end the power
- * goes everywhere: whoever starts again has all that it had, and a majority of those goes on.
+ * Three servers with torn and failed writes, of which `decayingDisks` also corrupt acknowledged data. At the end all
+ * lose power: each server that restarts must have all its data, and a majority must continue.
  */
 export async function runDiskChaos(seed: number, decayingDisks: number): Promise<ReadonlySet<string>> {
   const seen = new Set<string>()
@@ -26,7 +26,7 @@ export async function runDiskChaos(seed: number, decayingDisks: number): Promise
     for (const node of nodes) if (!node.isUp) node.start()
     await cluster.until(() => nodes.every(({ isUp, map }) => !isUp || map))
   }
-  const clients = { isOver: false }
+  const clients = { isFinished: false }
   const running = [1, 2].map((client) =>
     runClient(cluster, history, random.split(`client ${client}`), clients),
   )
@@ -46,7 +46,7 @@ export async function runDiskChaos(seed: number, decayingDisks: number): Promise
   // Too late for a snapshot to make it harmless.
   for (const node of decaying)
     if (chance(random, 0.5)) await pick(random, CORRUPTIONS)({ cluster, node, random, seen })
-  clients.isOver = true
+  clients.isFinished = true
   for (const node of nodes) node.kill(true)
   for (const node of decaying) if (chance(random, 0.4)) rotSnapshot({ cluster, node, random, seen })
   cluster.heal()
@@ -69,12 +69,12 @@ export async function runDiskChaos(seed: number, decayingDisks: number): Promise
   return seen
 }
 
-/** Only a write of several pages can be torn in every way. Nobody reads these values: the digests compare them. */
+/** Only a write of several pages can be torn in every way. These values are never read: the digests compare them. */
 async function writeLargeValues(
   cluster: VirtualCluster<FaultyDiskNode>,
-  clients: { readonly isOver: boolean },
+  clients: { readonly isFinished: boolean },
 ): Promise<void> {
-  while (!clients.isOver) {
+  while (!clients.isFinished) {
     const value = new Uint8Array(6_000).fill(1 + (cluster.time.nowMs % 255))
     cluster.leader?.map?.change(
       { type: 'put', ifVersion: 0, expected: 0, key: 'large', value },

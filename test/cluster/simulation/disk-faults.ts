@@ -14,7 +14,7 @@ interface Scene {
 
 export type DiskFaultInjector = (scene: Scene) => Promise<void>
 
-/** How long a fault waits for an operation to befall. */
+/** Time for which a fault waits for a matching disk operation. */
 const AMBUSH_MS = 300
 /** In this time the log notes that its last batch was durable; damage to it is a torn write before (ADR 0002). */
 const MARK_MS = 30
@@ -121,14 +121,14 @@ async function ambush(
   strike: (operation: string, path: string) => 'none' | 'error' | undefined,
 ): Promise<void> {
   const untilMs = cluster.time.nowMs + AMBUSH_MS
-  let isOver = false
+  let isFinished = false
   node.disk.fault = (operation, path) => {
-    const fault = isOver ? undefined : strike(operation, path)
-    isOver ||= fault !== undefined
+    const fault = isFinished ? undefined : strike(operation, path)
+    isFinished ||= fault !== undefined
     return fault ?? 'none'
   }
-  await cluster.until(() => isOver || cluster.time.nowMs >= untilMs)
-  isOver = true
+  await cluster.until(() => isFinished || cluster.time.nowMs >= untilMs)
+  isFinished = true
   await cluster.run(MARK_MS)
 }
 

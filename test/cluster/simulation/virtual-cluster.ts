@@ -52,7 +52,7 @@ export class VirtualCluster<Node extends VirtualNode> {
     this.nodes = members.map((member) => this.#node(seed, member, firstMembers, snapshotAfterEntries))
   }
 
-  /** Another node, with an empty disk, that nobody has added yet. */
+  /** Creates a node with an empty disk that is not a member yet. */
   newcomer(seed: string, name: string): Node {
     const node = this.#node(seed, memberOf(name), undefined, 60)
     this.nodes.push(node)
@@ -87,7 +87,7 @@ export class VirtualCluster<Node extends VirtualNode> {
     }
   }
 
-  /** The way of a client to a node; clients reach all of them, whoever is cut off from whom. */
+  /** Connects a client to a node. Partitions between nodes do not affect clients. */
   dial(node: Node): ReturnType<VirtualNetwork['connect']> {
     return this.#network.connect(clientAddressOf(node.member))
   }
@@ -115,12 +115,12 @@ export class VirtualCluster<Node extends VirtualNode> {
   }
 
   async settled<Result>(work: Promise<Result>, withinMs = 20_000): Promise<Result> {
-    let isOver = false
+    let isFinished = false
     const note = (): void => {
-      isOver = true
+      isFinished = true
     }
     work.then(note, note)
-    await this.until(() => isOver, withinMs)
+    await this.until(() => isFinished, withinMs)
     return work
   }
 

@@ -156,7 +156,7 @@ export abstract class VirtualNode<P extends Part = Part> {
       onStaleData: this.#plan.failed,
       options: { pingMs: 100, idleTimeoutMs: 600, connectTimeoutMs: 200, reconnectMsMax: 100 },
     })
-    // As a server does: the others are heard while it still reads what it has.
+    // As in a real server, peers can connect while it is still recovering.
     this.#listen(process, addressOf(this.member), peers.service())
     const { snapshotAfterEntries, firstMembers } = this.#plan
     const part = await this.openPart({

@@ -29,7 +29,7 @@ interface Notes {
   readonly seen: Set<string>
   /** For each connection the nodes that it asked for without waiting, in order, and how many it knows to be there. */
   readonly rows: { readonly paths: string[]; answered: number }[]
-  isOver: boolean
+  isFinished: boolean
 }
 
 /** One cluster under one seed: clients with sessions do what clients do, servers fail; then all heals, and must add up. */
@@ -43,7 +43,7 @@ export async function runTreeChaos(seed: number): Promise<ReadonlySet<string>> {
     faults: [],
     seen: new Set(),
     rows: [],
-    isOver: false,
+    isFinished: false,
   }
   await cluster.until(() => cluster.isWell)
   await cluster.settled(prepare(cluster, notes))
@@ -54,7 +54,7 @@ export async function runTreeChaos(seed: number): Promise<ReadonlySet<string>> {
     await cluster.run(below(random, 1_200))
     injectFault(cluster, random, notes.seen)
   }
-  notes.isOver = true
+  notes.isFinished = true
   cluster.heal()
   for (const node of cluster.nodes) if (!node.isUp) node.start()
   await cluster.until(() => cluster.isWell, RECOVERY_MS)
@@ -107,12 +107,12 @@ async function runClient(cluster: TreeCluster, notes: Notes, random: Random): Pr
   const session = new TreeSession()
   const timeoutMs = pick(random, [1_000, 4_000])
   let history = notes.history.client()
-  for (let texts = 0; !notes.isOver; ) {
+  for (let texts = 0; !notes.isFinished; ) {
     const { id } = session
     const client = await anyClient(cluster, notes, session, random, timeoutMs)
     if (id !== 0n) notes.seen.add(id === session.id ? 'session moved' : 'session ended')
     if (id !== session.id) void client.create(`/live/${session.id}`, CREATE_FLAGS.EPHEMERAL).catch(ignore)
-    while (client.isOpen && !notes.isOver) {
+    while (client.isOpen && !notes.isFinished) {
       await doSomething(cluster, client, notes, history, random, `${session.id} ${texts++}`)
       if (history.isBusy) history = notes.history.client()
       await pause(cluster, chance(random, 0.02) ? below(random, 4_000) : below(random, 40))

@@ -29,14 +29,14 @@ export class TreeSession {
   id = 0n
   password: Uint8Array = new Uint8Array(16)
   timeoutMs = 0
-  /** Nobody may end the session before. */
+  /** The session must not expire before this time. */
   leaseEndsMs = 0
   lastZxid = 0n
 }
 
 /** A reply that says no, or none because the connection ended. */
 export class TreeError extends Error {
-  /** Undefined: nobody knows what became of the request. */
+  /** Undefined if the outcome of the request is unknown. */
   readonly code: number | undefined
 
   constructor(what: string, code: number | undefined) {
@@ -54,8 +54,8 @@ interface Asked {
 }
 
 /**
- * One connection of a client in virtual time. It does what it is told, and notes in `faults` what no server may do: go back in
- * time, show a change before its event, or end a session whose client it has just answered.
+ * One client connection in virtual time. It records in `faults` what no server may do: go back in time, show a change
+ * before its event, or expire a session whose client it has just answered.
  */
 export class TreeClient {
   readonly session: TreeSession
@@ -77,7 +77,7 @@ export class TreeClient {
     this.session = session
   }
 
-  /** Undefined if the server lets nobody in, or does not know the session, which begins anew then. */
+  /** Undefined if the server refuses the connection or does not know the session, which is then reset. */
   static async join(
     cluster: TreeCluster,
     node: TreeNode,
@@ -237,7 +237,7 @@ export class TreeClient {
       this.#asked.push({ xid, what, sentMs: this.#nowMs, replied, lost })
       this.#send(xid, operation.code, (writer) => operation.request.write(writer, fields))
     })
-    // Whoever does not wait for it need not hear that it went wrong.
+    // Prevents an unhandled rejection if the caller does not await it.
     answer.catch(() => undefined)
     return answer
   }
@@ -275,7 +275,7 @@ export class TreeClient {
     asked!.replied(error, packet)
   }
 
-  /** Nothing is promised to a client that was silent for its whole time-out: what ends its session may be on its way. */
+  /** A client that was idle for its whole timeout has no guarantee: its expiry may be in flight. */
   #answered(askedMs: number): void {
     const { session } = this
     if (askedMs <= session.leaseEndsMs)
