@@ -39,7 +39,7 @@ function groupOf(...voters: readonly { readonly id: string; readonly address: st
   }
 }
 
-type Answer = NodeReport | readonly [seat: string, error: Error]
+type Answer = NodeReport | readonly [seed: string, error: Error]
 
 function answersOf(...answers: readonly Answer[]): Map<string, NodeReport | Error> {
   const found = new Map<string, NodeReport | Error>()
@@ -99,7 +99,9 @@ describe('servers without data', () => {
     )
     expect(verdict).toEqual({
       waiting: [
-        expect.stringMatching(/member lost at a:1.*cannot act as that member.*cluster remove lost.*cluster add a:1/),
+        expect.stringMatching(
+          /member lost at a:1.*cannot act as that member.*cluster remove lost.*cluster add a:1/,
+        ),
       ],
     })
   })
