@@ -1,10 +1,10 @@
 import type { Host, ModelTypes } from '../sim/index.ts'
 
-/** What another part of a node says in its own words; the answer only if it differs. */
+/** The methods that a component overrides. */
 type Own<T extends ModelTypes> = Pick<Host<T>, 'send' | 'sendAfter' | 'persist'> &
   Partial<Pick<Host<T>, 'answer'>>
 
-/** The host of a node for one of its parts, which speaks of other messages and writes than the whole. */
+/** Adapts a node's host for a component that has its own message and write types. */
 export function hostWith<T extends ModelTypes>(host: Host, own: Own<T>): Host<T> {
   return {
     node: host.node,

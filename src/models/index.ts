@@ -26,7 +26,7 @@ export type { Register, RegisterBug } from './register/register-types.ts'
 export { sharedOfficeModel } from './shared-office/office-model.ts'
 export { treeModel } from './tree/tree-model.ts'
 
-/** What `npm run sim -- --protocol` knows. */
+/** The models that `npm run sim -- --protocol` accepts. */
 export const MODELS: readonly Model[] = [
   registerModel(),
   raftModel,

@@ -16,13 +16,13 @@ import type { AnyMessage } from './site.ts'
 import { INITIAL_COUNT, Stock } from './stock.ts'
 import { branchesOf, ITEMS, type Transfer } from './transfer.ts'
 
-/** Much quicker than by default: what matters is their order, and runs have only seconds. */
+/** Much shorter than the defaults, since a run lasts only seconds. Their relative order is the same. */
 export const COORDINATOR_TIMES = { openTimeoutMs: 1_000, voteTimeoutMs: 200, repeatMs: 50 } as const
 export const DOUBT_MS = 100
-/** Longer than a coordinator can be silent. */
+/** Exceeds the longest pause of a live coordinator. */
 const THREE_PHASE_DOUBT_MS = 500
 
-/** What only happens when something went wrong, by the message that tells of it. */
+/** Coverage counters for the messages that occur only after a fault. */
 const SIGHTS: Partial<Record<Letter['type'], string>> = {
   inquire: 'doubt',
   'state-request': 'doubt',
@@ -30,13 +30,13 @@ const SIGHTS: Partial<Record<Letter['type'], string>> = {
   preabort: 'majority bound to abort',
 }
 
-/** One run: the nodes, and what is known of all of them together. */
+/** The nodes of one 2PC or 3PC run, with the invariant checker. */
 export class CommitCluster implements ExploredCluster<CommitTypes>, CommitSurroundings {
   readonly #run: Run<CommitTypes>
   readonly #protocol: AtomicCommit<AnyMessage>
   readonly invariants: CommitInvariants
   readonly #nodes: CommitNode[]
-  /** Counts the starts of each node. An application learns them from the nodes that it works with. */
+  /** Number of starts of each node. An application learns it from the nodes that it works with. */
   readonly #incarnations: number[]
 
   constructor(run: Run<CommitTypes>, protocol: AtomicCommit<AnyMessage>, from?: CommitCluster) {
@@ -110,7 +110,7 @@ export class CommitCluster implements ExploredCluster<CommitTypes>, CommitSurrou
     return this.#nodes.every(({ unfinished }) => unfinished.every((id) => this.invariants.isStuck(id)))
   }
 
-  /** What holds the items that every probe asks for may be such a transaction. */
+  /** A blocked 3PC transaction may hold the locks that every probe needs. */
   isStuck(): boolean {
     return this.isSettled() && this.#nodes.some(({ unfinished }) => unfinished.length > 0)
   }
@@ -137,7 +137,7 @@ export class CommitCluster implements ExploredCluster<CommitTypes>, CommitSurrou
     if (sight) this.#run.saw(sight)
   }
 
-  /** Notes what is on disk already, and what will be. */
+  /** Reports the disk's existing and future records to the invariant checker. */
   #watch(node: number, disk: CommitDisk): void {
     const [c, p] = [idOf('coordinator', node), idOf('participant', node)]
     disk.watcher = ({ side, records }) => {
@@ -149,7 +149,7 @@ export class CommitCluster implements ExploredCluster<CommitTypes>, CommitSurrou
   }
 }
 
-/** Whatever was moved where, and whoever was told so. */
+/** Checks that transfers preserve the total of each item, whatever their outcomes. */
 export function checkStock(
   run: Pick<Run, 'nodes' | 'violated'>,
   stocks: readonly { readonly counts: readonly number[] }[],
@@ -157,6 +157,6 @@ export function checkStock(
   for (let item = 0; item < ITEMS; item++) {
     const total = stocks.reduce((sum, { counts }) => sum + counts[item]!, 0)
     if (total !== run.nodes * INITIAL_COUNT)
-      run.violated('nothing appears and nothing is lost', `${total} of item ${item}`)
+      run.violated('transfers preserve the total stock', `${total} of item ${item}`)
   }
 }

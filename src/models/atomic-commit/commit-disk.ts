@@ -1,7 +1,7 @@
 import type { CoordinatorRecord, ParticipantRecord } from '../../atomic-commit/index.ts'
 import type { ExploredDisk, Fingerprint } from '../../sim/index.ts'
 
-/** What one side writes at a time; `counts` is the stock from then on. */
+/** One atomic write of a coordinator or participant. `counts` is the stock after it. */
 export type CommitUnit =
   | { readonly side: 'coordinator'; readonly records: readonly CoordinatorRecord[] }
   | {
@@ -10,12 +10,12 @@ export type CommitUnit =
       readonly counts: readonly number[]
     }
 
-/** The records of both sides of one node, and its stock. */
+/** The log records of a node's coordinator and participant, and its stock. */
 export class CommitDisk implements ExploredDisk<CommitUnit> {
   readonly coordinator: CoordinatorRecord[]
   readonly participant: ParticipantRecord[]
   counts: readonly number[]
-  /** Hears of everything that is on disk from now on. */
+  /** Called with each write that becomes durable. */
   watcher: (unit: CommitUnit) => void = () => {}
 
   constructor(

@@ -20,13 +20,13 @@ export interface CommitTypes extends ModelTypes {
 }
 
 export interface CommitSettings {
-  /** What participants of three-phase commit do without their coordinator. Only `quorum` is right under all faults. */
+  /** The 3PC termination protocol. Only `quorum` is safe under all faults. */
   readonly termination?: Termination
-  /** Two-phase commit: of so many transactions one has its decision rolled back by the last agent. Default: none. */
+  /** 2PC: the last agent rolls back one decision in this many. Default: none. */
   readonly rolledBackOneIn?: number
 }
 
-/** A message with the sides that it goes from and to: each node has both. */
+/** A message with its sender and receiver role, since each node has a coordinator and a participant. */
 export interface Letter {
   readonly type: AnyMessage['type']
   readonly from: NodeId
@@ -42,12 +42,12 @@ export const twoPhaseCommitModel: ExploredModel<CommitTypes> = commitModel(
 
 export const threePhaseCommitModel: ExploredModel<CommitTypes> = commitModel(
   '3pc',
-  'three-phase commit: participants go on without their coordinator, by quorum',
+  'three-phase commit with quorum-based termination',
   { termination: 'quorum' },
 )
 
 function commitModel(name: string, about: string, settings: CommitSettings): ExploredModel<CommitTypes> {
-  // Participants who go on by themselves reach over a million states once time goes by.
+  // With timeouts, the termination protocol of 3PC reaches over a million states.
   const waits = settings.termination === undefined ? 1 : 0
   return {
     name,

@@ -12,21 +12,21 @@ import type { ParticipantSite } from './participant-site.ts'
 import { SIDES, SimulatedSite } from './simulated-site.ts'
 import type { Transfer } from './transfer.ts'
 
-/** What a node shares with the run that it is part of. */
+/** The parts of the run that a node uses. */
 export interface CommitSurroundings {
   readonly invariants: CommitInvariants
-  /** The application of a node did its work, and commits it. */
+  /** Starts the commit of a transfer, on behalf of the node's application. */
   commit(coordinator: CoordinatorSite, request: RequestId, transfer: Transfer): void
   heard(type: Letter['type']): void
 }
 
-/** A server that coordinates the transactions of its own clients, and takes part in those of all. */
+/** A server that coordinates its own clients' transactions and participates in those of all nodes. */
 export class CommitNode implements ModelNode<CommitTypes> {
   readonly #host: Host<CommitTypes>
   readonly #around: CommitSurroundings
   #coordinator: CoordinatorSite
   #participant: ParticipantSite
-  /** A copy begins with the sites of its original, and copies the one that it is about to change. */
+  /** Copy on write: a copied node shares both drivers with its original until it changes one. */
   #sharesCoordinator = false
   #sharesParticipant = false
 
@@ -64,7 +64,7 @@ export class CommitNode implements ModelNode<CommitTypes> {
     return [...this.#coordinator.unfinished, ...this.#participant.unfinished]
   }
 
-  /** How many there are of each item. */
+  /** Stock count of each item. */
   get counts(): readonly number[] {
     return this.#participant.counts
   }

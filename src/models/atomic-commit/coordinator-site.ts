@@ -13,7 +13,7 @@ import {
 import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
 import type { AnyMessage, Site, SiteHost } from './site.ts'
 
-/** A coordinator, and the application that uses it: it commits each transaction as soon as it has begun. */
+/** Drives a coordinator, and plays an application that commits each transaction as soon as it has begun. */
 export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutput<AnyMessage> {
   readonly id: NodeId
   readonly counts: readonly number[] = []
@@ -21,13 +21,13 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
   readonly #host: SiteHost<CoordinatorRecord>
   readonly #invariants: CommitInvariants
   readonly #rolledBackOneIn: number
-  /** Writes of decisions that take their time and leave nothing. No part of the fingerprint: the core's tells them. */
+  /** Decision writes that the last agent will roll back. The core's fingerprint already determines them. */
   #doomed: readonly WriteId[] = []
   readonly #asked = new Map<RequestId, readonly Branch[]>()
   readonly #requests = new Map<TransactionId, RequestId>()
-  /** The fingerprint at that time: most sites do not change from one state to the next. */
+  /** Cached fingerprint; most drivers do not change between two states. */
   #shown: { readonly nowMs: number; readonly text: string } | undefined
-  /** What outputs lead to: a core is not called again from within its step. */
+  /** Inputs caused by outputs, queued because a core is not reentrant. */
   readonly #inputs: CoordinatorInput<AnyMessage>[] = []
 
   constructor(
@@ -81,7 +81,7 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
     this.#step({ type, id })
   }
 
-  /** A shared log did not take the write: another coordinator has taken over. */
+  /** Reports that a shared log refused the write, because another coordinator has taken over. */
   refused(id: WriteId): void {
     this.#step({ type: 'refused', id })
   }

@@ -12,7 +12,7 @@ import type { NodeId, WriteId } from '../../consensus/index.ts'
 import type { AnyMessage, Site, SiteHost } from './site.ts'
 import type { Stock } from './stock.ts'
 
-/** A participant, and the stock that it guards. */
+/** Drives a participant, with a stock as its data. */
 export class ParticipantSite implements Site<ParticipantRecord>, ParticipantOutput<AnyMessage> {
   readonly id: NodeId
   readonly #core: Participant<AnyMessage>
@@ -20,9 +20,9 @@ export class ParticipantSite implements Site<ParticipantRecord>, ParticipantOutp
   readonly #host: SiteHost<ParticipantRecord>
   readonly #invariants: CommitInvariants
   readonly #work = new Map<TransactionId, Uint8Array>()
-  /** The fingerprint at that time: most sites do not change from one state to the next. */
+  /** Cached fingerprint; most drivers do not change between two states. */
   #shown: { readonly nowMs: number; readonly text: string } | undefined
-  /** What outputs lead to: a core is not called again from within its step. */
+  /** Inputs caused by outputs, queued because a core is not reentrant. */
   readonly #inputs: ParticipantInput<AnyMessage>[] = []
 
   constructor(
@@ -60,7 +60,7 @@ export class ParticipantSite implements Site<ParticipantRecord>, ParticipantOutp
     this.#step({ type: 'message', from, message, nowMs: this.#host.nowMs })
   }
 
-  /** The host has done the work, or cannot. */
+  /** Does the transaction's work and passes the vote to the core. */
   vote(transaction: TransactionId): void {
     const work = this.#work.get(transaction)!
     this.#work.delete(transaction)

@@ -8,17 +8,17 @@ import type { AnyMessage, Site, SiteHost } from './site.ts'
 export const SIDES = ['coordinator', 'participant'] as const
 export type Side = (typeof SIDES)[number]
 
-/** What the client is told whose application is told this. */
+/** The client's outcome for each transaction outcome. */
 export const OUTCOMES = { committed: 'executed', aborted: 'not-executed', unknown: 'unknown' } as const
-/** The work for a transaction takes less, ms. */
+/** Upper bound on the duration of a branch's work, in ms. */
 const WORK_MS = 16
 
-/** `c0` coordinates at node 0, `p0` takes part there. */
+/** `c0` is the coordinator on node 0, and `p0` its participant. */
 export function idOf(side: Side, node: number): NodeId {
   return `${side[0]}${node}` as NodeId
 }
 
-/** Lets one side of a node act through the simulator. Both sides write to one disk, and count their writes apart. */
+/** Connects a driver to the simulator. Both roles of a node share one disk, with separate write numbers. */
 export class SimulatedSite<Record extends CommitUnit['records'][number]> implements SiteHost<Record> {
   readonly #host: Host<CommitTypes>
   readonly #side: Side
@@ -31,7 +31,7 @@ export class SimulatedSite<Record extends CommitUnit['records'][number]> impleme
     this.#id = idOf(side, host.node)
   }
 
-  /** The site that acts here. */
+  /** Attaches the driver. */
   runs<Runs extends Site<Record>>(site: Runs): Runs {
     this.#site = site
     return site

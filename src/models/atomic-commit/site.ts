@@ -9,10 +9,10 @@ import type {
 } from '../../atomic-commit/index.ts'
 import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
 
-/** Of any protocol that can be put here. */
+/** A message of 2PC or 3PC. */
 export type AnyMessage = TwoPhaseMessage | ThreePhaseMessage
 
-/** A core with what its host would do around it: a coordinator and its application, a participant and its data. */
+/** A core with its host logic: a coordinator with its application, or a participant with its data. */
 export interface Site<Record> {
   tick(): void
   receive(from: NodeId, message: AnyMessage): void
@@ -21,29 +21,29 @@ export interface Site<Record> {
   commit?(request: RequestId, branches: readonly Branch[]): void
   /** For a participant: the work for a transaction is done. */
   vote?(transaction: TransactionId): void
-  /** Transactions that it has something left to do for: to decide, to tell, to unlock. */
+  /** Transactions that it still has to decide, deliver or unlock. */
   readonly unfinished: readonly TransactionId[]
-  /** How many there are of each item. */
+  /** Stock count of each item. */
   readonly counts: readonly number[]
-  /** What must lie on disk beside these records. */
+  /** The stock counts to write together with these records. */
   countsWith(write: CommitWrite<Record>): readonly number[]
-  /** A copy that goes on elsewhere; taken between two steps. */
+  /** An independent copy, taken between two steps. */
   clone(host: SiteHost<Record>, invariants: CommitInvariants): Site<Record>
   fingerprint(): string
 }
 
-/** What runs a site. It may end it between any two of these calls. */
+/** The environment of a driver. It may crash between any two calls. */
 export interface SiteHost<Record> {
   readonly nowMs: number
   send(to: NodeId, message: AnyMessage): void
   sendAfter(write: WriteId, to: NodeId, message: AnyMessage): void
   persist(write: CommitWrite<Record>): void
-  /** The work takes a while; then `vote` is called. */
+  /** Calls `vote` after a delay that simulates the work. */
   work(transaction: TransactionId): void
-  /** The application that asked for a commit is told. */
+  /** Reports the outcome to the application. */
   answer(request: RequestId, end: TransactionEnd): void
-  /** Asked before everything else that is seen from outside: false if it ended first. */
+  /** A crash point before every other visible effect; false if the node has crashed. */
   reaches(): boolean
-  /** For people. */
+  /** Adds a line to the trace. */
   tell(event: string): void
 }

@@ -1,6 +1,6 @@
 import type { ParticipantRecord, TransactionId, Vote } from '../../atomic-commit/index.ts'
 
-/** What the host answers when it is asked to vote. */
+/** A vote with its undo and redo data. */
 export interface Answer {
   readonly vote: Vote
   readonly undo: Uint8Array
@@ -10,22 +10,22 @@ export interface Answer {
 interface Lock {
   readonly transaction: TransactionId
   readonly before: number
-  /** Its record will be on disk with everything that is written from now on. */
+  /** True once the prepared record has been issued, so that every later write follows it. */
   isPrepared: boolean
 }
 
-/** How many there are of each item at the start; never more than twice as many. */
+/** Initial count of each item. The maximum is twice this. */
 export const INITIAL_COUNT = 100
 const EMPTY = new Uint8Array()
 
-/** Of one item `by` more, or less if it is negative. */
+/** Encodes the work of changing one item's count by `by`. */
 export function changeOf(item: number, by: number): Uint8Array {
   return Uint8Array.of(item, INITIAL_COUNT + by)
 }
 
 /**
- * The data of a participant: how many there are of each item. A transaction changes one in place and locks it until its
- * end. Whoever would have to wait votes no, so nobody waits for each other.
+ * A participant's data: a count for each item. A transaction updates one item in place and locks it until the end. A
+ * lock conflict gives a no vote, so there are no deadlocks.
  */
 export class Stock {
   readonly counts: number[]
@@ -36,7 +36,7 @@ export class Stock {
     this.#locks = new Map([...locks].map(([item, lock]) => [item, { ...lock }]))
   }
 
-  /** After a crash: what was prepared has its locks again. */
+  /** Restores the stock after a crash, with the locks of prepared transactions. */
   static recovered(counts: readonly number[], records: readonly ParticipantRecord[]): Stock {
     const stock = new Stock(counts)
     for (const record of records) {
@@ -59,7 +59,7 @@ export class Stock {
     return { vote: 'yes', undo: Uint8Array.of(item, before), redo: Uint8Array.of(item, after) }
   }
 
-  /** Undo and redo alike: harmless twice. Empty if nothing was changed. */
+  /** Applies undo or redo data, idempotently. The data is empty if nothing was changed. */
   apply([item, count]: Uint8Array): void {
     if (item !== undefined) this.counts[item] = count!
   }
@@ -68,7 +68,7 @@ export class Stock {
     for (const [item, lock] of this.#locks) if (lock.transaction === transaction) this.#locks.delete(item)
   }
 
-  /** What lies on disk beside these records: without the changes that a crash now would undo. */
+  /** The counts to write with these records, excluding the changes of unprepared transactions. */
   writtenWith(records: readonly ParticipantRecord[]): readonly number[] {
     const counts = [...this.counts]
     for (const [item, lock] of this.#locks) {

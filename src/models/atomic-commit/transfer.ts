@@ -3,7 +3,7 @@ import { below, type RandomSource } from '../../sim/index.ts'
 import { idOf } from './simulated-site.ts'
 import { changeOf } from './stock.ts'
 
-/** One node gives to the next ones; who gets 0 only looks. In all there are as many as before. */
+/** Moves stock from one node to the following ones. A node that gets 0 is read-only. */
 export interface Transfer {
   readonly item: number
   readonly giver: number
@@ -11,7 +11,7 @@ export interface Transfer {
 }
 
 export const ITEMS = 4
-/** Only what is done once everything is healed needs it: no transaction from before can hold it. */
+/** Used only by the probe after healing, so no earlier transaction can hold its lock. */
 const PROBED_ITEM = ITEMS - 1
 export const PROBE: Transfer = { item: PROBED_ITEM, giver: 0, gets: [1] }
 
@@ -25,7 +25,7 @@ export function drawTransfer(random: RandomSource): Transfer {
   return { item: below(random, PROBED_ITEM), giver: below(random, GIVERS), gets }
 }
 
-/** What each participant has to do for it, in the present life of its node. */
+/** The branches of a transfer, for the nodes' current incarnations. */
 export function branchesOf({ item, giver, gets }: Transfer, incarnations: readonly number[]): Branch[] {
   const nodes = incarnations.length
   const taken = gets.slice(0, nodes - 1)

@@ -22,7 +22,7 @@ const SHARES = {
 /** Each node has a database behind a barrier, and calls that of the next one. */
 export const barrierModel: Model<BarrierTypes> = {
   name: 'barrier',
-  about: 'calls of steps and messages that come twice, together, too late or never, and are done once',
+  about: 'the sub-transaction barrier under duplicate, concurrent, late and lost calls',
   nodes: [2, 3],
   tickMs: 100,
   timeoutMs: 200,
@@ -65,7 +65,7 @@ function begin(run: Run<BarrierTypes>): Cluster<BarrierTypes> {
       if (nodes[node]!.service.isAtWork) run.saw('died at work')
     },
     isSettled: () => nodes.every(({ caller }) => caller.isIdle),
-    // `Deeds` checks each commit and each answer when it happens.
+    // `Effects` checks each commit and each answer as it happens.
     checkNode() {},
     checkAll() {},
     checkCalls() {},

@@ -2,7 +2,7 @@ import type { ModelTypes } from '../../sim/index.ts'
 import type { MessageVerdict, StepOperation, Verdict } from '../../transaction/core/index.ts'
 import type { MarkTable } from './mark-table.ts'
 
-/** Marks are kept for so long: a run outlasts them, and so do some of its calls. */
+/** Retention of barrier rows. It is short enough that runs, and some calls, outlast it. */
 export const RETENTION_MS = 800
 
 /** An operation of a step, or the digest of one of two messages. */
@@ -21,7 +21,7 @@ export interface BarrierAnswer {
   readonly verdict: Verdict | MessageVerdict | 'failed'
 }
 
-/** The marks of a call, with its work if that was done. */
+/** The barrier rows of one call, committed together with its work if `isDone`. */
 export interface Commit {
   readonly type: 'commit'
   readonly call: BarrierCall
@@ -30,7 +30,7 @@ export interface Commit {
   readonly atMs: number
 }
 
-/** What a caller does about one subject. `given up`: the cancel does not wait for the action. */
+/** The sequence of calls for one subject. In `given up`, the cancel does not wait for the action. */
 export type Story = 'confirmed' | 'cancelled' | 'given up' | 'delivered' | 'id reused'
 
 export interface BarrierTypes extends ModelTypes {

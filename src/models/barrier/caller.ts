@@ -8,13 +8,13 @@ import {
   type Wish,
 } from './barrier-types.ts'
 
-/** Each request plays its story for so many subjects. */
+/** Number of subjects for which each request runs its sequence. */
 const SUBJECTS = 3
 const COPIES_MAX = 3
 /** The share of calls of which one more copy comes much later. */
 const STRAGGLERS = 0.2
 
-/** A coordinator or a broker at its worst: it says everything several times, and again until it has an answer. */
+/** A worst-case coordinator or broker: it sends every call several times, and retries until it has an answer. */
 export class Caller {
   readonly #host: Host<BarrierTypes>
   readonly #service: number

@@ -8,13 +8,13 @@ import {
 } from './barrier-types.ts'
 
 interface Subject {
-  /** Of its first commit: the barrier promises "once" for `RETENTION_MS` from then on. */
+  /** Time of its first commit. The barrier deduplicates for `RETENTION_MS` from then on. */
   readonly sinceMs: number
   readonly done: Wish[]
   isCancelled: boolean
 }
 
-/** All work that was ever committed, and what must be true of it. It looks at no mark. */
+/** Records all committed work and checks its invariants, independently of the barrier rows. */
 export class Deeds {
   readonly #run: Pick<Run, 'saw' | 'violated' | 'nowMs'>
   readonly #subjects = new Map<number, Subject>()
@@ -32,7 +32,7 @@ export class Deeds {
     subject.isCancelled ||= wish === 'cancel'
   }
 
-  /** What a caller hears is true, and durable. */
+  /** Checks that an answer matches the durable state. */
   answered({ call, verdict }: BarrierAnswer): void {
     if (verdict === 'failed') return
     const subject = this.#subjects.get(call.subject)

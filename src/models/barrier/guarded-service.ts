@@ -6,16 +6,16 @@ import { type MarkTable, rowOf } from './mark-table.ts'
 interface Transaction {
   readonly from: number
   readonly call: BarrierCall
-  /** How many of its marks it has added or found. */
+  /** Number of its barrier rows that it has inserted or found. */
   passed: number
   readonly added: string[]
-  /** Those that want to add one of the same. */
+  /** Transactions that are waiting for one of its rows. */
   readonly waiting: Transaction[]
 }
 
 /**
- * The shipped barrier before a database that locks rows: each call is a transaction, many are open at a time, and who adds a
- * mark that another one has added waits for its end.
+ * The production barrier on a simulated database with row locks. Calls are concurrent transactions, and inserting a row
+ * that another one has inserted waits for that transaction to end.
  */
 export class GuardedService {
   readonly #host: Host<BarrierTypes>
@@ -23,7 +23,7 @@ export class GuardedService {
   readonly #run: Run<BarrierTypes>
   readonly #random: RandomSource
   readonly #locks = new Map<number, Transaction>()
-  /** What follows each write that is under way, in their order. */
+  /** Callbacks of the pending writes, in order. */
   readonly #writing: (() => void)[] = []
   #writes = 0
 

@@ -4,9 +4,9 @@ import type { BarrierTypes, Commit } from './barrier-types.ts'
 
 const MARKS = ['action', 'confirm', 'cancel', 'handled', 'message', 'other message']
 
-/** The marks that are committed in one database. */
+/** The committed barrier rows of one database. */
 export class MarkTable implements ModelDisk<BarrierTypes['unit']> {
-  /** By row, oldest first. */
+  /** Creation time by row, oldest first. */
   readonly #madeMs: Map<number, number>
   readonly #committed: (commit: Commit) => void
 
@@ -39,9 +39,9 @@ export class MarkTable implements ModelDisk<BarrierTypes['unit']> {
   }
 }
 
-/** The primary key of a mark. */
+/** The primary key of a barrier row. */
 export function rowOf(subject: number, mark: string): number {
   const index = MARKS.indexOf(mark)
-  assert(index >= 0, 'the model knows every mark')
+  assert(index >= 0, 'the model knows every barrier operation')
   return subject * MARKS.length + index
 }

@@ -3,16 +3,16 @@ import type { Run } from '../../sim/index.ts'
 import type { Contents } from './files-disk.ts'
 import type { Row } from './tables.ts'
 
-/** What one transaction did: the newest row of each file, once it had worked there. */
+/** The footprint of one transaction: the newest row of each file that it wrote or read. */
 export interface Deeds {
   readonly gid: string
   readonly written: Row[]
   readonly read: Row[]
-  /** What its application was told. */
+  /** The outcome reported to its application. */
   end: TransactionEnd['type']
 }
 
-/** All that transactions have done and were told, against what the files have in the end. */
+/** Compares the transactions' footprints and outcomes with the final contents of the files. */
 export class Audit {
   readonly #deeds: Deeds[] = []
   #sales = 0
@@ -27,7 +27,7 @@ export class Audit {
     return deeds
   }
 
-  /** Once nothing is under way. */
+  /** Call it once no transaction is in progress. */
   check(files: readonly Contents[], run: Pick<Run, 'violated'>): void {
     const rows = new Set<Row>()
     for (const { tables } of files) for (let row = tables.last; row; row = row.before) rows.add(row)

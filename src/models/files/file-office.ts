@@ -18,14 +18,14 @@ import { withDecision } from './tables.ts'
 
 const NO_WORK = new Uint8Array(0)
 
-/** Carries what the shipped coordinator says to the shipped participants, and their answers back. */
+/** Connects the production coordinator core to the production file participants. */
 export class FileOffice implements CoordinatorOutput<TwoPhaseMessage> {
   readonly #name: string
   readonly #life: Life
   readonly #files: readonly OpenFile[]
   readonly #log: OpenFile
   readonly #core: Coordinator<TwoPhaseMessage>
-  /** What outputs lead to: a core is not called again from within its step. */
+  /** Inputs caused by outputs, queued because a core is not reentrant. */
   readonly #inputs: CoordinatorInput<TwoPhaseMessage>[] = []
   /** By request. */
   readonly #works: Work[] = []
@@ -33,7 +33,7 @@ export class FileOffice implements CoordinatorOutput<TwoPhaseMessage> {
   #held: (readonly [WriteId, NodeId, TwoPhaseMessage])[] = []
   #lastWritten = 0
 
-  /** What is in the log is on disk. */
+  /** The caller must have synced `log`. */
   constructor(name: string, life: Life, files: readonly OpenFile[], log: OpenFile) {
     this.#name = name
     this.#life = life
@@ -52,7 +52,7 @@ export class FileOffice implements CoordinatorOutput<TwoPhaseMessage> {
     this.#step({ type: 'begin', request: (this.#works.push(work) - 1) as RequestId, nowMs: this.#nowMs })
   }
 
-  /** Asks about all that was promised in its name. */
+  /** Advances time, and inquires about every branch prepared for this coordinator. */
   tick(): void {
     this.#step({ type: 'tick', nowMs: this.#nowMs })
     this.#files.forEach(({ committed }, file) => {
@@ -116,7 +116,7 @@ export class FileOffice implements CoordinatorOutput<TwoPhaseMessage> {
     return this.#life.machine.host.monotonicMs
   }
 
-  /** What fails is told again. */
+  /** Applies a decision to a file. On a failure the coordinator sends it again. */
   #end(file: number, gid: TransactionId, decision: 'commit' | 'rollback'): void {
     const { participant } = this.#files[file]!
     const begun = this.#begun.get(gid)

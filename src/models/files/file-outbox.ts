@@ -4,14 +4,14 @@ import type { Life } from './life.ts'
 import type { OpenFile } from './open-file.ts'
 import { type OutboxRow, withOutbox } from './tables.ts'
 
-/** As where it ships, a claim may end while its events are still being sent. */
+/** As in production, the work lease may expire while its events are being sent. */
 const CLAIM_MS = 80
 const SEND_MS = 100
 const POSTPONED_MS = 30
-/** How often events are looked for that others have left. */
+/** Poll interval for events abandoned by other processes. */
 const POLL_MS = 200
 
-/** The table and the broker, as the shipped relay of one process has them. */
+/** The outbox table and the broker, as seen by one process's production relay. */
 export class FileOutbox implements RelayHost<number> {
   readonly batchSize = 6
   readonly relay: Relay<number> = new Relay(this)

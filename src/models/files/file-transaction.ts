@@ -6,29 +6,29 @@ import type { Life } from './life.ts'
 import { DISK_FULL, type OpenFile } from './open-file.ts'
 import type { Tables } from './tables.ts'
 
-/** The function of an application. */
+/** An application's transaction function. */
 export interface Work {
-  /** In the order in which it uses them. */
+  /** The files that it uses, in order. */
   readonly files: readonly number[]
-  /** The same tables if it only reads; undefined if it throws. */
+  /** Returns the same tables for a read, and undefined if the function throws. */
   change(file: number, tables: Tables): Tables | undefined
   ended(isCommitted: boolean): void
 }
 
-/** What a file says to the coordinator. */
+/** A participant's answer to the coordinator. */
 export type Answer = Vote | 'forgotten' | 'acknowledge'
 
 const LOCK_TIMEOUT_MS = 60
-/** The work in one file takes less. */
+/** Upper bound on the duration of the work in one file. */
 const WORK_MS = 3
 
-/** One transaction with its shipped parts. */
+/** One transaction, with a production `FileBranch` for each file. */
 export class FileTransaction {
   readonly #work: Work
   readonly #life: Life
   readonly #files: readonly OpenFile[]
   readonly #deeds: Deeds
-  /** By file, those that have begun. */
+  /** The branches that have begun, by file. */
   readonly #parts: (FileBranch<Tables> | undefined)[]
   #hasEnded = false
 
@@ -40,7 +40,7 @@ export class FileTransaction {
     this.#deeds = life.machine.audit.begun(gid)
   }
 
-  /** Works in one file after the other. */
+  /** Runs the work in each file in turn. */
   perform(performed: (isDone: boolean) => void, at = 0): void {
     const file = this.#work.files[at]
     if (this.#hasEnded || file === undefined) {
@@ -63,7 +63,7 @@ export class FileTransaction {
     })
   }
 
-  /** The only part commits instead. */
+  /** Prepares a branch, or commits it if it is the only one. */
   prepare(file: number, answer: (answer: Answer) => void): void {
     const part = this.#parts[file]!
     if (part.state !== 'open') return
@@ -81,7 +81,7 @@ export class FileTransaction {
     }
   }
 
-  /** The file has heard the decision, or could not take it. */
+  /** Releases a branch after its decision was applied or failed. */
   leave(file: number): void {
     this.#parts[file]!.rollBack()
   }

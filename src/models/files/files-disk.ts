@@ -2,14 +2,14 @@ import type { ModelDisk } from '../../sim/index.ts'
 import { FILES, PROCESSES } from './files-types.ts'
 import type { Tables } from './tables.ts'
 
-/** A file after so many commits. */
+/** The contents of a file after `commits` commits. */
 export interface Contents {
   readonly commits: number
   readonly tables: Tables
   readonly promise: { readonly gid: string; readonly redo: Tables } | undefined
 }
 
-/** A file is written up to a commit, or the broker keeps or drops a message. */
+/** A file write up to some commit, or the broker storing or deleting a message. */
 export type FilesUnit =
   | { readonly type: 'file'; readonly file: number; readonly commits: number; contents(): Contents }
   | { readonly type: 'keep' | 'drop'; readonly id: number }

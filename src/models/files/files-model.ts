@@ -5,7 +5,7 @@ import { FILES, type FilesSettings, type FilesTypes, PROCESSES, type Rush, type 
 const SALES_MAX = 4
 const TROUBLES = ['kill', 'kill', 'kill', 'freeze', 'full disk', 'failed sync'] as const
 const TROUBLE_AMOUNT_MAX = 25
-/** Those that go backwards end in deadlocks. */
+/** The files of a sale. Descending orders cause deadlocks. */
 const SOLD_IN = [[0], [1], [2], [0, 1], [0, 1], [1, 2], [0, 2], [0, 1, 2], [2, 0]]
 const PUBLISHED_IN = [[0], [0], [0], [0, 2]]
 
@@ -44,7 +44,7 @@ const COMMON = {
 export const sqliteModel: Model<FilesTypes> = {
   ...COMMON,
   name: 'sqlite',
-  about: 'SQLite files in two-phase commit, shared by processes that die on a machine that loses its power',
+  about: 'SQLite files in two-phase commit, under process crashes and power cuts',
   nodes: [1],
   chaosMs: 10_000,
   counters: Object.keys(FILE_SHARES),
@@ -62,7 +62,7 @@ export const sqliteModel: Model<FilesTypes> = {
 export const outboxModel: Model<FilesTypes> = {
   ...COMMON,
   name: 'outbox',
-  about: 'events from the outbox of such files, through a broker, to an inbox',
+  about: 'events from an SQLite outbox, through a broker, to an inbox',
   nodes: [2, 3],
   chaosMs: 6_000,
   messageTypes: ['publish', 'confirm', 'deliver', 'acknowledge'],

@@ -1,10 +1,10 @@
 import type { ModelTypes } from '../../sim/index.ts'
 import type { FilesDisk, FilesUnit } from './files-disk.ts'
 
-/** Of each machine. The first file has the outbox; each process has one more for its decisions. */
+/** Data files per machine; the first has the outbox. Each process also has a file for its decision log. */
 export const FILES = 3
 export const PROCESSES = 2
-/** The node, where events are published. */
+/** The node that acts as the broker. */
 export const BROKER = 0
 
 export interface FilesTypes extends ModelTypes {
@@ -16,19 +16,19 @@ export interface FilesTypes extends ModelTypes {
 }
 
 export interface FilesSettings {
-  /** Some syncs take up to so much longer, so that files reach the disk in any order, ms. */
+  /** Maximum extra delay of a slow sync, in ms. It makes files reach the disk in any order. */
   readonly slowSyncMs: number
-  /** Share of the operations that bring trouble for a process. */
+  /** Share of the operations that inject a process fault. */
   readonly troubled: number
 }
 
-/** Between machines and the broker. `reuse` is another message under the id of one that was handled. */
+/** A message between a machine and the broker. `reuse` is a different message with the id of a handled one. */
 export interface Letter {
   readonly type: 'publish' | 'confirm' | 'deliver' | 'acknowledge' | 'reuse'
   readonly id: number
 }
 
-/** Sales that begin at the same moment on one machine; executed if all of them commit. */
+/** Sales that start together on one machine. The outcome is `executed` if all commit. */
 export interface Rush {
   readonly sales: readonly Sale[]
   readonly trouble?: Trouble
@@ -36,19 +36,19 @@ export interface Rush {
 
 export interface Sale {
   readonly process: number
-  /** In the order in which it uses them. */
+  /** The files that it uses, in order. */
   readonly files: readonly number[]
-  /** This one is only read. */
+  /** A file that is only read. */
   readonly read?: number
   readonly publishes?: boolean
   /** Its function throws at the end. */
   readonly fails?: boolean
 }
 
-/** What befalls one process while its machine goes on. */
+/** A fault of one process, while its machine keeps running. */
 export interface Trouble {
   readonly kind: 'kill' | 'freeze' | 'full disk' | 'failed sync'
   readonly process: number
-  /** Statements until it is killed; else how long it lasts, in tens of ms. */
+  /** For `kill`, the number of statements until then; otherwise the duration, in tens of ms. */
   readonly amount: number
 }

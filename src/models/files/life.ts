@@ -2,7 +2,7 @@ import type { Timer, Timers } from '../../base/index.ts'
 import type { Trouble } from './files-types.ts'
 import type { Machine } from './machine.ts'
 
-/** One process from its start to its death, which may come before any statement. It is not told: nothing has effect any more. */
+/** The lifetime of one process. It may be killed before any statement; its later calls then have no effect. */
 export class Life implements Timers {
   readonly machine: Machine
   isDead = false
@@ -32,7 +32,7 @@ export class Life implements Timers {
     else if (kind === 'full disk') this.#fullUntilMs = run.nowMs + forMs
     else {
       this.failsSync = true
-      // As its error says, it is started again.
+      // Restart the process, as the error's remedy advises.
       host.after(forMs, () => this.die())
     }
   }
@@ -41,7 +41,7 @@ export class Life implements Timers {
     this.isDead = true
   }
 
-  /** Asked before each statement, and before others hear anything. */
+  /** A crash point before each statement and each output. Returns false if the process is dead. */
   reaches(): boolean {
     if (this.#statementsLeft-- === 0) this.die()
     return !this.isDead && this.machine.host.reaches()
@@ -51,7 +51,7 @@ export class Life implements Timers {
     if (this.reaches()) this.machine.run.saw(counter)
   }
 
-  /** An input: now, or when it runs again. */
+  /** Handles an input now, or when a frozen process resumes. */
   take(input: () => void): void {
     const { run, host } = this.machine
     if (this.isDead) return

@@ -3,7 +3,7 @@ import { type FilesTypes, type Letter, PROCESSES, type Rush } from './files-type
 import type { Machine } from './machine.ts'
 import { ShopProcess } from './shop-process.ts'
 
-/** Processes that share files. What the simulator calls a crash of the node is a loss of power. */
+/** A machine whose processes share files. A crash of the node models a power cut. */
 export class MachineNode implements ModelNode<FilesTypes> {
   readonly machine: Machine
   readonly #hasBroker: boolean

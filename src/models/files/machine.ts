@@ -6,7 +6,7 @@ import type { FilesTypes } from './files-types.ts'
 /** Share of the syncs that others may overtake. */
 const SLOW_SYNCS = 0.25
 
-/** What the processes of a node have in common until it loses its power: its files as they are in memory. */
+/** The state that a node's processes share until a power cut: the page cache and the file locks. */
 export class Machine {
   readonly host: Host<FilesTypes>
   readonly run: Run<FilesTypes>
@@ -14,7 +14,7 @@ export class Machine {
   readonly disk: FilesDisk
   readonly random: RandomSource
   readonly files: Contents[]
-  /** By file, the process that writes to it. The lock of a dead one counts for nothing. */
+  /** The holder of each file's write lock. A dead process holds none. */
   readonly locks: ({ readonly isDead: boolean } | undefined)[]
   readonly #writing: (() => void)[] = []
   #writes = 0
@@ -37,12 +37,12 @@ export class Machine {
     return this.files[file] !== this.disk.files[file]
   }
 
-  /** Writes what is committed now, and nothing that is committed meanwhile. */
+  /** Syncs the commits made so far, but not later ones. */
   sync(file: number, synced: () => void): void {
     const contents = this.files[file]!
     const write = (): void => {
       this.#writing.push(synced)
-      // A function, or a replay would print all rows with each write.
+      // A function, so that a replay does not print all rows with each write.
       this.host.persist(++this.#writes, {
         type: 'file',
         file,
@@ -59,7 +59,7 @@ export class Machine {
     this.#writing.shift()!()
   }
 
-  /** The kernel also writes what nobody has asked for. */
+  /** The kernel also writes dirty pages without a sync. */
   writeBack(): void {
     const file = below(this.random, this.files.length)
     if (this.isDirty(file)) this.sync(file, () => {})

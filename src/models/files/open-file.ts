@@ -13,10 +13,10 @@ import type { Life } from './life.ts'
 import type { Machine } from './machine.ts'
 import type { Tables } from './tables.ts'
 
-const TAKEN = new Busy('somebody else has the file')
+const TAKEN = new Busy('the file is locked')
 export const DISK_FULL: Error = new Error('the disk is full')
 
-/** What SQLite is to the shipped participant: one file, as one process has it open. */
+/** A simulated SQLite connection to one file, for the production participant. */
 export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
   readonly clock: FileHost<Tables>['clock']
   readonly timers: Life
@@ -24,7 +24,7 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
   readonly pollMs = 12
   readonly writer: FileWriter<Tables> = this
   readonly participant: FileParticipant<Tables>
-  /** As the transaction that has the lock sees them. */
+  /** The tables as seen by the transaction that holds the lock. */
   tables: Tables
   #promise: Contents['promise']
   readonly #life: Life
@@ -48,7 +48,7 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
     return this.#machine.files[this.#file]!
   }
 
-  /** A statement outside of any transaction. Under a promise the guards refuse it, unless it changes nothing. */
+  /** Runs an autocommit statement. While a branch is prepared, the guards refuse any change. */
   update(change: (tables: Tables) => Tables): Busy | undefined {
     if (!this.#isFree()) return TAKEN
     const { tables, promise } = this.committed
@@ -62,7 +62,7 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
     try {
       return statements()
     } catch (error) {
-      // The core would hand it to a waiter, like any failure of a statement.
+      // The core would otherwise pass it to a waiter as an ordinary statement failure.
       if (error !== DISK_FULL) this.#machine.run.violated(`never throws ${error}`)
       throw error
     }
@@ -169,7 +169,7 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
   #sync(waiter: Waiter): void {
     const life = this.#life
     if (!life.reaches()) return
-    // Linux tells of a failure once, and does not write those pages again.
+    // Linux reports a sync failure once, and does not write those pages again.
     if (this.#hasFailed) life.after(0, () => waiter.resolve())
     else if (life.failsSync) {
       life.failsSync = false

@@ -3,16 +3,16 @@ import type { FilesDisk } from './files-disk.ts'
 import type { FilesTypes, Letter } from './files-types.ts'
 
 const REDELIVERY_MS = 150
-/** Deliveries with each tick. */
+/** Maximum redeliveries per tick. */
 const REDELIVERED_MAX = 8
-/** One id in so many is used for another message, once the first was handled. */
+/** One id in this many is reused for another message, after the first was handled. */
 const REUSED_EVERY = 16
 
-/** The least that a broker promises: what it has confirmed is delivered until it is acknowledged. */
+/** A minimal at-least-once broker: a confirmed message is redelivered until it is acknowledged. */
 export class QueueNode implements ModelNode<FilesTypes> {
   readonly #host: Host<FilesTypes>
   readonly #run: Run<FilesTypes>
-  /** When each message was delivered last, the earliest first. */
+  /** Last delivery time of each message, earliest first. */
   readonly #queue = new Map<number, number>()
   readonly #published = new Set<number>()
   #writes = 0
@@ -50,7 +50,7 @@ export class QueueNode implements ModelNode<FilesTypes> {
     this.#host.answer(request, 'not-executed')
   }
 
-  /** Always to the same machine, whose inbox knows it. */
+  /** Delivers an id always to the same machine, whose inbox deduplicates it. */
   #deliver(id: number): void {
     this.#queue.delete(id)
     this.#queue.set(id, this.#host.monotonicMs)

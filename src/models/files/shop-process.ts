@@ -9,14 +9,14 @@ import { kindsOf, type Tables, withOutbox, withRow } from './tables.ts'
 
 const OUTBOX = 0
 const INBOX = 1
-/** One message in so many is handled with a second file, and so by two-phase commit. */
+/** One message in this many is handled in two files, and so with two-phase commit. */
 const TWO_FILES_EVERY = 5
 
-/** An application: it sells, publishes that, and delivers what was sold. */
+/** An application that records sales, publishes them as events, and handles those events. */
 export class ShopProcess {
   readonly life: Life
   readonly outbox: FileOutbox | undefined
-  /** Once what the last process of its number has decided is on disk. */
+  /** Set once the previous process's decision log has been synced. */
   office: FileOffice | undefined
 
   constructor(machine: Machine, number: number, hasBroker: boolean) {

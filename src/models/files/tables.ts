@@ -1,19 +1,19 @@
 import type { CoordinatorRecord } from '../../atomic-commit/index.ts'
 
-/** What a file has. Never changed: a transaction makes new ones, and those are its redo. */
+/** The immutable tables of a file. A transaction creates new ones, which also serve as its redo data. */
 export interface Tables {
-  /** The newest of the rows that are only ever added. */
+  /** Head of the append-only list of rows. */
   readonly last: Row | undefined
   readonly outbox: readonly OutboxRow[]
   readonly decisions: readonly CoordinatorRecord[]
 }
 
 export interface Row {
-  /** Of a sale, which is also that of its event. */
+  /** Id of the sale and of its event. */
   readonly id: number
-  /** `sale`, `published`, `delivery`, or a mark of the inbox. */
+  /** `sale`, `published`, `delivery`, or a barrier row of the inbox. */
   readonly kind: string
-  /** Of this row and those before it: a search ends where they are all lower. */
+  /** Highest id in this and all earlier rows, so that a search can stop early. */
   readonly idMax: number
   readonly before: Row | undefined
 }

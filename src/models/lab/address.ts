@@ -1,6 +1,6 @@
 import type { Deed, Interference } from './interference.ts'
 
-/** Everything that makes a run what it is, and where somebody looks at it. */
+/** The state in the lab's URL: the inputs of a run and the playback position. */
 export interface Address {
   readonly scene: string
   readonly seed: number
@@ -8,13 +8,13 @@ export interface Address {
   readonly atMicros: number
 }
 
-/** `raft/7/612400/crash:0@700000/start:0@900000`: the same run for whoever opens it. */
+/** Formats an address, such as `raft/7/612400/crash:0@700000/start:0@900000`, which reproduces the run. */
 export function formatAddress({ scene, seed, deeds, atMicros }: Address): string {
   const done = deeds.map(({ deed, nodes, atMicros: at }) => `${deed}:${nodes.join('-')}@${at}`)
   return [scene, seed, atMicros, ...done].join('/')
 }
 
-/** Undefined if it is none; the scene may be one that does not exist. */
+/** Returns undefined for a malformed address. The scene's name is not checked. */
 export function parseAddress(text: string): Address | undefined {
   const [scene = '', seed = '', at = '', ...done] = text.split('/')
   const deeds = done.map(parseDeed)
@@ -23,7 +23,7 @@ export function parseAddress(text: string): Address | undefined {
 }
 
 const NUMBER = /^\d{1,10}$/
-/** Nodes are single digits, and as many as the deed concerns. */
+/** The node arguments of each action, as single digits. */
 const DEEDS: Readonly<Record<Deed, RegExp>> = {
   crash: /^\d$/,
   start: /^\d$/,

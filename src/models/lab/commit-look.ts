@@ -3,14 +3,14 @@ import type { CommitUnit } from '../atomic-commit/commit-disk.ts'
 import type { CommitTypes } from '../atomic-commit/commit-model.ts'
 import type { CommitNode } from '../atomic-commit/commit-node.ts'
 
-/** A node that coordinates transactions or takes part in them, as it is drawn. */
+/** The displayed state of a coordinator or participant. */
 export interface CommitLook {
   readonly isUp: boolean
-  /** What it wrote down, oldest first. */
+  /** Its log records, oldest first. */
   readonly records: readonly RecordLook[]
-  /** How many there are of the item that is moved. */
+  /** Stock count of the transferred item. */
   readonly count: number
-  /** Whether others must wait for it. */
+  /** True while a transaction holds its lock. */
   readonly isLocked: boolean
 }
 
@@ -21,7 +21,7 @@ export interface RecordLook {
   readonly isDurable: boolean
 }
 
-/** What scenes move. */
+/** The item that the scenes transfer. */
 export const ITEM = 0
 
 export function lookAtCommit({ core, disk, pendingWrites }: LiveNode<CommitTypes>): CommitLook {

@@ -11,15 +11,15 @@ const COORDINATOR = 0
 const PARTICIPANTS = 2
 const TRANSFER = { item: ITEM, giver: COORDINATOR + 1, gets: [3] } as const
 const ASKED_MS = 60
-/** Long enough for others to lose patience. */
+/** Downtime of the coordinator; long enough for the participants to time out. */
 const AWAY_MS = 1_400
 
-/** Neither can commit nor abort before the coordinator is back, and nobody else can have what they hold. */
+/** 2PC: both participants block, holding their locks, until the coordinator is back. */
 export const twoPhaseScene: Scene<CommitLook, CommitTypes> = commitScene(twoPhaseCommitModel)
-/** They find out by themselves how it ends. */
+/** 3PC: the participants terminate the transaction themselves. */
 export const threePhaseScene: Scene<CommitLook, CommitTypes> = commitScene(threePhaseCommitModel)
 
-/** One participant gives something to the other, and the coordinator dies when both have promised to do it. */
+/** A transfer between two participants, in which the coordinator crashes once both are prepared. */
 function commitScene(model: Model<CommitTypes>): Scene<CommitLook, CommitTypes> {
   const scene: Scene<CommitLook, CommitTypes> = {
     name: model.name,
@@ -44,7 +44,7 @@ function commitScene(model: Model<CommitTypes>): Scene<CommitLook, CommitTypes> 
   return scene
 }
 
-/** Just after every participant has on disk that it can do its part. */
+/** The time just after every participant's prepared record is durable. */
 function allPromisedMs(scene: Scene<CommitLook, CommitTypes>, plan: Plan): number {
   const playback = play(scene, plan)
   for (let number = 0; ; number++) {

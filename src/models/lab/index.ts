@@ -1,4 +1,5 @@
-// A door of its own: a browser fetches each module by itself, and the lab needs less than half of what all models do.
+// A separate entry point: a browser fetches each module on its own, and the lab needs less than half of the models'
+// code.
 export { type Address, formatAddress, parseAddress } from './address.ts'
 export type { CommitLook, RecordLook } from './commit-look.ts'
 export { threePhaseScene, twoPhaseScene } from './commit-scene.ts'

@@ -1,18 +1,18 @@
 import type { Fault, Plan } from '../../sim/index.ts'
 
-/** What somebody who plays with a run does to it at an instant. */
+/** An action of the lab's user at one instant of a run. */
 export interface Interference {
   readonly deed: Deed
   readonly atMicros: number
-  /** One node; two for what befalls their link. */
+  /** One node, or the two ends of a link. */
   readonly nodes: readonly number[]
 }
 
 export type Deed = 'crash' | 'start' | 'cut' | 'join' | 'ask'
 
 /**
- * The plan with a deed in it. What came before the deed stays as it was, since chance depends on the moment alone; what comes
- * after it is another story. `operation` is what a client asks for. Nothing that is broken stays so after `healedMs`.
+ * Adds a user action to a plan. The run is unchanged up to that time, because random decisions depend only on the time.
+ * `operation` is used for `ask`. Every fault ends by `healedMs`.
  */
 export function interfered(
   plan: Plan,
@@ -53,7 +53,7 @@ function withFault(plan: Plan, fault: Fault): Plan {
   return { ...plan, faults: [...plan.faults, fault].sort((a, b) => a.atMs - b.atMs) }
 }
 
-/** Ends the faults of this kind that last at that time. */
+/** Ends the matching faults that are active at `atMs`. */
 function withEnd(plan: Plan, atMs: number, isMeant: (fault: Fault) => boolean): Plan {
   const ended = (fault: Fault): Fault =>
     isMeant(fault) && fault.atMs < atMs && fault.atMs + fault.forMs > atMs

@@ -4,10 +4,10 @@ import type { CopiedLog, LogNode } from '../replicated-log/log-node.ts'
 import type { LogTypes } from '../replicated-log/log-types.ts'
 import type { MapCommand } from '../replicated-log/map-machine.ts'
 
-/** A node of a replicated log, as it is drawn. */
+/** The displayed state of a node of a replicated log. */
 export interface LogLook {
   readonly role: LogStatus['role'] | 'down'
-  /** The epoch that it lives in: Raft's term. 0 while it is down. */
+  /** Its current term; 0 while it is down. */
   readonly epoch: number
   readonly commitIndex: number
   /** Entries up to here are in the snapshot. */
@@ -18,13 +18,13 @@ export interface LogLook {
 export interface EntryLook {
   readonly index: number
   readonly epoch: number
-  /** What a client wrote; empty for the protocol's own entries. */
+  /** The client's value; empty for the protocol's own entries. */
   readonly text: string
   /** Whether it would be there after a crash. */
   readonly isDurable: boolean
 }
 
-/** The log as it will be when all writes are done, and what of it is on disk already. */
+/** The log including pending writes, with each entry marked as durable or not. */
 export function lookAtLog<M extends Message>({ core, disk, pendingWrites }: LiveNode<LogTypes<M>>): LogLook {
   const wanted = disk.copy()
   for (const unit of pendingWrites) wanted.write(unit)

@@ -6,9 +6,9 @@ import { type LogLook, lookAtLog } from './log-look.ts'
 import { calmPlan, play, type Scene } from './scene.ts'
 
 const NODES = 3
-/** As in production; no snapshots, so that the whole log can be seen. */
+/** Production defaults, but without snapshots, so that the whole log stays visible. */
 const SETTINGS: RaftSettings = { nodes: NODES, founders: NODES, snapshotAfter: 1_000, unrest: 0, options: {} }
-/** By the client that nobody had to ask for. */
+/** Number of writes that the scene makes by itself. */
 const WRITES = 3
 const WRITE_EVERY_MS = 40
 
@@ -33,7 +33,7 @@ export const raftScene: Scene<LogLook, RaftTypes> = {
 const FIRST_VALUE = 97
 const VALUES = 26
 
-/** Of several the newest: the others do not know yet. */
+/** The leader with the highest term; any others are stale. */
 function leaderOf(nodes: readonly LogLook[]): number | undefined {
   const leaders = nodes.flatMap(({ role, epoch }, node) => (role === 'leader' ? [{ node, epoch }] : []))
   return leaders.sort((a, b) => b.epoch - a.epoch)[0]?.node

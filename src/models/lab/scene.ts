@@ -1,21 +1,21 @@
 import { type LiveNode, type Model, type ModelTypes, type Plan, Playback } from '../../sim/index.ts'
 import { type Interference, interfered } from './interference.ts'
 
-/** What the lab can play: a model, the run that it begins with, and what it shows of a node. */
+/** A scene of the lab: a model, its initial plan, and the view of a node. */
 export interface Scene<Look = unknown, T extends ModelTypes = ModelTypes> {
-  /** Part of the addresses of the lab. */
+  /** The scene's name in the lab's URLs. */
   readonly name: string
   readonly model: Model<T>
-  /** The run before anybody interferes; plain JSON, which `npm run sim -- --replay` takes as well. */
+  /** The plan without user actions, as plain JSON that `npm run sim -- --replay` also accepts. */
   plan(seed: number): Plan
   look(node: LiveNode<T>): Look
-  /** The node that a client asks now, if there is any to ask. */
+  /** The node to which a client request would go now, if any. */
   asks(nodes: readonly Look[]): number | undefined
-  /** What the client number `number` asks for. */
+  /** The operation of client request `number`. */
   operation(number: number): T['operation']
 }
 
-/** The plan of a scene with everything that somebody did to it, in the order in which it was done. */
+/** The scene's plan with the user's actions applied in order. */
 export function planWith<Look, T extends ModelTypes>(
   scene: Scene<Look, T>,
   seed: number,
@@ -31,7 +31,7 @@ export function play<Look, T extends ModelTypes>(scene: Scene<Look, T>, plan: Pl
   return new Playback(scene.model, plan, scene.look)
 }
 
-/** Messages take some milliseconds, and so do writes: otherwise nobody could see what is not on disk yet. */
+/** A plan without failures. Messages and writes take a few ms, so that they are visible while in flight. */
 export function calmPlan(scene: Pick<Scene, 'model'>, seed: number, nodes: number, settings: unknown): Plan {
   const { name, chaosMs } = scene.model
   return {

@@ -17,7 +17,7 @@ export interface MeshMember extends Member {
   readonly server: MeshServer
 }
 
-/** One process that calls the service, with a governance and a retry budget of its own. */
+/** One consumer process, with its own governance state and retry budget. */
 export class MeshClient {
   readonly time: VirtualTime
   readonly policy: MeshPolicy
@@ -94,7 +94,7 @@ class MeshCall {
     const { time, policy, budget } = this.#client
     const deadlineMs = policy.stubborn ? Number.POSITIVE_INFINITY : this.#startedMs + TIMEOUT_MS
     this.#tried = [...this.#tried, member]
-    // The methods of this service may run twice.
+    // The service's methods are idempotent.
     const step = failoverStep(
       { attempt: this.#attempt, surelyNotRun: outcome === 'refused' },
       { retries: policy.retries, idempotent: true },
@@ -110,7 +110,7 @@ class MeshCall {
   }
 }
 
-/** Governance that hears of no bad answers ejects nobody. */
+/** Hides failures from governance if the policy disables ejection. */
 function told(outcome: AttemptOutcome, { ejection }: MeshPolicy): AttemptOutcome {
   if (ejection) return outcome
   return outcome === 'error' ? 'ok' : outcome === 'late' ? 'withdrawn' : outcome

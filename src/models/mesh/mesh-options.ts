@@ -1,31 +1,31 @@
 import type { BalancerName } from '../../governance/core/index.ts'
 
-/** What clients and servers do for themselves and for each other. */
+/** The governance features that clients and servers use. */
 export interface MeshPolicy {
   readonly balancer: BalancerName
-  /** Further attempts of a call. */
+  /** Maximum retries of a call. */
   readonly retries: number
   /** Retries within a `RetryBudget`. */
   readonly budget: boolean
   /** Servers admit calls by `AdaptiveConcurrency`; otherwise they queue all of them. */
   readonly adaptive: boolean
-  /** Servers drop what nobody waits for any more; otherwise they work it off. */
+  /** Servers drop calls whose deadline has passed, instead of executing them. */
   readonly deadlines: boolean
   /** Clients eject instances that answer with failures. */
   readonly ejection: boolean
-  /** Clients also repeat what got no answer in time, as if nothing could happen. */
+  /** Clients give each attempt a full timeout and also retry timeouts. */
   readonly stubborn: boolean
 }
 
-/** What one server suffers from; times are ms of the run. */
+/** The faults of one server. Times are ms from the start of the run. */
 export interface Troubles {
   readonly fromMs?: number
   readonly untilMs?: number
-  /** Its calls take so many times as long. */
+  /** Factor on its service time. */
   readonly slowness?: number
   /** Share of its calls that fail at once. */
   readonly failing?: number
-  /** Connections break and come back in turns of so long, ms. */
+  /** Connections are alternately down and up for this long, in ms. */
   readonly flappingMs?: number
 }
 
@@ -34,9 +34,9 @@ export interface MeshOptions {
   readonly clients: number
   readonly servers: number
   readonly durationMs: number
-  /** Latencies and shares are of calls made from here on. */
+  /** Only calls started from this time on are measured. */
   readonly measureFromMs: number
-  /** Calls per second of all clients together, as time goes on. */
+  /** Offered load of all clients together, in calls per second. */
   readonly offered: (nowMs: number) => number
   /** Each client calls at even intervals instead of at random, so that bounds can be compared exactly. */
   readonly paced?: boolean
@@ -44,11 +44,13 @@ export interface MeshOptions {
   readonly policy: MeshPolicy
 }
 
-/** A server does so many calls at a time, each taking so long on average (exponential), ms: 100 calls a second. */
+/**
+ * Concurrent calls per server. With a mean (exponential) service time of `SERVICE_MS`, that is 100 calls per second.
+ */
 export const WORKERS = 4
 export const SERVICE_MS = 40
 export const CAPACITY_PER_SERVER: number = (WORKERS * 1_000) / SERVICE_MS
-/** One way, ms. */
+/** One-way latency, in ms. */
 export const NETWORK_MS = 0.5
-/** Time for a call, all attempts together; each attempt of a stubborn client has so long, ms. */
+/** Deadline of a call over all attempts, in ms. With `retriesTimeouts` it applies to each attempt. */
 export const TIMEOUT_MS = 1_000

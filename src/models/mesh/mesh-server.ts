@@ -2,9 +2,9 @@ import { ADAPTIVE_DEFAULTS, AdaptiveConcurrency, type AttemptOutcome } from '../
 import { chance, type VirtualTime } from '../../sim/index.ts'
 import { type MeshPolicy, SERVICE_MS, type Troubles, WORKERS } from './mesh-options.ts'
 
-/** One attempt on its way. */
+/** One attempt in flight. */
 export interface Attempt {
-  /** Nobody waits for its answer from here on, ms. */
+  /** Time at which the client stops waiting, in ms. */
   readonly deadlineMs: number
   answer(outcome: AttemptOutcome): void
 }
@@ -14,13 +14,13 @@ interface Work {
   readonly arrivedMs: number
 }
 
-/** The part of `Random` that draws. */
+/** A splittable source of random numbers. */
 export interface Draws {
   uint32(): number
   split(name: string): Draws
 }
 
-/** Workers behind a queue, and what is wrong with them. Refusals and failures cost no work. */
+/** A server with a queue, workers and injected faults. Rejections and failures use no worker. */
 export class MeshServer {
   readonly #time: VirtualTime
   readonly #random: Draws

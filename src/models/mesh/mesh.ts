@@ -7,7 +7,7 @@ import { Tally } from './tally.ts'
 
 export interface MeshRun {
   readonly tally: Tally
-  /** For each second, how many clients had ejected somebody at its end. */
+  /** Number of clients with an ejected instance, at the end of each second. */
   readonly ejectedAt: readonly number[]
   readonly events: number
 }
@@ -36,7 +36,7 @@ export function runMesh(options: MeshOptions): MeshRun {
   return { tally, ejectedAt, events: time.eventsRun }
 }
 
-/** Calls do not wait for each other; unless paced they come as a Poisson process. */
+/** Generates an open-loop load: a Poisson process, or even intervals if `paced`. */
 function makeCalls(
   time: VirtualTime,
   random: Draws,

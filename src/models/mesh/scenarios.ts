@@ -1,7 +1,7 @@
 import { type MeshRun, runMesh } from './mesh.ts'
 import { CAPACITY_PER_SERVER, type MeshOptions, type MeshPolicy, type Troubles } from './mesh-options.ts'
 
-/** One line of a table: figures as they are printed. */
+/** One formatted row of a table. */
 export type ScenarioRow = readonly string[]
 
 /** A line of a plot: one value for each second. */
@@ -10,7 +10,7 @@ export interface Series {
   readonly values: readonly number[]
 }
 
-/** One comparison of `docs/guide/governance.md`: the same trouble under several policies. */
+/** One comparison in `docs/guide/governance.md`: the same faults under several policies. */
 export interface Scenario {
   readonly name: string
   readonly columns: readonly string[]
@@ -18,7 +18,7 @@ export interface Scenario {
   run(policy: string): { readonly row: ScenarioRow; readonly series: Series; readonly run: MeshRun }
 }
 
-/** What an RPC client and a provider do unless they are told otherwise. */
+/** The defaults of RPC clients and providers. */
 const DEFAULT: MeshPolicy = {
   balancer: 'p2c',
   retries: 2,
@@ -109,7 +109,8 @@ const STORM: Scenario = {
       durationMs: 20_000,
       measureFromMs: 10_000,
     })
-    // A fifth of the calls of ten seconds and the one that has begun, and ten a second for each client.
+    // The budget: a fifth of the calls of the last ten seconds and the current one, plus ten per second for each
+    // client.
     const allowed = STORM_POLICIES[name]!.budget
       ? (1 + 0.2 * 1.1 + (10 * clients) / offered).toFixed(2)
       : '3.00'

@@ -1,6 +1,6 @@
 const BUCKET_MS = 1_000
 
-/** What came of the calls of a run; per second by the time that each call was made. */
+/** The statistics of a run. The per-second series are indexed by each call's start time. */
 export class Tally {
   readonly offered: number[]
   readonly good: number[]
@@ -9,9 +9,9 @@ export class Tally {
   readonly #measureFromMs: number
   calls = 0
   succeeded = 0
-  /** Of calls that are measured. */
+  /** Attempts of the measured calls. */
   attemptsMeasured = 0
-  /** Attempts that each server got, of calls that are measured. */
+  /** Attempts of the measured calls, by server. */
   readonly perServer: number[]
 
   constructor(durationMs: number, measureFromMs: number, servers: number) {
@@ -44,7 +44,7 @@ export class Tally {
     this.#latencies.push(durationMs)
   }
 
-  /** Of all measured calls, failed ones too, ms. */
+  /** A latency percentile over all measured calls, including failed ones, in ms. */
   percentileMs(share: number): number {
     const sorted = this.#latencies.sort((a, b) => a - b)
     return sorted[Math.max(0, Math.ceil(share * sorted.length) - 1)] ?? 0

@@ -7,13 +7,13 @@ import type { LogMachine } from '../replicated-log/log-machine.ts'
 
 const OPTIONS = resolveBrokerOptions()
 
-/** The broker's core as the machine of a replicated log, with what it needs around it. */
+/** The broker core as the state machine of a replicated log. */
 export class BrokerSite implements LogMachine {
-  /** It wants a turn. */
+  /** True if the broker has asked for a tick. */
   isDue = false
   readonly #door: EntryLog
   readonly #seed: number
-  /** Made when somebody asks for it: mostly a node begins with a state. */
+  /** Created lazily, since a node usually starts by restoring a state. */
   #broker: Broker | undefined
   #machine: BrokerMachine | undefined
   #starts = 0
@@ -32,7 +32,7 @@ export class BrokerSite implements LogMachine {
     return chunksOf(this.#theMachine)
   }
 
-  /** Equal for brokers that hold the same. */
+  /** Equal for brokers with the same state. */
   get digest(): number {
     return this.#theMachine.digest()
   }
@@ -41,7 +41,7 @@ export class BrokerSite implements LogMachine {
     this.#theMachine.apply(entry)
   }
 
-  /** Begins anew with this state: nothing of it was delivered, nobody is connected. */
+  /** Restarts from this state, without deliveries or connections. */
   restore(state: unknown): void {
     this.#broker = undefined
     this.#machine = undefined

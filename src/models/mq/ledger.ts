@@ -2,14 +2,14 @@ import type { Run } from '../../sim/index.ts'
 import type { ConsumerWatch } from './model-consumer.ts'
 import type { Settling } from './mq-types.ts'
 
-/** What publishers and consumers of a run have seen of its messages, which are numbered in the order of their publishing. */
+/** Checks the deliveries of a run. Messages are numbered in publish order. */
 export class Ledger implements ConsumerWatch {
   readonly #run: Pick<Run, 'violated' | 'saw'>
-  /** What was last done with each message that was delivered. */
+  /** The last settlement of each delivered message. */
   readonly #settled = new Map<number, Settling>()
-  /** Those whose acknowledgement lasts. */
+  /** Messages whose acknowledgement is durable. */
   readonly #done = new Set<number>()
-  /** The last message that was delivered without a mark. */
+  /** The last message delivered without the redelivered flag. */
   #last = -1
 
   constructor(run: Pick<Run, 'violated' | 'saw'>) {
@@ -18,10 +18,10 @@ export class Ledger implements ConsumerWatch {
 
   delivered(number: number, isMarked: boolean, settling: Settling): void {
     if (this.#done.has(number))
-      this.#run.violated('what was acknowledged for good is gone', `message ${number} came again`)
+      this.#run.violated('a durably acknowledged message is not redelivered', `message ${number} came again`)
     if (!isMarked) {
       if (this.#settled.has(number))
-        this.#run.violated('what comes again is marked', `message ${number} came twice`)
+        this.#run.violated('a redelivery has the redelivered flag', `message ${number} came twice`)
       else if (number < this.#last)
         this.#run.violated('messages keep their order', `message ${number} came after ${this.#last}`)
       this.#last = number
@@ -35,7 +35,7 @@ export class Ledger implements ConsumerWatch {
     if (this.#settled.get(number) === 'acknowledge') this.#done.add(number)
   }
 
-  /** All that was left was taken: whatever was confirmed has been acknowledged by now. */
+  /** Checks, after the queues were drained, that every confirmed message was acknowledged. */
   ended(confirmed: readonly number[]): void {
     for (const number of confirmed) {
       const end = this.#settled.get(number)

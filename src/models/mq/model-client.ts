@@ -22,9 +22,9 @@ import {
 const CHANNEL = 1
 const PEER: Peer = { address: 'model', isLoopback: true, certificateName: undefined }
 const text = new TextDecoder()
-/** Where frames are made, one after the other. */
+/** Shared buffer for building frames. */
 const frames = new ByteWriter()
-/** From the first bytes to an open channel: the same for all. */
+/** The handshake up to an open channel. */
 const HELLO: readonly Uint8Array[] = [
   PROTOCOL_HEADER,
   methodFrame(0, 'connection.start-ok', {
@@ -38,12 +38,12 @@ const HELLO: readonly Uint8Array[] = [
   methodFrame(CHANNEL, 'channel.open', { outOfBand: '' }),
 ]
 
-/** Told what the broker says; `body` comes with methods that have a message. */
+/** Handles a method from the broker. `body` is set for methods with content. */
 export type Hear = (method: AnyMethod, body: string) => void
 
 /**
- * A client of a simulated broker, on one channel: it speaks AMQP, on a way that takes no time. What it sends is taken at
- * once, or when the broker is ready for it; what the broker says is heard by `listen`.
+ * A single-channel AMQP client with a zero-latency connection to a simulated broker. Its frames are delivered as soon
+ * as the broker accepts them; `poll` handles the broker's frames.
  */
 export class ModelClient implements ClientLink {
   readonly peer: Peer = PEER
@@ -54,7 +54,7 @@ export class ModelClient implements ClientLink {
   readonly #hear: Hear
   readonly #frames: Uint8Array[] = []
   #isHeld = false
-  /** The method whose message has not come yet. */
+  /** The method whose content has not arrived yet. */
   #announced: AnyMethod | undefined
 
   constructor(broker: Broker, hear: Hear) {
@@ -82,12 +82,12 @@ export class ModelClient implements ClientLink {
     this.#push(contentFrame(FRAME_TYPE.BODY, () => frames.utf8(body)))
   }
 
-  /** The broker has said something since the last time. */
+  /** True if frames from the broker are waiting. */
   get hasNews(): boolean {
     return this.writer.length > 0
   }
 
-  /** Hears what the broker has said, also to what is sent meanwhile. */
+  /** Handles the broker's frames, including replies to frames sent meanwhile. */
   listen(): void {
     while (this.writer.length > 0) {
       const bytes = this.writer.copyAndReset()
@@ -144,7 +144,7 @@ export class ModelClient implements ClientLink {
   }
 }
 
-/** The flag of the delivery mode, and 2. */
+/** Encoded properties with delivery mode 2. */
 const PERSISTENT: readonly number[] = [0x10, 0, 2]
 
 function methodFrame<Name extends MethodName>(

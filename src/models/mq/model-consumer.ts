@@ -3,31 +3,31 @@ import { ModelClient } from './model-client.ts'
 import { type Answer, DEAD_LETTERS, QUEUE } from './model-publisher.ts'
 import type { Settling } from './mq-types.ts'
 
-/** Told what comes of messages, by their numbers. */
+/** Observes deliveries and settlements, by message number. */
 export interface ConsumerWatch {
-  /** It came, and is settled like that next. */
+  /** The message was delivered, and will be settled as given. */
   delivered(number: number, isMarked: boolean, settling: Settling): void
-  /** What was done with it lasts. */
+  /** The settlement is durable. */
   lasts(number: number): void
 }
 
 interface Get {
   readonly queue: string
   readonly settling: Settling
-  /** Answered when this was got; undefined: more is to come for it. */
+  /** The request to answer after this get; undefined if more gets follow for it. */
   readonly request: number | undefined
-  /** Goes on until the queues are empty. */
+  /** Repeats until the queues are empty. */
   readonly isDrain: boolean
 }
 
-/** Gets messages one by one, and settles them as it is told; in transactions, if it is to know that this lasts. */
+/** Gets and settles messages one by one. With transactions, it learns when a settlement is durable. */
 export class ModelConsumer {
   readonly #client: ModelClient
   readonly #answer: Answer
   readonly #watch: ConsumerWatch
   readonly #isTransactional: boolean
   readonly #open: Get[] = []
-  /** Messages whose transaction is under way. */
+  /** Messages whose transaction is being committed. */
   readonly #committing: number[] = []
 
   constructor(broker: Broker, isTransactional: boolean, answer: Answer, watch: ConsumerWatch) {
@@ -73,7 +73,7 @@ export class ModelConsumer {
     const { queue, settling, request, isDrain } = get
     if (name === 'basic.get-ok') {
       const number = Number.parseInt(body, 10)
-      // In another queue a message is a new one.
+      // A dead letter arrives without the redelivered flag.
       this.#watch.delivered(number, fields.redelivered || queue === DEAD_LETTERS, settling)
       if (settling !== 'keep') this.#settle(number, fields.deliveryTag, settling)
       if (isDrain) this.#get(get)

@@ -5,7 +5,7 @@ import { ModelClient } from './model-client.ts'
 export const QUEUE = 'orders'
 export const DEAD_LETTERS = 'dead orders'
 
-/** Tells a client of the run what came of its request. */
+/** Reports the outcome of a client request. */
 export type Answer = (request: number, outcome: Outcome) => void
 
 /** Declares the queues, publishes to one of them, and waits for confirms. */

@@ -5,7 +5,7 @@ import { Ledger } from './ledger.ts'
 import { MqNode } from './mq-node.ts'
 import type { MqTypes } from './mq-types.ts'
 
-/** A run of brokers that keep the same: what Raft promises, and what publishers and consumers were promised. */
+/** A run of replicated brokers. It checks Raft's invariants and the guarantees to publishers and consumers. */
 export class MqCluster implements Cluster<MqTypes> {
   readonly #run: Run<MqTypes>
   readonly #group: RaftCluster
@@ -48,7 +48,7 @@ export class MqCluster implements Cluster<MqTypes> {
     for (const { appliedIndex, site } of this.#brokers) {
       const { digest } = site
       if ((digests.get(appliedIndex) ?? digest) !== digest)
-        this.#run.violated('brokers that applied the same hold the same', `after entry ${appliedIndex}`)
+        this.#run.violated('brokers at the same index have the same state', `after entry ${appliedIndex}`)
       digests.set(appliedIndex, digest)
     }
   }
@@ -60,7 +60,7 @@ export class MqCluster implements Cluster<MqTypes> {
   checkCalls(calls: readonly Call<MqTypes>[]): void {
     const isDone = (f: string) => (call: Call<MqTypes>) =>
       call.outcome === 'executed' && call.operation.f === f
-    // Where nobody could take what was left, nothing can be said of it.
+    // Losses can be detected only after a successful drain.
     if (!calls.some(isDone('drain'))) return
     this.#ledger.ended(
       calls

@@ -6,7 +6,7 @@ import type { MqOperation, MqSettings, MqTypes } from './mq-types.ts'
 /** One clock a tenth too fast and another a tenth too slow: 1.1 to 0.9. */
 const LEASE_CLOCK_DRIFT_PERCENT = 23
 
-/** Message brokers, alone or three that keep the same by Raft, with publishers and consumers that come back. */
+/** One broker, or three replicated by Raft, with publishers and consumers that reconnect. */
 export const mqModel: Model<MqTypes> = {
   name: 'mq',
   about: 'a message broker, alone or replicated by Raft: confirms, order, duplicates, dead letters',
@@ -19,8 +19,7 @@ export const mqModel: Model<MqTypes> = {
   messageTypes: ['AppendEntries', 'AppendEntriesAck', 'RequestVote', 'VoteGranted', 'snapshot'],
   profiles: {
     swarm: {
-      about:
-        'everything that can be survived but clocks that stand still: whoever serves relies on its lease',
+      about: 'swarm without frozen clocks, since the serving broker relies on its lease',
       faults: SURVIVABLE.filter((kind) => kind !== 'frozen-clock'),
       demands: 'progress',
     },

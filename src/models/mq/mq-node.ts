@@ -19,7 +19,7 @@ interface Asked {
   readonly operation: Exclude<MqOperation, { readonly f: 'transfer' }>
 }
 
-/** Clients of the node that serves. */
+/** The clients of the serving node, for one epoch. */
 interface Office {
   readonly epoch: number
   readonly publisher: ModelPublisher
@@ -27,9 +27,9 @@ interface Office {
 }
 
 /**
- * A broker above a replicated log, with a publisher and a consumer who come and go with it. Whoever leads serves: what it
- * hands out nobody else does, since it asks its lease before each turn. When it leads no longer, or the log did not
- * take something, it lets go of its clients and begins anew with what was applied.
+ * A broker on a replicated log, with one publisher and one consumer. The leader serves, and checks its lease before
+ * each tick so that no other node delivers the same messages. When it loses leadership or a proposal fails, it
+ * disconnects its clients and restarts from the applied state.
  */
 export class MqNode implements ModelNode<MqTypes>, EntryLog {
   readonly maxEntryBytes: number
@@ -41,14 +41,14 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
   readonly #isTransactional: boolean
   readonly #log: BrokerLog
   readonly #own = new OwnRequests()
-  /** What clients are to do once this node surely leads. */
+  /** Client requests that wait for the lease check. */
   readonly #inbox: Asked[] = []
   #office: Office | undefined
-  /** The log did not take a change that this broker counts on. */
+  /** True if a change that this broker relies on was not committed. */
   #hasFailed = false
-  /** Up to where there may be changes of an earlier office of the same reign: they are still committed. */
+  /** The log end when this node last stopped serving. Entries up to it may still commit in the same epoch. */
   #left = { epoch: 0, index: 0 }
-  /** The lease was asked for, or the log takes nothing now: both are tried again with the next tick at the latest. */
+  /** True while a lease check is pending or the log rejects proposals. Both are retried by the next tick. */
   #isWaiting = false
 
   constructor(
@@ -137,7 +137,7 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
     }
   }
 
-  /** Until there is nothing to do, or the log has to be waited for. */
+  /** Works until the node is idle or has to wait for the log. */
   #carryOn(): void {
     for (;;) {
       this.#own.listen()
@@ -158,7 +158,7 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
     return !this.#office.publisher.hasNews && !this.#office.consumer.hasNews
   }
 
-  /** An answer that comes later may be old by then: it is asked for again. */
+  /** True only if the read succeeds at once. A later answer may be stale, so it only triggers another check. */
   #holdsLease(): boolean {
     let isSure = false
     const request = this.#own.add((outcome) => {

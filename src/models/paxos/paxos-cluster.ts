@@ -62,7 +62,7 @@ export class PaxosCluster implements ExploredCluster<PaxosTypes>, PaxosWatcher {
     return this.#nodes.every(({ isSettled }, node) => isSettled || staysAway(node))
   }
 
-  /** Everybody who was answered was told the same, and it is what somebody asked for. */
+  /** Checks that all clients of a decision got the same value, and that a client proposed it. */
   checkCalls(calls: readonly Call<PaxosTypes>[]): void {
     const told = new Map<number, unknown>()
     for (const { operation, outcome, value } of calls) {
@@ -70,7 +70,7 @@ export class PaxosCluster implements ExploredCluster<PaxosTypes>, PaxosWatcher {
       if (outcome !== 'executed') continue
       if (told.has(decision) && told.get(decision) !== value)
         this.#run.violated(
-          'clients are told the same',
+          'clients get the same value',
           `decision ${decision}: ${value}, ${told.get(decision)}`,
         )
       if (!calls.some((call) => call.operation.decision === decision && call.operation.value === value))
@@ -87,7 +87,7 @@ export class PaxosCluster implements ExploredCluster<PaxosTypes>, PaxosWatcher {
     for (const [decision, known] of this.#invariants) into.text(`${decision}:${known.fingerprint()}`)
   }
 
-  /** Notes what is on disk already, and what will be. */
+  /** Reports the disk's existing and future states to the invariant checker. */
   #watch(node: number, disk: PaxosDisk): void {
     disk.watcher = ({ decision, state }) => this.#of(decision).wrote(idOf(node), state)
     for (const [decision, state] of disk.states) disk.watcher({ decision, state })

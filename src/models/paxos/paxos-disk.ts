@@ -1,7 +1,7 @@
 import type { AcceptorState } from '../../consensus/paxos/index.ts'
 import type { ExploredDisk, Fingerprint } from '../../sim/index.ts'
 
-/** The state of one acceptor of many: a run makes many decisions, each by itself. */
+/** The acceptor state for one of a run's independent decisions. */
 export interface PaxosUnit {
   readonly decision: number
   readonly state: AcceptorState
@@ -9,7 +9,7 @@ export interface PaxosUnit {
 
 export class PaxosDisk implements ExploredDisk<PaxosUnit> {
   readonly states: Map<number, AcceptorState>
-  /** Hears of everything that is on disk from now on. */
+  /** Called with each write that becomes durable. */
   watcher: (unit: PaxosUnit) => void = () => {}
 
   constructor(states: Iterable<readonly [number, AcceptorState]> = []) {

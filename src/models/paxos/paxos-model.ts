@@ -22,15 +22,15 @@ export interface Proposal {
   readonly value: string
 }
 
-/** So many clients want different values for the same decision. */
+/** Number of clients that propose different values for each decision. */
 const RIVALS = 4
-/** Clients of a run make fewer than so many decisions; this one is free when everything is healed. */
+/** A decision that no planned operation uses, reserved for the probe. */
 const PROBED_DECISION = 999
 
-/** Decisions by Paxos, each by itself, for which several clients propose values. */
+/** Independent single-decree Paxos instances with competing proposers. */
 export const paxosModel: ExploredModel<PaxosTypes> = {
   name: 'paxos',
-  about: 'single decisions by Paxos, with rival proposers',
+  about: 'single-decree Paxos with competing proposers',
   nodes: [3, 3, 5],
   tickMs: 20,
   timeoutMs: 200,

@@ -10,27 +10,27 @@ import {
 import type { Host, ModelNode } from '../../sim/index.ts'
 import type { PaxosLetter, PaxosTypes, Proposal } from './paxos-model.ts'
 
-/** What a node tells those who watch. */
+/** Observes a node for the invariant checks. */
 export interface PaxosWatcher {
   heard(message: PaxosMessage): void
   proposed(decision: number, node: NodeId, message: PaxosMessage): void
   learned(decision: number, node: NodeId, value: Uint8Array): void
 }
 
-/** Runs make fewer decisions. A write's number says which one it belongs to. */
+/** Upper bound on the decisions of a run. Write numbers encode the decision modulo this. */
 const DECISIONS_MAX = 1000
 
 export function idOf(node: number): NodeId {
   return `n${node}` as NodeId
 }
 
-/** A node that takes part in many decisions, each by a core of its own. */
+/** A node that takes part in many decisions, with one core for each. */
 export class PaxosNode implements ModelNode<PaxosTypes>, PaxosOutput {
   readonly #host: Host<PaxosTypes>
   readonly #nodes: readonly NodeId[]
   readonly #watcher: PaxosWatcher
   readonly #cores = new Map<number, Paxos>()
-  /** The decision whose core is at work. */
+  /** The decision whose core is being stepped. */
   #current = 0
 
   constructor(
@@ -45,7 +45,7 @@ export class PaxosNode implements ModelNode<PaxosTypes>, PaxosOutput {
     for (const [decision, state] of states) this.#cores.set(decision, this.#coreOf(decision, state))
   }
 
-  /** Whoever has accepted a value knows what became of it. */
+  /** True if the node has learned the outcome of every decision that it is involved in. */
   get isSettled(): boolean {
     return [...this.#cores.values()].every((core) => !core.isOpen)
   }

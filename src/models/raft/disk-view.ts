@@ -7,7 +7,7 @@ export class DiskView implements DurableView {
   readonly #disks: readonly LogDisk[]
   readonly #node: number
 
-  /** `disks` are those of the run: a node gets another one now and then. */
+  /** Takes the run's array of disks, because a node's disk may be replaced. */
   constructor(disks: readonly LogDisk[], node: number) {
     this.#disks = disks
     this.#node = node
@@ -39,7 +39,7 @@ export class DiskView implements DurableView {
   }
 }
 
-/** Bytes are not changed once they were written, so each is decoded once for all who ask. */
+/** Cache of decoded hard states; written bytes never change. */
 const decoded = new WeakMap<Uint8Array, HardState>()
 
 export function readHardState(bytes: Uint8Array): HardState {

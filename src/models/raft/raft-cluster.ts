@@ -20,7 +20,7 @@ export type RaftTypes = LogTypes<RaftMessage, RaftSettings>
 /** A run of Raft, with its own invariants after every step. */
 export class RaftCluster extends LogCluster<RaftMessage, Raft, RaftSettings> {
   readonly #invariants: RaftInvariants
-  /** Those of the last entry that changed them. */
+  /** The last committed configuration. */
   #members: Members
 
   constructor(run: Run<RaftTypes>, original?: RaftCluster) {

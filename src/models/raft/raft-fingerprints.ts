@@ -5,7 +5,7 @@ import type { LogUnit, SnapshotMessage } from '../replicated-log/log-types.ts'
 import { nodeNumber } from '../replicated-log/node-ids.ts'
 import { readHardState } from './disk-view.ts'
 
-/** Which members a hard state knows follows from the log; its vote is the only name of a node in it. */
+/** The configuration follows from the log, so the vote is the only node id to rename. */
 export function fingerprintHardState(hardState: Uint8Array, into: Fingerprint, renaming: Renaming): void {
   const { term, votedFor, committed } = readHardState(hardState)
   into.number(term)
@@ -13,7 +13,7 @@ export function fingerprintHardState(hardState: Uint8Array, into: Fingerprint, r
   into.number(committed.index)
 }
 
-/** Messages of Raft name no nodes. */
+/** Raft messages contain no node ids. */
 export function fingerprintData(
   data: RaftMessage | SnapshotMessage<RaftMessage> | LogUnit,
   into: Fingerprint,

@@ -14,7 +14,7 @@ const KEYS = ['a', 'b', 'c']
 /** Groups of up to five nodes that keep a map by Raft. */
 export const raftModel: ExploredModel<RaftTypes> = {
   name: 'raft',
-  about: 'a replicated map by Raft: elections, snapshots, changes of the members',
+  about: 'a map replicated by Raft: elections, snapshots, membership changes',
   nodes: [3, 3, 5],
   tickMs: 20,
   timeoutMs: ELECTION_TIMEOUT_MS,
@@ -23,12 +23,12 @@ export const raftModel: ExploredModel<RaftTypes> = {
   messageTypes: ['AppendEntries', 'AppendEntriesAck', 'RequestVote', 'VoteGranted', 'snapshot'],
   profiles: {
     'lost-disks': {
-      about: 'some lose their disks, and must not take part any more',
+      about: 'swarm, plus wiped disks, after which a node must not take part',
       faults: [...SURVIVABLE, 'wiped-disk'],
       demands: 'safety',
     },
   },
-  // Where the members change, any of them may be all that there are.
+  // With membership changes, any single node may become the only voter.
   spare: (nodes, { unrest, founders }) =>
     unrest === 0 && founders === nodes ? Math.floor((nodes - 1) / 2) : 0,
   counters: [
@@ -54,14 +54,14 @@ export const raftModel: ExploredModel<RaftTypes> = {
   },
 }
 
-/** The same with reads that ask nobody: right as long as the clocks keep to what was declared. */
+/** The Raft model with lease reads, which are correct while clocks stay within the configured drift. */
 export const raftLeasesModel: ExploredModel<RaftTypes> = {
   ...raftModel,
   name: 'raft-leases',
-  about: 'the same with leases: clocks drift by a tenth, and never stand still',
+  about: 'raft with lease reads and 10 % clock drift',
   profiles: {
     swarm: {
-      about: 'everything that can be survived but clocks that stand still',
+      about: 'swarm without frozen clocks',
       faults: SURVIVABLE.filter((kind) => kind !== 'frozen-clock'),
       demands: 'progress',
     },
@@ -72,7 +72,7 @@ export const raftLeasesModel: ExploredModel<RaftTypes> = {
 /** One clock a tenth too fast and another a tenth too slow: 1.1 to 0.9. */
 const LEASE_CLOCK_DRIFT_PERCENT = 23
 
-/** Values are those of no other operation: a history says where each came from. */
+/** Values are unique, so that a history shows which write each read saw. */
 function drawOperation(random: RandomSource, number: number, { nodes, unrest }: RaftSettings): LogOperation {
   if (chance(random, unrest)) return drawUnrest(random, nodes)
   const key = pick(random, KEYS)

@@ -3,19 +3,19 @@ import type { RaftOptions } from '../../consensus/raft/index.ts'
 import { pick, type RandomSource } from '../../sim/index.ts'
 import { memberOf } from '../replicated-log/node-ids.ts'
 
-/** What differs from run to run. */
+/** The random settings of a Raft run. */
 export interface RaftSettings {
   readonly nodes: number
-  /** The first so many nodes found the group; the others may be asked to join. */
+  /** Number of initial members; the other nodes may be added later. */
   readonly founders: number
   /** Entries after which a node takes a snapshot. */
   readonly snapshotAfter: number
-  /** Share of the operations that change the members or hand over the leadership. */
+  /** Share of the operations that are membership changes or leadership transfers. */
   readonly unrest: number
   readonly options: RaftOptions
 }
 
-/** Small bounds, so that they are reached. */
+/** Uses small limits, so that runs reach them. */
 export function drawRaftSettings(
   random: RandomSource,
   nodes: number,
@@ -30,7 +30,7 @@ export function drawRaftSettings(
     options: {
       electionTimeoutMs: ELECTION_TIMEOUT_MS,
       heartbeatMs: 50,
-      // Without it a node that missed its removal may depose one leader after the other.
+      // Without PreVote, a node that missed its removal may keep deposing leaders.
       preVote: unrest > 0 || leaseClockDriftPercent > 0 || pick(random, [true, false]),
       leaseClockDriftPercent,
       maxMessageBytes: pick(random, [1, 300, 100_000]),
@@ -48,7 +48,7 @@ export function firstMembers({ founders }: RaftSettings): Members {
   return { voters: Array.from({ length: founders }, (_, node) => memberOf(node)), outgoing: [], learners: [] }
 }
 
-/** Plain Raft: loyalty to a leader is a matter of time, and the explorer has none. */
+/** Plain Raft: leader stickiness depends on time, which the explorer abstracts away. */
 export const EXPLORED_RAFT_SETTINGS: RaftSettings = {
   nodes: 3,
   founders: 3,

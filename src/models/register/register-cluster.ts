@@ -3,7 +3,7 @@ import { RegisterDisk } from './register-disk.ts'
 import { RegisterNode } from './register-node.ts'
 import type { Register } from './register-types.ts'
 
-/** The nodes of one run, and what must be true of them. */
+/** The nodes of one run, with their invariants. */
 export class RegisterCluster implements ExploredCluster<Register> {
   readonly #run: Run<Register>
   readonly #nodes: RegisterNode[]
@@ -43,7 +43,7 @@ export class RegisterCluster implements ExploredCluster<Register> {
     return node
   }
 
-  /** What a backup said that it has survives whatever happens to it. */
+  /** Checks that a version which a backup acknowledged is on its disk. */
   checkNode(node: number): void {
     const { claimed } = this.#nodes[0]!
     if (node === 0) return
@@ -60,7 +60,7 @@ export class RegisterCluster implements ExploredCluster<Register> {
     return this.#nodes.every(({ durable }) => durable === this.#nodes[0]!.durable)
   }
 
-  /** Versions grow with time: whoever asks after an answer gets no older one, and no write gets a version twice. */
+  /** Checks that a later call never gets an older version, and that each write gets a new one. */
   checkCalls(calls: readonly Call<Register>[]): void {
     const answered = calls.filter(({ outcome }) => outcome === 'executed')
     for (const earlier of answered)

@@ -3,14 +3,13 @@ import { RegisterCluster } from './register-cluster.ts'
 import type { Register, RegisterBug } from './register-types.ts'
 
 /**
- * The smallest model, to begin with: node 0 keeps a register and copies it to the others, which only store it. It has
- * nothing to get right but this: nothing is told before it is durable, and nothing older replaces what is newer. With
- * a bug it shows how the simulator finds one.
+ * The smallest model, as an example: a primary-backup register. It has two rules: acknowledge only what is durable, and
+ * never replace a newer version with an older one. `bug` breaks one of them, to show how the simulator finds it.
  */
 export function registerModel(bug: RegisterBug = 'none'): ExploredModel<Register> {
   return {
     name: bug === 'none' ? 'register' : `register-${bug.replaceAll(' ', '-')}`,
-    about: 'a register on one node, with copies: the example',
+    about: 'a primary-backup register (the example model)',
     nodes: [2, 3],
     tickMs: 20,
     timeoutMs: 100,

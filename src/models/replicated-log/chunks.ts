@@ -2,7 +2,7 @@ import type { SnapshotCursor, SnapshotLoader } from '../../consensus/index.ts'
 
 const CHUNK_BYTES = 1000
 
-/** A snapshot as it travels: a value that never changes. */
+/** A machine's snapshot as an immutable list of chunks. */
 export function chunksOf(machine: { snapshot(): SnapshotCursor }): readonly Uint8Array[] {
   const cursor = machine.snapshot()
   const chunks: Uint8Array[] = []

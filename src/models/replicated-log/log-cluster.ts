@@ -18,8 +18,8 @@ import { MapMachine } from './map-machine.ts'
 import { nodeId } from './node-ids.ts'
 
 /**
- * A run of a replicated log of any protocol, with what all of them promise: everybody delivers the same, in order, by
- * epochs that never go back, and the map above it is linearizable. A protocol adds its own invariants.
+ * A run of any replicated log. It checks that all nodes deliver the same entries in order, that epochs never decrease,
+ * and that the replicated map is linearizable. Subclasses add their protocol's invariants.
  */
 export abstract class LogCluster<M extends Message, Log extends CopiedLog<M>, Settings>
   implements ExploredCluster<LogTypes<M, Settings>>, LogWatcher<M>
@@ -27,9 +27,9 @@ export abstract class LogCluster<M extends Message, Log extends CopiedLog<M>, Se
   protected readonly run: Run<LogTypes<M, Settings>>
   protected readonly nodes: LogNode<M, Log>[]
   protected readonly disks: LogDisk[]
-  /** What was delivered anywhere, by index. */
+  /** The entries delivered by any node, by index. */
   #delivered: Entry[]
-  /** Up to here without a gap: what a node delivered that died in the same step may only be known from a snapshot. */
+  /** End of the gapless prefix. An entry delivered in a step that crashed may be known only from a snapshot. */
   #decidedIndex: number
   toldIndex = 0
 
@@ -61,7 +61,7 @@ export abstract class LogCluster<M extends Message, Log extends CopiedLog<M>, Se
     machine: LogMachine = new MapMachine(),
   ): LogNode<M, Log> {
     const { node } = host
-    // A server knows whose folder it has: without one it must not vote or acknowledge under its old name.
+    // A server detects a wiped data directory, and must not vote or acknowledge under its old id.
     if (this.disks[node]?.hardState && !disk.hardState) host.halt('the disk is empty')
     else this.disks[node] = disk
     if (disk.state !== undefined) machine.restore(disk.state)
@@ -82,7 +82,7 @@ export abstract class LogCluster<M extends Message, Log extends CopiedLog<M>, Se
       this.#delivered[entry.index] = entry
       while (this.#delivered[this.#decidedIndex + 1]) this.#decide(this.#delivered[++this.#decidedIndex]!)
     } else if (known !== entry && !isSame(known, entry))
-      this.run.violated('everybody delivers the same', `entry ${entry.index} at ${nodeId(node)}`)
+      this.run.violated('all nodes deliver the same entries', `entry ${entry.index} at ${nodeId(node)}`)
   }
 
   saw(counter: string): void {
@@ -102,10 +102,13 @@ export abstract class LogCluster<M extends Message, Log extends CopiedLog<M>, Se
 
   answered(node: number, readIndex: number, toldIndex: number): void {
     if (readIndex < toldIndex)
-      this.run.violated('reads see what was told', `${nodeId(node)} from ${readIndex}, not ${toldIndex}`)
+      this.run.violated(
+        'reads see all acknowledged writes',
+        `${nodeId(node)} from ${readIndex}, not ${toldIndex}`,
+      )
   }
 
-  /** Everybody who takes part has applied all that there is. */
+  /** True if there is one leader and every live voter has applied its whole log. */
   isSettled(staysAway: (node: number) => boolean): boolean {
     const leaders = this.nodes.filter(({ log }, node) => log.status().role === 'leader' && !staysAway(node))
     const [leader] = leaders

@@ -5,17 +5,17 @@ import type { LogUnit } from './log-types.ts'
 
 const NO_SNAPSHOT = { index: 0, epoch: 0, leaseMs: 0 } as unknown as SnapshotPosition
 
-/** Adds a protocol's hard state, in which nodes may have names that `renaming` changes. */
+/** Fingerprints a protocol's hard state, applying `renaming` to its node ids. */
 export type FingerprintHardState = (hardState: Uint8Array, into: Fingerprint, renaming: Renaming) => void
 
-/** What is durable of one node: hard state, a snapshot of its machine, and the log behind it. */
+/** The durable state of one node: the hard state, a snapshot, and the log after it. */
 export class LogDisk implements ExploredDisk<LogUnit> {
   readonly #fingerprintHardState: FingerprintHardState
   hardState: Uint8Array | undefined
   snapshot: SnapshotPosition = NO_SNAPSHOT
-  /** The machine's, in the snapshot; undefined while there is none. */
+  /** The machine's state in the snapshot; undefined without one. */
   state: unknown
-  /** Those behind the snapshot, in order. */
+  /** The entries after the snapshot, in order. */
   entries: Entry[] = []
 
   constructor(fingerprintHardState: FingerprintHardState) {
@@ -41,7 +41,7 @@ export class LogDisk implements ExploredDisk<LogUnit> {
     }
   }
 
-  /** What a node finds that starts with this disk. */
+  /** The state that a node recovers from this disk. */
   recovered(): RecoveredState {
     const { entries, snapshot } = this
     return {

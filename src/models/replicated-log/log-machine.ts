@@ -1,15 +1,15 @@
 import type { Entry } from '../../consensus/index.ts'
 
-/** What the entries of a log make on one node. */
+/** The state machine of a simulated log node. */
 export interface LogMachine {
-  /** All of it, as a value that never changes: snapshots and messages hold it. */
+  /** The whole state as an immutable value, for snapshots. */
   readonly state: unknown
-  /** Returns what whoever proposed the entry is told. */
+  /** Applies an entry and returns the result for its proposer. */
   apply(entry: Entry): unknown
-  /** Takes over the state of a snapshot. */
+  /** Replaces the state with a snapshot's. */
   restore(state: unknown): void
-  /** What a client is told that reads. */
+  /** The result of a client's read. */
   read(key: string): unknown
-  /** For the explorer, which goes on from one node in several ways. */
+  /** An independent copy, for the explorer. */
   copy(): LogMachine
 }

@@ -22,32 +22,32 @@ import { encodeCommand } from './map-machine.ts'
 import { memberOf, nodeId, nodeNumber } from './node-ids.ts'
 import { type LogFingerprint, NodePrint } from './node-print.ts'
 
-/** What the node's log can do beside what every log can: the explorer needs it. */
+/** A replicated log that can be copied and fingerprinted, as the explorer requires. */
 export interface CopiedLog<M extends Message> extends ReplicatedLog<M> {
   clone(): this
   fingerprint(): LogFingerprint
 }
 
-/** Whoever watches the nodes from outside, and compares them. */
+/** Observes all nodes for the invariant checks. */
 export interface LogWatcher<M extends Message> {
   delivered(node: number, entry: Entry): void
   saw(counter: string): void
-  /** A message leaves that says what is on disk. */
+  /** A node sends a durable acknowledgement. */
   claimed(node: number, to: number, claim: M): void
-  /** Somebody outside knows of the state up to here. */
+  /** A client has observed the state up to this index. */
   told(index: number): void
-  /** Up to where anybody does. */
+  /** The highest index that any client has observed. */
   readonly toldIndex: number
-  /** A read is answered that must see everything up to `toldIndex`. */
+  /** A read is served that must see everything up to `observedIndex`. */
   answered(node: number, readIndex: number, toldIndex: number): void
 }
 
-/** Numbers for writes of the host itself; those of the log count up from 1. */
+/** Base of the host's own write numbers; the log's start at 1. */
 const OWN_WRITES = 2 ** 40
-/** Times that things take which are not worth a fault of their own. */
+/** Fixed durations of operations that have no faults of their own. */
 const READ_BACK_MS = 0.5
 const SNAPSHOT_SENT_MS = 20
-/** Entries that a read from disk brings at a time: few, so that it takes several. */
+/** Entries per disk read; small, so that several reads are needed. */
 const READ_BACK_MAX = 4
 
 interface Read {
@@ -56,8 +56,8 @@ interface Read {
 }
 
 /**
- * One node of a replicated log in the simulator: the log, the machine that it decides about, and what a host does around
- * them. It takes a snapshot after every `snapshotAfter` entries.
+ * One simulated node of a replicated log: the log, its state machine and the host logic. It takes a snapshot every
+ * `snapshotAfter` entries.
  */
 export class LogNode<M extends Message, Log extends CopiedLog<M> = CopiedLog<M>>
   implements ModelNode<LogTypes<M>>, LogOutput<M>
@@ -69,16 +69,16 @@ export class LogNode<M extends Message, Log extends CopiedLog<M> = CopiedLog<M>>
   readonly #snapshotAfter: number
   readonly #machine: LogMachine
   #applied: SnapshotPosition
-  /** What came of the entries that were delivered last, from this index on. */
+  /** First index of `#results`, the results of the last delivered entries. */
   #resultsFrom = 0
   #results: unknown[] = []
   #reads: ReadonlyMap<number, Read> = new Map()
-  /** Reads that are served once the machine has come to their index. */
+  /** Reads that wait for the machine to reach their index. */
   #barriers: readonly { readonly id: number; readonly index: number }[] = []
-  /** A peer's snapshot that the log is being told of. */
+  /** The received snapshot, during the step that offers it to the log. */
   #arrived: SnapshotMessage<M> | undefined
   #installing: SnapshotMessage<M> | undefined
-  /** The end of the snapshot of its own that is being written. */
+  /** Last index of the local snapshot being written. */
   #publishing: LogIndex | undefined
   #ownWrites = OWN_WRITES
   #print: NodePrint | undefined
@@ -152,7 +152,7 @@ export class LogNode<M extends Message, Log extends CopiedLog<M> = CopiedLog<M>>
     }
   }
 
-  /** Answers the request with what the machine knows of the key once it has seen all that was told before. */
+  /** Serves a linearizable read of the key. */
   read(request: number, key: string): void {
     const id = request as RequestId
     this.#reads = new Map(this.#reads).set(id, { key, toldIndex: this.#watcher.toldIndex })
@@ -223,7 +223,7 @@ export class LogNode<M extends Message, Log extends CopiedLog<M> = CopiedLog<M>>
     this.#host.after(READ_BACK_MS, () => {
       const start = from - this.#disk.snapshot.index - 1
       const count = Math.min(READ_BACK_MAX, to - from + 1)
-      // What is gone by now needs no answer.
+      // Compacted entries need no answer.
       const entries = start < 0 ? [] : this.#disk.entries.slice(start, start + count)
       if (entries.length > 0) this.#step({ type: 'entries-read', entries })
     })
@@ -262,7 +262,7 @@ export class LogNode<M extends Message, Log extends CopiedLog<M> = CopiedLog<M>>
     return copy
   }
 
-  /** The machine follows from what was applied. */
+  /** Omits the machine, whose state follows from the applied entries. */
   fingerprint(into: Fingerprint, renaming: Renaming): void {
     this.#print ??= new NodePrint(this.log.fingerprint(), [
       this.#applied.index,
@@ -292,7 +292,7 @@ export class LogNode<M extends Message, Log extends CopiedLog<M> = CopiedLog<M>>
     this.#serveReads()
   }
 
-  /** Only what is durable: a snapshot must not know more than the log that it takes the place of. */
+  /** Takes a snapshot if one is due. It must cover only durable entries. */
   #publish(): void {
     const { index } = this.#applied
     const { snapshot, lastIndex } = this.#disk

@@ -3,13 +3,13 @@ import type { ModelTypes } from '../../sim/index.ts'
 import type { LogDisk } from './log-disk.ts'
 import type { MapOperation } from './map-machine.ts'
 
-/** What clients and operators ask for. Nodes are numbers here, so that a schedule says the same of any protocol. */
+/** Client and operator requests. Nodes are numbers, so that plans do not depend on the protocol. */
 export type LogOperation =
   | MapOperation
   | { readonly f: 'members'; readonly voters: readonly number[]; readonly learners: readonly number[] }
   | { readonly f: 'transfer'; readonly to: number }
 
-/** A snapshot on its way from one node to another, with the offer that the protocol sends along. */
+/** A snapshot transfer, with the protocol's accompanying message. */
 export interface SnapshotMessage<M extends Message> {
   readonly type: 'snapshot'
   readonly offer: M
@@ -17,12 +17,12 @@ export interface SnapshotMessage<M extends Message> {
   readonly state: unknown
 }
 
-/** What a node writes at a time. */
+/** One atomic write of a node. */
 export type LogUnit =
   | { readonly type: 'write'; readonly write: LogWrite }
-  /** A snapshot is published, and the log before its end let go. */
+  /** Stores a snapshot and compacts the log up to it. */
   | { readonly type: 'snapshot'; readonly snapshot: SnapshotPosition; readonly state: unknown }
-  /** The log starts over behind the snapshot. A crash may come between that one and this. */
+  /** Discards the log after a received snapshot. A crash may come between the two writes. */
   | { readonly type: 'reset' }
 
 /** The types of a model of a replicated log whose messages are `M`. */

@@ -2,12 +2,12 @@ import type { Call, HistoryEvent, HistoryValue } from '../../sim/index.ts'
 import type { LogOperation } from './log-types.ts'
 import type { MapOperation } from './map-machine.ts'
 
-/** What clients saw of the map, as the checker for `mapEntry` reads it. */
+/** Converts the clients' calls into a history for `mapEntry`. */
 export function mapHistory(
   calls: readonly Pick<Call, 'askedAt' | 'answeredAt' | 'operation' | 'outcome' | 'value'>[],
 ): HistoryEvent[] {
   const moments: { readonly at: number; readonly event: Omit<HistoryEvent, 'index' | 'time'> }[] = []
-  // A process of its own for each call: one that is never answered holds up no other.
+  // Each call is its own process, so that an unanswered one blocks no other.
   for (const [process, { askedAt, answeredAt, operation, outcome, value }] of calls.entries()) {
     if (!isOfMap(operation as LogOperation)) continue
     const map = operation as MapOperation

@@ -1,7 +1,7 @@
 import type { Entry } from '../../consensus/index.ts'
 import type { LogMachine } from './log-machine.ts'
 
-/** What clients do to the map of texts; `cas` swaps the value if the key still has that version (0: nothing is there). */
+/** An operation on a map of strings. `cas` writes only if the key has the given version; 0 means absent. */
 export type MapOperation =
   | { readonly f: 'get'; readonly key: string }
   | { readonly f: 'delete'; readonly key: string }
@@ -10,12 +10,12 @@ export type MapOperation =
 
 export type MapCommand = Exclude<MapOperation, { f: 'get' }>
 
-/** Replaced by every change, never changed itself: a snapshot is a reference. */
+/** Immutable, so a snapshot is just a reference. */
 export type MapState = Readonly<Record<string, readonly [value: string, version: number]>>
 
 const EMPTY_MAP: MapState = {}
 
-/** The map as what a node's log decides about. */
+/** The map as the state machine of a log. */
 export class MapMachine implements LogMachine {
   state: MapState = EMPTY_MAP
 
@@ -42,7 +42,7 @@ export class MapMachine implements LogMachine {
 
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
-/** Nodes hand over values, so all of them apply the same bytes: read once. */
+/** Cache of decoded commands; all nodes share the same byte arrays. */
 const decoded = new WeakMap<Uint8Array, MapCommand>()
 
 export function encodeCommand(command: MapCommand): Uint8Array {
@@ -57,7 +57,7 @@ function decodeCommand(data: Uint8Array): MapCommand {
   return command
 }
 
-/** The map after an entry, and what whoever proposed it is told. Versions are the indices of entries, so they grow. */
+/** Returns the new map and the proposer's result. Versions are entry indices, so they increase. */
 function applyCommand(state: MapState, { data, index }: Entry): [MapState, unknown] {
   const command = decodeCommand(data)
   const { key } = command

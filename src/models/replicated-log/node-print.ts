@@ -2,13 +2,13 @@ import type { NodeId } from '../../consensus/index.ts'
 import { Fingerprint, type Renaming } from '../../sim/index.ts'
 import { nodeNumber } from './node-ids.ts'
 
-/** What a log says of its node: `about` has all that names other nodes. */
+/** A log's fingerprint. `about` holds the parts that refer to other nodes. */
 export interface LogFingerprint {
   readonly text: string
   readonly about: readonly (readonly [id: NodeId, what: string])[]
 }
 
-/** The fingerprint of a node, hashed once for all the names that the nodes of its group may be given. */
+/** A node's fingerprint, hashed once and reused for every renaming. */
 export class NodePrint {
   readonly #low: number
   readonly #high: number
@@ -27,7 +27,7 @@ export class NodePrint {
     })
   }
 
-  /** Sums, since what is said of others is in no order. */
+  /** Sums the parts about other nodes, since they are unordered. */
   addTo(into: Fingerprint, renaming: Renaming): void {
     let sumLow = 0
     let sumHigh = 0

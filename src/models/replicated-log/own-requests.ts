@@ -4,33 +4,36 @@ import type { Host } from '../../sim/index.ts'
 import { hostWith } from '../host-with.ts'
 import type { LogTypes } from './log-types.ts'
 
-/** Requests of clients count up from 0. */
+/** First internal request number; clients' numbers start at 0. */
 const FIRST = 2 ** 40
 
 type Ended = (outcome: Outcome, value: unknown) => void
 
-/** What a node asks of its own log, beside what clients ask of it: they hear nothing of these answers. */
+/** A node's internal requests to its own log. Their answers do not reach clients. */
 export class OwnRequests {
   readonly #asked = new Map<number, Ended>()
-  /** What the log has answered since `listen` was called last. */
+  /** Answers received since the last `poll`. */
   readonly #ends: (() => void)[] = []
   #next = FIRST
 
-  /** The number under which to ask. */
+  /** Registers a callback and returns the request number to use. */
   add(ended: Ended): number {
     const request = this.#next++
     this.#asked.set(request, ended)
     return request
   }
 
-  /** Says what was answered, if anything was. Not done within the log's step, since it may lead to the next question. */
+  /**
+   * Runs the callbacks of answered requests and returns true if there were any. They run outside the log's step, since
+   * they may make new requests.
+   */
   listen(): boolean {
     const hasNews = this.#ends.length > 0
     for (let end = this.#ends.shift(); end; end = this.#ends.shift()) end()
     return hasNews
   }
 
-  /** The host of the node for its log. */
+  /** The host to give to the log, which intercepts the internal answers. */
   hostOfLog<M extends Message>(host: Host): Host<LogTypes<M>> {
     return hostWith<LogTypes<M>>(host, {
       send: (to, message) => host.send(to, message),

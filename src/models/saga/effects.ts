@@ -2,12 +2,12 @@ import type { Decision, StepOperation } from '../../transaction/core/index.ts'
 import type { StepCall, StepUnit } from './saga-types.ts'
 
 interface Step {
-  /** What was done, in order. */
+  /** The operations executed, in order. */
   readonly done: StepOperation[]
   isOver: boolean
 }
 
-/** All that was ever decided and done, which no node knows. */
+/** Records every decision and every executed step of a run, and checks their invariants. */
 export class Effects {
   readonly #violated: (invariant: string, detail: string) => void
   readonly #decisions = new Map<string, Decision>()
@@ -28,7 +28,7 @@ export class Effects {
     if (before !== decision) this.#violated('a decision stays', `${gid}: ${before}, later ${decision}`)
   }
 
-  /** In the database of a provider. */
+  /** Records a commit in a provider's database. */
   written(unit: StepUnit): void {
     const { gid, number, operation, isDone } = unit
     const step = this.#step(unit)
@@ -44,10 +44,10 @@ export class Effects {
     if (this.#decisions.get(gid) !== operation) this.#violated('steps end as was decided', nameOf(unit))
     for (const [later, { done, isOver }] of this.#steps.get(gid)!)
       if (operation === 'cancel' && later > number && done.length > 0 && !isOver)
-        this.#violated('the last step is undone first', `${gid}: ${number} before ${later}`)
+        this.#violated('steps are compensated in reverse order', `${gid}: ${number} before ${later}`)
   }
 
-  /** Once nothing is under way: all were done, or none. */
+  /** Checks, once nothing is in progress, that all steps took effect or none. */
   checkEnd(hasConfirm: boolean): void {
     for (const [gid, steps] of this.#steps)
       for (const [number, { done }] of steps) {

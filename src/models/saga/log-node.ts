@@ -2,13 +2,13 @@ import type { Host, ModelNode } from '../../sim/index.ts'
 import type { SagaDisk } from './saga-disk.ts'
 import type { SagaTypes } from './saga-types.ts'
 
-/** The database with the log. Over its connections nothing comes twice, or after a restart. */
+/** The database that holds the saga log. Its connections deliver no duplicates, and nothing from before a restart. */
 export class LogNode implements ModelNode<SagaTypes> {
   readonly #host: Host<SagaTypes>
-  /** What it has in memory, of which the end may not be on disk yet. */
+  /** The in-memory tables, whose latest changes may not be durable yet. */
   readonly #tables: SagaDisk
   readonly #connection: number
-  /** The copy of a message is the same object. */
+  /** Requests received so far; a duplicate is the same object. */
   readonly #heard = new Set<SagaTypes['message']>()
   #writes = 0
 

@@ -11,16 +11,16 @@ import { Provider } from './provider.ts'
 import type { SagaDisk } from './saga-disk.ts'
 import type { LogKnowledge, LogQuestion, Order, SagaTypes, StepCall } from './saga-types.ts'
 
-/** After so long a silence a question counts as lost. */
+/** Time after which a request counts as lost. */
 const PATIENCE_MS = 150
-/** How often a process looks for what others have left. */
+/** Poll interval for transactions abandoned by other processes. */
 const LOOK_MS = 100
 const RETRY_MS = 50
-/** Questions of one life of a process; those of the next have higher numbers. */
+/** Range of request ids for one incarnation. */
 const QUESTIONS_MAX = 1_000_000
 const LOG = 0
 
-/** What a process shares with the run that it is part of. */
+/** The parts of the run that a process uses. */
 export interface ProcessSurroundings {
   /** Counts the starts of this node. */
   readonly incarnation: number
@@ -30,20 +30,20 @@ export interface ProcessSurroundings {
 }
 
 /**
- * A process that does steps for others, and runs transactions of its own: their steps one after the other, a decision in the
- * log, then the news of it. It also ends what others have left, or seem to have.
+ * A process that provides steps and runs its own transactions: the steps in order, a decision in the log, then
+ * confirmation or compensation. It also completes transactions that other processes seem to have abandoned.
  */
 export class ProcessNode implements ModelNode<SagaTypes> {
   readonly #host: Host<SagaTypes>
   readonly #around: ProcessSurroundings
   readonly #provider: Provider
   readonly #random: RandomSource
-  /** Of the steps: one for each provider. */
+  /** Step names, one for each provider. */
   readonly #names: readonly string[]
-  /** Whoever waits for an answer. */
+  /** Callbacks of the pending requests. */
   readonly #waiting = new Map<number, (answer: LogKnowledge | boolean | undefined) => void>()
   #lastQuestion: number
-  /** The life of the log that it has last heard of. */
+  /** The newest known incarnation of the log. */
   #connection = 1
   #lookedMs = 0
 
@@ -109,7 +109,10 @@ export class ProcessNode implements ModelNode<SagaTypes> {
     goOn(1)
   }
 
-  /** Asks until there is an answer: somebody may have decided before. Undefined: it is over, and nobody knows how. */
+  /**
+   * Retries until the log answers, possibly with an earlier decision. Undefined means that the transaction has finished
+   * and its record is gone.
+   */
   #decide(gid: string, decision: Decision, decided: (decision: Decision | undefined) => void): void {
     this.#ask({ type: 'decide', gid, decision }, (knowledge) => {
       if (knowledge === undefined) this.#decide(gid, decision, decided)

@@ -3,7 +3,7 @@ import { barrierOpsOf, barrierVerdict } from '../../transaction/core/index.ts'
 import type { SagaDisk } from './saga-disk.ts'
 import type { CallStep, SagaTypes } from './saga-types.ts'
 
-/** Does steps in a database of its own: what it changes and the marks for that are one transaction. */
+/** Executes steps in its own database. A step's change and its barrier rows are one transaction. */
 export class Provider {
   readonly #host: Host<SagaTypes>
   readonly #tables: SagaDisk

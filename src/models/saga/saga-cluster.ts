@@ -56,9 +56,9 @@ export class SagaCluster implements Cluster<SagaTypes> {
     for (const { outcome, value } of calls) {
       const decision = typeof value === 'string' ? this.#effects.decisionOf(value) : undefined
       if (outcome === 'executed' && decision !== 'confirm')
-        this.#run.violated('clients hear what was decided', `${value}: executed, ${decision}`)
+        this.#run.violated('clients get the logged decision', `${value}: executed, ${decision}`)
       if (outcome === 'not-executed' && decision === 'confirm')
-        this.#run.violated('clients hear what was decided', `${value}: not executed, ${decision}`)
+        this.#run.violated('clients get the logged decision', `${value}: not executed, ${decision}`)
     }
     if (this.isSettled()) this.#effects.checkEnd(this.#run.settings.hasConfirm)
   }

@@ -3,20 +3,20 @@ import type { Decision, StepOperation } from '../../transaction/core/index.ts'
 import { SagaLedger } from './saga-ledger.ts'
 import type { LogKnowledge, LogUnit, StepUnit } from './saga-types.ts'
 
-/** How long others leave it to a process to tell the steps of a transaction. */
+/** Duration of the work lease for confirming or compensating a transaction. */
 const CLAIM_MS = 400
-/** After so long nobody is expected to decide any more. */
+/** Age at which an undecided transaction counts as abandoned. */
 const LEFT_MS = 500
 const MARKS: readonly StepOperation[] = ['action', 'confirm', 'cancel']
 const NOTHING: LogKnowledge = { isAdded: false, decision: undefined, claimed: [], left: [] }
 const ADDED: LogKnowledge = { ...NOTHING, isAdded: true }
 
-/** Node 0 has the log of decisions, the others the marks of the steps that were done there. */
+/** The saga log on node 0, and the barrier rows on the other nodes. */
 export class SagaDisk implements ModelDisk<LogUnit | StepUnit> {
   readonly #ledger: SagaLedger
-  /** By transaction, a bit for each mark of each step. */
+  /** By transaction, one bit for each barrier row of each step. */
   readonly #marks: Map<string, number>
-  /** Hears of everything that is on disk from now on. */
+  /** Called with each write that becomes durable. */
   watcher: (unit: LogUnit | StepUnit) => void = () => {}
 
   constructor(ledger: SagaLedger = new SagaLedger(CLAIM_MS), marks: Iterable<[string, number]> = []) {
@@ -24,7 +24,7 @@ export class SagaDisk implements ModelDisk<LogUnit | StepUnit> {
     this.#marks = new Map(marks)
   }
 
-  /** All steps of all transactions are at their end. */
+  /** True if no transaction has unfinished steps. */
   get isFinished(): boolean {
     return this.#ledger.entries.size === 0
   }
@@ -70,7 +70,7 @@ export class SagaDisk implements ModelDisk<LogUnit | StepUnit> {
     }
   }
 
-  /** Without whoever listens. */
+  /** A copy without the watcher. */
   copy(): SagaDisk {
     return new SagaDisk(this.#ledger.copy(), this.#marks)
   }

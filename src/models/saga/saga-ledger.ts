@@ -6,11 +6,11 @@ interface Entry {
   /** Undefined while the transaction is open. */
   readonly decision: Decision | undefined
   readonly attempt: number
-  /** From then on another process may go on with it. */
+  /** Time from which another process may continue it. */
   readonly dueMs: number
 }
 
-/** What the table of sagas does, one statement at a time. */
+/** A model of the saga table; each method is one statement. */
 export class SagaLedger {
   readonly #claimMs: number
   readonly #entries: Map<string, Entry>

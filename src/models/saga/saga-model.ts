@@ -15,15 +15,11 @@ const SHARES = {
 
 export const sagaModel: Model<SagaTypes> = sagasWith(
   'saga',
-  'steps that are undone if one of them fails, by whoever is there',
+  'sagas: any live process compensates the steps if one fails',
   false,
 )
 
-export const tccModel: Model<SagaTypes> = sagasWith(
-  'tcc',
-  'steps that reserve first, and hear later whether to confirm or to cancel',
-  true,
-)
+export const tccModel: Model<SagaTypes> = sagasWith('tcc', 'TCC: try, then confirm or cancel', true)
 
 function sagasWith(name: string, about: string, hasConfirm: boolean): Model<SagaTypes> {
   return {

@@ -11,15 +11,15 @@ export interface SagaTypes extends ModelTypes {
 }
 
 export interface SagaSettings {
-  /** Whether steps hear of a commit, as those of TCC do. */
+  /** True for TCC, whose steps are confirmed on commit. */
   readonly hasConfirm: boolean
 }
 
-/** What a client wants done, one step after the other, each at one of the providers. */
+/** A client's transaction: a sequence of steps, each at one provider. */
 export interface Order {
-  /** Any numbers; they are counted around. */
+  /** Provider numbers, taken modulo the number of providers. */
   readonly providers: readonly number[]
-  /** This step cannot be done; undefined: all can. */
+  /** The number of a step that fails, if any. */
   readonly impossible?: number
 }
 
@@ -35,18 +35,18 @@ export type LogQuestion =
     }
   | { readonly type: 'forget'; readonly gid: string }
 
-/** What is known of one transaction, or of all. */
+/** The result of a request to the saga log. */
 export interface LogKnowledge {
   /** Whether a step was added. */
   readonly isAdded: boolean
   readonly decision: Decision | undefined
-  /** Those that the process that asks has to go on with. */
+  /** Transactions whose work lease the caller now holds. */
   readonly claimed: readonly Saga[]
-  /** Transactions that have been open for long. */
+  /** Undecided transactions that seem abandoned. */
   readonly left: readonly string[]
 }
 
-/** `connection`: the life of the log that it is meant for; it is not taken in another one, nor twice. */
+/** A request to the log. It is accepted at most once, and only by the incarnation named in `connection`. */
 export interface AskLog {
   readonly type: 'ask'
   readonly id: number
@@ -58,11 +58,11 @@ export interface LogAnswer {
   readonly type: 'tell'
   readonly id: number
   readonly connection: number
-  /** Undefined: it was not taken. */
+  /** Undefined if the request was refused. */
   readonly knowledge: LogKnowledge | undefined
 }
 
-/** The operation of one step, which names itself to its provider. */
+/** Identifies one operation of one step. */
 export interface StepCall {
   readonly gid: string
   readonly number: number

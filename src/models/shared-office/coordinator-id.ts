@@ -1,5 +1,5 @@
 import type { NodeId } from '../../consensus/index.ts'
 import { idOf } from '../atomic-commit/simulated-site.ts'
 
-/** Whoever coordinates has this name; nobody knows on which node, so that letters to it go to all. */
+/** The id shared by all successive coordinators. Their node is unknown, so messages to it are broadcast. */
 export const COORDINATOR: NodeId = idOf('coordinator', 0)

@@ -4,7 +4,7 @@ import { chunksOf, restoreFrom } from '../replicated-log/chunks.ts'
 import type { LogMachine } from '../replicated-log/log-machine.ts'
 import { COORDINATOR } from './coordinator-id.ts'
 
-/** The decisions of the coordinators as the machine of a replicated log. */
+/** The decision log as the state machine of a simulated log node. */
 export class DecisionMachine implements LogMachine {
   readonly #decisions = new DecisionLog()
 
@@ -12,17 +12,17 @@ export class DecisionMachine implements LogMachine {
     return chunksOf(this.#decisions)
   }
 
-  /** For the next coordinator, once its predecessor can decide nothing more. */
+  /** The records for the next coordinator, valid once its predecessor is fenced. */
   get records(): readonly CoordinatorRecord[] {
     return this.#decisions.recordsOf(COORDINATOR)
   }
 
-  /** The entry after which that is so. */
+  /** The entry that fences the current coordinator. */
   get vacancy(): Uint8Array {
     return this.#decisions.fenceEntry(COORDINATOR)
   }
 
-  /** The index of the entry; 0 if it was not taken. */
+  /** Returns the entry's index, or 0 if it was refused. */
   apply(entry: Entry): number {
     let taken = 0
     this.#decisions.apply(entry, {

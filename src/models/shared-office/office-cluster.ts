@@ -12,7 +12,7 @@ import { OfficeDisk } from './office-disk.ts'
 import { OfficeNode } from './office-node.ts'
 import type { OfficeTypes } from './office-types.ts'
 
-/** One run: what Raft promises of the shared log, and what atomic commit promises whoever coordinates. */
+/** One run. It checks Raft's invariants for the shared log, and those of atomic commit across coordinator changes. */
 export class OfficeCluster implements Cluster<OfficeTypes> {
   readonly #run: Run<OfficeTypes>
   readonly #group: RaftCluster

@@ -3,7 +3,7 @@ import type { CommitDisk, CommitUnit } from '../atomic-commit/commit-disk.ts'
 import type { LogDisk } from '../replicated-log/log-disk.ts'
 import type { LogUnit } from '../replicated-log/log-types.ts'
 
-/** What is durable of one node: its part of the shared log, and its own part in transactions. */
+/** The durable state of one node: its replica of the shared log and its participant's records. */
 export class OfficeDisk implements ModelDisk<LogUnit | CommitUnit> {
   readonly log: LogDisk
   readonly own: CommitDisk

@@ -17,31 +17,31 @@ import { OUTCOMES } from '../atomic-commit/simulated-site.ts'
 import type { AnyMessage, SiteHost } from '../atomic-commit/site.ts'
 import { COORDINATOR } from './coordinator-id.ts'
 
-/** What the node does for the coordinator on it. */
+/** The node's services for its coordinator. */
 export interface OfficeDoor {
   post(from: NodeId, to: NodeId, message: AnyMessage): void
-  /** Has an entry proposed, wherever the leader is. `index` is 0 if it was not taken. */
+  /** Proposes an entry through the current leader. `index` is 0 if it was refused. */
   propose(data: Uint8Array, ended: (outcome: Outcome, index: number) => void): void
   saw(counter: string): void
 }
 
 interface Write extends CommitWrite<CoordinatorRecord> {
-  /** Undefined while nothing is known of it, or will ever be. */
+  /** Undefined while the proposal is pending. */
   end: 'recorded' | 'refused' | 'lost' | undefined
   /** Messages that wait for it. */
   readonly held: (() => void)[]
 }
 
 /**
- * A coordinator whose records lie in a shared log. As soon as one of them is not surely there, it is over: the next one
- * finds what there is.
+ * Hosts a coordinator whose records are in a shared log. It stops as soon as a write is refused or indeterminate; its
+ * successor recovers from the log.
  */
 export class OfficeHost implements SiteHost<CoordinatorRecord> {
   readonly #host: Host
   readonly #door: OfficeDoor
   readonly #invariants: CommitInvariants
   readonly #site: CoordinatorSite
-  /** In their order. */
+  /** Pending writes, in order. */
   readonly #writes: Write[] = []
   #epoch = 0
   isOver = false
@@ -66,7 +66,7 @@ export class OfficeHost implements SiteHost<CoordinatorRecord> {
     return this.#host.monotonicMs
   }
 
-  /** Transactions that it has something left to do for. */
+  /** Transactions that it has not finished. */
   get unfinished(): readonly TransactionId[] {
     return this.#site.unfinished
   }
@@ -101,7 +101,7 @@ export class OfficeHost implements SiteHost<CoordinatorRecord> {
     this.#door.propose(data, (outcome, index) => this.#proposed(write, outcome, index > 0))
   }
 
-  /** Only a participant is asked for that. */
+  /** Used only by participants. */
   work(): void {}
 
   answer(request: RequestId, { type }: TransactionEnd): void {
@@ -114,13 +114,15 @@ export class OfficeHost implements SiteHost<CoordinatorRecord> {
 
   tell(): void {}
 
-  /** A coordinator hears of its writes in their order: if an earlier one is in doubt, it must not hear of a later one's refusal. */
+  /**
+   * Reports writes in order. After an indeterminate write, the coordinator must not learn that a later one was refused.
+   */
   #proposed(write: Write, outcome: Outcome, isTaken: boolean): void {
     write.end = outcome !== 'executed' ? 'lost' : isTaken ? 'recorded' : 'refused'
     while (!this.isOver && this.#writes[0]?.end === 'recorded') this.#written(this.#writes.shift()!)
     const [next] = this.#writes
     if (this.isOver || !next?.end) return
-    // What waits for it never leaves.
+    // The messages that wait for this write are never sent.
     this.isOver = true
     if (next.end === 'refused') this.#refused(next)
   }

@@ -4,10 +4,10 @@ import { drawRaftSettings, ELECTION_TIMEOUT_MS } from '../raft/raft-settings.ts'
 import { OfficeCluster } from './office-cluster.ts'
 import type { OfficeTypes } from './office-types.ts'
 
-/** Three servers with the decisions in a log that they share, any of which may become the coordinator at any time. */
+/** Three servers with a replicated decision log, any of which may take over as coordinator at any time. */
 export const sharedOfficeModel: Model<OfficeTypes> = {
   name: '2pc-shared',
-  about: 'two-phase commit with its decisions in a log by Raft, and coordinators that replace each other',
+  about: 'two-phase commit with a Raft-replicated decision log and coordinator failover',
   nodes: [3],
   tickMs: 20,
   timeoutMs: ELECTION_TIMEOUT_MS,

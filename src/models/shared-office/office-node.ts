@@ -17,12 +17,12 @@ import { DecisionMachine } from './decision-machine.ts'
 import { type OfficeDoor, OfficeHost } from './office-host.ts'
 import type { Errand, OfficeTypes } from './office-types.ts'
 
-/** An entry whose proposer says nothing for so long may never be heard of: a message to a dead process is lost. */
+/** Timeout of a forwarded proposal, which is lost if the leader has crashed. */
 const ERRAND_MS = 1_000
-/** Numbers for what the participant writes; those of the log are lower. */
+/** Base of the participant's write numbers; the log's are lower. */
 const OWN_WRITES = 2 ** 44
 
-/** What a node shares with the run that it is part of. */
+/** The parts of the run that a node uses. */
 export interface OfficeSurroundings {
   readonly nodes: number
   readonly invariants: CommitInvariants
@@ -33,15 +33,15 @@ export interface OfficeSurroundings {
 }
 
 interface PendingErrand {
-  /** The node that was asked. */
+  /** The node to which it was forwarded. */
   readonly to: number
   readonly untilMs: number
   readonly ended: (outcome: Outcome, index: number) => void
 }
 
 /**
- * A server with its part of a shared log and a participant, which becomes the coordinator when a client asks for that. The one
- * before may be gone, or slow, or know nothing of it and go on.
+ * A server with a replica of the shared log and a participant. It becomes the coordinator on a client's request, while
+ * the previous one may be dead, slow or still running.
  */
 export class OfficeNode implements ModelNode<OfficeTypes>, OfficeDoor {
   readonly #host: Host<OfficeTypes>
@@ -53,9 +53,9 @@ export class OfficeNode implements ModelNode<OfficeTypes>, OfficeDoor {
   readonly #errands = new Map<number, PendingErrand>()
   #nextErrand = 0
   #office: OfficeHost | undefined
-  /** Clients who wait until this node is in office. */
+  /** Requests that wait for this node to become the coordinator. */
   #waiting: { readonly request: number; readonly transfer: Transfer }[] = []
-  /** The entry by which this node ended the office of the last coordinator; it takes over once it has applied that. */
+  /** Index of this node's fencing entry. It takes over once that is applied. */
   #vacatedAt = 0
 
   constructor(host: Host<OfficeTypes>, around: OfficeSurroundings) {
@@ -138,7 +138,7 @@ export class OfficeNode implements ModelNode<OfficeTypes>, OfficeDoor {
     this.#around.saw(counter)
   }
 
-  /** Letters to the coordinator go to all. */
+  /** Messages to the coordinator are broadcast. */
   #readersOf(to: NodeId): readonly number[] {
     if (to !== COORDINATOR) return [Number(to.slice(1))]
     return Array.from({ length: this.#around.nodes }, (_, node) => node)

@@ -8,17 +8,17 @@ import type { RaftSettings } from '../raft/raft-settings.ts'
 import type { LogTypes, LogUnit } from '../replicated-log/log-types.ts'
 import type { OfficeDisk } from './office-disk.ts'
 
-/** Between nodes that do not lead the log and the one that does. Each is sent once. */
+/** A proposal forwarded to the log's leader, or its result. Neither is retransmitted. */
 export type Errand =
   | { readonly type: 'propose'; readonly errand: number; readonly data: Uint8Array }
-  /** `index` is that of the entry; 0 if it was not taken. */
+  /** `index` is that of the entry, or 0 if it was refused. */
   | { readonly type: 'proposed'; readonly errand: number; readonly outcome: Outcome; readonly index: number }
 
 export interface OfficeTypes extends ModelTypes {
   message: LogTypes<RaftMessage>['message'] | Letter | Errand
   unit: LogUnit | CommitUnit
   disk: OfficeDisk
-  /** `takesOffice`: a node that is not the coordinator takes its place first. */
+  /** With `takesOver`, a node that is not the coordinator first becomes it. */
   operation: Transfer & { readonly takesOffice: boolean }
   settings: RaftSettings
 }

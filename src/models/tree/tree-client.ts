@@ -4,38 +4,38 @@ import type { TreeNode } from './tree-node.ts'
 import type { TreeOperation } from './tree-types.ts'
 import { Visit } from './visit.ts'
 
-/** Where clients say what must not have happened, and whoever checks the run finds what they did. */
+/** Receives the clients' observations and violations. */
 export interface TreeWatch {
-  /** True time. */
+  /** Simulated real time. */
   readonly nowMs: number
   violated(invariant: string, detail: string): void
   saw(counter: string): void
-  /** A connection begins a row of nodes, which has to have no gap; `answered` of them were told to be there. */
+  /** Starts a connection's row of znodes, which must have no gaps and contain at least the `answered` ones. */
   row(): Row
   /** A write with that zxid was answered. */
   wrote(zxid: bigint): void
 }
 
-/** The nodes that one connection has asked for, in their order. */
+/** A sequence of znodes that one connection creates in order. */
 export interface Row {
   readonly name: string
   asked: number
   answered: number
 }
 
-/** Tells whoever asked what came of it. */
+/** Reports the outcome of a client request. */
 export type Answer = (request: number, outcome: Outcome, value?: unknown) => void
 
-/** One client: its session, and what it knows of it over all its connections. */
+/** One client, with its session state across connections. */
 export class TreeClient {
   readonly watch: TreeWatch
-  /** What it asks for: sessions that end soon, and such that do not. */
+  /** The requested session timeout. */
   readonly timeoutMs: number
   id = 0n
   password: Uint8Array = new Uint8Array(PASSWORD_BYTES)
   grantedMs = 0
   lastZxid = 0n
-  /** Nobody may end the session before. */
+  /** The session must not expire before this time. */
   leaseEndsMs = 0
   #visit: Visit | undefined
 
@@ -44,7 +44,7 @@ export class TreeClient {
     this.timeoutMs = timeoutMs
   }
 
-  /** Does it at that node. A connection to another one is left as it is: the server has to find out. */
+  /** Runs the operation on that node. A connection to another node is left open, for the server to detect. */
   ask(node: TreeNode, request: number, operation: TreeOperation, answer: Answer): void {
     if (this.#visit?.node !== node || this.#visit.isOver || this.#visit.isIgnored) {
       if (this.#visit?.node === node) this.#visit.hangUp()
@@ -57,7 +57,7 @@ export class TreeClient {
     return this.#visit === visit
   }
 
-  /** What it does from now on it does in a new session. */
+  /** Drops the session; the next connection starts a new one. */
   forget(): void {
     this.id = 0n
     this.password = new Uint8Array(PASSWORD_BYTES)

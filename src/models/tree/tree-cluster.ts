@@ -14,10 +14,10 @@ import { KEYS, LIVE, ROWS } from './tree-machine.ts'
 import { TreeNode } from './tree-node.ts'
 import type { TreeTypes } from './tree-types.ts'
 
-/** Of which clients there are as many as operations name. */
+/** Number of clients. */
 export const SESSIONS = 4
 
-/** A run of servers that keep one tree: what Raft promises, and what the clients of coordination servers were promised. */
+/** A run of replicated coordination servers. It checks Raft's invariants and ZooKeeper's guarantees to clients. */
 export class TreeCluster implements Cluster<TreeTypes>, TreeWatch {
   readonly #run: Run<TreeTypes>
   readonly #group: RaftCluster
@@ -91,7 +91,7 @@ export class TreeCluster implements Cluster<TreeTypes>, TreeWatch {
       const { machine } = coordinator
       const digest = machine.digest()
       if ((digests.get(appliedIndex) ?? digest) !== digest)
-        this.violated('servers that applied the same hold the same', `after entry ${appliedIndex}`)
+        this.violated('servers at the same index have the same state', `after entry ${appliedIndex}`)
       digests.set(appliedIndex, digest)
       const owned: string[] = []
       for (const { ephemerals } of machine.sessions()) for (const path of ephemerals) owned.push(path)
@@ -123,7 +123,7 @@ export class TreeCluster implements Cluster<TreeTypes>, TreeWatch {
     this.#checkRows()
   }
 
-  /** What was applied of a connection is the beginning of what it has sent, and all that it was told of. */
+  /** Checks that each connection's applied writes are a prefix of those sent, and include all acknowledged ones. */
   #checkRows(): void {
     const [newest] = [...this.#servers].sort((one, other) => other.appliedIndex - one.appliedIndex)
     const { tree } = newest!.coordinator.machine

@@ -7,13 +7,13 @@ import {
   frameBytes,
 } from '../../coordination/core/index.ts'
 
-/** Told whole packets, and that there will be no more. */
+/** Receives whole packets and the end of the connection. */
 export interface PacketListener {
   packet(bytes: Uint8Array, start: number, end: number): void
   closed(): void
 }
 
-/** A client's connection to a simulated server, on a way that takes no time. What is sent is read, and heard, by `work`. */
+/** A zero-latency connection from a client to a simulated server. `work` moves the data in both directions. */
 export class TreeLink implements ClientLink {
   readonly remoteHost = 'model'
   readonly remoteAddress = 'model'
@@ -40,7 +40,7 @@ export class TreeLink implements ClientLink {
     this.#arrived.push(packet)
   }
 
-  /** Lets the server read and the client hear; false if there was nothing. */
+  /** Delivers pending data in both directions. Returns false if there was none. */
   work(): boolean {
     if (this.isOver) return false
     const hasRead = this.#read()
@@ -96,5 +96,5 @@ export class TreeLink implements ClientLink {
   }
 }
 
-/** Nobody asks where it comes from. */
+/** Shared, since its stack trace is never used. */
 const ENDED = new FenbuError('HOST_CONNECTION_CLOSED', 'unknown', 'the connection ended')

@@ -25,13 +25,13 @@ interface Ahead {
 }
 
 const NOTHING: readonly Ahead[] = []
-/** Pause before a question that no leader answered is asked again. */
+/** Delay before a read that no leader answered is retried. */
 const ASK_AGAIN_MS = 10
 const LOST: EntryEnd = { type: 'unknown', reason: 'the leader does not answer' }
 
 /**
- * The log as a coordinator sees it, whoever leads: as the host of a server does it, what another node is asked for is asked
- * once, and over when a later leader's entries are applied.
+ * The coordinator's access to the log, on any node. As in a real server, a proposal is forwarded to the leader only
+ * once, and has failed if entries of a later leader are applied first.
  */
 export class TreeLog implements LogAccess {
   readonly maxEntryBytes = 100_000
@@ -39,17 +39,17 @@ export class TreeLog implements LogAccess {
   readonly #told: (data: Uint8Array) => void
   readonly #own = new OwnRequests()
   readonly hostOfLog: Host<RaftTypes>
-  /** Made after this, since its machine needs the coordinator. */
+  /** Set after construction, since its machine needs the coordinator. */
   log!: TreeLogNode
   readonly #errands = new Map<number, PendingErrand>()
   #nextErrand = 0
-  /** What is agreed and not applied here yet. */
+  /** Committed requests that are not applied on this node yet. */
   #ahead: readonly Ahead[] = NOTHING
   #appliedEpoch = 0
   #underWay = 0
   #askedIn = 0
 
-  /** `told` hears what nodes tell this one as the leader. */
+  /** `onReport` receives the reports that nodes send to this one as the leader. */
   constructor(host: Host<TreeTypes>, told: (data: Uint8Array) => void) {
     this.#host = host
     this.#told = told
@@ -100,7 +100,7 @@ export class TreeLog implements LogAccess {
     })
   }
 
-  /** Says what was answered by now; true if there was anything. */
+  /** Runs the callbacks of completed requests. Returns true if there were any. */
   listen(): boolean {
     const { index: appliedIndex, epoch } = this.log.applied
     if (this.#appliedEpoch !== epoch) this.#reached(epoch)
@@ -115,17 +115,17 @@ export class TreeLog implements LogAccess {
     if (message.type === 'errand') this.#run(from, message)
     else if (message.outcome === 'not-executed') this.#end(message.errand, { type: 'returned' })
     else if (message.outcome === 'executed') this.#agreed(message.errand, message.index)
-    // Whatever came of it, the next leader's entries tell, or nobody.
+    // An unknown outcome is resolved by the next leader's entries, if at all.
   }
 
-  /** What an earlier leader was asked for and is not applied by now never will be. */
+  /** Fails the proposals sent to earlier leaders, which can no longer be applied. */
   #reached(epoch: number): void {
     this.#appliedEpoch = epoch
     for (const [errand, { epoch: askedIn, what }] of [...this.#errands])
       if (what === 'propose' && askedIn < epoch) this.#end(errand, { type: 'over' })
   }
 
-  /** What the peer was asked for may still be done: a while later nobody waits for it any more. */
+  /** Requests to an unreachable peer may still take effect, so they are abandoned only after a delay. */
   unreachable(peer: number): void {
     const lost = [...this.#errands].filter(([, { to }]) => to === peer).map(([errand]) => errand)
     if (lost.length === 0) return
@@ -134,7 +134,7 @@ export class TreeLog implements LogAccess {
     })
   }
 
-  /** A snapshot took the place of entries that nobody here saw applied. */
+  /** Abandons all requests, because a snapshot has replaced entries that this node never applied. */
   replaced(): void {
     for (const errand of [...this.#errands.keys()]) this.#end(errand, LOST)
   }

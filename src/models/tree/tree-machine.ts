@@ -14,12 +14,12 @@ import {
 import { chunksOf, restoreFrom } from '../replicated-log/chunks.ts'
 import type { LogMachine } from '../replicated-log/log-machine.ts'
 
-/** What clients write to, where they leave nodes of their sessions, and rows of nodes. */
+/** The znodes that clients write, followed by the parents of ephemeral znodes and of rows. */
 export const KEYS: readonly string[] = ['/a', '/b', '/c']
 export const LIVE = '/live'
 export const ROWS = '/rows'
 
-/** The tree as the machine of a replicated log; its coordinator hears what entries do. */
+/** The tree as the state machine of a log. Its coordinator receives the effects of entries. */
 export class TreeMachine implements LogMachine {
   readonly #coordinator: Coordinator
   readonly #replaced: () => void
@@ -34,7 +34,7 @@ export class TreeMachine implements LogMachine {
     return chunksOf(this.#coordinator.machine)
   }
 
-  /** Whoever proposed it is told its index. */
+  /** Returns the entry's index to its proposer. */
   apply(entry: Entry): number {
     this.#coordinator.machine.apply(entry, this.#coordinator)
     return entry.index
@@ -50,11 +50,11 @@ export class TreeMachine implements LogMachine {
   }
 
   copy(): never {
-    assert(false, 'no explorer goes on from a tree in several ways')
+    assert(false, 'the tree model is not explored')
   }
 }
 
-/** What is there before the first entry, the same on every node. */
+/** Creates the initial znodes, identically on every node. */
 function plant(machine: CoordinationMachine): void {
   const batch = new CommandBatch()
   batch.connect({ sessionId: 1n, password: new Uint8Array(PASSWORD_BYTES), timeoutMs: 1, ticket: 0 })

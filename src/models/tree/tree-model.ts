@@ -18,7 +18,7 @@ export const treeModel: Model<TreeTypes> = {
   messageTypes: ['AppendEntries', 'AppendEntriesAck', 'RequestVote', 'VoteGranted', 'snapshot'],
   profiles: {
     swarm: {
-      about: 'everything that can be survived but clocks that run wrong: a session is a matter of time',
+      about: 'swarm without clock drift and frozen clocks, since sessions depend on time',
       faults: SURVIVABLE.filter((kind) => kind !== 'frozen-clock' && kind !== 'drift'),
       demands: 'progress',
     },
@@ -47,7 +47,7 @@ function drawSettings(random: RandomSource, nodes: number): TreeSettings {
   }
 }
 
-/** Values are those of no other operation: a history says where each came from. */
+/** Values are unique, so that a history shows which write each read saw. */
 function drawOperation(random: RandomSource, number: number): TreeTypes['operation'] {
   if (chance(random, 0.01)) return { f: 'transfer', to: below(random, 3) }
   const session = below(random, SESSIONS)

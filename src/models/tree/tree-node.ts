@@ -16,7 +16,7 @@ export class TreeNode implements ModelNode<TreeTypes> {
   readonly #clients: readonly TreeClient[]
   readonly #access: TreeLog
   readonly #log: TreeLogNode
-  /** What the coordinator wants to do once everything that has arrived was heard. */
+  /** Callbacks that the coordinator deferred until all pending input is handled. */
   readonly #soon: (() => void)[] = []
   #isServing = false
 
@@ -43,7 +43,7 @@ export class TreeNode implements ModelNode<TreeTypes> {
     return this.#log.appliedIndex
   }
 
-  /** Whether what it says still leaves. */
+  /** A crash point; false if the node has crashed. */
   reaches(): boolean {
     return this.#host.reaches()
   }
@@ -114,7 +114,7 @@ export class TreeNode implements ModelNode<TreeTypes> {
       },
       random: seededRandom(host.seed),
       soon: (action) => void this.#soon.push(action),
-      // Nobody proves anything here.
+      // The model has no authentication.
       sha1: () => '',
     }
   }

@@ -3,31 +3,31 @@ import type { RaftMessage } from '../../consensus/raft/index.ts'
 import type { RaftSettings } from '../raft/raft-settings.ts'
 import type { LogOperation, LogTypes } from '../replicated-log/log-types.ts'
 
-/** What a client does in its session; it connects to the node that is asked, unless it is there. */
+/** An operation in a client's session. The client first connects to the target node if necessary. */
 export type TreeOperation = { readonly session: number } & (
   | { readonly f: 'put'; readonly key: string; readonly value: string }
   | { readonly f: 'cas'; readonly key: string; readonly value: string; readonly version: number }
-  /** Reads what was agreed by now. */
+  /** A sync followed by a read. */
   | { readonly f: 'get'; readonly key: string }
-  /** Reads what the node has, and watches it. */
+  /** A local read that sets a watch. */
   | { readonly f: 'look'; readonly key: string }
-  /** Creates so many nodes without waiting for the first. */
+  /** Creates `count` znodes in a pipeline. */
   | { readonly f: 'row'; readonly count: number }
-  /** The connection ends, or the session with it. */
+  /** Closes the connection, or the session. */
   | { readonly f: 'hang up' | 'leave' }
 )
 
-/** Between a node and the one that leads, each over a connection that delivers it once or never. */
+/** A request forwarded to the leader, or its result. Each is delivered at most once. */
 export type Errand =
   | {
       readonly type: 'errand'
       readonly errand: number
       readonly epoch: number
-      /** `propose`: for the log; `tell`: for the leader's ears. */
+      /** `propose` appends an entry; `report` passes data to the leader's coordinator. */
       readonly what: 'propose' | 'tell'
       readonly data: Uint8Array
     }
-  /** `index`: the asker has to apply everything up to there first. */
+  /** The requester must apply the log up to `index` first. */
   | {
       readonly type: 'errand-ended'
       readonly errand: number
@@ -36,7 +36,7 @@ export type Errand =
     }
 
 export interface TreeSettings extends RaftSettings {
-  /** Sessions live from two of these to twenty. */
+  /** Session timeouts range from 2 to 20 of these ticks. */
   readonly sessionTickMs: number
 }
 

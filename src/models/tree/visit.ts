@@ -17,7 +17,7 @@ import { LIVE, ROWS } from './tree-machine.ts'
 import type { TreeNode } from './tree-node.ts'
 import type { TreeOperation } from './tree-types.ts'
 
-/** After so long without an answer a client goes elsewhere. */
+/** Time without an answer after which a client reconnects. */
 const PATIENCE_MS = 1_500
 const utf8 = new TextEncoder()
 const text = new TextDecoder()
@@ -32,8 +32,8 @@ interface Asked {
 }
 
 /**
- * One connection of a client to one server: it speaks the protocol, and notes what no server may do: go back in time, show a
- * change before its event, or end a session whose client it has just answered.
+ * One ZooKeeper connection of a client. It checks that the server never goes back in time, shows a change before its
+ * watch event, or expires a session that it has just answered.
  */
 export class Visit implements PacketListener {
   readonly node: TreeNode
@@ -43,11 +43,11 @@ export class Visit implements PacketListener {
   readonly #row: Row
   readonly #helloMs: number
   #isWelcome = false
-  /** What is to be done once there is a session. */
+  /** Operations that wait for the session. */
   #later: (readonly [request: number, operation: TreeOperation])[] = []
   readonly #asked: Asked[] = []
   #xid = 0
-  /** What was read of nodes that are watched, and may not change before the event. */
+  /** The `mzxid` of each watched znode, which must not change before its event. */
   readonly #watched = new Map<string, bigint>()
 
   constructor(client: TreeClient, node: TreeNode, answer: Answer) {
@@ -75,7 +75,7 @@ export class Visit implements PacketListener {
     return this.#link.isOver
   }
 
-  /** It waits for too long. */
+  /** True if the oldest request has timed out. */
   get isIgnored(): boolean {
     const sinceMs = this.#isWelcome ? this.#asked[0]?.sentMs : this.#helloMs
     return sinceMs !== undefined && this.#client.watch.nowMs - sinceMs > PATIENCE_MS
@@ -91,7 +91,7 @@ export class Visit implements PacketListener {
   }
 
   packet(bytes: Uint8Array, start: number, end: number): void {
-    // The client has gone elsewhere, or its node died before this could leave.
+    // The client has moved, or the node crashed before sending this.
     if (!this.#client.isAt(this) || !this.node.reaches()) return
     const packet = new ByteReader(bytes, start, end)
     if (this.#isWelcome) this.#heard(packet)
@@ -160,7 +160,7 @@ export class Visit implements PacketListener {
     }
   }
 
-  /** Versions count from 1, as where 0 stands for no node. */
+  /** The model's versions start at 1, because 0 means absent. */
   #set(request: number, path: string, value: string, version: number): void {
     this.#ask(op.setData, { path, data: utf8.encode(value), version }, true, (error, body) => {
       if (error === undefined) this.#answer(request, 'unknown')
@@ -180,7 +180,7 @@ export class Visit implements PacketListener {
       const { data, stat } = op.getData.reply.read(body)
       const before = this.#watched.get(path)
       if (before !== undefined && before !== stat.mzxid)
-        this.#client.watch.violated('an event comes before what it tells of can be read', path)
+        this.#client.watch.violated('a watch event precedes the changed data', path)
       this.#watched.set(path, stat.mzxid)
       this.#answer(request, 'executed', [text.decode(data ?? NO_DATA), stat.version + 1])
     })
@@ -240,7 +240,7 @@ export class Visit implements PacketListener {
     asked.ended(error, packet)
   }
 
-  /** Nothing is promised to a client that was silent for its whole time-out: what ends its session may be on its way. */
+  /** Extends the session's guaranteed lifetime, unless it had already run out: the expiry may then be in flight. */
   #answered(sentMs: number): void {
     const client = this.#client
     if (sentMs <= client.leaseEndsMs)
