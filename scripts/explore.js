@@ -1,4 +1,4 @@
-// `npm run explore -- --help`: visits every state that a protocol's cores can reach within bounds.
+// `npm run explore -- --help`: checks a protocol exhaustively, within bounds.
 import { parseArgs } from 'node:util'
 import { MODELS } from '../dist/models/index.js'
 import { ClusterSystem, describePath, Explorer } from '../dist/sim/index.js'
@@ -11,14 +11,14 @@ const HELP = `npm run explore -- --protocol NAME [options]
 
   --protocol NAME  one of:
 ${EXPLORED.map(({ name, about }) => `                     ${name}: ${about}`).join('\n')}
-  --bounds LIST    how often things may happen on one way, such as waits=3,crashes=2; by default
+  --bounds LIST    maximum actions of each kind on a path, such as waits=3,crashes=2; defaults:
 ${EXPLORED.map(({ name, exploration }) => `                     ${name}: ${listed(exploration.bounds)}`).join('\n')}
-  --depth N        how many things may happen on one way (no bound)
-  --states N       stop soon after so many states (no bound)
-  --find WORDS     tell a shortest way to what the model saw, such as "${EXPLORED[0].exploration.goals[0]}"
-  --json           only the last line, as JSON
+  --depth N        maximum length of a path (default: unlimited)
+  --states N       stop soon after N states (default: unlimited)
+  --find WORDS     print a shortest path to a coverage goal, such as "${EXPLORED[0].exploration.goals[0]}"
+  --json           print only the JSON summary
 
-Ends with 1 if something was violated, or if everything was visited and something that must be seen was not.`
+Exits with 1 on a violation, or if a complete search missed a coverage goal.`
 
 const { values } = parseArgs({
   options: {
@@ -42,16 +42,16 @@ function explore() {
   const statesMax = wholeNumber('states', values.states)
   const { goals } = model.exploration
   if (values.find !== undefined && !goals.includes(values.find))
-    return refuse(`--find is "${values.find}"; ${model.name} sees: ${goals.join(', ')}`)
+    return refuse(`--find is "${values.find}"; ${model.name} has the goals: ${goals.join(', ')}`)
 
   const startedMs = performance.now()
   const system = new ClusterSystem(model, bounds)
   const explorer = new Explorer(system, depthMax)
   const isWanted = () => explorer.states < statesMax && explorer.pathTo(values.find) === undefined
-  for (let toldMs = startedMs; explorer.advance(STATES_AT_ONCE) && isWanted(); ) {
-    if (performance.now() - toldMs < PROGRESS_EVERY_MS) continue
-    toldMs = performance.now()
-    console.error(`${explorer.states} states, depth ${explorer.depth}, ${explorer.waiting} to look at`)
+  for (let reportedMs = startedMs; explorer.advance(STATES_AT_ONCE) && isWanted(); ) {
+    if (performance.now() - reportedMs < PROGRESS_EVERY_MS) continue
+    reportedMs = performance.now()
+    console.error(`${explorer.states} states, depth ${explorer.depth}, ${explorer.waiting} queued`)
   }
   report(model, bounds, system, explorer, (performance.now() - startedMs) / 1000)
 }
@@ -60,12 +60,10 @@ function report(model, bounds, system, explorer, seconds) {
   const { states, transitions, depth, waiting, violation, unseen } = explorer
   const isComplete = waiting === 0 && violation === undefined
   if (!values.json) {
-    console.log(
-      `${model.name} with ${listed(bounds)}: ${states} states${isComplete ? ', all there are' : ''}`,
-    )
-    if (unseen.length > 0) console.log(`not seen: ${unseen.join(', ')}`)
+    console.log(`${model.name} with ${listed(bounds)}: ${states} states${isComplete ? ', complete' : ''}`)
+    if (unseen.length > 0) console.log(`goals not reached: ${unseen.join(', ')}`)
     const found = explorer.pathTo(values.find)
-    if (found) console.log(`"${values.find}" is seen after:\n${describePath(system, found)}`)
+    if (found) console.log(`"${values.find}" is reached after:\n${describePath(system, found)}`)
     if (violation)
       console.log(`VIOLATED "${violation.reason}" after:\n${describePath(system, violation.path)}`)
   }

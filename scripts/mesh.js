@@ -21,12 +21,12 @@ for (const scenario of SCENARIOS) {
 }
 writeFileSync(PAGE, page)
 
-/** The table between the two marks of the scenario. */
+/** Replaces the table between the scenario's markers. */
 function withTable(text, { name, columns }, results) {
   const start = `<!-- mesh: ${name} -->\n`
   const from = text.indexOf(start) + start.length
   const to = text.indexOf('<!-- end -->', from)
-  if (from < start.length || to === -1) throw new Error(`${PAGE} has no place for "${name}"`)
+  if (from < start.length || to === -1) throw new Error(`${PAGE} has no marker for "${name}"`)
   const line = (cells) => `| ${cells.join(' | ')} |\n`
   const table = [columns, columns.map(() => '---'), ...results.map(({ row }) => row)].map(line).join('')
   return text.slice(0, from) + table + text.slice(to)

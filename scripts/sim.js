@@ -1,4 +1,4 @@
-// `npm run sim -- --help`: runs a protocol's cores under faults, seed by seed, and reduces what fails to a schedule.
+// `npm run sim -- --help`: simulates a protocol under faults, seed by seed, and shrinks a failing run.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
@@ -14,12 +14,12 @@ import {
   Tally,
 } from '../dist/sim/index.js'
 
-/** What a worker does between two reports. */
+/** Number of seeds that a worker runs between two reports. */
 const SEEDS_AT_ONCE = 20
 const PROGRESS_EVERY_MS = 5_000
 const SCHEDULES = '.fenbu'
 
-/** Everybody's profiles, and those of single models. */
+/** Help lines for the common profiles and those of single models. */
 const PROFILE_LINES = [PROFILES, ...MODELS.map(({ profiles = {} }) => profiles)].flatMap((profiles, i) =>
   Object.entries(profiles).map(
     ([name, { about }]) => `                     ${name}: ${about}${i > 0 ? ` (${MODELS[i - 1].name})` : ''}`,
@@ -28,19 +28,19 @@ const PROFILE_LINES = [PROFILES, ...MODELS.map(({ profiles = {} }) => profiles)]
 
 const HELP = `npm run sim -- --protocol NAME [options]
 
-  --protocol NAMES all, or some of these, with commas between them:
+  --protocol NAMES all, or a comma-separated list of:
 ${MODELS.map(({ name, about }) => `                     ${name}: ${about}`).join('\n')}
-  --seeds N        how many runs (100)
-  --events N       instead: as many runs as it takes until the nodes have had so many inputs
-  --seed S         the first of them, or the only one without --seeds
-  --profile P      what goes wrong (swarm):
+  --seeds N        number of runs (default 100)
+  --events N       run until the nodes have handled N inputs, instead of --seeds
+  --seed S         first seed; without --seeds, the only one
+  --profile P      fault profile (default swarm):
 ${PROFILE_LINES.join('\n')}
-  --settings JSON  of the model, instead of those that each seed draws
-  --covered        fail also if none of the runs has seen what some of them must, or they miss the model's quota
-  --shrink         reduce the first run that fails to what it takes, and write that to a file
-  --replay FILE    run such a file and tell what happens
-  --jobs N         threads (one for each core)
-  --json           only the last line, as JSON`
+  --settings JSON  fixed model settings, instead of random ones
+  --covered        also fail if a coverage counter stays at 0 or below the model's quota
+  --shrink         minimize the first failing run and write its plan to a file
+  --replay FILE    run such a plan and print its trace
+  --jobs N         number of threads (default: one per core)
+  --json           print only the JSON summary`
 
 if (isMainThread) await main()
 else work()
@@ -95,7 +95,7 @@ function parsed() {
   }
 }
 
-/** False if something is wrong: with the protocol, or with what the runs have shown. */
+/** Returns false on a violation or insufficient coverage. */
 async function simulate(model, options) {
   const { profile, settings, json, covered } = options
   if (!(profile in { ...PROFILES, ...model.profiles }))
@@ -105,7 +105,7 @@ async function simulate(model, options) {
   const summary = await runAll(model, options)
   const speeds = speedsOf(summary.events, performance.now() - startedMs, process.cpuUsage(before))
   const { violations } = summary
-  if (!json) tell(model, options, summary)
+  if (!json) printSummary(model, options, summary)
   const [first] = violations
   if (options.shrink && first) reduce(model, randomPlan(model, profile, first.seed, settings), json)
   const shortfalls = covered ? shortfallsOf(model, summary) : []
@@ -114,7 +114,7 @@ async function simulate(model, options) {
   return violations.length === 0 && shortfalls.length === 0
 }
 
-/** The second is the same on a machine that does other work too: it counts the time of all cores together. */
+/** Events per second of wall time, and of CPU time, which other load on the machine does not affect. */
 function speedsOf(events, wallMs, { user, system }) {
   return {
     eventsPerSecond: Math.round((events * 1000) / wallMs),
@@ -127,10 +127,10 @@ async function runAll(model, { profile, settings, first, seeds, events, jobs }) 
   const tally = new Tally(model)
   let next = first
   let eventsLeft = events
-  let toldMs = performance.now()
+  let reportedMs = performance.now()
   const progress = () => {
-    if (performance.now() - toldMs < PROGRESS_EVERY_MS) return
-    toldMs = performance.now()
+    if (performance.now() - reportedMs < PROGRESS_EVERY_MS) return
+    reportedMs = performance.now()
     const { seeds: runs, events, violations } = tally.summary()
     console.error(`${model.name}: ${runs} runs, ${events} events, ${violations.length} violations`)
   }
@@ -172,7 +172,7 @@ function work() {
   })
 }
 
-function tell(
+function printSummary(
   { name },
   { profile, settings },
   { seeds, events, virtualHours, faults, coverage, violations },
@@ -181,7 +181,7 @@ function tell(
     `${name}, ${profile}: ${seeds} runs, ${events} events, ${virtualHours.toFixed(1)} virtual hours`,
   )
   for (const [kind, count] of Object.entries(faults)) console.log(`  ${String(count).padStart(9)}  ${kind}`)
-  console.log('seen in so many runs:')
+  console.log('coverage (runs that reached each counter):')
   for (const [counter, count] of Object.entries(coverage))
     console.log(`  ${String(count).padStart(9)}  ${counter}`)
   const set = settings ? ` --settings '${JSON.stringify(settings)}'` : ''
@@ -196,15 +196,15 @@ function reduce(model, failing, isQuiet) {
   mkdirSync(SCHEDULES, { recursive: true })
   const file = `${SCHEDULES}/${model.name}-${failing.seed}.json`
   writeFileSync(file, `${JSON.stringify(plan, undefined, 2)}\n`)
-  const tell = isQuiet ? console.error : console.log
-  tell(`It comes down to ${decisions} decisions (${runs} runs). To see what happens:`)
-  tell(`  npm run sim -- --protocol ${model.name} --replay ${file}`)
+  const print = isQuiet ? console.error : console.log
+  print(`Shrunk to ${decisions} decisions (${runs} runs). To replay it:`)
+  print(`  npm run sim -- --protocol ${model.name} --replay ${file}`)
 }
 
 function replay(model, file) {
   const watch = (atMicros, moment) => console.log(describeEvent(atMicros, moment))
   const { violation } = new Simulation(model, JSON.parse(readFileSync(file, 'utf8')), { watch }).run()
-  console.log(violation ? `VIOLATED "${violation.invariant}" (${violation.detail})` : 'nothing was violated')
+  console.log(violation ? `VIOLATED "${violation.invariant}" (${violation.detail})` : 'no violation')
   process.exitCode = violation ? 1 : 0
 }
 

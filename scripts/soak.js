@@ -1,30 +1,29 @@
-// `npm run soak -- --help`: what real servers are put through by hand, for longer than a test may take.
+// `npm run soak -- --help`: runs fault-injection tests on real servers, for longer than the test suite allows.
 import { spawnSync } from 'node:child_process'
 import { randomInt } from 'node:crypto'
 import { parseArgs } from 'node:util'
 
-/** `share`: of the minutes, for each of the tests. */
+/** `share` is the fraction of the minutes that each test gets. */
 const SOAKS = {
   cluster: {
-    about: 'three and five servers are killed, frozen, cut off and run out of disk: nothing is lost',
+    about: 'clusters of three and five lose no data under kills, pauses, partitions and full disks',
     files: ['test/cluster/cluster.crash.test.ts', 'test/cluster/cluster.deep.test.ts'],
     minutes: 30,
     share: 1 / 2,
   },
   steady: {
-    about: 'under full load servers stall for 200 ms all the time: the leader stays',
+    about: 'the leader stays stable under full load and repeated 200 ms stalls',
     files: ['test/cluster/stalls.deep.test.ts'],
     minutes: 10,
     share: 1,
   },
   broker: {
-    about: 'a message broker is killed 300 times while it is written to and read: nothing confirmed is lost',
+    about: 'a broker killed 300 times under load loses no confirmed message',
     files: ['test/mq/server.crash.test.ts'],
     effort: 50,
   },
   ids: {
-    about:
-      'a hundred million ids of processes whose clocks jump, that are frozen and killed: none comes twice',
+    about: '100 million ids stay unique under clock jumps, pauses and kills',
     files: ['test/id/ids.sim.test.ts'],
     effort: 25,
   },
@@ -38,7 +37,7 @@ ${Object.entries(SOAKS)
   )
   .join('\n')}
 
-As root, so that servers can have hosts and disks of their own. FENBU_SEED repeats the troubles of a run that failed.`
+Run it as root, so that each server can have its own network and disk. FENBU_SEED repeats the faults of a failed run.`
 
 const { name, minutes } = readArguments()
 const { files, share, effort } = SOAKS[name]
@@ -53,7 +52,7 @@ const { status } = spawnSync(process.execPath, ['node_modules/vitest/vitest.mjs'
 })
 process.exit(status ?? 1)
 
-/** Ends the process where they ask for help, or for something that there is not. */
+/** Parses the arguments. Exits on --help and on invalid ones. */
 function readArguments() {
   try {
     const options = { minutes: { type: 'string' }, help: { type: 'boolean', short: 'h' } }

@@ -7,23 +7,23 @@ import { paxosModel } from './paxos/paxos-model.ts'
 import { raftLeasesModel, raftModel } from './raft/raft-model.ts'
 import { registerModel } from './register/register.ts'
 import { sagaModel, tccModel } from './saga/saga-model.ts'
-import { sharedOfficeModel } from './shared-office/office-model.ts'
+import { sharedLogModel } from './shared-log/shared-log-model.ts'
 import { treeModel } from './tree/tree-model.ts'
 
 export { threePhaseCommitModel, twoPhaseCommitModel } from './atomic-commit/commit-model.ts'
-export { CoordinatorSite } from './atomic-commit/coordinator-site.ts'
-export { ParticipantSite } from './atomic-commit/participant-site.ts'
-export type { AnyMessage } from './atomic-commit/site.ts'
+export { CoordinatorDriver } from './atomic-commit/coordinator-driver.ts'
+export type { AnyMessage } from './atomic-commit/driver.ts'
+export { ParticipantDriver } from './atomic-commit/participant-driver.ts'
 export { changeOf, INITIAL_COUNT, Stock } from './atomic-commit/stock.ts'
 export { type MeshRun, runMesh } from './mesh/mesh.ts'
-export type { MeshOptions, MeshPolicy, Troubles } from './mesh/mesh-options.ts'
+export type { MeshOptions, MeshPolicy, ServerFaults } from './mesh/mesh-options.ts'
 export { SCENARIOS, type Scenario, type ScenarioRow, type Series } from './mesh/scenarios.ts'
 export { mqModel } from './mq/mq-model.ts'
 export { paxosModel } from './paxos/paxos-model.ts'
 export { raftLeasesModel, raftModel } from './raft/raft-model.ts'
 export { registerModel } from './register/register.ts'
 export type { Register, RegisterBug } from './register/register-types.ts'
-export { sharedOfficeModel } from './shared-office/office-model.ts'
+export { sharedLogModel } from './shared-log/shared-log-model.ts'
 export { treeModel } from './tree/tree-model.ts'
 
 /** The models that `npm run sim -- --protocol` accepts. */
@@ -32,7 +32,7 @@ export const MODELS: readonly Model[] = [
   raftModel,
   raftLeasesModel,
   twoPhaseCommitModel,
-  sharedOfficeModel,
+  sharedLogModel,
   threePhaseCommitModel,
   paxosModel,
   mqModel,

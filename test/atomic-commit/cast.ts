@@ -17,19 +17,19 @@ import { CommitWorld } from './commit-world.ts'
  * a transaction in which the first gets one thing from each of the others.
  */
 export const CASTS: Readonly<Record<string, Casting<AnyMessage>>> = {
-  '2pc': (participants, tell) => castOf(twoPhaseCommit, participants, tell),
-  '3pc': ([termination, ...participants], tell) =>
-    castOf(threePhaseCommit(termination as Termination), participants, tell),
+  '2pc': (participants, trace) => castOf(twoPhaseCommit, participants, trace),
+  '3pc': ([termination, ...participants], trace) =>
+    castOf(threePhaseCommit(termination as Termination), participants, trace),
 }
 
 function castOf(
   protocol: AtomicCommit<AnyMessage>,
   participants: readonly string[],
-  tell: (line: string) => void,
+  trace: (line: string) => void,
 ): ReturnType<Casting<AnyMessage>> {
   const world = new CommitWorld(protocol, participants as readonly NodeId[], {
-    told: (node, event) => tell(`${node} ${event}`),
-    violated: (invariant, detail) => tell(`!! ${invariant}: ${detail}`),
+    told: (node, event) => trace(`${node} ${event}`),
+    violated: (invariant, detail) => trace(`!! ${invariant}: ${detail}`),
   })
   return {
     world,

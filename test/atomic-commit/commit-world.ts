@@ -9,10 +9,10 @@ import {
 import type { NodeId, RequestId } from '../../src/consensus/index.ts'
 import {
   type AnyMessage,
-  CoordinatorSite,
+  CoordinatorDriver,
   changeOf,
   INITIAL_COUNT,
-  ParticipantSite,
+  ParticipantDriver,
   Stock,
 } from '../../src/models/index.ts'
 import type { Role } from '../by-hand/process.ts'
@@ -47,30 +47,30 @@ export class CommitWorld extends World<AnyMessage> {
       const { incarnation } = this.process(node)
       return { node, incarnation, work: changeOf(0, gets) }
     })
-    const { site } = this.process(COORDINATOR)
-    if (site instanceof CoordinatorSite) site.commit(++this.#lastRequest as RequestId, branches)
+    const { driver } = this.process(COORDINATOR)
+    if (driver instanceof CoordinatorDriver) driver.commit(++this.#lastRequest as RequestId, branches)
   }
 
   /** For three-phase commit among survivors. */
   checkPhases(): void {
     const steady = this.participants.filter((id) => {
-      const { site, incarnation } = this.process(id)
-      return site && incarnation === 1
+      const { driver, incarnation } = this.process(id)
+      return driver && incarnation === 1
     })
     if (steady.length > 0) this.#invariants.checkPhases(steady)
   }
 
   /** How many more there are at a participant than at the start; on disk if it is down. */
   gained(id: NodeId): number {
-    const { site, counts } = this.process(id)
-    return (site instanceof ParticipantSite ? site.counts : counts)[0]! - INITIAL_COUNT
+    const { driver, counts } = this.process(id)
+    return (driver instanceof ParticipantDriver ? driver.counts : counts)[0]! - INITIAL_COUNT
   }
 
   /** What a node has something left to do for; undefined while it is down. */
   unfinished(id: NodeId): readonly TransactionId[] | undefined {
-    const { site } = this.process(id)
-    if (site instanceof CoordinatorSite || site instanceof ParticipantSite)
-      return [...new Set(site.unfinished)]
+    const { driver } = this.process(id)
+    if (driver instanceof CoordinatorDriver || driver instanceof ParticipantDriver)
+      return [...new Set(driver.unfinished)]
     return undefined
   }
 }
@@ -83,7 +83,7 @@ function coordinatorRole(
     run(process) {
       const { id, writes } = process
       const records = writes.flatMap((write) => write.records)
-      return new CoordinatorSite(id, protocol.coordinator({ id, records }), process, invariants)
+      return new CoordinatorDriver(id, protocol.coordinator({ id, records }), process, invariants)
     },
     stored(node, { records }) {
       for (const record of records) invariants.decided(node, record)
@@ -104,7 +104,7 @@ function participantRole(
       const { id, incarnation, writes, counts } = process
       const records = writes.flatMap((write) => write.records)
       const core = protocol.participant({ id, incarnation, records })
-      return new ParticipantSite(id, core, Stock.recovered(counts, records), process, invariants)
+      return new ParticipantDriver(id, core, Stock.recovered(counts, records), process, invariants)
     },
     stored(node, { records }) {
       for (const record of records) invariants.prepared(node, record)

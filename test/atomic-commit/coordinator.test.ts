@@ -50,7 +50,7 @@ describe('a coordinator', () => {
 
   test('names no transaction before its office is on disk: after a crash the next would give the name again', () => {
     core = twoPhaseCommit.coordinator({ id: 'c' as NodeId, records: [] })
-    expect(out.of(core, { type: 'begin', request, nowMs: 0 })).toEqual(['write office'])
+    expect(out.of(core, { type: 'begin', request, nowMs: 0 })).toEqual(['write epoch'])
     expect(out.of(core.clone(), { type: 'refused', id: 1 as WriteId })).toEqual([
       'rejected: another coordinator has taken over',
     ])

@@ -103,7 +103,7 @@ export class CrashRun {
   /** Who has ended comes back now or later. */
   #notice(): void {
     for (const node of this.#nodes) {
-      if (this.#world.process(node).site || this.#down.has(node)) continue
+      if (this.#world.process(node).driver || this.#down.has(node)) continue
       const at = this.#planned.findIndex((crash) => crash.node === node)
       const [crash] = this.#planned.splice(at, 1)
       if (crash!.back === 'soon') this.#restart(node)

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { sharedOfficeModel, threePhaseCommitModel, twoPhaseCommitModel } from '../../src/models/index.ts'
+import { sharedLogModel, threePhaseCommitModel, twoPhaseCommitModel } from '../../src/models/index.ts'
 import { ClusterSystem, describePath, Explorer, randomPlan, Simulation, Tally } from '../../src/sim/index.ts'
 import { effort } from '../effort.ts'
 
@@ -45,12 +45,12 @@ describe('a decision that the last agent rolls back', () => {
 })
 
 test('coordinators that replace each other, gone or only slow, decide as one', () => {
-  const tally = new Tally(sharedOfficeModel)
+  const tally = new Tally(sharedLogModel)
   for (let seed = 0; seed < SEEDS; seed++)
-    tally.add(seed, new Simulation(sharedOfficeModel, randomPlan(sharedOfficeModel, 'swarm', seed)).run())
+    tally.add(seed, new Simulation(sharedLogModel, randomPlan(sharedLogModel, 'swarm', seed)).run())
   const { violations, coverage } = tally.summary()
   expect(violations).toEqual([])
-  for (const counter of sharedOfficeModel.counters)
+  for (const counter of sharedLogModel.counters)
     expect(coverage[counter], counter).toBeGreaterThan(SEEDS / 20)
 })
 

@@ -14,8 +14,8 @@ export interface Cast<M extends Shown> {
   shown(message: M): string
 }
 
-/** Begins a scenario, with the first line of a file; lines go to `tell`. */
-export type Casting<M extends Shown> = (args: readonly string[], tell: (line: string) => void) => Cast<M>
+/** Begins a scenario, with the first line of a file; lines go to `trace`. */
+export type Casting<M extends Shown> = (args: readonly string[], trace: (line: string) => void) => Cast<M>
 
 /**
  * Plays a scenario: blocks of commands, each followed by `----` and everything that happens, to a blank line. Returns
@@ -70,7 +70,7 @@ class Play<M extends Shown> {
     const casting = this.#castings[command]
     this.#lines = []
     if (casting) {
-      this.#cast = casting(args, (told) => void this.#lines.push(told))
+      this.#cast = casting(args, (line) => void this.#lines.push(line))
       // How everybody starts is the same everywhere.
       this.#cast.world.pass(0)
       this.#goOn()
@@ -139,7 +139,7 @@ class Play<M extends Shown> {
     else {
       const { from, to } = event
       const isParted = this.#side.length > 0 && this.#side.includes(from) !== this.#side.includes(to)
-      const isLost = isParted || world.process(to).site === undefined
+      const isLost = isParted || world.process(to).driver === undefined
       this.#lines.push(`${this.#shown(event)}${isLost ? ' is lost' : ''}`)
       if (isLost) world.lose(event)
       else world.happen(event)

@@ -6,7 +6,7 @@ export interface Shown {
 }
 
 /** A core with what its host would do around it. */
-export interface Site<M, W> {
+export interface Driver<M, W> {
   tick(): void
   receive(from: NodeId, message: M): void
   written(id: WriteId): void
@@ -18,20 +18,20 @@ export interface Site<M, W> {
 
 /** How a process comes to life from what is on disk, and what others learn from it. */
 export interface Role<M extends Shown, W extends { readonly id: WriteId }> {
-  run(process: Process<M, W>): Site<M, W>
+  run(process: Process<M, W>): Driver<M, W>
   /** It is on disk, whatever happens from now on. */
   stored(node: NodeId, write: W): void
   shown(write: W): readonly string[]
 }
 
 /** What a process finds around it. */
-export interface Surroundings<M> {
+export interface Environment<M> {
   readonly nowMs: number
   send(from: NodeId, to: NodeId, message: M): void
   /** A write or some work is done later, unless that start of the process has ended by then. */
   begin(node: NodeId, start: number, what: string): void
   answer(request: RequestId, end: unknown): void
-  tell(node: NodeId, event: string): void
+  trace(node: NodeId, event: string): void
 }
 
 /** A write under way. */
@@ -46,9 +46,9 @@ interface Pending<M, W> {
 export class Process<M extends Shown, W extends { readonly id: WriteId }> {
   readonly id: NodeId
   readonly #role: Role<M, W>
-  readonly #around: Surroundings<M>
+  readonly #around: Environment<M>
   /** Undefined while it is down. */
-  site: Site<M, W> | undefined
+  driver: Driver<M, W> | undefined
   /** Counts its starts. */
   incarnation = 0
   /** On disk, in order. */
@@ -59,7 +59,7 @@ export class Process<M extends Shown, W extends { readonly id: WriteId }> {
   #stepsLeft = Number.POSITIVE_INFINITY
   #kept = 0
 
-  constructor(id: NodeId, role: Role<M, W>, counts: readonly number[], around: Surroundings<M>) {
+  constructor(id: NodeId, role: Role<M, W>, counts: readonly number[], around: Environment<M>) {
     this.id = id
     this.#role = role
     this.counts = counts
@@ -72,13 +72,13 @@ export class Process<M extends Shown, W extends { readonly id: WriteId }> {
 
   start(): void {
     this.incarnation++
-    this.site = this.#role.run(this)
+    this.driver = this.#role.run(this)
   }
 
   /** The first `kept` writes under way survive. */
   crash(kept: number): void {
     for (const pending of this.#pending.splice(0).slice(0, kept)) this.#store(pending)
-    this.site = undefined
+    this.driver = undefined
     this.#outputsLeft = Number.POSITIVE_INFINITY
     this.#stepsLeft = Number.POSITIVE_INFINITY
   }
@@ -102,7 +102,7 @@ export class Process<M extends Shown, W extends { readonly id: WriteId }> {
 
   /** It has taken an input. */
   stepped(): void {
-    if (this.site && this.#stepsLeft-- === 0) this.#end('ends between two steps')
+    if (this.driver && this.#stepsLeft-- === 0) this.#end('ends between two steps')
   }
 
   /** The oldest write under way is durable. */
@@ -110,12 +110,12 @@ export class Process<M extends Shown, W extends { readonly id: WriteId }> {
     const pending = this.#pending.shift()!
     this.#store(pending)
     for (const { to, message } of pending.held) this.send(to, message)
-    this.site?.written(pending.write.id)
+    this.driver?.written(pending.write.id)
   }
 
   persist(write: W): void {
     if (!this.reaches(`writes ${this.#role.shown(write)}`)) return
-    this.#pending.push({ write, counts: this.site?.countsWith?.(write) ?? this.counts, held: [] })
+    this.#pending.push({ write, counts: this.driver?.countsWith?.(write) ?? this.counts, held: [] })
     this.#around.begin(this.id, this.incarnation, 'disk')
   }
 
@@ -141,22 +141,22 @@ export class Process<M extends Shown, W extends { readonly id: WriteId }> {
   /** Asked before everything that is seen from outside: false if it ended first. */
   reaches(output = 'tells its host'): boolean {
     if (this.#outputsLeft-- === 0) this.#end(`ends before it ${output}`)
-    return this.site !== undefined
+    return this.driver !== undefined
   }
 
-  tell(event: string): void {
-    if (this.site) this.#around.tell(this.id, event)
+  trace(event: string): void {
+    if (this.driver) this.#around.trace(this.id, event)
   }
 
   #end(how: string): void {
-    this.tell(`${how}${this.#pending.length > 0 ? ', still writing' : ''}`)
+    this.trace(`${how}${this.#pending.length > 0 ? ', still writing' : ''}`)
     this.crash(this.#kept)
   }
 
   #store({ write, counts }: Pending<M, W>): void {
     this.writes = [...this.writes, write]
     this.counts = counts
-    for (const record of this.#role.shown(write)) this.#around.tell(this.id, `has on disk: ${record}`)
+    for (const record of this.#role.shown(write)) this.#around.trace(this.id, `has on disk: ${record}`)
     this.#role.stored(this.id, write)
   }
 }

@@ -1,5 +1,5 @@
 import type { NodeId, RequestId, WriteId } from '../../src/consensus/index.ts'
-import { Process, type Role, type Shown, type Surroundings } from './process.ts'
+import { type Environment, Process, type Role, type Shown } from './process.ts'
 
 /** What will happen unless something goes wrong. */
 export type HandEvent<M> =
@@ -17,7 +17,7 @@ export interface Watcher {
  * A few processes to whom nothing happens by itself. Whoever plays picks the next event, loses messages, ends processes
  * at any of their outputs: for golden tests, and for trying every crash there is.
  */
-export class World<M extends Shown> implements Surroundings<M> {
+export class World<M extends Shown> implements Environment<M> {
   readonly #watcher: Watcher
   readonly #processes = new Map<NodeId, Process<M, never>>()
   /** In the order in which they would happen if nothing held them up. */
@@ -46,10 +46,10 @@ export class World<M extends Shown> implements Surroundings<M> {
   happen(event: HandEvent<M>): void {
     this.lose(event)
     const process = this.process(event.type === 'arrival' ? event.to : event.node)
-    if (event.type === 'arrival') process.site?.receive(event.from, event.message)
-    else if (process.site && process.incarnation === event.incarnation) {
+    if (event.type === 'arrival') process.driver?.receive(event.from, event.message)
+    else if (process.driver && process.incarnation === event.incarnation) {
       if (event.what === 'disk') process.completeWrite()
-      else process.site.vote?.(event.what)
+      else process.driver.vote?.(event.what)
     }
     process.stepped()
   }
@@ -62,7 +62,7 @@ export class World<M extends Shown> implements Surroundings<M> {
   pass(ms: number): void {
     this.nowMs += ms
     for (const process of this.#processes.values()) {
-      process.site?.tick()
+      process.driver?.tick()
       process.stepped()
     }
   }
@@ -79,7 +79,7 @@ export class World<M extends Shown> implements Surroundings<M> {
     this.#watcher.answered?.(request, end)
   }
 
-  tell(node: NodeId, event: string): void {
+  trace(node: NodeId, event: string): void {
     this.#watcher.told(node, event)
   }
 }

@@ -10,7 +10,7 @@ const SHARES: Readonly<Record<string, number>> = {
   event: 0.7,
   'snapshot installed': 0.3,
   'session ended': 0.2,
-  'entries withdrawn': 0.1,
+  'entries truncated': 0.1,
   'row cut short': 0.01,
 }
 

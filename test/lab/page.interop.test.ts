@@ -25,7 +25,7 @@ describe('the lab in Chromium', () => {
       await expect
         .poll(() => page.locator('[data-committed="true"] b').allTextContents())
         .toEqual([...['·', 'a', 'b', 'c'], ...['·', 'a', 'b', 'c'], ...['·', 'a', 'b', 'c']])
-      expect(await page.locator('#invariants').textContent()).toBe('Every rule holds')
+      expect(await page.locator('#invariants').textContent()).toBe('All invariants hold')
     })
   })
 
@@ -36,30 +36,30 @@ describe('the lab in Chromium', () => {
       const node = await leader.getAttribute('data-node')
       const machine = page.locator(`[data-node="${node}"]`)
       await machine.getByRole('button', { name: /^Crash/ }).click()
-      await machine.getByText('is down').waitFor()
+      await machine.getByText(/^down/).waitFor()
       expect(await machine.locator('li b').allTextContents()).toEqual(['·', 'a', 'b'])
       await page.locator('#speed').selectOption({ label: 'fast' })
       // The others go on without it, and it catches up when it is back.
       await page.locator('[data-role="leader"]').getByText('term 2').waitFor()
       await machine.getByRole('button', { name: /^Start/ }).click()
-      await machine.getByText('follows · term 2').waitFor()
+      await machine.getByText('follower · term 2').waitFor()
     })
   })
 
   test('cuts a link at a click, so that messages get lost, and joins it again', async () => {
     await visit('raft/1/320000', async (page) => {
-      await page.getByRole('button', { name: 'Cut the link of n1 and n2' }).click()
+      await page.getByRole('button', { name: 'Cut the link between n1 and n2' }).click()
       await page.locator('#story').getByText('a link is cut').waitFor()
       await page.locator('[data-kind="lost"]').first().waitFor({ state: 'attached' })
-      await page.getByRole('button', { name: 'Join the link of n1 and n2' }).click()
-      await page.getByRole('button', { name: 'Cut the link of n1 and n2' }).waitFor()
+      await page.getByRole('button', { name: 'Restore the link between n1 and n2' }).click()
+      await page.getByRole('button', { name: 'Cut the link between n1 and n2' }).waitFor()
     })
   })
 
   test('goes one event forward and back, and comes to the same', async () => {
     await visit('raft/1/208900', async (page) => {
       const shown = (): Promise<string | null> => page.locator('#stage').textContent()
-      const heard = page.locator('#now').getByText('the client hears: it is done')
+      const heard = page.locator('#now').getByText('client result: success')
       const before = await shown()
       await page.keyboard.press('ArrowRight')
       await heard.waitFor()
@@ -72,7 +72,7 @@ describe('the lab in Chromium', () => {
     })
   })
 
-  test('the address is the run: whoever opens it sees the same, deeds included', async () => {
+  test('the address is the run: whoever opens it sees the same, actions included', async () => {
     let address = ''
     let seen: string | null = ''
     await visit('raft/7/500000', async (page) => {
@@ -89,13 +89,13 @@ describe('the lab in Chromium', () => {
   })
 
   test('two-phase commit blocks while its coordinator is down, three-phase commit does not', async () => {
-    const locked = (page: Page): Promise<number> => page.getByText(/pieces · locked/).count()
+    const locked = (page: Page): Promise<number> => page.getByText(/items · locked/).count()
     for (const [scene, still] of [
       ['2pc', 2],
       ['3pc', 0],
     ] as const)
       await visit(`${scene}/1/1000000`, async (page) => {
-        await page.locator('[data-node="0"]').getByText('is down').waitFor()
+        await page.locator('[data-node="0"]').getByText(/^down/).waitFor()
         expect(await locked(page), scene).toBe(still)
         await page.locator('[data-node="0"]').getByRole('button', { name: 'Start' }).click()
         await expect.poll(() => locked(page)).toBe(0)
@@ -155,7 +155,7 @@ describe('the lab in Chromium', () => {
   /** Opens an address of the lab in a browser that nobody used before; nothing may fail or come from elsewhere. */
   async function visit(
     address: string,
-    look: (page: Page) => Promise<void>,
+    view: (page: Page) => Promise<void>,
     options: BrowserContextOptions = {},
   ): Promise<void> {
     const context = await browser.newContext({ locale: 'en-US', ...options })
@@ -171,7 +171,7 @@ describe('the lab in Chromium', () => {
       })
       await page.goto(`${lab.url}/#${address}`)
       await page.locator('.machine').nth(2).waitFor()
-      await look(page)
+      await view(page)
     } finally {
       await context.close()
     }

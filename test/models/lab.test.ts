@@ -1,29 +1,29 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import {
-  type Deed,
   formatAddress,
-  type Interference,
   parseAddress,
   planWith,
   play,
   raftScene,
   threePhaseScene,
   twoPhaseScene,
+  type UserAction,
+  type UserActionKind,
 } from '../../src/models/lab/index.ts'
 import { Simulation } from '../../src/sim/index.ts'
 
-const DEEDS: readonly Interference[] = [
-  { deed: 'crash', atMicros: 500_001, nodes: [0] },
-  { deed: 'cut', atMicros: 600_001, nodes: [1, 2] },
-  { deed: 'start', atMicros: 900_001, nodes: [0] },
-  { deed: 'ask', atMicros: 1_000_001, nodes: [1] },
-  { deed: 'join', atMicros: 1_200_001, nodes: [1, 2] },
+const ACTIONS: readonly UserAction[] = [
+  { action: 'crash', atMicros: 500_001, nodes: [0] },
+  { action: 'cut', atMicros: 600_001, nodes: [1, 2] },
+  { action: 'start', atMicros: 900_001, nodes: [0] },
+  { action: 'ask', atMicros: 1_000_001, nodes: [1] },
+  { action: 'join', atMicros: 1_200_001, nodes: [1, 2] },
 ]
 
 /** The number of the first event up to an instant in which two runs differ; -1 if they do not. */
-function difference(one: readonly Interference[], other: readonly Interference[], toMicros: number): number {
-  const [a, b] = [one, other].map((deeds) => play(raftScene, planWith(raftScene, 1, deeds)))
+function difference(one: readonly UserAction[], other: readonly UserAction[], toMicros: number): number {
+  const [a, b] = [one, other].map((actions) => play(raftScene, planWith(raftScene, 1, actions)))
   const last = Math.max(a!.frameAt(toMicros), b!.frameAt(toMicros))
   // How long a fault will last is known from its start on.
   const told = (playback: typeof a, number: number): string =>
@@ -32,21 +32,21 @@ function difference(one: readonly Interference[], other: readonly Interference[]
 }
 
 describe('a run that somebody plays with', () => {
-  test.each(DEEDS.map((deed, i) => ({ name: deed.deed, deeds: DEEDS.slice(0, i + 1) })))(
-    'stays the same up to a deed ($name), and is another one after it',
-    ({ deeds }) => {
-      const { atMicros } = deeds.at(-1)!
-      const before = deeds.slice(0, -1)
-      expect(difference(deeds, before, atMicros - 1)).toBe(-1)
-      expect(difference(deeds, before, 1_500_000)).toBeGreaterThan(0)
+  test.each(ACTIONS.map((action, i) => ({ name: action.action, actions: ACTIONS.slice(0, i + 1) })))(
+    'stays the same up to a action ($name), and is another one after it',
+    ({ actions }) => {
+      const { atMicros } = actions.at(-1)!
+      const before = actions.slice(0, -1)
+      expect(difference(actions, before, atMicros - 1)).toBe(-1)
+      expect(difference(actions, before, 1_500_000)).toBeGreaterThan(0)
     },
   )
 
   test('is right to its end, whatever was done to it', () => {
-    const deeds = [...DEEDS, { deed: 'crash', atMicros: 2_500_001, nodes: [1] } as const]
+    const actions = [...ACTIONS, { action: 'crash', atMicros: 2_500_001, nodes: [1] } as const]
     for (const scene of [raftScene, twoPhaseScene, threePhaseScene])
       expect(
-        new Simulation(scene.model as never, planWith(scene as never, 1, deeds)).run().violation,
+        new Simulation(scene.model as never, planWith(scene as never, 1, actions)).run().violation,
       ).toBeUndefined()
   })
 })
@@ -84,12 +84,12 @@ describe('an address', () => {
   const digit = fc.integer({ min: 0, max: 9 })
   const at = fc.integer({ min: 0, max: 10_000_000 })
   const alone = fc.record({
-    deed: fc.constantFrom<Deed>('crash', 'start', 'ask'),
+    action: fc.constantFrom<UserActionKind>('crash', 'start', 'ask'),
     atMicros: at,
     nodes: fc.tuple(digit),
   })
   const ofTwo = fc.record({
-    deed: fc.constantFrom<Deed>('cut', 'join'),
+    action: fc.constantFrom<UserActionKind>('cut', 'join'),
     atMicros: at,
     nodes: fc.tuple(digit, digit),
   })
@@ -99,7 +99,7 @@ describe('an address', () => {
       scene: fc.constantFrom('raft', '2pc'),
       seed: fc.integer({ min: 0, max: 999_999 }),
       atMicros: at,
-      deeds: fc.array(fc.oneof(alone, ofTwo)),
+      actions: fc.array(fc.oneof(alone, ofTwo)),
     })
     fc.assert(
       fc.property(address, (given) => {

@@ -6,10 +6,10 @@ import { effort } from '../effort.ts'
 /** In such a share of the runs it must happen, or the others prove little; with few seeds half of it is enough. */
 const SHARES: Readonly<Record<string, number>> = {
   election: 0.99,
-  'came again': 0.8,
+  redelivery: 0.8,
   'dead letter': 0.8,
   'snapshot installed': 0.2,
-  'entries withdrawn': 0.04,
+  'entries truncated': 0.04,
   'unknown outcome': 0.002,
 }
 

@@ -1,4 +1,4 @@
-// `npm run lab`: serves the page, and the compiled pure code that it runs, to this machine only.
+// `npm run lab`: serves the page and the compiled pure modules that it imports, on loopback only.
 import { readFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { dirname, extname, join, normalize } from 'node:path/posix'
@@ -7,7 +7,7 @@ import { parseArgs } from 'node:util'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const PAGE = '/web/lab/page'
-/** Code that knows neither clock nor network: the same files run in production. */
+/** The pure modules that may be served: the same files run in production. */
 const PURE = /^\/dist\/(?:base|bytes|consensus|atomic-commit|sim|models|[\w-]+\/core)\//
 
 const TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css', '.svg': 'image/svg+xml' }
@@ -43,8 +43,8 @@ server.listen(Number(values.port), '127.0.0.1', () => {
 })
 
 /**
- * Files have the addresses that they have in the repository, so that imports mean the same to a browser and to tools.
- * Throws for whatever is neither the page's nor pure code.
+ * URLs mirror repository paths, so that imports resolve alike in the browser and in tools. Throws for any file outside
+ * the page and the pure modules.
  */
 function fileOf(path) {
   if (path === '/') return join(ROOT, PAGE, 'index.html')

@@ -1,19 +1,19 @@
-// Where the thesis is:
+// Sections of the Raft thesis, by file:
 //
 //   §3.3          roles and terms                this file
-//   §3.4, §3.6.1  elections, and who may win     election.ts, election-timeout.ts
+//   §3.4, §3.6.1  elections and restriction      election.ts, election-timeout.ts
 //   §3.5          log replication                replication.ts, follower.ts, raft-log.ts, epoch-runs.ts
-//   §3.6.2        what is committed              leader.ts, quorum.ts
+//   §3.6.2        commitment                     leader.ts, quorum.ts
 //   §3.8          persisted state                hard-state.ts, node-state.ts
 //   §3.10         leadership transfer            leader.ts
-//   §4.1, §4.3    members, joint consensus       configuration.ts, members-change.ts, members-changer.ts
-//   §4.2.1        catching up new servers        catch-up.ts
+//   §4.1, §4.3    members, joint consensus       membership/
+//   §4.2.1        catching up new servers        membership/catch-up.ts
 //   §4.2.3, §9.6  disruptive servers, pre-vote   election.ts, sender-rules.ts
 //   §5            snapshots                      replication.ts, follower.ts
 //   §6.2          a leader without a majority    leader.ts
-//   §6.4          reads, leases                  read-batches.ts, follower-reads.ts, lease.ts
+//   §6.4          reads, leases                  reads/
 //   §10.2         batching and pipelining        replication.ts, progress.ts
-//   figure 3.2    what must hold                 invariants.ts
+//   figure 3.2    safety properties              invariants.ts
 
 import { invalidOption, stringOption, unreachable, wholeNumberOption } from '../../base/index.ts'
 import { type Members, NO_MEMBERS } from '../members.ts'

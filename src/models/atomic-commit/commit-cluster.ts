@@ -7,12 +7,12 @@ import {
 import type { RequestId } from '../../consensus/index.ts'
 import type { ExploredCluster, Fingerprint, Host, Run } from '../../sim/index.ts'
 import { CommitDisk } from './commit-disk.ts'
-import type { CommitTypes, Letter } from './commit-model.ts'
-import { CommitNode, type CommitSurroundings } from './commit-node.ts'
-import { CoordinatorSite } from './coordinator-site.ts'
-import { ParticipantSite } from './participant-site.ts'
-import { idOf, SimulatedSite } from './simulated-site.ts'
-import type { AnyMessage } from './site.ts'
+import type { CommitTypes, Envelope } from './commit-model.ts'
+import { type CommitEnvironment, CommitNode } from './commit-node.ts'
+import { CoordinatorDriver } from './coordinator-driver.ts'
+import type { AnyMessage } from './driver.ts'
+import { ParticipantDriver } from './participant-driver.ts'
+import { idOf, SimulatedHost } from './simulated-host.ts'
 import { INITIAL_COUNT, Stock } from './stock.ts'
 import { branchesOf, ITEMS, type Transfer } from './transfer.ts'
 
@@ -23,15 +23,15 @@ export const DOUBT_MS = 100
 const THREE_PHASE_DOUBT_MS = 500
 
 /** Coverage counters for the messages that occur only after a fault. */
-const SIGHTS: Partial<Record<Letter['type'], string>> = {
+const COUNTERS: Partial<Record<Envelope['type'], string>> = {
   inquire: 'doubt',
   'state-request': 'doubt',
-  forgotten: 'forgotten work',
+  forgotten: 'work lost in a restart',
   preabort: 'majority bound to abort',
 }
 
 /** The nodes of one 2PC or 3PC run, with the invariant checker. */
-export class CommitCluster implements ExploredCluster<CommitTypes>, CommitSurroundings {
+export class CommitCluster implements ExploredCluster<CommitTypes>, CommitEnvironment {
   readonly #run: Run<CommitTypes>
   readonly #protocol: AtomicCommit<AnyMessage>
   readonly invariants: CommitInvariants
@@ -81,14 +81,14 @@ export class CommitCluster implements ExploredCluster<CommitTypes>, CommitSurrou
       records: disk.participant,
       options: { doubtMs },
     })
-    const coordinatorHost = new SimulatedSite<CoordinatorRecord>(host, 'coordinator')
-    const participantHost = new SimulatedSite<ParticipantRecord>(host, 'participant')
+    const coordinatorHost = new SimulatedHost<CoordinatorRecord>(host, 'coordinator')
+    const participantHost = new SimulatedHost<ParticipantRecord>(host, 'participant')
     const stock = Stock.recovered(disk.counts, disk.participant)
     this.#watch(node, disk)
     this.#nodes[node] = new CommitNode(
       host,
       coordinatorHost.runs(
-        new CoordinatorSite(
+        new CoordinatorDriver(
           c,
           coordinator,
           coordinatorHost,
@@ -96,7 +96,7 @@ export class CommitCluster implements ExploredCluster<CommitTypes>, CommitSurrou
           this.#run.settings.rolledBackOneIn,
         ),
       ),
-      participantHost.runs(new ParticipantSite(p, participant, stock, participantHost, this.invariants)),
+      participantHost.runs(new ParticipantDriver(p, participant, stock, participantHost, this.invariants)),
       this,
     )
     return this.#nodes[node]
@@ -128,13 +128,13 @@ export class CommitCluster implements ExploredCluster<CommitTypes>, CommitSurrou
     into.text(this.invariants.fingerprint())
   }
 
-  commit(coordinator: CoordinatorSite, request: RequestId, transfer: Transfer): void {
+  commit(coordinator: CoordinatorDriver, request: RequestId, transfer: Transfer): void {
     coordinator.commit(request, branchesOf(transfer, this.#incarnations))
   }
 
-  heard(type: Letter['type']): void {
-    const sight = SIGHTS[type]
-    if (sight) this.#run.saw(sight)
+  received(type: Envelope['type']): void {
+    const counter = COUNTERS[type]
+    if (counter) this.#run.saw(counter)
   }
 
   /** Reports the disk's existing and future records to the invariant checker. */

@@ -8,11 +8,11 @@ import type { NodeId } from '../../consensus/index.ts'
 import type { ExploredModel, ModelTypes } from '../../sim/index.ts'
 import { CommitCluster } from './commit-cluster.ts'
 import type { CommitDisk, CommitUnit } from './commit-disk.ts'
-import type { AnyMessage } from './site.ts'
-import { drawTransfer, PROBE, type Transfer } from './transfer.ts'
+import type { AnyMessage } from './driver.ts'
+import { PROBE, randomTransfer, type Transfer } from './transfer.ts'
 
 export interface CommitTypes extends ModelTypes {
-  message: Letter
+  message: Envelope
   unit: CommitUnit
   disk: CommitDisk
   operation: Transfer
@@ -27,7 +27,7 @@ export interface CommitSettings {
 }
 
 /** A message with its sender and receiver role, since each node has a coordinator and a participant. */
-export interface Letter {
+export interface Envelope {
   readonly type: AnyMessage['type']
   readonly from: NodeId
   readonly to: NodeId
@@ -58,10 +58,10 @@ function commitModel(name: string, about: string, settings: CommitSettings): Exp
     chaosMs: 3_000,
     recoveryMs: 10_000,
     messageTypes: ['prepare', 'yes', 'commit', 'abort', 'acknowledge'],
-    counters: ['restart', 'doubt', 'forgotten work'],
+    counters: ['restart', 'doubt', 'work lost in a restart'],
     probe: PROBE,
     settings: () => settings,
-    operation: drawTransfer,
+    operation: randomTransfer,
     begin: (run) => new CommitCluster(run, protocolOf(run.settings)),
     exploration: {
       nodes: 2,

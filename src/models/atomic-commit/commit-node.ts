@@ -6,55 +6,55 @@ import type {
 } from '../../atomic-commit/index.ts'
 import type { RequestId, WriteId } from '../../consensus/index.ts'
 import type { Host, ModelNode } from '../../sim/index.ts'
-import type { CommitTypes, Letter } from './commit-model.ts'
-import type { CoordinatorSite } from './coordinator-site.ts'
-import type { ParticipantSite } from './participant-site.ts'
-import { SIDES, SimulatedSite } from './simulated-site.ts'
+import type { CommitTypes, Envelope } from './commit-model.ts'
+import type { CoordinatorDriver } from './coordinator-driver.ts'
+import type { ParticipantDriver } from './participant-driver.ts'
+import { SIDES, SimulatedHost } from './simulated-host.ts'
 import type { Transfer } from './transfer.ts'
 
 /** The parts of the run that a node uses. */
-export interface CommitSurroundings {
+export interface CommitEnvironment {
   readonly invariants: CommitInvariants
   /** Starts the commit of a transfer, on behalf of the node's application. */
-  commit(coordinator: CoordinatorSite, request: RequestId, transfer: Transfer): void
-  heard(type: Letter['type']): void
+  commit(coordinator: CoordinatorDriver, request: RequestId, transfer: Transfer): void
+  received(type: Envelope['type']): void
 }
 
 /** A server that coordinates its own clients' transactions and participates in those of all nodes. */
 export class CommitNode implements ModelNode<CommitTypes> {
   readonly #host: Host<CommitTypes>
-  readonly #around: CommitSurroundings
-  #coordinator: CoordinatorSite
-  #participant: ParticipantSite
+  readonly #env: CommitEnvironment
+  #coordinator: CoordinatorDriver
+  #participant: ParticipantDriver
   /** Copy on write: a copied node shares both drivers with its original until it changes one. */
   #sharesCoordinator = false
   #sharesParticipant = false
 
   constructor(
     host: Host<CommitTypes>,
-    coordinator: CoordinatorSite,
-    participant: ParticipantSite,
-    around: CommitSurroundings,
+    coordinator: CoordinatorDriver,
+    participant: ParticipantDriver,
+    env: CommitEnvironment,
   ) {
     this.#host = host
     this.#coordinator = coordinator
     this.#participant = participant
-    this.#around = around
+    this.#env = env
   }
 
-  get coordinator(): CoordinatorSite {
+  get coordinator(): CoordinatorDriver {
     if (this.#sharesCoordinator) {
-      const host = new SimulatedSite<CoordinatorRecord>(this.#host, 'coordinator')
-      this.#coordinator = host.runs(this.#coordinator.clone(host, this.#around.invariants))
+      const host = new SimulatedHost<CoordinatorRecord>(this.#host, 'coordinator')
+      this.#coordinator = host.runs(this.#coordinator.clone(host, this.#env.invariants))
       this.#sharesCoordinator = false
     }
     return this.#coordinator
   }
 
-  get participant(): ParticipantSite {
+  get participant(): ParticipantDriver {
     if (this.#sharesParticipant) {
-      const host = new SimulatedSite<ParticipantRecord>(this.#host, 'participant')
-      this.#participant = host.runs(this.#participant.clone(host, this.#around.invariants))
+      const host = new SimulatedHost<ParticipantRecord>(this.#host, 'participant')
+      this.#participant = host.runs(this.#participant.clone(host, this.#env.invariants))
       this.#sharesParticipant = false
     }
     return this.#participant
@@ -74,8 +74,8 @@ export class CommitNode implements ModelNode<CommitTypes> {
     this.participant.tick()
   }
 
-  receive(_from: number, { type, from, to, message }: Letter): void {
-    this.#around.heard(type)
+  receive(_from: number, { type, from, to, message }: Envelope): void {
+    this.#env.received(type)
     if (to === this.#coordinator.id) this.coordinator.receive(from, message)
     else this.participant.receive(from, message)
   }
@@ -85,11 +85,11 @@ export class CommitNode implements ModelNode<CommitTypes> {
   }
 
   request(request: number, transfer: Transfer): void {
-    this.#around.commit(this.coordinator, request as RequestId, transfer)
+    this.#env.commit(this.coordinator, request as RequestId, transfer)
   }
 
-  copy(around: CommitSurroundings): CommitNode {
-    const copy = new CommitNode(this.#host, this.#coordinator, this.#participant, around)
+  copy(env: CommitEnvironment): CommitNode {
+    const copy = new CommitNode(this.#host, this.#coordinator, this.#participant, env)
     copy.#sharesCoordinator = true
     copy.#sharesParticipant = true
     return copy

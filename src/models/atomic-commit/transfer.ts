@@ -1,6 +1,6 @@
 import type { Branch } from '../../atomic-commit/index.ts'
 import { below, type RandomSource } from '../../sim/index.ts'
-import { idOf } from './simulated-site.ts'
+import { idOf } from './simulated-host.ts'
 import { changeOf } from './stock.ts'
 
 /** Moves stock from one node to the following ones. A node that gets 0 is read-only. */
@@ -19,7 +19,7 @@ export const PROBE: Transfer = { item: PROBED_ITEM, giver: 0, gets: [1] }
 const GIVERS = 12
 const TAKERS_MAX = 3
 
-export function drawTransfer(random: RandomSource): Transfer {
+export function randomTransfer(random: RandomSource): Transfer {
   const gets: number[] = []
   for (let left = below(random, TAKERS_MAX + 1); left > 0; left--) gets.push(below(random, 3))
   return { item: below(random, PROBED_ITEM), giver: below(random, GIVERS), gets }

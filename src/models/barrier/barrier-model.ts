@@ -1,20 +1,20 @@
 import { type Cluster, type Model, pick, type Run, seededRandom } from '../../sim/index.ts'
-import type { BarrierTypes, Story } from './barrier-types.ts'
+import { BarrierTable } from './barrier-table.ts'
+import type { BarrierTypes, CallSequence } from './barrier-types.ts'
 import { Caller } from './caller.ts'
-import { Deeds } from './deeds.ts'
+import { Effects } from './effects.ts'
 import { GuardedService } from './guarded-service.ts'
-import { MarkTable } from './mark-table.ts'
 
-const STORIES: readonly Story[] = ['confirmed', 'cancelled', 'given up', 'delivered', 'id reused']
+const SEQUENCES: readonly CallSequence[] = ['confirmed', 'cancelled', 'given up', 'delivered', 'id reused']
 const SHARES = {
-  'came twice': 0.9,
+  'duplicate call': 0.9,
   'too late': 0.9,
-  'called off before it came': 0.9,
+  'empty compensation': 0.9,
   reused: 0.9,
-  'waited for its copy': 0.9,
-  'waited for its rival': 0.9,
+  'waited for a duplicate': 0.9,
+  'waited for another operation': 0.9,
   'rolled back under a waiter': 0.8,
-  'died at work': 0.5,
+  'crashed in a transaction': 0.5,
   forgotten: 0.25,
   'done again after expiry': 0.5,
 }
@@ -33,15 +33,15 @@ export const barrierModel: Model<BarrierTypes> = {
   quota: { eventsPerRun: 2_000, shares: SHARES },
   probe: 'confirmed',
   settings: (random) => ({ workMs: pick(random, [0.2, 2, 10]), failing: pick(random, [0.05, 0.3]) }),
-  operation: (random) => pick(random, STORIES),
+  operation: (random) => pick(random, SEQUENCES),
   begin,
 }
 
 function begin(run: Run<BarrierTypes>): Cluster<BarrierTypes> {
-  const deeds = new Deeds(run)
+  const effects = new Effects(run)
   const nodes: { readonly service: GuardedService; readonly caller: Caller }[] = []
   return {
-    emptyDisk: () => new MarkTable((commit) => deeds.committed(commit)),
+    emptyDisk: () => new BarrierTable((commit) => effects.committed(commit)),
     start(host, table) {
       const random = seededRandom(host.seed)
       const service = new GuardedService(host, table, run, random)
@@ -54,15 +54,15 @@ function begin(run: Run<BarrierTypes>): Cluster<BarrierTypes> {
         },
         receive(from, message) {
           if (message.type === 'call') return service.called(from, message)
-          deeds.answered(message)
+          effects.answered(message)
           caller.answered(message)
         },
         written: () => service.written(),
-        request: (request, story) => caller.begin(request, story),
+        request: (request, sequence) => caller.begin(request, sequence),
       }
     },
     stopped(node) {
-      if (nodes[node]!.service.isAtWork) run.saw('died at work')
+      if (nodes[node]!.service.isAtWork) run.saw('crashed in a transaction')
     },
     isSettled: () => nodes.every(({ caller }) => caller.isIdle),
     // `Effects` checks each commit and each answer as it happens.

@@ -1,18 +1,18 @@
 import type { ModelTypes } from '../../sim/index.ts'
 import type { MessageVerdict, StepOperation, Verdict } from '../../transaction/core/index.ts'
-import type { MarkTable } from './mark-table.ts'
+import type { BarrierTable } from './barrier-table.ts'
 
 /** Retention of barrier rows. It is short enough that runs, and some calls, outlast it. */
 export const RETENTION_MS = 800
 
 /** An operation of a step, or the digest of one of two messages. */
-export type Wish = StepOperation | 'message' | 'other message'
+export type BarrierOp = StepOperation | 'message' | 'other message'
 
 export interface BarrierCall {
   readonly type: 'call'
   /** The step, or the id of the message. */
   readonly subject: number
-  readonly wish: Wish
+  readonly op: BarrierOp
 }
 
 export interface BarrierAnswer {
@@ -31,12 +31,12 @@ export interface Commit {
 }
 
 /** The sequence of calls for one subject. In `given up`, the cancel does not wait for the action. */
-export type Story = 'confirmed' | 'cancelled' | 'given up' | 'delivered' | 'id reused'
+export type CallSequence = 'confirmed' | 'cancelled' | 'given up' | 'delivered' | 'id reused'
 
 export interface BarrierTypes extends ModelTypes {
   message: BarrierCall | BarrierAnswer
   unit: Commit | { readonly type: 'sweep'; readonly beforeMs: number }
-  disk: MarkTable
-  operation: Story
+  disk: BarrierTable
+  operation: CallSequence
   settings: { readonly workMs: number; readonly failing: number }
 }

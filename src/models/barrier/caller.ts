@@ -2,10 +2,10 @@ import { below, between, chance, type Host, type RandomSource } from '../../sim/
 import {
   type BarrierAnswer,
   type BarrierCall,
+  type BarrierOp,
   type BarrierTypes,
+  type CallSequence,
   RETENTION_MS,
-  type Story,
-  type Wish,
 } from './barrier-types.ts'
 
 /** Number of subjects for which each request runs its sequence. */
@@ -20,7 +20,7 @@ export class Caller {
   readonly #service: number
   readonly #random: RandomSource
   /** The call whose answer each subject waits for. */
-  readonly #open = new Map<number, { readonly call: BarrierCall; readonly story: Story }>()
+  readonly #open = new Map<number, { readonly call: BarrierCall; readonly sequence: CallSequence }>()
 
   constructor(host: Host<BarrierTypes>, service: number, random: RandomSource) {
     this.#host = host
@@ -32,11 +32,15 @@ export class Caller {
     return this.#open.size === 0
   }
 
-  begin(request: number, story: Story): void {
+  begin(request: number, sequence: CallSequence): void {
     for (let subject = request * SUBJECTS; subject < (request + 1) * SUBJECTS; subject++) {
-      this.#call(subject, story === 'delivered' || story === 'id reused' ? 'message' : 'action', story)
-      if (story === 'given up') this.#call(subject, 'cancel', story)
-      if (story === 'id reused') this.#call(subject, 'other message', story)
+      this.#call(
+        subject,
+        sequence === 'delivered' || sequence === 'id reused' ? 'message' : 'action',
+        sequence,
+      )
+      if (sequence === 'given up') this.#call(subject, 'cancel', sequence)
+      if (sequence === 'id reused') this.#call(subject, 'other message', sequence)
     }
   }
 
@@ -45,22 +49,22 @@ export class Caller {
   }
 
   answered({ call, verdict }: BarrierAnswer): void {
-    const { subject, wish } = call
+    const { subject, op } = call
     const open = this.#open.get(subject)
-    if (open?.call.wish !== wish) return
-    const { story } = open
-    if (wish === 'action')
-      this.#call(subject, verdict === 'do' && story === 'confirmed' ? 'confirm' : 'cancel', story)
+    if (open?.call.op !== op) return
+    const { sequence } = open
+    if (op === 'action')
+      this.#call(subject, verdict === 'do' && sequence === 'confirmed' ? 'confirm' : 'cancel', sequence)
     else if (verdict !== 'failed') {
       this.#open.delete(subject)
       this.#host.answer(Math.floor(subject / SUBJECTS), 'executed')
     }
   }
 
-  #call(subject: number, wish: Wish, story: Story): void {
-    const call = { type: 'call', subject, wish } as const
+  #call(subject: number, op: BarrierOp, sequence: CallSequence): void {
+    const call = { type: 'call', subject, op } as const
     const send = (): void => this.#host.send(this.#service, call)
-    this.#open.set(subject, { call, story })
+    this.#open.set(subject, { call, sequence })
     for (let copies = 1 + below(this.#random, COPIES_MAX); copies > 0; copies--) send()
     if (chance(this.#random, STRAGGLERS)) this.#host.after(between(this.#random, 0, 2 * RETENTION_MS), send)
   }

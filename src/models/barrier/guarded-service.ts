@@ -1,7 +1,7 @@
 import { between, chance, type Host, type RandomSource, type Run } from '../../sim/index.ts'
 import { barrierOpsOf, barrierVerdict, messageOpsOf, messageVerdict } from '../../transaction/core/index.ts'
+import { type BarrierTable, rowOf } from './barrier-table.ts'
 import { type BarrierAnswer, type BarrierCall, type BarrierTypes, RETENTION_MS } from './barrier-types.ts'
-import { type MarkTable, rowOf } from './mark-table.ts'
 
 interface Transaction {
   readonly from: number
@@ -19,7 +19,7 @@ interface Transaction {
  */
 export class GuardedService {
   readonly #host: Host<BarrierTypes>
-  readonly #table: MarkTable
+  readonly #table: BarrierTable
   readonly #run: Run<BarrierTypes>
   readonly #random: RandomSource
   readonly #locks = new Map<number, Transaction>()
@@ -27,7 +27,7 @@ export class GuardedService {
   readonly #writing: (() => void)[] = []
   #writes = 0
 
-  constructor(host: Host<BarrierTypes>, table: MarkTable, run: Run<BarrierTypes>, random: RandomSource) {
+  constructor(host: Host<BarrierTypes>, table: BarrierTable, run: Run<BarrierTypes>, random: RandomSource) {
     this.#host = host
     this.#table = table
     this.#run = run
@@ -52,28 +52,28 @@ export class GuardedService {
 
   #goOn(transaction: Transaction): void {
     const {
-      call: { wish },
+      call: { op },
       added,
     } = transaction
-    if (wish === 'message' || wish === 'other message') {
-      if (this.#add(transaction, messageOpsOf(wish))) this.#obey(transaction, messageVerdict(added))
+    if (op === 'message' || op === 'other message') {
+      if (this.#add(transaction, messageOpsOf(op))) this.#obey(transaction, messageVerdict(added))
       return
     }
-    const marks = barrierOpsOf(wish)
+    const marks = barrierOpsOf(op)
     if (!this.#add(transaction, marks)) return
     const fresh = marks.filter((mark) => added.includes(mark))
-    this.#obey(transaction, barrierVerdict(wish, fresh))
+    this.#obey(transaction, barrierVerdict(op, fresh))
   }
 
   /** False if it has to wait. */
   #add(transaction: Transaction, marks: readonly string[]): boolean {
-    const { subject, wish } = transaction.call
+    const { subject, op } = transaction.call
     for (; transaction.passed < marks.length; transaction.passed++) {
       const mark = marks[transaction.passed]!
       const row = rowOf(subject, mark)
       const holder = this.#locks.get(row)
       if (holder) {
-        this.#run.saw(holder.call.wish === wish ? 'waited for its copy' : 'waited for its rival')
+        this.#run.saw(holder.call.op === op ? 'waited for a duplicate' : 'waited for another operation')
         holder.waiting.push(transaction)
         return false
       }

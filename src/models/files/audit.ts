@@ -4,7 +4,7 @@ import type { Contents } from './files-disk.ts'
 import type { Row } from './tables.ts'
 
 /** The footprint of one transaction: the newest row of each file that it wrote or read. */
-export interface Deeds {
+export interface Footprint {
   readonly gid: string
   readonly written: Row[]
   readonly read: Row[]
@@ -14,17 +14,17 @@ export interface Deeds {
 
 /** Compares the transactions' footprints and outcomes with the final contents of the files. */
 export class Audit {
-  readonly #deeds: Deeds[] = []
+  readonly #footprints: Footprint[] = []
   #sales = 0
 
   nextSale(): number {
     return ++this.#sales
   }
 
-  begun(gid: string): Deeds {
-    const deeds: Deeds = { gid, written: [], read: [], end: 'unknown' }
-    this.#deeds.push(deeds)
-    return deeds
+  begun(gid: string): Footprint {
+    const footprint: Footprint = { gid, written: [], read: [], end: 'unknown' }
+    this.#footprints.push(footprint)
+    return footprint
   }
 
   /** Call it once no transaction is in progress. */
@@ -32,7 +32,7 @@ export class Audit {
     const rows = new Set<Row>()
     for (const { tables } of files) for (let row = tables.last; row; row = row.before) rows.add(row)
     const isKept = (row: Row): boolean => rows.has(row)
-    for (const { gid, written, read, end } of this.#deeds) {
+    for (const { gid, written, read, end } of this.#footprints) {
       const kept = written.filter(isKept).length
       if (kept > 0 && kept < written.length) run.violated('all files or none', gid)
       if (end === 'committed' && kept < written.length) run.violated('what was committed stays', gid)

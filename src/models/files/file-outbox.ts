@@ -1,11 +1,11 @@
 import { andThen, Relay, type RelayHost, type Waiter } from '../../transaction/core/index.ts'
 import { BROKER } from './files-types.ts'
-import type { Life } from './life.ts'
+import type { Lifetime } from './lifetime.ts'
 import type { OpenFile } from './open-file.ts'
 import { type OutboxRow, withOutbox } from './tables.ts'
 
 /** As in production, the work lease may expire while its events are being sent. */
-const CLAIM_MS = 80
+const LEASE_MS = 80
 const SEND_MS = 100
 const POSTPONED_MS = 30
 /** Poll interval for events abandoned by other processes. */
@@ -15,14 +15,14 @@ const POLL_MS = 200
 export class FileOutbox implements RelayHost<number> {
   readonly batchSize = 6
   readonly relay: Relay<number> = new Relay(this)
-  readonly #life: Life
+  readonly #lifetime: Lifetime
   readonly #file: OpenFile
   readonly #unconfirmed = new Map<number, Waiter>()
   #sentMs = 0
   #polledMs = 0
 
-  constructor(life: Life, file: OpenFile) {
-    this.#life = life
+  constructor(lifetime: Lifetime, file: OpenFile) {
+    this.#lifetime = lifetime
     this.#file = file
   }
 
@@ -50,7 +50,7 @@ export class FileOutbox implements RelayHost<number> {
       const nowMs = this.#nowMs
       taken = []
       for (const { id, dueMs } of rows) if (dueMs <= nowMs && taken.push(id) === this.batchSize) break
-      return taken.length === 0 ? rows : dueAt(rows, taken, nowMs + CLAIM_MS)
+      return taken.length === 0 ? rows : dueAt(rows, taken, nowMs + LEASE_MS)
     }
     this.#change(
       claim,
@@ -61,21 +61,21 @@ export class FileOutbox implements RelayHost<number> {
   publish(id: number, waiter: Waiter): void {
     this.#unconfirmed.set(id, waiter)
     this.#sentMs = this.#nowMs
-    if (this.#life.reaches()) this.#life.machine.host.send(BROKER, { type: 'publish', id })
+    if (this.#lifetime.reaches()) this.#lifetime.machine.host.send(BROKER, { type: 'publish', id })
   }
 
   remove(ids: readonly number[], waiter: Waiter): void {
-    if (ids.length === this.batchSize) this.#life.saw('full batch')
+    if (ids.length === this.batchSize) this.#lifetime.saw('full batch')
     this.#change((rows) => rows.filter(({ id }) => !ids.includes(id)), waiter)
   }
 
   postpone(ids: readonly number[], waiter: Waiter): void {
-    this.#life.saw('event postponed')
+    this.#lifetime.saw('event postponed')
     this.#change((rows) => dueAt(rows, ids, this.#nowMs + POSTPONED_MS), waiter)
   }
 
   get #nowMs(): number {
-    return this.#life.machine.host.monotonicMs
+    return this.#lifetime.machine.host.monotonicMs
   }
 
   #change(change: (rows: readonly OutboxRow[]) => readonly OutboxRow[], waiter: Waiter): void {

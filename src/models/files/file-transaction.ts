@@ -1,8 +1,8 @@
 import type { TransactionEnd, TransactionId, Vote } from '../../atomic-commit/index.ts'
 import { below } from '../../sim/index.ts'
 import { FileBranch } from '../../transaction/core/index.ts'
-import type { Deeds } from './audit.ts'
-import type { Life } from './life.ts'
+import type { Footprint } from './audit.ts'
+import type { Lifetime } from './lifetime.ts'
 import { DISK_FULL, type OpenFile } from './open-file.ts'
 import type { Tables } from './tables.ts'
 
@@ -25,19 +25,19 @@ const WORK_MS = 3
 /** One transaction, with a production `FileBranch` for each file. */
 export class FileTransaction {
   readonly #work: Work
-  readonly #life: Life
+  readonly #lifetime: Lifetime
   readonly #files: readonly OpenFile[]
-  readonly #deeds: Deeds
+  readonly #footprint: Footprint
   /** The branches that have begun, by file. */
-  readonly #parts: (FileBranch<Tables> | undefined)[]
+  readonly #branches: (FileBranch<Tables> | undefined)[]
   #hasEnded = false
 
-  constructor(gid: TransactionId, work: Work, life: Life, files: readonly OpenFile[]) {
+  constructor(gid: TransactionId, work: Work, lifetime: Lifetime, files: readonly OpenFile[]) {
     this.#work = work
-    this.#life = life
+    this.#lifetime = lifetime
     this.#files = files
-    this.#parts = files.map(() => undefined)
-    this.#deeds = life.machine.audit.begun(gid)
+    this.#branches = files.map(() => undefined)
+    this.#footprint = lifetime.machine.audit.begun(gid)
   }
 
   /** Runs the work in each file in turn. */
@@ -47,17 +47,19 @@ export class FileTransaction {
       performed(!this.#hasEnded)
       return
     }
-    const part = new FileBranch(this.#files[file]!.participant)
-    part.begin(LOCK_TIMEOUT_MS, {
+    const branch = new FileBranch(this.#files[file]!.participant)
+    branch.begin(LOCK_TIMEOUT_MS, {
       resolve: () => {
-        this.#parts[file] = part
-        if (this.#hasEnded) part.rollBack()
+        this.#branches[file] = branch
+        if (this.#hasEnded) branch.rollBack()
         else if (!this.#change(file)) performed(false)
         else
-          this.#life.after(below(this.#life.machine.random, WORK_MS), () => this.perform(performed, at + 1))
+          this.#lifetime.after(below(this.#lifetime.machine.random, WORK_MS), () =>
+            this.perform(performed, at + 1),
+          )
       },
       reject() {
-        part.release(true)
+        branch.release(true)
         performed(false)
       },
     })
@@ -65,32 +67,32 @@ export class FileTransaction {
 
   /** Prepares a branch, or commits it if it is the only one. */
   prepare(file: number, answer: (answer: Answer) => void): void {
-    const part = this.#parts[file]!
-    if (part.state !== 'open') return
+    const branch = this.#branches[file]!
+    if (branch.state !== 'open') return
     const { tables, committed } = this.#files[file]!
     const isAlone = this.#work.files.length === 1
     const success = isAlone ? 'acknowledge' : tables === committed.tables ? 'read-only' : 'yes'
     const waiter = { resolve: () => answer(success), reject: () => answer('forgotten') }
     try {
-      if (success === 'yes') part.prepare(this.#deeds.gid, String(file), waiter)
-      else part.commit(waiter)
+      if (success === 'yes') branch.prepare(this.#footprint.gid, String(file), waiter)
+      else branch.commit(waiter)
     } catch (error) {
       if (error !== DISK_FULL) throw error
-      part.rollBack()
+      branch.rollBack()
       answer('no')
     }
   }
 
   /** Releases a branch after its decision was applied or failed. */
   leave(file: number): void {
-    this.#parts[file]!.rollBack()
+    this.#branches[file]!.rollBack()
   }
 
   ended({ type }: TransactionEnd): void {
     this.#hasEnded = true
-    if (!this.#life.reaches()) return
-    this.#deeds.end = type
-    if (type !== 'committed') for (const part of this.#parts) part?.rollBack()
+    if (!this.#lifetime.reaches()) return
+    this.#footprint.end = type
+    if (type !== 'committed') for (const branch of this.#branches) branch?.rollBack()
     this.#work.ended(type === 'committed')
   }
 
@@ -98,10 +100,10 @@ export class FileTransaction {
     const open = this.#files[file]!
     const tables = this.#work.change(file, open.tables)
     if (tables === undefined) return false
-    if (tables !== open.tables) this.#deeds.written.push(tables.last!)
+    if (tables !== open.tables) this.#footprint.written.push(tables.last!)
     else if (tables.last) {
-      this.#deeds.read.push(tables.last)
-      if (this.#life.machine.isDirty(file)) this.#life.saw('read before its sync')
+      this.#footprint.read.push(tables.last)
+      if (this.#lifetime.machine.isDirty(file)) this.#lifetime.saw('read before its sync')
     }
     open.tables = tables
     return true

@@ -33,10 +33,10 @@ export class FilesCluster implements Cluster<FilesTypes> {
     this.#machines
       .get(host.node)
       ?.machine.files.slice(0, FILES)
-      .forEach(({ tables, promise }, file) => {
+      .forEach(({ tables, prepared }, file) => {
         const kept = disk.files[file]!
-        if (kept.tables !== tables) this.#run.saw('commit taken back')
-        if (kept.promise && kept.promise !== promise) this.#run.saw('promise came back')
+        if (kept.tables !== tables) this.#run.saw('unsynced commit lost')
+        if (kept.prepared && kept.prepared !== prepared) this.#run.saw('prepared branch restored')
       })
     const node = new MachineNode(new Machine(host, disk, this.#run, this.#audit), this.#hasBroker)
     this.#machines.set(host.node, node)

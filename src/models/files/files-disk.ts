@@ -6,7 +6,7 @@ import type { Tables } from './tables.ts'
 export interface Contents {
   readonly commits: number
   readonly tables: Tables
-  readonly promise: { readonly gid: string; readonly redo: Tables } | undefined
+  readonly prepared: { readonly gid: string; readonly redo: Tables } | undefined
 }
 
 /** A file write up to some commit, or the broker storing or deleting a message. */
@@ -17,7 +17,7 @@ export type FilesUnit =
 const EMPTY: Contents = {
   commits: 0,
   tables: { last: undefined, outbox: [], decisions: [] },
-  promise: undefined,
+  prepared: undefined,
 }
 
 /** The files of a machine, or the queue of the broker. */

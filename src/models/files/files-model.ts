@@ -1,10 +1,17 @@
 import { below, chance, type Model, pick, type RandomSource } from '../../sim/index.ts'
 import { FilesCluster } from './files-cluster.ts'
-import { FILES, type FilesSettings, type FilesTypes, PROCESSES, type Rush, type Sale } from './files-types.ts'
+import {
+  FILES,
+  type FilesSettings,
+  type FilesTypes,
+  PROCESSES,
+  type Sale,
+  type SaleBatch,
+} from './files-types.ts'
 
 const SALES_MAX = 4
-const TROUBLES = ['kill', 'kill', 'kill', 'freeze', 'full disk', 'failed sync'] as const
-const TROUBLE_AMOUNT_MAX = 25
+const FAULT_KINDS = ['kill', 'kill', 'kill', 'freeze', 'full disk', 'failed sync'] as const
+const FAULT_AMOUNT_MAX = 25
 /** The files of a sale. Descending orders cause deadlocks. */
 const SOLD_IN = [[0], [1], [2], [0, 1], [0, 1], [1, 2], [0, 2], [0, 1, 2], [2, 0]]
 const PUBLISHED_IN = [[0], [0], [0], [0, 2]]
@@ -14,11 +21,11 @@ const FILE_SHARES = {
   'disk full': 0.4,
   'sync failed': 0.35,
   conflict: 0.7,
-  'commit taken back': 0.5,
-  'promise came back': 0.25,
+  'unsynced commit lost': 0.5,
+  'prepared branch restored': 0.25,
   'commit by recovery': 0.5,
   'rollback by recovery': 0.5,
-  'commit told again': 0.9,
+  'commit resent': 0.9,
   'read before its sync': 0.9,
 }
 const OUTBOX_SHARES = {
@@ -26,7 +33,7 @@ const OUTBOX_SHARES = {
   'published again': 0.9,
   'event postponed': 0.9,
   'full batch': 0.9,
-  'came twice': 0.9,
+  'duplicate call': 0.9,
   'id reused': 0.9,
 }
 
@@ -50,7 +57,7 @@ export const sqliteModel: Model<FilesTypes> = {
   counters: Object.keys(FILE_SHARES),
   quota: { eventsPerRun: 2_000, shares: FILE_SHARES },
   operation: (random, _number, settings) =>
-    drawRush(random, settings, () => ({
+    randomBatch(random, settings, () => ({
       process: below(random, PROCESSES),
       files: pick(random, SOLD_IN),
       read: below(random, 2 * FILES),
@@ -69,7 +76,7 @@ export const outboxModel: Model<FilesTypes> = {
   counters: Object.keys(OUTBOX_SHARES),
   quota: { eventsPerRun: 2_000, shares: OUTBOX_SHARES },
   operation: (random, _number, settings) =>
-    drawRush(random, settings, () => ({
+    randomBatch(random, settings, () => ({
       process: below(random, PROCESSES),
       files: pick(random, PUBLISHED_IN),
       publishes: true,
@@ -78,13 +85,13 @@ export const outboxModel: Model<FilesTypes> = {
   begin: (run) => new FilesCluster(run, true),
 }
 
-function drawRush(random: RandomSource, { troubled }: FilesSettings, drawSale: () => Sale): Rush {
+function randomBatch(random: RandomSource, { troubled }: FilesSettings, randomSale: () => Sale): SaleBatch {
   const sales: Sale[] = []
-  for (let left = 1 + below(random, SALES_MAX); left > 0; left--) sales.push(drawSale())
+  for (let left = 1 + below(random, SALES_MAX); left > 0; left--) sales.push(randomSale())
   if (!chance(random, troubled)) return { sales }
-  const kind = pick(random, TROUBLES)
+  const kind = pick(random, FAULT_KINDS)
   return {
     sales,
-    trouble: { kind, process: below(random, PROCESSES), amount: below(random, TROUBLE_AMOUNT_MAX) },
+    trouble: { kind, process: below(random, PROCESSES), amount: below(random, FAULT_AMOUNT_MAX) },
   }
 }

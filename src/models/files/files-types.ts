@@ -8,10 +8,10 @@ export const PROCESSES = 2
 export const BROKER = 0
 
 export interface FilesTypes extends ModelTypes {
-  message: Letter
+  message: Envelope
   unit: FilesUnit
   disk: FilesDisk
-  operation: Rush
+  operation: SaleBatch
   settings: FilesSettings
 }
 
@@ -23,15 +23,15 @@ export interface FilesSettings {
 }
 
 /** A message between a machine and the broker. `reuse` is a different message with the id of a handled one. */
-export interface Letter {
+export interface Envelope {
   readonly type: 'publish' | 'confirm' | 'deliver' | 'acknowledge' | 'reuse'
   readonly id: number
 }
 
 /** Sales that start together on one machine. The outcome is `executed` if all commit. */
-export interface Rush {
+export interface SaleBatch {
   readonly sales: readonly Sale[]
-  readonly trouble?: Trouble
+  readonly trouble?: ProcessFault
 }
 
 export interface Sale {
@@ -46,7 +46,7 @@ export interface Sale {
 }
 
 /** A fault of one process, while its machine keeps running. */
-export interface Trouble {
+export interface ProcessFault {
   readonly kind: 'kill' | 'freeze' | 'full disk' | 'failed sync'
   readonly process: number
   /** For `kill`, the number of statements until then; otherwise the duration, in tens of ms. */

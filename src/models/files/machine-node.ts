@@ -1,5 +1,5 @@
 import { type ModelNode, pick } from '../../sim/index.ts'
-import { type FilesTypes, type Letter, PROCESSES, type Rush } from './files-types.ts'
+import { type Envelope, type FilesTypes, PROCESSES, type SaleBatch } from './files-types.ts'
 import type { Machine } from './machine.ts'
 import { ShopProcess } from './shop-process.ts'
 
@@ -22,27 +22,27 @@ export class MachineNode implements ModelNode<FilesTypes> {
     const { machine } = this
     return (
       machine.files.every(
-        ({ promise, tables }, file) => !promise && tables.outbox.length === 0 && !machine.isLocked(file),
-      ) && this.#processes.every(({ office }) => office?.isFinished)
+        ({ prepared, tables }, file) => !prepared && tables.outbox.length === 0 && !machine.isLocked(file),
+      ) && this.#processes.every(({ coordinator }) => coordinator?.isFinished)
     )
   }
 
   tick(): void {
     this.machine.writeBack()
     this.#processes.forEach((shop, number) => {
-      if (shop.life.isDead) {
+      if (shop.lifetime.isDead) {
         this.machine.run.saw('process died')
         this.#processes[number] = new ShopProcess(this.machine, number, this.#hasBroker)
-      } else if (!shop.life.isFrozen) shop.tick()
+      } else if (!shop.lifetime.isFrozen) shop.tick()
     })
   }
 
-  receive(_from: number, letter: Letter): void {
-    if (letter.type === 'confirm')
-      for (const { life, outbox } of this.#processes) life.take(() => outbox!.confirmed(letter.id))
+  receive(_from: number, envelope: Envelope): void {
+    if (envelope.type === 'confirm')
+      for (const { lifetime, outbox } of this.#processes) lifetime.take(() => outbox!.confirmed(envelope.id))
     else {
       const shop = pick(this.machine.random, this.#processes)
-      shop.life.take(() => shop.handle(letter))
+      shop.lifetime.take(() => shop.handle(envelope))
     }
   }
 
@@ -50,8 +50,8 @@ export class MachineNode implements ModelNode<FilesTypes> {
     this.machine.written()
   }
 
-  request(request: number, { sales, trouble }: Rush): void {
-    if (trouble) this.#processes[trouble.process]!.life.suffer(trouble)
+  request(request: number, { sales, trouble }: SaleBatch): void {
+    if (trouble) this.#processes[trouble.process]!.lifetime.inject(trouble)
     let left = sales.length
     const ended = (isCommitted: boolean): void => {
       if (!isCommitted || --left === 0)
@@ -59,7 +59,7 @@ export class MachineNode implements ModelNode<FilesTypes> {
     }
     for (const sale of sales) {
       const shop = this.#processes[sale.process]!
-      shop.life.take(() => shop.sell(sale, ended))
+      shop.lifetime.take(() => shop.sell(sale, ended))
     }
   }
 }

@@ -9,7 +9,7 @@ import {
   type Waiter,
 } from '../../transaction/core/index.ts'
 import type { Contents } from './files-disk.ts'
-import type { Life } from './life.ts'
+import type { Lifetime } from './lifetime.ts'
 import type { Machine } from './machine.ts'
 import type { Tables } from './tables.ts'
 
@@ -19,27 +19,27 @@ export const DISK_FULL: Error = new Error('the disk is full')
 /** A simulated SQLite connection to one file, for the production participant. */
 export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
   readonly clock: FileHost<Tables>['clock']
-  readonly timers: Life
+  readonly timers: Lifetime
   readonly waitMs = 100
   readonly pollMs = 12
   readonly writer: FileWriter<Tables> = this
   readonly participant: FileParticipant<Tables>
   /** The tables as seen by the transaction that holds the lock. */
   tables: Tables
-  #promise: Contents['promise']
-  readonly #life: Life
+  #prepared: Contents['prepared']
+  readonly #lifetime: Lifetime
   readonly #machine: Machine
   readonly #file: number
   readonly #group = new GroupSync((waiter) => this.#sync(waiter))
   #isRecording = false
   #hasFailed = false
 
-  constructor(life: Life, file: number) {
-    this.#life = life
-    this.#machine = life.machine
+  constructor(lifetime: Lifetime, file: number) {
+    this.#lifetime = lifetime
+    this.#machine = lifetime.machine
     this.#file = file
-    this.clock = { monotonicMs: () => life.machine.host.monotonicMs }
-    this.timers = life
+    this.clock = { monotonicMs: () => lifetime.machine.host.monotonicMs }
+    this.timers = lifetime
     this.tables = this.committed.tables
     this.participant = new FileParticipant(this)
   }
@@ -51,10 +51,10 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
   /** Runs an autocommit statement. While a branch is prepared, the guards refuse any change. */
   update(change: (tables: Tables) => Tables): Busy | undefined {
     if (!this.#isFree()) return TAKEN
-    const { tables, promise } = this.committed
+    const { tables, prepared } = this.committed
     const changed = change(tables)
-    if (promise && changed !== tables) return TAKEN
-    this.#commit(changed, promise)
+    if (prepared && changed !== tables) return TAKEN
+    this.#commit(changed, prepared)
     return undefined
   }
 
@@ -68,20 +68,20 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
     }
   }
 
-  withPrepared<Result>(action: (promises: PreparedStore<Tables>) => Result): Result | Busy {
+  withPrepared<Result>(action: (store: PreparedStore<Tables>) => Result): Result | Busy {
     if (!this.#isFree()) return TAKEN
-    let { tables, promise } = this.committed
+    let { tables, prepared } = this.committed
     const result = action({
       remove(gid) {
-        const redo = promise?.gid === gid ? promise.redo : undefined
-        if (redo) promise = undefined
+        const redo = prepared?.gid === gid ? prepared.redo : undefined
+        if (redo) prepared = undefined
         return redo
       },
       redo(redo) {
         tables = redo
       },
     })
-    this.#commit(tables, promise)
+    this.#commit(tables, prepared)
     return result
   }
 
@@ -99,21 +99,21 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
   }
 
   conflict(): string {
-    this.#life.saw('conflict')
+    this.#lifetime.saw('conflict')
     return 'conflict'
   }
 
   lock(): Busy | undefined {
     assert(!this.#hasLock, 'one transaction at a time has the connection')
     if (!this.#isFree()) return TAKEN
-    this.#machine.locks[this.#file] = this.#life
+    this.#machine.locks[this.#file] = this.#lifetime
     this.tables = this.committed.tables
-    this.#promise = this.committed.promise
+    this.#prepared = this.committed.prepared
     return undefined
   }
 
   busyIfPrepared(): Busy | undefined {
-    return this.#promise && TAKEN
+    return this.#prepared && TAKEN
   }
 
   record(): boolean {
@@ -130,12 +130,12 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
   }
 
   storePrepared(gid: string, _database: string, redo: Tables): void {
-    this.#promise = { gid, redo }
+    this.#prepared = { gid, redo }
   }
 
   commit(): void {
-    assert(this.#hasLock || this.#life.isDead, 'a transaction keeps its lock until it commits')
-    this.#commit(this.tables, this.#promise)
+    assert(this.#hasLock || this.#lifetime.isDead, 'a transaction keeps its lock until it commits')
+    this.#commit(this.tables, this.#prepared)
     this.rollBack()
   }
 
@@ -149,33 +149,33 @@ export class OpenFile implements FileHost<Tables>, FileWriter<Tables> {
   }
 
   get #hasLock(): boolean {
-    return this.#machine.locks[this.#file] === this.#life
+    return this.#machine.locks[this.#file] === this.#lifetime
   }
 
   #isFree(): boolean {
-    return this.#life.reaches() && !this.#machine.isLocked(this.#file)
+    return this.#lifetime.reaches() && !this.#machine.isLocked(this.#file)
   }
 
-  #commit(tables: Tables, promise: Contents['promise']): void {
+  #commit(tables: Tables, prepared: Contents['prepared']): void {
     const { committed } = this
-    if (!this.#life.reaches() || (tables === committed.tables && promise === committed.promise)) return
-    if (!this.#life.hasRoom) {
-      this.#life.saw('disk full')
+    if (!this.#lifetime.reaches() || (tables === committed.tables && prepared === committed.prepared)) return
+    if (!this.#lifetime.hasSpace) {
+      this.#lifetime.saw('disk full')
       throw DISK_FULL
     }
-    this.#machine.files[this.#file] = { commits: committed.commits + 1, tables, promise }
+    this.#machine.files[this.#file] = { commits: committed.commits + 1, tables, prepared }
   }
 
   #sync(waiter: Waiter): void {
-    const life = this.#life
-    if (!life.reaches()) return
+    const lifetime = this.#lifetime
+    if (!lifetime.reaches()) return
     // Linux reports a sync failure once, and does not write those pages again.
-    if (this.#hasFailed) life.after(0, () => waiter.resolve())
-    else if (life.failsSync) {
-      life.failsSync = false
+    if (this.#hasFailed) lifetime.after(0, () => waiter.resolve())
+    else if (lifetime.failsSync) {
+      lifetime.failsSync = false
       this.#hasFailed = true
-      life.saw('sync failed')
-      life.after(0, () => waiter.reject('the sync failed'))
-    } else this.#machine.sync(this.#file, () => life.take(() => waiter.resolve()))
+      lifetime.saw('sync failed')
+      lifetime.after(0, () => waiter.reject('the sync failed'))
+    } else this.#machine.sync(this.#file, () => lifetime.take(() => waiter.resolve()))
   }
 }

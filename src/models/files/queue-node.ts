@@ -1,6 +1,6 @@
 import type { Host, ModelNode, Run } from '../../sim/index.ts'
 import type { FilesDisk } from './files-disk.ts'
-import type { FilesTypes, Letter } from './files-types.ts'
+import type { Envelope, FilesTypes } from './files-types.ts'
 
 const REDELIVERY_MS = 150
 /** Maximum redeliveries per tick. */
@@ -31,7 +31,7 @@ export class QueueNode implements ModelNode<FilesTypes> {
     }
   }
 
-  receive(from: number, { type, id }: Letter): void {
+  receive(from: number, { type, id }: Envelope): void {
     if (type === 'publish') {
       if (this.#published.has(id)) this.#run.saw('published again')
       this.#published.add(id)

@@ -1,8 +1,8 @@
 import { messageOpsOf, messageVerdict } from '../../transaction/core/index.ts'
-import { FileOffice } from './file-office.ts'
+import { FileCoordinator } from './file-coordinator.ts'
 import { FileOutbox } from './file-outbox.ts'
-import { BROKER, FILES, type Letter, type Sale } from './files-types.ts'
-import { Life } from './life.ts'
+import { BROKER, type Envelope, FILES, type Sale } from './files-types.ts'
+import { Lifetime } from './lifetime.ts'
 import type { Machine } from './machine.ts'
 import { OpenFile } from './open-file.ts'
 import { kindsOf, type Tables, withOutbox, withRow } from './tables.ts'
@@ -14,34 +14,34 @@ const TWO_FILES_EVERY = 5
 
 /** An application that records sales, publishes them as events, and handles those events. */
 export class ShopProcess {
-  readonly life: Life
+  readonly lifetime: Lifetime
   readonly outbox: FileOutbox | undefined
   /** Set once the previous process's decision log has been synced. */
-  office: FileOffice | undefined
+  coordinator: FileCoordinator | undefined
 
   constructor(machine: Machine, number: number, hasBroker: boolean) {
-    const life = new Life(machine)
-    const files = Array.from({ length: FILES }, (_, file) => new OpenFile(life, file))
-    const log = new OpenFile(life, FILES + number)
-    this.life = life
-    this.outbox = hasBroker ? new FileOutbox(life, files[OUTBOX]!) : undefined
+    const lifetime = new Lifetime(machine)
+    const files = Array.from({ length: FILES }, (_, file) => new OpenFile(lifetime, file))
+    const log = new OpenFile(lifetime, FILES + number)
+    this.lifetime = lifetime
+    this.outbox = hasBroker ? new FileOutbox(lifetime, files[OUTBOX]!) : undefined
     log.sync({
       resolve: () => {
-        this.office = new FileOffice(`${machine.host.node}.${number}`, life, files, log)
+        this.coordinator = new FileCoordinator(`${machine.host.node}.${number}`, lifetime, files, log)
       },
-      reject: () => life.die(),
+      reject: () => lifetime.die(),
     })
   }
 
   tick(): void {
-    this.office?.tick()
+    this.coordinator?.tick()
     this.outbox?.tick()
   }
 
   sell({ files, read, publishes, fails }: Sale, ended: (isCommitted: boolean) => void): void {
-    const id = this.life.machine.audit.nextSale()
-    if (this.office === undefined) ended(false)
-    this.office?.run({
+    const id = this.lifetime.machine.audit.nextSale()
+    if (this.coordinator === undefined) ended(false)
+    this.coordinator?.run({
       files,
       change(file, tables) {
         if (fails && file === files.at(-1)) return undefined
@@ -56,8 +56,8 @@ export class ShopProcess {
     })
   }
 
-  handle({ type, id }: Letter): void {
-    const { host, run } = this.life.machine
+  handle({ type, id }: Envelope): void {
+    const { host, run } = this.lifetime.machine
     const files = id % TWO_FILES_EVERY === 0 ? [INBOX, INBOX + 1] : [INBOX]
     let isNew = false
     const pass = (tables: Tables): Tables | undefined => {
@@ -65,12 +65,12 @@ export class ShopProcess {
       const added = messageOpsOf(type).filter((mark) => !there.includes(mark))
       const verdict = messageVerdict(added)
       isNew = verdict === 'do'
-      if (!isNew) this.life.saw(verdict === 'skip' ? 'came twice' : 'id reused')
+      if (!isNew) this.lifetime.saw(verdict === 'skip' ? 'duplicate call' : 'id reused')
       return verdict === 'reused'
         ? undefined
         : added.reduce((marked, mark) => withRow(marked, id, mark), tables)
     }
-    this.office?.run({
+    this.coordinator?.run({
       files,
       change(file, found) {
         const tables = file === INBOX ? pass(found) : found

@@ -1,30 +1,30 @@
-import type { Deed, Interference } from './interference.ts'
+import type { UserAction, UserActionKind } from './user-action.ts'
 
 /** The state in the lab's URL: the inputs of a run and the playback position. */
 export interface Address {
   readonly scene: string
   readonly seed: number
-  readonly deeds: readonly Interference[]
+  readonly actions: readonly UserAction[]
   readonly atMicros: number
 }
 
 /** Formats an address, such as `raft/7/612400/crash:0@700000/start:0@900000`, which reproduces the run. */
-export function formatAddress({ scene, seed, deeds, atMicros }: Address): string {
-  const done = deeds.map(({ deed, nodes, atMicros: at }) => `${deed}:${nodes.join('-')}@${at}`)
+export function formatAddress({ scene, seed, actions, atMicros }: Address): string {
+  const done = actions.map(({ action, nodes, atMicros: at }) => `${action}:${nodes.join('-')}@${at}`)
   return [scene, seed, atMicros, ...done].join('/')
 }
 
 /** Returns undefined for a malformed address. The scene's name is not checked. */
 export function parseAddress(text: string): Address | undefined {
   const [scene = '', seed = '', at = '', ...done] = text.split('/')
-  const deeds = done.map(parseDeed)
-  if (!NUMBER.test(seed) || !NUMBER.test(at) || deeds.includes(undefined)) return undefined
-  return { scene, seed: Number(seed), atMicros: Number(at), deeds: deeds as Interference[] }
+  const actions = done.map(parseAction)
+  if (!NUMBER.test(seed) || !NUMBER.test(at) || actions.includes(undefined)) return undefined
+  return { scene, seed: Number(seed), atMicros: Number(at), actions: actions as UserAction[] }
 }
 
 const NUMBER = /^\d{1,10}$/
 /** The node arguments of each action, as single digits. */
-const DEEDS: Readonly<Record<Deed, RegExp>> = {
+const ACTIONS: Readonly<Record<UserActionKind, RegExp>> = {
   crash: /^\d$/,
   start: /^\d$/,
   cut: /^\d-\d$/,
@@ -32,8 +32,8 @@ const DEEDS: Readonly<Record<Deed, RegExp>> = {
   ask: /^\d$/,
 }
 
-function parseDeed(text: string): Interference | undefined {
+function parseAction(text: string): UserAction | undefined {
   const [, name = '', nodes = '', at = ''] = /^(\w+):([\d-]+)@(\d{1,10})$/.exec(text) ?? []
-  if (!Object.hasOwn(DEEDS, name) || !DEEDS[name as Deed].test(nodes)) return undefined
-  return { deed: name as Deed, nodes: nodes.split('-').map(Number), atMicros: Number(at) }
+  if (!Object.hasOwn(ACTIONS, name) || !ACTIONS[name as UserActionKind].test(nodes)) return undefined
+  return { action: name as UserActionKind, nodes: nodes.split('-').map(Number), atMicros: Number(at) }
 }

@@ -4,7 +4,7 @@ import {
   threePhaseCommitModel,
   twoPhaseCommitModel,
 } from '../atomic-commit/commit-model.ts'
-import { type CommitLook, ITEM, lookAtCommit } from './commit-look.ts'
+import { type CommitView, commitView, ITEM } from './commit-view.ts'
 import { calmPlan, play, type Scene } from './scene.ts'
 
 const COORDINATOR = 0
@@ -15,13 +15,13 @@ const ASKED_MS = 60
 const AWAY_MS = 1_400
 
 /** 2PC: both participants block, holding their locks, until the coordinator is back. */
-export const twoPhaseScene: Scene<CommitLook, CommitTypes> = commitScene(twoPhaseCommitModel)
+export const twoPhaseScene: Scene<CommitView, CommitTypes> = commitScene(twoPhaseCommitModel)
 /** 3PC: the participants terminate the transaction themselves. */
-export const threePhaseScene: Scene<CommitLook, CommitTypes> = commitScene(threePhaseCommitModel)
+export const threePhaseScene: Scene<CommitView, CommitTypes> = commitScene(threePhaseCommitModel)
 
 /** A transfer between two participants, in which the coordinator crashes once both are prepared. */
-function commitScene(model: Model<CommitTypes>): Scene<CommitLook, CommitTypes> {
-  const scene: Scene<CommitLook, CommitTypes> = {
+function commitScene(model: Model<CommitTypes>): Scene<CommitView, CommitTypes> {
+  const scene: Scene<CommitView, CommitTypes> = {
     name: model.name,
     model,
     plan: (seed) => {
@@ -33,11 +33,11 @@ function commitScene(model: Model<CommitTypes>): Scene<CommitLook, CommitTypes> 
       )
       const asked = { atMs: ASKED_MS, client: 0, node: COORDINATOR, operation: TRANSFER }
       const plan = { ...calm, operations: [asked] }
-      const atMs = allPromisedMs(scene, plan)
+      const atMs = allPreparedMs(scene, plan)
       const death = { kind: 'crash', atMs, forMs: AWAY_MS, nodes: [COORDINATOR] } as const
       return { ...plan, faults: [...plan.faults, death] }
     },
-    look: lookAtCommit,
+    view: commitView,
     asks: (nodes) => (nodes[COORDINATOR]!.isUp ? COORDINATOR : undefined),
     operation: () => TRANSFER,
   }
@@ -45,13 +45,13 @@ function commitScene(model: Model<CommitTypes>): Scene<CommitLook, CommitTypes> 
 }
 
 /** The time just after every participant's prepared record is durable. */
-function allPromisedMs(scene: Scene<CommitLook, CommitTypes>, plan: Plan): number {
+function allPreparedMs(scene: Scene<CommitView, CommitTypes>, plan: Plan): number {
   const playback = play(scene, plan)
   for (let number = 0; ; number++) {
     const { atMicros, nodes } = playback.frame(number)!
-    const promised = nodes.filter(({ records }) =>
+    const prepared = nodes.filter(({ records }) =>
       records.some(({ type, isDurable }) => type === 'prepared' && isDurable),
     )
-    if (promised.length === PARTICIPANTS) return (atMicros + 1) / 1000
+    if (prepared.length === PARTICIPANTS) return (atMicros + 1) / 1000
   }
 }

@@ -2,7 +2,7 @@ import type { Plan } from '../../sim/index.ts'
 import type { RaftTypes } from '../raft/raft-cluster.ts'
 import { raftModel } from '../raft/raft-model.ts'
 import type { RaftSettings } from '../raft/raft-settings.ts'
-import { type LogLook, lookAtLog } from './log-look.ts'
+import { type LogView, logView } from './log-view.ts'
 import { calmPlan, play, type Scene } from './scene.ts'
 
 const NODES = 3
@@ -13,14 +13,14 @@ const WRITES = 3
 const WRITE_EVERY_MS = 40
 
 /** Three nodes elect a leader, and a client writes to it. */
-export const raftScene: Scene<LogLook, RaftTypes> = {
+export const raftScene: Scene<LogView, RaftTypes> = {
   name: 'raft',
   model: raftModel,
   plan: (seed) => {
     const plan = calmPlan(raftScene, seed, NODES, SETTINGS)
     return { ...plan, operations: writesToTheFirstLeader(plan) }
   },
-  look: lookAtLog,
+  view: logView,
   asks: leaderOf,
   operation: (number) => ({
     f: 'put',
@@ -34,7 +34,7 @@ const FIRST_VALUE = 97
 const VALUES = 26
 
 /** The leader with the highest term; any others are stale. */
-function leaderOf(nodes: readonly LogLook[]): number | undefined {
+function leaderOf(nodes: readonly LogView[]): number | undefined {
   const leaders = nodes.flatMap(({ role, epoch }, node) => (role === 'leader' ? [{ node, epoch }] : []))
   return leaders.sort((a, b) => b.epoch - a.epoch)[0]?.node
 }

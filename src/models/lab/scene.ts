@@ -1,34 +1,34 @@
 import { type LiveNode, type Model, type ModelTypes, type Plan, Playback } from '../../sim/index.ts'
-import { type Interference, interfered } from './interference.ts'
+import { type UserAction, withAction } from './user-action.ts'
 
 /** A scene of the lab: a model, its initial plan, and the view of a node. */
-export interface Scene<Look = unknown, T extends ModelTypes = ModelTypes> {
+export interface Scene<View = unknown, T extends ModelTypes = ModelTypes> {
   /** The scene's name in the lab's URLs. */
   readonly name: string
   readonly model: Model<T>
   /** The plan without user actions, as plain JSON that `npm run sim -- --replay` also accepts. */
   plan(seed: number): Plan
-  look(node: LiveNode<T>): Look
+  view(node: LiveNode<T>): View
   /** The node to which a client request would go now, if any. */
-  asks(nodes: readonly Look[]): number | undefined
+  asks(nodes: readonly View[]): number | undefined
   /** The operation of client request `number`. */
   operation(number: number): T['operation']
 }
 
 /** The scene's plan with the user's actions applied in order. */
-export function planWith<Look, T extends ModelTypes>(
-  scene: Scene<Look, T>,
+export function planWith<View, T extends ModelTypes>(
+  scene: Scene<View, T>,
   seed: number,
-  deeds: readonly Interference[],
+  actions: readonly UserAction[],
 ): Plan {
-  return deeds.reduce(
-    (plan, deed) => interfered(plan, deed, scene.operation(plan.operations.length), scene.model.chaosMs),
+  return actions.reduce(
+    (plan, action) => withAction(plan, action, scene.operation(plan.operations.length), scene.model.chaosMs),
     scene.plan(seed),
   )
 }
 
-export function play<Look, T extends ModelTypes>(scene: Scene<Look, T>, plan: Plan): Playback<Look, T> {
-  return new Playback(scene.model, plan, scene.look)
+export function play<View, T extends ModelTypes>(scene: Scene<View, T>, plan: Plan): Playback<View, T> {
+  return new Playback(scene.model, plan, scene.view)
 }
 
 /** A plan without failures. Messages and writes take a few ms, so that they are visible while in flight. */

@@ -9,7 +9,7 @@ import {
 } from '../../governance/core/index.ts'
 import type { VirtualTime } from '../../sim/index.ts'
 import { type MeshPolicy, NETWORK_MS, TIMEOUT_MS } from './mesh-options.ts'
-import type { Attempt, Draws, MeshServer } from './mesh-server.ts'
+import type { Attempt, MeshServer, SplittableRandom } from './mesh-server.ts'
 import type { Tally } from './tally.ts'
 
 export interface MeshMember extends Member {
@@ -28,7 +28,7 @@ export class MeshClient {
 
   constructor(
     time: VirtualTime,
-    random: Draws,
+    random: SplittableRandom,
     policy: MeshPolicy,
     tally: Tally,
     members: readonly MeshMember[],
@@ -49,13 +49,13 @@ export class MeshClient {
   }
 }
 
-const NOBODY: readonly MeshMember[] = []
+const NO_MEMBERS: readonly MeshMember[] = []
 
 class MeshCall {
   readonly #client: MeshClient
   readonly #startedMs: number
   #attempt = 0
-  #tried = NOBODY
+  #tried = NO_MEMBERS
 
   constructor(client: MeshClient) {
     this.#client = client
@@ -66,7 +66,7 @@ class MeshCall {
     const { governance, time, draw, tally, policy } = this.#client
     const member = governance.pick(time.nowMs, draw, this.#tried)!
     const sentMs = time.nowMs
-    const deadlineMs = policy.stubborn ? sentMs + TIMEOUT_MS : this.#startedMs + TIMEOUT_MS
+    const deadlineMs = policy.retriesTimeouts ? sentMs + TIMEOUT_MS : this.#startedMs + TIMEOUT_MS
     this.#attempt++
     governance.onStart(member)
     tally.onAttempt(this.#startedMs, sentMs, member.index)
@@ -75,7 +75,7 @@ class MeshCall {
       if (over) return
       over = true
       timer.cancel()
-      governance.onEnd(member, time.nowMs, time.nowMs - sentMs, told(outcome, policy))
+      governance.onEnd(member, time.nowMs, time.nowMs - sentMs, reportedOutcome(outcome, policy))
       this.#ended(member, outcome)
     }
     const timer = time.after(deadlineMs - sentMs, () => end('late'))
@@ -92,7 +92,7 @@ class MeshCall {
       return
     }
     const { time, policy, budget } = this.#client
-    const deadlineMs = policy.stubborn ? Number.POSITIVE_INFINITY : this.#startedMs + TIMEOUT_MS
+    const deadlineMs = policy.retriesTimeouts ? Number.POSITIVE_INFINITY : this.#startedMs + TIMEOUT_MS
     this.#tried = [...this.#tried, member]
     // The service's methods are idempotent.
     const step = failoverStep(
@@ -111,7 +111,7 @@ class MeshCall {
 }
 
 /** Hides failures from governance if the policy disables ejection. */
-function told(outcome: AttemptOutcome, { ejection }: MeshPolicy): AttemptOutcome {
+function reportedOutcome(outcome: AttemptOutcome, { ejection }: MeshPolicy): AttemptOutcome {
   if (ejection) return outcome
   return outcome === 'error' ? 'ok' : outcome === 'late' ? 'withdrawn' : outcome
 }

@@ -14,11 +14,11 @@ export interface MeshPolicy {
   /** Clients eject instances that answer with failures. */
   readonly ejection: boolean
   /** Clients give each attempt a full timeout and also retry timeouts. */
-  readonly stubborn: boolean
+  readonly retriesTimeouts: boolean
 }
 
 /** The faults of one server. Times are ms from the start of the run. */
-export interface Troubles {
+export interface ServerFaults {
   readonly fromMs?: number
   readonly untilMs?: number
   /** Factor on its service time. */
@@ -40,7 +40,7 @@ export interface MeshOptions {
   readonly offered: (nowMs: number) => number
   /** Each client calls at even intervals instead of at random, so that bounds can be compared exactly. */
   readonly paced?: boolean
-  readonly troubles: (server: number) => Troubles
+  readonly faults: (server: number) => ServerFaults
   readonly policy: MeshPolicy
 }
 

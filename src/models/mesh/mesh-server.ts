@@ -1,6 +1,6 @@
 import { ADAPTIVE_DEFAULTS, AdaptiveConcurrency, type AttemptOutcome } from '../../governance/core/index.ts'
 import { chance, type VirtualTime } from '../../sim/index.ts'
-import { type MeshPolicy, SERVICE_MS, type Troubles, WORKERS } from './mesh-options.ts'
+import { type MeshPolicy, SERVICE_MS, type ServerFaults, WORKERS } from './mesh-options.ts'
 
 /** One attempt in flight. */
 export interface Attempt {
@@ -15,34 +15,33 @@ interface Work {
 }
 
 /** A splittable source of random numbers. */
-export interface Draws {
+export interface SplittableRandom {
   uint32(): number
-  split(name: string): Draws
+  split(name: string): SplittableRandom
 }
 
 /** A server with a queue, workers and injected faults. Rejections and failures use no worker. */
 export class MeshServer {
   readonly #time: VirtualTime
-  readonly #random: Draws
+  readonly #random: SplittableRandom
   readonly #policy: MeshPolicy
-  readonly #troubles: Troubles
+  readonly #faults: ServerFaults
   readonly #admission = new AdaptiveConcurrency(ADAPTIVE_DEFAULTS)
   #queue: Work[] = []
   #head = 0
   #busy = 0
 
-  constructor(time: VirtualTime, random: Draws, policy: MeshPolicy, troubles: Troubles) {
+  constructor(time: VirtualTime, random: SplittableRandom, policy: MeshPolicy, faults: ServerFaults) {
     this.#time = time
     this.#random = random
     this.#policy = policy
-    this.#troubles = troubles
+    this.#faults = faults
   }
 
   receive(attempt: Attempt): void {
     const nowMs = this.#time.nowMs
     if (this.#isDown(nowMs)) attempt.answer('failed')
-    else if (this.#inTrouble(nowMs) && chance(this.#random, this.#troubles.failing ?? 0))
-      attempt.answer('error')
+    else if (this.#isFaulty(nowMs) && chance(this.#random, this.#faults.failing ?? 0)) attempt.answer('error')
     else if (this.#policy.adaptive && !this.#admission.acquire('normal')) attempt.answer('refused')
     else {
       this.#queue.push({ attempt, arrivedMs: nowMs })
@@ -78,17 +77,17 @@ export class MeshServer {
   }
 
   #serviceMs(): number {
-    const slowness = this.#inTrouble(this.#time.nowMs) ? (this.#troubles.slowness ?? 1) : 1
+    const slowness = this.#isFaulty(this.#time.nowMs) ? (this.#faults.slowness ?? 1) : 1
     return -Math.log(1 - this.#random.uint32() / 2 ** 32) * SERVICE_MS * slowness
   }
 
   #isDown(nowMs: number): boolean {
-    const { flappingMs } = this.#troubles
-    return flappingMs !== undefined && this.#inTrouble(nowMs) && Math.floor(nowMs / flappingMs) % 2 === 1
+    const { flappingMs } = this.#faults
+    return flappingMs !== undefined && this.#isFaulty(nowMs) && Math.floor(nowMs / flappingMs) % 2 === 1
   }
 
-  #inTrouble(nowMs: number): boolean {
-    const { fromMs = 0, untilMs = Number.POSITIVE_INFINITY } = this.#troubles
+  #isFaulty(nowMs: number): boolean {
+    const { fromMs = 0, untilMs = Number.POSITIVE_INFINITY } = this.#faults
     return nowMs >= fromMs && nowMs < untilMs
   }
 }

@@ -2,7 +2,7 @@ import { Health, Load } from '../../governance/core/index.ts'
 import { seededRandom, VirtualTime } from '../../sim/index.ts'
 import { MeshClient, type MeshMember } from './mesh-client.ts'
 import { type MeshOptions, TIMEOUT_MS } from './mesh-options.ts'
-import { type Draws, MeshServer } from './mesh-server.ts'
+import { MeshServer, type SplittableRandom } from './mesh-server.ts'
 import { Tally } from './tally.ts'
 
 export interface MeshRun {
@@ -20,7 +20,7 @@ export function runMesh(options: MeshOptions): MeshRun {
   const tally = new Tally(durationMs + 4 * TIMEOUT_MS, measureFromMs, servers)
   const all = Array.from(
     { length: servers },
-    (_, i) => new MeshServer(time, random.split(`server ${i}`), policy, options.troubles(i)),
+    (_, i) => new MeshServer(time, random.split(`server ${i}`), policy, options.faults(i)),
   )
   const callers = Array.from(
     { length: clients },
@@ -39,7 +39,7 @@ export function runMesh(options: MeshOptions): MeshRun {
 /** Generates an open-loop load: a Poisson process, or even intervals if `paced`. */
 function makeCalls(
   time: VirtualTime,
-  random: Draws,
+  random: SplittableRandom,
   { offered, clients, durationMs, paced = false }: MeshOptions,
   caller: MeshClient,
 ): void {

@@ -1,5 +1,5 @@
 import { type MeshRun, runMesh } from './mesh.ts'
-import { CAPACITY_PER_SERVER, type MeshOptions, type MeshPolicy, type Troubles } from './mesh-options.ts'
+import { CAPACITY_PER_SERVER, type MeshOptions, type MeshPolicy, type ServerFaults } from './mesh-options.ts'
 
 /** One formatted row of a table. */
 export type ScenarioRow = readonly string[]
@@ -26,7 +26,7 @@ const DEFAULT: MeshPolicy = {
   adaptive: true,
   deadlines: true,
   ejection: true,
-  stubborn: false,
+  retriesTimeouts: false,
 }
 
 const NONE: MeshPolicy = {
@@ -36,10 +36,10 @@ const NONE: MeshPolicy = {
   adaptive: false,
   deadlines: false,
   ejection: false,
-  stubborn: false,
+  retriesTimeouts: false,
 }
 
-const WELL: Troubles = {}
+const HEALTHY: ServerFaults = {}
 const percent = (share: number): string => `${(100 * share).toFixed(1)} %`
 const ms = (value: number): string => value.toFixed(0)
 const perCall = ({ tally }: MeshRun): string => (tally.attemptsMeasured / tally.calls).toFixed(2)
@@ -51,7 +51,7 @@ const SLOW: Scenario = {
   policies: ['round-robin', 'random', 'least-active', 'p2c'],
   run: (balancer) => {
     const run = runMesh({
-      ...mesh(50, 20, (i) => (i === 0 ? { slowness: 10 } : WELL)),
+      ...mesh(50, 20, (i) => (i === 0 ? { slowness: 10 } : HEALTHY)),
       policy: { ...NONE, deadlines: true, balancer: balancer as MeshPolicy['balancer'] },
       offered: () => 0.5 * 20 * CAPACITY_PER_SERVER,
     })
@@ -63,7 +63,7 @@ const SLOW: Scenario = {
 }
 
 const OVERLOAD_POLICIES: Readonly<Record<string, MeshPolicy>> = {
-  'queue everything, repeat what is late': { ...NONE, retries: 2, stubborn: true },
+  'queue everything, repeat what is late': { ...NONE, retries: 2, retriesTimeouts: true },
   'queue everything, drop what is late': { ...NONE, deadlines: true },
   'adaptive concurrency, no retry budget': { ...DEFAULT, budget: false },
   'everything on': DEFAULT,
@@ -77,7 +77,7 @@ const OVERLOAD: Scenario = {
   run: (name) => {
     const capacity = 10 * CAPACITY_PER_SERVER
     const run = runMesh({
-      ...mesh(5, 10, () => WELL),
+      ...mesh(5, 10, () => HEALTHY),
       policy: OVERLOAD_POLICIES[name]!,
       offered: (nowMs) => (nowMs < OVERLOAD_FROM_MS ? 0.5 : 2) * capacity,
     })
@@ -128,8 +128,8 @@ const MIX_POLICIES: Readonly<Record<string, MeshPolicy>> = {
 const FAILING_FROM_MS = 5_000
 
 /** Of 100 servers 5 fail, 5 flap, 5 are slow and 5 are overloaded: half as fast at the same share of the calls. */
-function mixedTroubles(server: number): Troubles {
-  if (server >= 20) return WELL
+function mixedFaults(server: number): ServerFaults {
+  if (server >= 20) return HEALTHY
   const kind = server % 4
   if (kind === 0) return { failing: 1, fromMs: FAILING_FROM_MS }
   if (kind === 1) return { flappingMs: 2_000, fromMs: FAILING_FROM_MS }
@@ -142,7 +142,7 @@ const MIX: Scenario = {
   policies: Object.keys(MIX_POLICIES),
   run: (name) => {
     const run = runMesh({
-      ...mesh(200, 100, mixedTroubles),
+      ...mesh(200, 100, mixedFaults),
       policy: MIX_POLICIES[name]!,
       offered: () => 0.6 * 100 * CAPACITY_PER_SERVER,
     })
@@ -161,7 +161,7 @@ const FAILING: Scenario = {
     const clients = 20
     const ejection = name === 'everything on'
     const run = runMesh({
-      ...mesh(clients, 20, (i) => (i === 0 ? { failing: 1, fromMs: FAILING_FROM_MS } : WELL)),
+      ...mesh(clients, 20, (i) => (i === 0 ? { failing: 1, fromMs: FAILING_FROM_MS } : HEALTHY)),
       policy: { ...DEFAULT, ejection },
       offered: () => 0.6 * 20 * CAPACITY_PER_SERVER,
       measureFromMs: 15_000,
@@ -183,9 +183,9 @@ const MEASURE_FROM_MS = 15_000
 function mesh(
   clients: number,
   servers: number,
-  troubles: (server: number) => Troubles,
+  faults: (server: number) => ServerFaults,
 ): Omit<MeshOptions, 'policy' | 'offered'> {
-  return { seed: 'mesh', clients, servers, durationMs: DURATION_MS, measureFromMs: MEASURE_FROM_MS, troubles }
+  return { seed: 'mesh', clients, servers, durationMs: DURATION_MS, measureFromMs: MEASURE_FROM_MS, faults }
 }
 
 export const SCENARIOS: readonly Scenario[] = [SLOW, OVERLOAD, STORM, FAILING, MIX]

@@ -16,10 +16,10 @@ export class Ledger implements ConsumerWatch {
     this.#run = run
   }
 
-  delivered(number: number, isMarked: boolean, settling: Settling): void {
+  delivered(number: number, isRedelivered: boolean, settling: Settling): void {
     if (this.#done.has(number))
       this.#run.violated('a durably acknowledged message is not redelivered', `message ${number} came again`)
-    if (!isMarked) {
+    if (!isRedelivered) {
       if (this.#settled.has(number))
         this.#run.violated('a redelivery has the redelivered flag', `message ${number} came twice`)
       else if (number < this.#last)
@@ -27,7 +27,7 @@ export class Ledger implements ConsumerWatch {
       this.#last = number
     }
     if (this.#settled.get(number) === 'reject') this.#run.saw('dead letter')
-    else if (this.#settled.has(number)) this.#run.saw('came again')
+    else if (this.#settled.has(number)) this.#run.saw('redelivery')
     this.#settled.set(number, settling)
   }
 

@@ -39,7 +39,7 @@ const HELLO: readonly Uint8Array[] = [
 ]
 
 /** Handles a method from the broker. `body` is set for methods with content. */
-export type Hear = (method: AnyMethod, body: string) => void
+export type MethodHandler = (method: AnyMethod, body: string) => void
 
 /**
  * A single-channel AMQP client with a zero-latency connection to a simulated broker. Its frames are delivered as soon
@@ -49,16 +49,16 @@ export class ModelClient implements ClientLink {
   readonly peer: Peer = PEER
   readonly writer: ByteWriter = new ByteWriter()
   readonly isFull = false
-  isOver = false
+  isFinished = false
   readonly #connection: AmqpConnection
-  readonly #hear: Hear
+  readonly #handler: MethodHandler
   readonly #frames: Uint8Array[] = []
   #isHeld = false
   /** The method whose content has not arrived yet. */
   #announced: AnyMethod | undefined
 
-  constructor(broker: Broker, hear: Hear) {
-    this.#hear = hear
+  constructor(broker: Broker, handler: MethodHandler) {
+    this.#handler = handler
     this.#connection = new AmqpConnection(broker, this)
     this.#frames.push(...HELLO)
     this.#deliver()
@@ -83,12 +83,12 @@ export class ModelClient implements ClientLink {
   }
 
   /** True if frames from the broker are waiting. */
-  get hasNews(): boolean {
+  get hasInput(): boolean {
     return this.writer.length > 0
   }
 
   /** Handles the broker's frames, including replies to frames sent meanwhile. */
-  listen(): void {
+  poll(): void {
     while (this.writer.length > 0) {
       const bytes = this.writer.copyAndReset()
       for (let at = 0; at < bytes.length; ) {
@@ -101,7 +101,7 @@ export class ModelClient implements ClientLink {
 
   /** The connection breaks. */
   close(): void {
-    this.isOver = true
+    this.isFinished = true
     this.#connection.closed()
   }
 
@@ -117,7 +117,7 @@ export class ModelClient implements ClientLink {
   established(): void {}
 
   end(): void {
-    this.isOver = true
+    this.isFinished = true
   }
 
   #take(bytes: Uint8Array, start: number, end: number): void {
@@ -125,9 +125,9 @@ export class ModelClient implements ClientLink {
     if (type === FRAME_TYPE.METHOD) {
       const method = readMethod(bytes, start, end)
       if ((METHODS[method.name] as MethodSpec).content) this.#announced = method
-      else this.#hear(method, '')
+      else this.#handler(method, '')
     } else if (type === FRAME_TYPE.BODY)
-      this.#hear(this.#announced!, text.decode(bytes.subarray(start + FRAME_HEAD_BYTES, end - 1)))
+      this.#handler(this.#announced!, text.decode(bytes.subarray(start + FRAME_HEAD_BYTES, end - 1)))
   }
 
   #push(frame: Uint8Array): void {
@@ -136,7 +136,7 @@ export class ModelClient implements ClientLink {
   }
 
   #deliver(): void {
-    while (!this.#isHeld && !this.isOver) {
+    while (!this.#isHeld && !this.isFinished) {
       const frame = this.#frames.shift()
       if (frame === undefined) return
       this.#connection.frame(frame, 0, frame.length)

@@ -6,7 +6,7 @@ import type { Settling } from './mq-types.ts'
 /** Observes deliveries and settlements, by message number. */
 export interface ConsumerWatch {
   /** The message was delivered, and will be settled as given. */
-  delivered(number: number, isMarked: boolean, settling: Settling): void
+  delivered(number: number, isRedelivered: boolean, settling: Settling): void
   /** The settlement is durable. */
   lasts(number: number): void
 }
@@ -34,7 +34,7 @@ export class ModelConsumer {
     this.#answer = answer
     this.#watch = watch
     this.#isTransactional = isTransactional
-    this.#client = new ModelClient(broker, (method, body) => this.#hear(method, body))
+    this.#client = new ModelClient(broker, (method, body) => this.#receive(method, body))
     if (isTransactional) this.#client.send('tx.select', {})
   }
 
@@ -47,12 +47,12 @@ export class ModelConsumer {
     this.#get({ queue: QUEUE, settling: 'acknowledge', request, isDrain: true })
   }
 
-  get hasNews(): boolean {
-    return this.#client.hasNews
+  get hasInput(): boolean {
+    return this.#client.hasInput
   }
 
-  listen(): void {
-    this.#client.listen()
+  poll(): void {
+    this.#client.poll()
   }
 
   close(): void {
@@ -66,7 +66,7 @@ export class ModelConsumer {
     this.#client.send('basic.get', { ticket: 0, queue: get.queue, noAck: false })
   }
 
-  #hear({ name, fields }: AnyMethod, body: string): void {
+  #receive({ name, fields }: AnyMethod, body: string): void {
     if (name === 'tx.commit-ok') this.#watch.lasts(this.#committing.shift()!)
     if (name !== 'basic.get-ok' && name !== 'basic.get-empty') return
     const get = this.#open.shift()!

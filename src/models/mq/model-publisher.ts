@@ -18,7 +18,7 @@ export class ModelPublisher {
 
   constructor(broker: Broker, args: FieldTable, answer: Answer) {
     this.#answer = answer
-    this.#client = new ModelClient(broker, (method) => this.#hear(method))
+    this.#client = new ModelClient(broker, (method) => this.#receive(method))
     for (const [queue, queueArgs] of [
       [DEAD_LETTERS, new Map()],
       [QUEUE, args],
@@ -41,12 +41,12 @@ export class ModelPublisher {
     this.#client.publish(QUEUE, body)
   }
 
-  get hasNews(): boolean {
-    return this.#client.hasNews
+  get hasInput(): boolean {
+    return this.#client.hasInput
   }
 
-  listen(): void {
-    this.#client.listen()
+  poll(): void {
+    this.#client.poll()
   }
 
   close(): void {
@@ -54,7 +54,7 @@ export class ModelPublisher {
     for (const request of this.#open.splice(0)) this.#answer(request, 'unknown')
   }
 
-  #hear({ name, fields }: AnyMethod): void {
+  #receive({ name, fields }: AnyMethod): void {
     if (name !== 'basic.ack' && name !== 'basic.nack') return
     const { deliveryTag } = fields
     for (; this.#confirmed < deliveryTag; this.#confirmed++)

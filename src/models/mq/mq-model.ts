@@ -1,5 +1,5 @@
 import { below, chance, type Model, pick, type RandomSource, SURVIVABLE } from '../../sim/index.ts'
-import { drawRaftSettings, ELECTION_TIMEOUT_MS } from '../raft/raft-settings.ts'
+import { ELECTION_TIMEOUT_MS, randomRaftSettings } from '../raft/raft-settings.ts'
 import { MqCluster } from './mq-cluster.ts'
 import type { MqOperation, MqSettings, MqTypes } from './mq-types.ts'
 
@@ -26,20 +26,20 @@ export const mqModel: Model<MqTypes> = {
   },
   counters: [
     'election',
-    'entries withdrawn',
+    'entries truncated',
     'snapshot installed',
     'unknown outcome',
-    'came again',
+    'redelivery',
     'dead letter',
   ],
-  settings: drawSettings,
-  operation: drawOperation,
+  settings: randomSettings,
+  operation: randomOperation,
   probe: { f: 'drain' },
   begin: (run) => new MqCluster(run),
 }
 
-function drawSettings(random: RandomSource, nodes: number): MqSettings {
-  const raft = drawRaftSettings(random, nodes, LEASE_CLOCK_DRIFT_PERCENT)
+function randomSettings(random: RandomSource, nodes: number): MqSettings {
+  const raft = randomRaftSettings(random, nodes, LEASE_CLOCK_DRIFT_PERCENT)
   return {
     ...raft,
     founders: nodes,
@@ -51,7 +51,7 @@ function drawSettings(random: RandomSource, nodes: number): MqSettings {
   }
 }
 
-function drawOperation(random: RandomSource, number: number): MqOperation {
+function randomOperation(random: RandomSource, number: number): MqOperation {
   if (chance(random, 0.5)) return { f: 'publish', number, bytes: pick(random, [10, 10, 10, 1000]) }
   if (chance(random, 0.05)) return { f: 'reconnect' }
   if (chance(random, 0.02)) return { f: 'transfer', to: below(random, 3) }

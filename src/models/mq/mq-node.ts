@@ -6,7 +6,7 @@ import type { RaftTypes } from '../raft/raft-cluster.ts'
 import type { LogMachine } from '../replicated-log/log-machine.ts'
 import type { LogNode } from '../replicated-log/log-node.ts'
 import { OwnRequests } from '../replicated-log/own-requests.ts'
-import { BrokerSite } from './broker-site.ts'
+import { BrokerLogMachine } from './broker-log-machine.ts'
 import type { Ledger } from './ledger.ts'
 import { ModelConsumer } from './model-consumer.ts'
 import { DEAD_LETTERS, ModelPublisher } from './model-publisher.ts'
@@ -20,7 +20,7 @@ interface Asked {
 }
 
 /** The clients of the serving node, for one epoch. */
-interface Office {
+interface Serving {
   readonly epoch: number
   readonly publisher: ModelPublisher
   readonly consumer: ModelConsumer
@@ -34,7 +34,7 @@ interface Office {
 export class MqNode implements ModelNode<MqTypes>, EntryLog {
   readonly maxEntryBytes: number
   waitingBytes = 0
-  readonly site: BrokerSite
+  readonly site: BrokerLogMachine
   readonly #host: Host<MqTypes>
   readonly #ledger: Ledger
   readonly #queueArgs: FieldTable
@@ -43,7 +43,7 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
   readonly #own = new OwnRequests()
   /** Client requests that wait for the lease check. */
   readonly #inbox: Asked[] = []
-  #office: Office | undefined
+  #serving: Serving | undefined
   /** True if a change that this broker relies on was not committed. */
   #hasFailed = false
   /** The log end when this node last stopped serving. Entries up to it may still commit in the same epoch. */
@@ -61,7 +61,7 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
     this.#ledger = ledger
     this.maxEntryBytes = maxEntryBytes
     this.#isTransactional = isTransactional
-    this.site = new BrokerSite(this, host.seed)
+    this.site = new BrokerLogMachine(this, host.seed)
     const args: [string, FieldValue][] = [
       ['x-dead-letter-exchange', ''],
       ['x-dead-letter-routing-key', DEAD_LETTERS],
@@ -77,29 +77,29 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
   tick(): void {
     this.#isWaiting = false
     this.#log.tick()
-    this.#carryOn()
+    this.#process()
   }
 
   receive(from: number, message: MqTypes['message']): void {
     this.#log.receive(from, message)
-    this.#carryOn()
+    this.#process()
   }
 
   written(write: number): void {
     this.#log.written(write)
-    this.#carryOn()
+    this.#process()
   }
 
   unreachable(peer: number): void {
     this.#log.unreachable(peer)
-    this.#carryOn()
+    this.#process()
   }
 
   request(request: number, operation: MqOperation): void {
     if (operation.f === 'transfer') this.#log.request(request, operation)
-    else if (this.#office === undefined) this.#host.answer(request, 'not-executed')
+    else if (this.#serving === undefined) this.#host.answer(request, 'not-executed')
     else this.#inbox.push({ request, operation })
-    this.#carryOn()
+    this.#process()
   }
 
   propose(entry: Uint8Array, ended: Parameters<EntryLog['propose']>[1]): void {
@@ -116,7 +116,7 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
   }
 
   #handle({ request, operation }: Asked): void {
-    const { publisher, consumer } = this.#office!
+    const { publisher, consumer } = this.#serving!
     switch (operation.f) {
       case 'publish':
         publisher.publish(request, `${operation.number} `.padEnd(operation.bytes, '.'))
@@ -130,7 +130,7 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
         break
       case 'drain':
         this.#reconnect()
-        this.#office!.consumer.drain(request)
+        this.#serving!.consumer.drain(request)
         break
       default:
         unreachable(operation)
@@ -138,24 +138,25 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
   }
 
   /** Works until the node is idle or has to wait for the log. */
-  #carryOn(): void {
+  #process(): void {
     for (;;) {
-      this.#own.listen()
+      this.#own.poll()
       const { id, leader, term: epoch } = this.#log.log.view
       const isLeader = leader === id
-      if (this.#office && (!isLeader || this.#hasFailed || this.#office.epoch !== epoch)) this.#standDown()
+      if (this.#serving && (!isLeader || this.#hasFailed || this.#serving.epoch !== epoch))
+        this.#stopServing()
       if (!isLeader || this.#isWaiting || this.#isIdle) return
-      if (this.#office === undefined && this.#left.epoch === epoch && this.appliedIndex < this.#left.index)
+      if (this.#serving === undefined && this.#left.epoch === epoch && this.appliedIndex < this.#left.index)
         return
       if (!this.#holdsLease()) return
-      if (this.#office === undefined) this.#serve(epoch)
+      if (this.#serving === undefined) this.#serve(epoch)
       this.#work()
     }
   }
 
   get #isIdle(): boolean {
-    if (this.#office === undefined || this.site.isDue || this.#inbox.length > 0) return false
-    return !this.#office.publisher.hasNews && !this.#office.consumer.hasNews
+    if (this.#serving === undefined || this.site.isDue || this.#inbox.length > 0) return false
+    return !this.#serving.publisher.hasInput && !this.#serving.consumer.hasInput
   }
 
   /** True only if the read succeeds at once. A later answer may be stale, so it only triggers another check. */
@@ -167,27 +168,27 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
     })
     this.#isWaiting = true
     this.#log.read(request, '')
-    this.#own.listen()
+    this.#own.poll()
     return isSure
   }
 
   #serve(epoch: number): void {
     this.site.broker.serve(this.#host.wallMs)
-    this.#office = this.#open(epoch)
+    this.#serving = this.#open(epoch)
   }
 
   #work(): void {
     for (const asked of this.#inbox.splice(0)) this.#handle(asked)
-    const { publisher, consumer } = this.#office!
+    const { publisher, consumer } = this.#serving!
     do {
       this.site.isDue = false
       this.site.broker.tick(this.#host.wallMs)
-      publisher.listen()
-      consumer.listen()
+      publisher.poll()
+      consumer.poll()
     } while (this.site.isDue)
   }
 
-  #open(epoch: number): Office {
+  #open(epoch: number): Serving {
     const { broker } = this.site
     const answer = (request: number, outcome: Outcome): void => this.#host.answer(request, outcome)
     return {
@@ -204,20 +205,20 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
     }
   }
 
-  #close({ publisher, consumer }: Office): void {
+  #close({ publisher, consumer }: Serving): void {
     publisher.close()
     consumer.close()
   }
 
   #reconnect(): void {
-    const { epoch } = this.#office!
-    this.#close(this.#office!)
-    this.#office = this.#open(epoch)
+    const { epoch } = this.#serving!
+    this.#close(this.#serving!)
+    this.#serving = this.#open(epoch)
   }
 
-  #standDown(): void {
-    this.#close(this.#office!)
-    this.#office = undefined
+  #stopServing(): void {
+    this.#close(this.#serving!)
+    this.#serving = undefined
     for (const { request } of this.#inbox.splice(0)) this.#host.answer(request, 'not-executed')
     if (this.#hasFailed) this.#isWaiting = true
     const { term, log } = this.#log.log.view

@@ -41,9 +41,9 @@ export class PaxosCluster implements ExploredCluster<PaxosTypes>, PaxosWatcher {
     return this.#nodes[host.node]!
   }
 
-  heard(message: PaxosMessage): void {
+  received(message: PaxosMessage): void {
     if (message.type === 'refuse') this.#run.saw('refused ballot')
-    if (message.type === 'promise' && message.accepted) this.#run.saw('bound proposer')
+    if (message.type === 'promise' && message.accepted) this.#run.saw('value adopted')
   }
 
   proposed(decision: number, node: NodeId, message: PaxosMessage): void {
@@ -64,18 +64,18 @@ export class PaxosCluster implements ExploredCluster<PaxosTypes>, PaxosWatcher {
 
   /** Checks that all clients of a decision got the same value, and that a client proposed it. */
   checkCalls(calls: readonly Call<PaxosTypes>[]): void {
-    const told = new Map<number, unknown>()
+    const answers = new Map<number, unknown>()
     for (const { operation, outcome, value } of calls) {
       const { decision } = operation
       if (outcome !== 'executed') continue
-      if (told.has(decision) && told.get(decision) !== value)
+      if (answers.has(decision) && answers.get(decision) !== value)
         this.#run.violated(
           'clients get the same value',
-          `decision ${decision}: ${value}, ${told.get(decision)}`,
+          `decision ${decision}: ${value}, ${answers.get(decision)}`,
         )
       if (!calls.some((call) => call.operation.decision === decision && call.operation.value === value))
         this.#run.violated('what is chosen was proposed', `decision ${decision}: ${value}`)
-      told.set(decision, value)
+      answers.set(decision, value)
     }
   }
 

@@ -4,14 +4,14 @@ import { PaxosCluster } from './paxos-cluster.ts'
 import type { PaxosDisk, PaxosUnit } from './paxos-disk.ts'
 
 export interface PaxosTypes extends ModelTypes {
-  message: PaxosLetter
+  message: PaxosEnvelope
   unit: PaxosUnit
   disk: PaxosDisk
   operation: Proposal
   settings: null
 }
 
-export interface PaxosLetter {
+export interface PaxosEnvelope {
   readonly type: PaxosMessage['type']
   readonly decision: number
   readonly message: PaxosMessage
@@ -38,7 +38,7 @@ export const paxosModel: ExploredModel<PaxosTypes> = {
   recoveryMs: 10_000,
   messageTypes: ['prepare', 'promise', 'accept', 'accepted', 'chosen'],
   spare: (nodes) => Math.floor((nodes - 1) / 2),
-  counters: ['refused ballot', 'bound proposer'],
+  counters: ['refused ballot', 'value adopted'],
   settings: () => null,
   operation: (_, number) => ({ decision: Math.floor(number / RIVALS), value: `v${number}` }),
   probe: { decision: PROBED_DECISION, value: 'probe' },

@@ -8,11 +8,11 @@ import {
   type PaxosWrite,
 } from '../../consensus/paxos/index.ts'
 import type { Host, ModelNode } from '../../sim/index.ts'
-import type { PaxosLetter, PaxosTypes, Proposal } from './paxos-model.ts'
+import type { PaxosEnvelope, PaxosTypes, Proposal } from './paxos-model.ts'
 
 /** Observes a node for the invariant checks. */
 export interface PaxosWatcher {
-  heard(message: PaxosMessage): void
+  received(message: PaxosMessage): void
   proposed(decision: number, node: NodeId, message: PaxosMessage): void
   learned(decision: number, node: NodeId, value: Uint8Array): void
 }
@@ -68,8 +68,8 @@ export class PaxosNode implements ModelNode<PaxosTypes>, PaxosOutput {
     for (const [decision, core] of this.#cores) if (core.isOpen) this.#step(decision, { type: 'tick', now })
   }
 
-  receive(from: number, { decision, message }: PaxosLetter): void {
-    this.#watcher.heard(message)
+  receive(from: number, { decision, message }: PaxosEnvelope): void {
+    this.#watcher.received(message)
     this.#step(decision, { type: 'message', from: idOf(from), now: this.#host, message })
   }
 
@@ -89,11 +89,11 @@ export class PaxosNode implements ModelNode<PaxosTypes>, PaxosOutput {
   sendNow(to: NodeId, message: PaxosMessage): void {
     if (message.type === 'accept' && this.#host.reaches())
       this.#watcher.proposed(this.#current, idOf(this.#host.node), message)
-    this.#host.send(nodeOf(to), this.#letter(message))
+    this.#host.send(nodeOf(to), this.#envelope(message))
   }
 
   sendAfter(write: WriteId, to: NodeId, message: PaxosMessage): void {
-    this.#host.sendAfter(this.#numberOf(write), nodeOf(to), this.#letter(message))
+    this.#host.sendAfter(this.#numberOf(write), nodeOf(to), this.#envelope(message))
   }
 
   proposalEnded(id: RequestId, value: Uint8Array): void {
@@ -122,7 +122,7 @@ export class PaxosNode implements ModelNode<PaxosTypes>, PaxosOutput {
     return new Paxos({ id: idOf(node), nodes: this.#nodes, seed: seed + decision }, state)
   }
 
-  #letter(message: PaxosMessage): PaxosLetter {
+  #envelope(message: PaxosMessage): PaxosEnvelope {
     return { type: message.type, decision: this.#current, message }
   }
 

@@ -46,9 +46,9 @@ export class RaftCluster extends LogCluster<RaftMessage, Raft, RaftSettings> {
   }
 
   checkNode(node: number): void {
-    const { leaderships: reigns } = this.#invariants
+    const { leaderships } = this.#invariants
     this.#invariants.stepped(this.nodes[node]!.log.view)
-    if (this.#invariants.leaderships > reigns) this.run.saw('election')
+    if (this.#invariants.leaderships > leaderships) this.run.saw('election')
   }
 
   checkAll(): void {
@@ -60,9 +60,9 @@ export class RaftCluster extends LogCluster<RaftMessage, Raft, RaftSettings> {
   protected startLog(host: Host<RaftTypes>, recovered: RecoveredState): Raft {
     const { founders, options } = this.run.settings
     const setup = { id: nodeId(host.node), incarnation: host.seed, options }
-    const isFounder = host.node < founders
+    const isInitialMember = host.node < founders
     return new Raft(
-      isFounder ? { ...setup, firstMembers: firstMembers(this.run.settings) } : setup,
+      isInitialMember ? { ...setup, firstMembers: firstMembers(this.run.settings) } : setup,
       recovered,
     )
   }

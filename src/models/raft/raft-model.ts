@@ -3,10 +3,10 @@ import type { LogOperation } from '../replicated-log/log-types.ts'
 import { RaftCluster, type RaftTypes } from './raft-cluster.ts'
 import { fingerprintData } from './raft-fingerprints.ts'
 import {
-  drawRaftSettings,
   ELECTION_TIMEOUT_MS,
   EXPLORED_RAFT_SETTINGS,
   type RaftSettings,
+  randomRaftSettings,
 } from './raft-settings.ts'
 
 const KEYS = ['a', 'b', 'c']
@@ -34,13 +34,13 @@ export const raftModel: ExploredModel<RaftTypes> = {
   counters: [
     'election',
     'voters changed',
-    'entries withdrawn',
+    'entries truncated',
     'snapshot installed',
     'entries read back',
     'unknown outcome',
   ],
-  settings: (random, nodes) => drawRaftSettings(random, nodes, 0),
-  operation: drawOperation,
+  settings: (random, nodes) => randomRaftSettings(random, nodes, 0),
+  operation: randomOperation,
   probe: { f: 'put', key: 'probe', value: 'probe' },
   begin: (run) => new RaftCluster(run),
   fingerprintData,
@@ -66,15 +66,19 @@ export const raftLeasesModel: ExploredModel<RaftTypes> = {
       demands: 'progress',
     },
   },
-  settings: (random, nodes) => drawRaftSettings(random, nodes, LEASE_CLOCK_DRIFT_PERCENT),
+  settings: (random, nodes) => randomRaftSettings(random, nodes, LEASE_CLOCK_DRIFT_PERCENT),
 }
 
 /** One clock a tenth too fast and another a tenth too slow: 1.1 to 0.9. */
 const LEASE_CLOCK_DRIFT_PERCENT = 23
 
 /** Values are unique, so that a history shows which write each read saw. */
-function drawOperation(random: RandomSource, number: number, { nodes, unrest }: RaftSettings): LogOperation {
-  if (chance(random, unrest)) return drawUnrest(random, nodes)
+function randomOperation(
+  random: RandomSource,
+  number: number,
+  { nodes, unrest }: RaftSettings,
+): LogOperation {
+  if (chance(random, unrest)) return randomUnrest(random, nodes)
   const key = pick(random, KEYS)
   const value = `v${number}`
   const f = pick(random, ['get', 'get', 'put', 'put', 'cas', 'delete'] as const)
@@ -82,7 +86,7 @@ function drawOperation(random: RandomSource, number: number, { nodes, unrest }: 
   return f === 'cas' ? { f, key, value, version: below(random, 30) } : { f, key }
 }
 
-function drawUnrest(random: RandomSource, nodes: number): LogOperation {
+function randomUnrest(random: RandomSource, nodes: number): LogOperation {
   if (chance(random, 0.3)) return { f: 'transfer', to: below(random, nodes) }
   const all = Array.from({ length: nodes }, (_, node) => node)
   const voters = all.filter(() => chance(random, 0.6))

@@ -16,7 +16,7 @@ export interface RaftSettings {
 }
 
 /** Uses small limits, so that runs reach them. */
-export function drawRaftSettings(
+export function randomRaftSettings(
   random: RandomSource,
   nodes: number,
   leaseClockDriftPercent: number,

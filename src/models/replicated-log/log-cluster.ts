@@ -31,7 +31,7 @@ export abstract class LogCluster<M extends Message, Log extends CopiedLog<M>, Se
   #delivered: Entry[]
   /** End of the gapless prefix. An entry delivered in a step that crashed may be known only from a snapshot. */
   #decidedIndex: number
-  toldIndex = 0
+  observedIndex = 0
 
   constructor(run: Run<LogTypes<M, Settings>>, original?: LogCluster<M, Log, Settings>) {
     this.run = run
@@ -39,7 +39,7 @@ export abstract class LogCluster<M extends Message, Log extends CopiedLog<M>, Se
     this.disks = original?.disks.slice() ?? []
     this.#delivered = original ? original.#delivered.slice() : []
     this.#decidedIndex = original ? original.#decidedIndex : 0
-    this.toldIndex = original?.toldIndex ?? 0
+    this.observedIndex = original?.observedIndex ?? 0
   }
 
   protected abstract startLog(host: Host<LogTypes<M, Settings>>, recovered: RecoveredState): Log
@@ -96,15 +96,15 @@ export abstract class LogCluster<M extends Message, Log extends CopiedLog<M>, Se
     this.decided(entry)
   }
 
-  told(index: number): void {
-    this.toldIndex = Math.max(this.toldIndex, index)
+  observed(index: number): void {
+    this.observedIndex = Math.max(this.observedIndex, index)
   }
 
-  answered(node: number, readIndex: number, toldIndex: number): void {
-    if (readIndex < toldIndex)
+  answered(node: number, readIndex: number, observedIndex: number): void {
+    if (readIndex < observedIndex)
       this.run.violated(
         'reads see all acknowledged writes',
-        `${nodeId(node)} from ${readIndex}, not ${toldIndex}`,
+        `${nodeId(node)} from ${readIndex}, not ${observedIndex}`,
       )
   }
 
@@ -136,7 +136,7 @@ export abstract class LogCluster<M extends Message, Log extends CopiedLog<M>, Se
   }
 
   fingerprint(into: Fingerprint, _renaming: Renaming): void {
-    into.number(this.toldIndex)
+    into.number(this.observedIndex)
     for (const entry of this.#delivered) if (entry) into.number(entry.epoch)
   }
 }

@@ -35,11 +35,11 @@ export interface LogWatcher<M extends Message> {
   /** A node sends a durable acknowledgement. */
   claimed(node: number, to: number, claim: M): void
   /** A client has observed the state up to this index. */
-  told(index: number): void
+  observed(index: number): void
   /** The highest index that any client has observed. */
-  readonly toldIndex: number
+  readonly observedIndex: number
   /** A read is served that must see everything up to `observedIndex`. */
-  answered(node: number, readIndex: number, toldIndex: number): void
+  answered(node: number, readIndex: number, observedIndex: number): void
 }
 
 /** Base of the host's own write numbers; the log's start at 1. */
@@ -52,7 +52,7 @@ const READ_BACK_MAX = 4
 
 interface Read {
   readonly key: string
-  readonly toldIndex: number
+  readonly observedIndex: number
 }
 
 /**
@@ -155,7 +155,7 @@ export class LogNode<M extends Message, Log extends CopiedLog<M> = CopiedLog<M>>
   /** Serves a linearizable read of the key. */
   read(request: number, key: string): void {
     const id = request as RequestId
-    this.#reads = new Map(this.#reads).set(id, { key, toldIndex: this.#watcher.toldIndex })
+    this.#reads = new Map(this.#reads).set(id, { key, observedIndex: this.#watcher.observedIndex })
     this.#step({ type: 'read', id, now: this.#now() })
   }
 
@@ -168,7 +168,7 @@ export class LogNode<M extends Message, Log extends CopiedLog<M> = CopiedLog<M>>
   }
 
   persist(write: LogWrite): void {
-    if (write.truncateAfter !== undefined) this.#watcher.saw('entries withdrawn')
+    if (write.truncateAfter !== undefined) this.#watcher.saw('entries truncated')
     this.#host.persist(write.id, { type: 'write', write })
   }
 
@@ -203,12 +203,13 @@ export class LogNode<M extends Message, Log extends CopiedLog<M> = CopiedLog<M>>
     if (end.type !== 'committed') this.#host.answer(id, end.type === 'rejected' ? 'not-executed' : 'unknown')
     else {
       this.#host.answer(id, 'executed', this.#results[end.index - this.#resultsFrom])
-      if (this.#host.reaches()) this.#watcher.told(end.index)
+      if (this.#host.reaches()) this.#watcher.observed(end.index)
     }
   }
 
   answerRead(id: RequestId, index: LogIndex): void {
-    if (this.#host.reaches()) this.#watcher.answered(this.#host.node, index, this.#reads.get(id)!.toldIndex)
+    if (this.#host.reaches())
+      this.#watcher.answered(this.#host.node, index, this.#reads.get(id)!.observedIndex)
     this.#barriers = [...this.#barriers, { id, index }]
     this.#serveReads()
   }
@@ -314,7 +315,7 @@ export class LogNode<M extends Message, Log extends CopiedLog<M> = CopiedLog<M>>
       this.#host.answer(id, 'executed', this.#machine.read(this.#reads.get(id)!.key))
       this.#forget(id)
     }
-    if (this.#host.reaches()) this.#watcher.told(this.#applied.index)
+    if (this.#host.reaches()) this.#watcher.observed(this.#applied.index)
   }
 
   #forget(id: number): void {

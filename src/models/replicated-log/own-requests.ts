@@ -27,10 +27,10 @@ export class OwnRequests {
    * Runs the callbacks of answered requests and returns true if there were any. They run outside the log's step, since
    * they may make new requests.
    */
-  listen(): boolean {
-    const hasNews = this.#ends.length > 0
+  poll(): boolean {
+    const hasInput = this.#ends.length > 0
     for (let end = this.#ends.shift(); end; end = this.#ends.shift()) end()
-    return hasNews
+    return hasInput
   }
 
   /** The host to give to the log, which intercepts the internal answers. */

@@ -4,7 +4,7 @@ import type { StepCall, StepUnit } from './saga-types.ts'
 interface Step {
   /** The operations executed, in order. */
   readonly done: StepOperation[]
-  isOver: boolean
+  isFinished: boolean
 }
 
 /** Records every decision and every executed step of a run, and checks their invariants. */
@@ -34,16 +34,17 @@ export class Effects {
     const step = this.#step(unit)
     if (isDone) {
       if (step.done.includes(operation)) this.#violated('each step is done once', nameOf(unit))
-      if (operation === 'action' && step.isOver) this.#violated('nothing is done after the end', nameOf(unit))
+      if (operation === 'action' && step.isFinished)
+        this.#violated('nothing is done after the end', nameOf(unit))
       if (operation !== 'action' && step.done[0] !== 'action')
         this.#violated('only what was done is ended', nameOf(unit))
       step.done.push(operation)
     }
     if (operation === 'action') return
-    step.isOver = true
+    step.isFinished = true
     if (this.#decisions.get(gid) !== operation) this.#violated('steps end as was decided', nameOf(unit))
-    for (const [later, { done, isOver }] of this.#steps.get(gid)!)
-      if (operation === 'cancel' && later > number && done.length > 0 && !isOver)
+    for (const [later, { done, isFinished }] of this.#steps.get(gid)!)
+      if (operation === 'cancel' && later > number && done.length > 0 && !isFinished)
         this.#violated('steps are compensated in reverse order', `${gid}: ${number} before ${later}`)
   }
 
@@ -62,7 +63,7 @@ export class Effects {
   #step({ gid, number }: StepCall): Step {
     const steps = this.#steps.get(gid) ?? new Map<number, Step>()
     this.#steps.set(gid, steps)
-    const step = steps.get(number) ?? { done: [], isOver: false }
+    const step = steps.get(number) ?? { done: [], isFinished: false }
     steps.set(number, step)
     return step
   }

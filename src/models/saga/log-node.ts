@@ -9,7 +9,7 @@ export class LogNode implements ModelNode<SagaTypes> {
   readonly #tables: SagaDisk
   readonly #connection: number
   /** Requests received so far; a duplicate is the same object. */
-  readonly #heard = new Set<SagaTypes['message']>()
+  readonly #received = new Set<SagaTypes['message']>()
   #writes = 0
 
   constructor(host: Host<SagaTypes>, disk: SagaDisk, connection: number) {
@@ -25,17 +25,17 @@ export class LogNode implements ModelNode<SagaTypes> {
   receive(from: number, message: SagaTypes['message']): void {
     if (message.type !== 'ask') return
     const { id, question } = message
-    if (this.#heard.has(message)) return
-    this.#heard.add(message)
+    if (this.#received.has(message)) return
+    this.#received.add(message)
     const connection = this.#connection
     if (message.connection !== connection) {
-      this.#host.send(from, { type: 'tell', id, connection, knowledge: undefined })
+      this.#host.send(from, { type: 'reply', id, connection, result: undefined })
       return
     }
     const unit = { question, nowMs: this.#host.monotonicMs }
-    const knowledge = this.#tables.answer(unit)
+    const result = this.#tables.answer(unit)
     this.#host.persist(++this.#writes, unit)
-    this.#host.sendAfter(this.#writes, from, { type: 'tell', id, connection, knowledge })
+    this.#host.sendAfter(this.#writes, from, { type: 'reply', id, connection, result })
   }
 
   request(request: number): void {

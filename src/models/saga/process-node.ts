@@ -9,19 +9,19 @@ import {
 } from '../../transaction/core/index.ts'
 import { Provider } from './provider.ts'
 import type { SagaDisk } from './saga-disk.ts'
-import type { LogKnowledge, LogQuestion, Order, SagaTypes, StepCall } from './saga-types.ts'
+import type { LogRequest, LogResult, Order, SagaTypes, StepCall } from './saga-types.ts'
 
 /** Time after which a request counts as lost. */
-const PATIENCE_MS = 150
+const TIMEOUT_MS = 150
 /** Poll interval for transactions abandoned by other processes. */
-const LOOK_MS = 100
+const POLL_MS = 100
 const RETRY_MS = 50
 /** Range of request ids for one incarnation. */
-const QUESTIONS_MAX = 1_000_000
+const REQUESTS_MAX = 1_000_000
 const LOG = 0
 
 /** The parts of the run that a process uses. */
-export interface ProcessSurroundings {
+export interface ProcessEnvironment {
   /** Counts the starts of this node. */
   readonly incarnation: number
   readonly providers: number
@@ -35,33 +35,33 @@ export interface ProcessSurroundings {
  */
 export class ProcessNode implements ModelNode<SagaTypes> {
   readonly #host: Host<SagaTypes>
-  readonly #around: ProcessSurroundings
+  readonly #env: ProcessEnvironment
   readonly #provider: Provider
   readonly #random: RandomSource
   /** Step names, one for each provider. */
   readonly #names: readonly string[]
   /** Callbacks of the pending requests. */
-  readonly #waiting = new Map<number, (answer: LogKnowledge | boolean | undefined) => void>()
-  #lastQuestion: number
+  readonly #waiting = new Map<number, (answer: LogResult | boolean | undefined) => void>()
+  #lastRequest: number
   /** The newest known incarnation of the log. */
   #connection = 1
-  #lookedMs = 0
+  #polledMs = 0
 
-  constructor(host: Host<SagaTypes>, disk: SagaDisk, around: ProcessSurroundings) {
+  constructor(host: Host<SagaTypes>, disk: SagaDisk, env: ProcessEnvironment) {
     this.#host = host
-    this.#around = around
+    this.#env = env
     this.#provider = new Provider(host, disk, (counter) => this.#saw(counter))
     this.#random = seededRandom(host.seed)
-    this.#names = Array.from({ length: around.providers }, (_, at) => String(at + 1))
-    this.#lastQuestion = around.incarnation * QUESTIONS_MAX
+    this.#names = Array.from({ length: env.providers }, (_, at) => String(at + 1))
+    this.#lastRequest = env.incarnation * REQUESTS_MAX
   }
 
   tick(): void {
-    if (this.#host.monotonicMs - this.#lookedMs < LOOK_MS) return
-    this.#lookedMs = this.#host.monotonicMs
-    this.#ask({ type: 'take', names: this.#names }, (knowledge) => {
-      for (const saga of knowledge?.claimed ?? []) this.#goOn(saga)
-      for (const gid of knowledge?.left ?? []) this.#decide(gid, 'cancel', () => this.#saw('taken over'))
+    if (this.#host.monotonicMs - this.#polledMs < POLL_MS) return
+    this.#polledMs = this.#host.monotonicMs
+    this.#ask({ type: 'take', names: this.#names }, (result) => {
+      for (const saga of result?.claimed ?? []) this.#goOn(saga)
+      for (const gid of result?.left ?? []) this.#decide(gid, 'cancel', () => this.#saw('taken over'))
     })
   }
 
@@ -70,14 +70,14 @@ export class ProcessNode implements ModelNode<SagaTypes> {
   receive(from: number, message: SagaTypes['message']): void {
     if (message.type === 'call') this.#provider.called(from, message)
     else if (message.type === 'called') this.#answered(message.id, message.isDone)
-    else if (message.type === 'tell') {
+    else if (message.type === 'reply') {
       this.#connection = Math.max(this.#connection, message.connection)
-      this.#answered(message.id, message.knowledge)
+      this.#answered(message.id, message.result)
     }
   }
 
   request(request: number, order: Order): void {
-    const gid = `${this.#host.node}.${this.#around.incarnation}.${request}`
+    const gid = `${this.#host.node}.${this.#env.incarnation}.${request}`
     const end = (decision: Decision): void =>
       this.#decide(gid, decision, (known) => {
         const isKnown = known !== undefined || decision === 'cancel'
@@ -87,7 +87,7 @@ export class ProcessNode implements ModelNode<SagaTypes> {
           gid,
         )
       })
-    const { providers, hasConfirm } = this.#around
+    const { providers, hasConfirm } = this.#env
     const steps = order.providers.map((provider, at) => {
       return { number: at + 1, name: this.#names[provider % providers]!, input: '', hasConfirm }
     })
@@ -98,8 +98,8 @@ export class ProcessNode implements ModelNode<SagaTypes> {
         return
       }
       const isPossible = order.impossible !== number
-      this.#ask({ type: 'add', gid, steps: steps.slice(0, number) }, (knowledge) => {
-        if (!knowledge?.isAdded) end('cancel')
+      this.#ask({ type: 'add', gid, steps: steps.slice(0, number) }, (result) => {
+        if (!result?.isAdded) end('cancel')
         else
           this.#call(step, { gid, number, operation: 'action' }, isPossible, (isDone) =>
             isDone ? goOn(number + 1) : end('cancel'),
@@ -114,18 +114,18 @@ export class ProcessNode implements ModelNode<SagaTypes> {
    * and its record is gone.
    */
   #decide(gid: string, decision: Decision, decided: (decision: Decision | undefined) => void): void {
-    this.#ask({ type: 'decide', gid, decision }, (knowledge) => {
-      if (knowledge === undefined) this.#decide(gid, decision, decided)
+    this.#ask({ type: 'decide', gid, decision }, (result) => {
+      if (result === undefined) this.#decide(gid, decision, decided)
       else {
-        decided(knowledge.decision)
-        for (const saga of knowledge.claimed) this.#goOn(saga)
+        decided(result.decision)
+        for (const saga of result.claimed) this.#goOn(saga)
       }
     })
   }
 
   #goOn(saga: Saga): void {
     const { gid, attempt } = saga
-    if (attempt > 1) this.#saw('told again')
+    if (attempt > 1) this.#saw('decision resent')
     const settlement = new Settlement(saga)
     const out: SettlementOutput = {
       call: (step, operation) =>
@@ -141,8 +141,8 @@ export class ProcessNode implements ModelNode<SagaTypes> {
     settlement.begin(out)
   }
 
-  #ask(question: LogQuestion, answered: (knowledge: LogKnowledge | undefined) => void): void {
-    const id = this.#wait((answer) => answered(answer as LogKnowledge | undefined))
+  #ask(question: LogRequest, answered: (result: LogResult | undefined) => void): void {
+    const id = this.#wait((answer) => answered(answer as LogResult | undefined))
     this.#host.send(LOG, { type: 'ask', id, connection: this.#connection, question })
   }
 
@@ -156,20 +156,20 @@ export class ProcessNode implements ModelNode<SagaTypes> {
     this.#host.send(Number(name), { type: 'call', id, isPossible, gid, number, operation })
   }
 
-  #wait(answered: (answer: LogKnowledge | boolean | undefined) => void): number {
-    const id = ++this.#lastQuestion
+  #wait(answered: (answer: LogResult | boolean | undefined) => void): number {
+    const id = ++this.#lastRequest
     this.#waiting.set(id, answered)
-    this.#host.after(PATIENCE_MS, () => this.#answered(id, undefined))
+    this.#host.after(TIMEOUT_MS, () => this.#answered(id, undefined))
     return id
   }
 
-  #answered(id: number, answer: LogKnowledge | boolean | undefined): void {
+  #answered(id: number, answer: LogResult | boolean | undefined): void {
     const answered = this.#waiting.get(id)
     this.#waiting.delete(id)
     answered?.(answer)
   }
 
   #saw(counter: string): void {
-    if (this.#host.reaches()) this.#around.saw(counter)
+    if (this.#host.reaches()) this.#env.saw(counter)
   }
 }

@@ -20,7 +20,7 @@ export class Provider {
     const marks = barrierOpsOf(operation).filter((mark) => !this.#tables.has(gid, number, mark))
     const verdict = barrierVerdict(operation, marks)
     const isDone = verdict === 'do' && isPossible
-    if (verdict === 'skip') this.#saw(marks.includes('action') ? 'called off before it came' : 'came twice')
+    if (verdict === 'skip') this.#saw(marks.includes('action') ? 'empty compensation' : 'duplicate call')
     if (verdict === 'too late') this.#saw(verdict)
     if (isDone || verdict === 'skip') {
       const unit = { gid, number, operation, marks, isDone }

@@ -1,15 +1,15 @@
 import type { ModelDisk } from '../../sim/index.ts'
 import type { Decision, StepOperation } from '../../transaction/core/index.ts'
 import { SagaLedger } from './saga-ledger.ts'
-import type { LogKnowledge, LogUnit, StepUnit } from './saga-types.ts'
+import type { LogResult, LogUnit, StepUnit } from './saga-types.ts'
 
 /** Duration of the work lease for confirming or compensating a transaction. */
-const CLAIM_MS = 400
+const LEASE_MS = 400
 /** Age at which an undecided transaction counts as abandoned. */
-const LEFT_MS = 500
+const ABANDONED_MS = 500
 const MARKS: readonly StepOperation[] = ['action', 'confirm', 'cancel']
-const NOTHING: LogKnowledge = { isAdded: false, decision: undefined, claimed: [], left: [] }
-const ADDED: LogKnowledge = { ...NOTHING, isAdded: true }
+const NOTHING: LogResult = { isAdded: false, decision: undefined, claimed: [], left: [] }
+const ADDED: LogResult = { ...NOTHING, isAdded: true }
 
 /** The saga log on node 0, and the barrier rows on the other nodes. */
 export class SagaDisk implements ModelDisk<LogUnit | StepUnit> {
@@ -19,7 +19,7 @@ export class SagaDisk implements ModelDisk<LogUnit | StepUnit> {
   /** Called with each write that becomes durable. */
   watcher: (unit: LogUnit | StepUnit) => void = () => {}
 
-  constructor(ledger: SagaLedger = new SagaLedger(CLAIM_MS), marks: Iterable<[string, number]> = []) {
+  constructor(ledger: SagaLedger = new SagaLedger(LEASE_MS), marks: Iterable<[string, number]> = []) {
     this.#ledger = ledger
     this.#marks = new Map(marks)
   }
@@ -45,7 +45,7 @@ export class SagaDisk implements ModelDisk<LogUnit | StepUnit> {
     this.watcher(unit)
   }
 
-  answer({ question, nowMs }: LogUnit): LogKnowledge {
+  answer({ question, nowMs }: LogUnit): LogResult {
     const ledger = this.#ledger
     switch (question.type) {
       case 'add':
@@ -58,7 +58,7 @@ export class SagaDisk implements ModelDisk<LogUnit | StepUnit> {
       case 'take': {
         const left: string[] = []
         for (const [gid, { decision, sinceMs }] of ledger.entries)
-          if (decision === undefined && nowMs - sinceMs > LEFT_MS) left.push(gid)
+          if (decision === undefined && nowMs - sinceMs > ABANDONED_MS) left.push(gid)
         return { isAdded: false, decision: undefined, claimed: ledger.take(question.names, nowMs), left }
       }
       case 'postpone':

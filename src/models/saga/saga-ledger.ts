@@ -12,11 +12,11 @@ interface Entry {
 
 /** A model of the saga table; each method is one statement. */
 export class SagaLedger {
-  readonly #claimMs: number
+  readonly #leaseMs: number
   readonly #entries: Map<string, Entry>
 
-  constructor(claimMs: number, entries: Iterable<readonly [string, Entry]> = []) {
-    this.#claimMs = claimMs
+  constructor(leaseMs: number, entries: Iterable<readonly [string, Entry]> = []) {
+    this.#leaseMs = leaseMs
     this.#entries = new Map(entries)
   }
 
@@ -60,13 +60,13 @@ export class SagaLedger {
   }
 
   copy(): SagaLedger {
-    return new SagaLedger(this.#claimMs, this.#entries)
+    return new SagaLedger(this.#leaseMs, this.#entries)
   }
 
   #claim(gid: string, entry: Entry, decision: Decision, nowMs: number): Saga {
     const { sinceMs, steps } = entry
     const attempt = entry.attempt + 1
-    this.#entries.set(gid, { sinceMs, steps, decision, attempt, dueMs: nowMs + this.#claimMs })
+    this.#entries.set(gid, { sinceMs, steps, decision, attempt, dueMs: nowMs + this.#leaseMs })
     return { gid, decision, steps, attempt, ageMs: nowMs - sinceMs }
   }
 }

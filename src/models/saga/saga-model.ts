@@ -7,10 +7,10 @@ const STEPS_MAX = 4
 const PROVIDERS = 12
 const SHARES = {
   'taken over': 0.6,
-  'told again': 0.8,
-  'came twice': 0.8,
+  'decision resent': 0.8,
+  'duplicate call': 0.8,
   'too late': 0.3,
-  'called off before it came': 0.9,
+  'empty compensation': 0.9,
 }
 
 export const sagaModel: Model<SagaTypes> = sagasWith(
@@ -30,7 +30,7 @@ function sagasWith(name: string, about: string, hasConfirm: boolean): Model<Saga
     timeoutMs: 200,
     chaosMs: 3_000,
     recoveryMs: 10_000,
-    messageTypes: ['ask', 'tell', 'call', 'called'],
+    messageTypes: ['ask', 'reply', 'call', 'called'],
     counters: Object.keys(SHARES),
     quota: { eventsPerRun: 2_000, shares: SHARES },
     probe: { providers: [0, 1] },

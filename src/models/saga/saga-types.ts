@@ -23,7 +23,7 @@ export interface Order {
   readonly impossible?: number
 }
 
-export type LogQuestion =
+export type LogRequest =
   | { readonly type: 'add'; readonly gid: string; readonly steps: readonly SagaStep[] }
   | { readonly type: 'decide'; readonly gid: string; readonly decision: Decision }
   | { readonly type: 'take'; readonly names: readonly string[] }
@@ -36,7 +36,7 @@ export type LogQuestion =
   | { readonly type: 'forget'; readonly gid: string }
 
 /** The result of a request to the saga log. */
-export interface LogKnowledge {
+export interface LogResult {
   /** Whether a step was added. */
   readonly isAdded: boolean
   readonly decision: Decision | undefined
@@ -51,15 +51,15 @@ export interface AskLog {
   readonly type: 'ask'
   readonly id: number
   readonly connection: number
-  readonly question: LogQuestion
+  readonly question: LogRequest
 }
 
 export interface LogAnswer {
-  readonly type: 'tell'
+  readonly type: 'reply'
   readonly id: number
   readonly connection: number
   /** Undefined if the request was refused. */
-  readonly knowledge: LogKnowledge | undefined
+  readonly result: LogResult | undefined
 }
 
 /** Identifies one operation of one step. */
@@ -82,7 +82,7 @@ export interface StepAnswer {
 }
 
 export interface LogUnit {
-  readonly question: LogQuestion
+  readonly question: LogRequest
   readonly nowMs: number
 }
 

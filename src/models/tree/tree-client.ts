@@ -1,8 +1,8 @@
 import type { Outcome } from '../../base/index.ts'
 import { PASSWORD_BYTES } from '../../coordination/core/index.ts'
+import { TreeConnection } from './tree-connection.ts'
 import type { TreeNode } from './tree-node.ts'
 import type { TreeOperation } from './tree-types.ts'
-import { Visit } from './visit.ts'
 
 /** Receives the clients' observations and violations. */
 export interface TreeWatch {
@@ -37,7 +37,7 @@ export class TreeClient {
   lastZxid = 0n
   /** The session must not expire before this time. */
   leaseEndsMs = 0
-  #visit: Visit | undefined
+  #connection: TreeConnection | undefined
 
   constructor(watch: TreeWatch, timeoutMs: number) {
     this.watch = watch
@@ -46,15 +46,15 @@ export class TreeClient {
 
   /** Runs the operation on that node. A connection to another node is left open, for the server to detect. */
   ask(node: TreeNode, request: number, operation: TreeOperation, answer: Answer): void {
-    if (this.#visit?.node !== node || this.#visit.isOver || this.#visit.isIgnored) {
-      if (this.#visit?.node === node) this.#visit.hangUp()
-      this.#visit = new Visit(this, node, answer)
+    if (this.#connection?.node !== node || this.#connection.isFinished || this.#connection.isIgnored) {
+      if (this.#connection?.node === node) this.#connection.hangUp()
+      this.#connection = new TreeConnection(this, node, answer)
     }
-    this.#visit.ask(request, operation)
+    this.#connection.ask(request, operation)
   }
 
-  isAt(visit: Visit): boolean {
-    return this.#visit === visit
+  isAt(connection: TreeConnection): boolean {
+    return this.#connection === connection
   }
 
   /** Drops the session; the next connection starts a new one. */

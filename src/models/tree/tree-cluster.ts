@@ -106,7 +106,7 @@ export class TreeCluster implements Cluster<TreeTypes>, TreeWatch {
   }
 
   checkCalls(calls: readonly Call<TreeTypes>[]): void {
-    const planted = KEYS.map((key, at) => ({
+    const initial = KEYS.map((key, at) => ({
       askedAt: -2 * at - 2,
       answeredAt: -2 * at - 1,
       operation: { f: 'put', key, value: '' },
@@ -114,7 +114,7 @@ export class TreeCluster implements Cluster<TreeTypes>, TreeWatch {
       value: 1,
     }))
     const onKeys = calls.filter(({ operation: { f } }) => f === 'get' || f === 'put' || f === 'cas')
-    const found = checkLinearizability(mapHistory([...planted, ...onKeys]), mapEntry)
+    const found = checkLinearizability(mapHistory([...initial, ...onKeys]), mapEntry)
     if (found.verdict === 'illegal')
       this.violated(
         'writes and synced reads are linearizable',
@@ -127,8 +127,8 @@ export class TreeCluster implements Cluster<TreeTypes>, TreeWatch {
   #checkRows(): void {
     const [newest] = [...this.#servers].sort((one, other) => other.appliedIndex - one.appliedIndex)
     const { tree } = newest!.coordinator.machine
-    const isThere = (name: string, place: number): boolean =>
-      tree.get(`${ROWS}/${name}-${place}`) !== undefined
+    const isThere = (name: string, position: number): boolean =>
+      tree.get(`${ROWS}/${name}-${position}`) !== undefined
     for (const { name, asked, answered } of this.#rows) {
       let length = 0
       while (isThere(name, length + 1)) length++

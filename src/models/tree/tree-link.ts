@@ -27,7 +27,7 @@ export class TreeLink implements ClientLink {
   #arrived: Uint8Array[] = []
   #isPaused = false
   #isEnding = false
-  isOver = false
+  isFinished = false
 
   constructor(coordinator: Coordinator, listener: PacketListener) {
     this.#coordinator = coordinator
@@ -42,11 +42,11 @@ export class TreeLink implements ClientLink {
 
   /** Delivers pending data in both directions. Returns false if there was none. */
   work(): boolean {
-    if (this.isOver) return false
+    if (this.isFinished) return false
     const hasRead = this.#read()
-    const hasHeard = this.#hear()
+    const hasReceived = this.#receive()
     if (this.#isEnding) this.destroy()
-    return hasRead || hasHeard
+    return hasRead || hasReceived
   }
 
   established(): void {}
@@ -66,8 +66,8 @@ export class TreeLink implements ClientLink {
   }
 
   destroy(error: FenbuError = ENDED): void {
-    if (this.isOver) return
-    this.isOver = true
+    if (this.isFinished) return
+    this.isFinished = true
     this.#server.closed(error)
     this.#listener.closed()
   }
@@ -84,7 +84,7 @@ export class TreeLink implements ClientLink {
     return true
   }
 
-  #hear(): boolean {
+  #receive(): boolean {
     if (this.writer.length === 0) return false
     const bytes = this.writer.copyAndReset()
     for (let at = 0; at < bytes.length; ) {

@@ -6,16 +6,16 @@ import type { RaftTypes } from '../raft/raft-cluster.ts'
 import type { LogNode } from '../replicated-log/log-node.ts'
 import { nodeNumber } from '../replicated-log/node-ids.ts'
 import { OwnRequests } from '../replicated-log/own-requests.ts'
-import type { Errand, TreeTypes } from './tree-types.ts'
+import type { Forward, TreeTypes } from './tree-types.ts'
 
 export type TreeLogNode = LogNode<RaftMessage, Raft>
 
 type Ended = (outcome: Outcome, index: number) => void
 
-interface PendingErrand {
+interface PendingForward {
   readonly to: number
   readonly epoch: number
-  readonly what: 'propose' | 'tell'
+  readonly what: 'propose' | 'report'
   readonly ended: (end: EntryEnd) => void
 }
 
@@ -36,23 +36,23 @@ const LOST: EntryEnd = { type: 'unknown', reason: 'the leader does not answer' }
 export class TreeLog implements LogAccess {
   readonly maxEntryBytes = 100_000
   readonly #host: Host<TreeTypes>
-  readonly #told: (data: Uint8Array) => void
+  readonly #onReport: (data: Uint8Array) => void
   readonly #own = new OwnRequests()
   readonly hostOfLog: Host<RaftTypes>
   /** Set after construction, since its machine needs the coordinator. */
   log!: TreeLogNode
-  readonly #errands = new Map<number, PendingErrand>()
-  #nextErrand = 0
+  readonly #forwards = new Map<number, PendingForward>()
+  #nextForward = 0
   /** Committed requests that are not applied on this node yet. */
   #ahead: readonly Ahead[] = NOTHING
   #appliedEpoch = 0
-  #underWay = 0
+  #pending = 0
   #askedIn = 0
 
   /** `onReport` receives the reports that nodes send to this one as the leader. */
-  constructor(host: Host<TreeTypes>, told: (data: Uint8Array) => void) {
+  constructor(host: Host<TreeTypes>, onReport: (data: Uint8Array) => void) {
     this.#host = host
-    this.#told = told
+    this.#onReport = onReport
     this.hostOfLog = this.#own.hostOfLog(host)
   }
 
@@ -67,18 +67,18 @@ export class TreeLog implements LogAccess {
 
   propose(data: Uint8Array, ended: (end: EntryEnd) => void): boolean {
     const { epoch, leader } = this.log.log.status()
-    if (leader === undefined || (this.#underWay > 0 && epoch !== this.#askedIn)) return false
+    if (leader === undefined || (this.#pending > 0 && epoch !== this.#askedIn)) return false
     this.#askedIn = epoch
-    this.#underWay++
+    this.#pending++
     this.#send('propose', data, (end) => {
-      this.#underWay--
+      this.#pending--
       ended(end)
     })
     return true
   }
 
-  proposeAsLeader(reign: number, data: Uint8Array): void {
-    if (this.leaderEpoch === reign) this.#proposeHere(data, () => undefined)
+  proposeAsLeader(epoch: number, data: Uint8Array): void {
+    if (this.leaderEpoch === epoch) this.#proposeHere(data, () => undefined)
   }
 
   barrier(ready: (failure?: string) => void): void {
@@ -95,79 +95,79 @@ export class TreeLog implements LogAccess {
 
   reportToLeader(data: Uint8Array, confirmed: () => void): void {
     if (this.log.log.status().leader === undefined) return
-    this.#send('tell', data, ({ type }) => {
+    this.#send('report', data, ({ type }) => {
       if (type === 'committed') confirmed()
     })
   }
 
   /** Runs the callbacks of completed requests. Returns true if there were any. */
-  listen(): boolean {
+  poll(): boolean {
     const { index: appliedIndex, epoch } = this.log.applied
     if (this.#appliedEpoch !== epoch) this.#reached(epoch)
     const reached =
       this.#ahead.length > 0 ? this.#ahead.filter(({ index }) => index <= appliedIndex) : NOTHING
     if (reached.length > 0) this.#ahead = this.#ahead.filter(({ index }) => index > appliedIndex)
     for (const { ended } of reached) ended()
-    return this.#own.listen() || reached.length > 0
+    return this.#own.poll() || reached.length > 0
   }
 
-  receive(from: number, message: Errand): void {
-    if (message.type === 'errand') this.#run(from, message)
-    else if (message.outcome === 'not-executed') this.#end(message.errand, { type: 'returned' })
-    else if (message.outcome === 'executed') this.#agreed(message.errand, message.index)
+  receive(from: number, message: Forward): void {
+    if (message.type === 'forward') this.#run(from, message)
+    else if (message.outcome === 'not-executed') this.#end(message.forward, { type: 'returned' })
+    else if (message.outcome === 'executed') this.#agreed(message.forward, message.index)
     // An unknown outcome is resolved by the next leader's entries, if at all.
   }
 
   /** Fails the proposals sent to earlier leaders, which can no longer be applied. */
   #reached(epoch: number): void {
     this.#appliedEpoch = epoch
-    for (const [errand, { epoch: askedIn, what }] of [...this.#errands])
-      if (what === 'propose' && askedIn < epoch) this.#end(errand, { type: 'over' })
+    for (const [forward, { epoch: askedIn, what }] of [...this.#forwards])
+      if (what === 'propose' && askedIn < epoch) this.#end(forward, { type: 'over' })
   }
 
   /** Requests to an unreachable peer may still take effect, so they are abandoned only after a delay. */
   unreachable(peer: number): void {
-    const lost = [...this.#errands].filter(([, { to }]) => to === peer).map(([errand]) => errand)
+    const lost = [...this.#forwards].filter(([, { to }]) => to === peer).map(([forward]) => forward)
     if (lost.length === 0) return
     this.#host.after(SERVING_LEASE_MS, () => {
-      for (const errand of lost) this.#end(errand, LOST)
+      for (const forward of lost) this.#end(forward, LOST)
     })
   }
 
   /** Abandons all requests, because a snapshot has replaced entries that this node never applied. */
   replaced(): void {
-    for (const errand of [...this.#errands.keys()]) this.#end(errand, LOST)
+    for (const forward of [...this.#forwards.keys()]) this.#end(forward, LOST)
   }
 
-  #send(what: PendingErrand['what'], data: Uint8Array, ended: (end: EntryEnd) => void): void {
+  #send(what: PendingForward['what'], data: Uint8Array, ended: (end: EntryEnd) => void): void {
     const { role, leader, epoch } = this.log.log.status()
     if (role === 'leader') {
-      const told: Ended = (outcome, index) => ended(endOf(outcome, index))
-      if (what === 'propose') this.#proposeHere(data, told)
-      else this.#hear(data, told)
+      const callback: Ended = (outcome, index) => ended(endOf(outcome, index))
+      if (what === 'propose') this.#proposeHere(data, callback)
+      else this.#receive(data, callback)
       return
     }
-    const errand = this.#nextErrand++
+    const forward = this.#nextForward++
     const to = nodeNumber(leader!)
-    this.#errands.set(errand, { to, epoch, what, ended })
-    this.#host.send(to, { type: 'errand', errand, epoch, what, data })
+    this.#forwards.set(forward, { to, epoch, what, ended })
+    this.#host.send(to, { type: 'forward', forward, epoch, what, data })
   }
 
-  #run(from: number, { errand, epoch, what, data }: Extract<Errand, { type: 'errand' }>): void {
+  #run(from: number, { forward, epoch, what, data }: Extract<Forward, { type: 'forward' }>): void {
     const answer: Ended = (outcome, index) =>
-      this.#host.send(from, { type: 'errand-ended', errand, outcome, index })
+      this.#host.send(from, { type: 'forward-ended', forward, outcome, index })
     if (this.leaderEpoch !== epoch) answer('not-executed', 0)
     else if (what === 'propose') this.#proposeHere(data, answer)
-    else this.#hear(data, answer)
+    else this.#receive(data, answer)
   }
 
   #proposeHere(data: Uint8Array, ended: Ended): void {
-    const told = (outcome: Outcome, index: unknown): void => ended(outcome, (index as number) ?? 0)
-    this.log.propose(this.#own.add(told), data)
+    const callback = (outcome: Outcome, index: unknown): void => ended(outcome, (index as number) ?? 0)
+    this.log.propose(this.#own.add(callback), data)
   }
 
-  #hear(data: Uint8Array, ended: Ended): void {
-    this.#told(data)
+  #receive(data: Uint8Array, ended: Ended): void {
+    this.#onReport(data)
     this.#read((outcome) => ended(outcome, this.log.applied.index))
   }
 
@@ -175,16 +175,16 @@ export class TreeLog implements LogAccess {
     this.log.read(this.#own.add(ended), '')
   }
 
-  #agreed(errand: number, index: number): void {
-    const pending = this.#errands.get(errand)
-    this.#errands.delete(errand)
+  #agreed(forward: number, index: number): void {
+    const pending = this.#forwards.get(forward)
+    this.#forwards.delete(forward)
     if (pending)
       this.#ahead = [...this.#ahead, { index, ended: () => pending.ended(endOf('executed', index)) }]
   }
 
-  #end(errand: number, end: EntryEnd): void {
-    const pending = this.#errands.get(errand)
-    this.#errands.delete(errand)
+  #end(forward: number, end: EntryEnd): void {
+    const pending = this.#forwards.get(forward)
+    this.#forwards.delete(forward)
     pending?.ended(end)
   }
 }

@@ -27,7 +27,7 @@ export class TreeMachine implements LogMachine {
   constructor(coordinator: Coordinator, replaced: () => void) {
     this.#coordinator = coordinator
     this.#replaced = replaced
-    plant(coordinator.machine)
+    createInitialNodes(coordinator.machine)
   }
 
   get state(): readonly Uint8Array[] {
@@ -55,20 +55,20 @@ export class TreeMachine implements LogMachine {
 }
 
 /** Creates the initial znodes, identically on every node. */
-function plant(machine: CoordinationMachine): void {
+function createInitialNodes(machine: CoordinationMachine): void {
   const batch = new CommandBatch()
   batch.connect({ sessionId: 1n, password: new Uint8Array(PASSWORD_BYTES), timeoutMs: 1, ticket: 0 })
-  machine.apply(entryOf(batch), NOBODY)
-  const gardener = machine.session(1n)!
+  machine.apply(entryOf(batch), NO_OUTPUT)
+  const session = machine.session(1n)!
   const request = new ByteWriter()
   let number = 0
   for (const path of [...KEYS, LIVE, ROWS]) {
     request.reset()
     op.create.request.write(request, { path, data: null, acl: OPEN_ACL, flags: CREATE_FLAGS.PERSISTENT })
-    batch.operation(gardener, 1, ++number, op.create.code, request.view())
+    batch.operation(session, 1, ++number, op.create.code, request.view())
   }
-  batch.close(gardener, 1, ++number)
-  machine.apply(entryOf(batch), NOBODY)
+  batch.close(session, 1, ++number)
+  machine.apply(entryOf(batch), NO_OUTPUT)
 }
 
 function entryOf(batch: CommandBatch): Entry {
@@ -76,7 +76,7 @@ function entryOf(batch: CommandBatch): Entry {
 }
 
 const ignore = (): void => undefined
-const NOBODY: CoordinationOutput = {
+const NO_OUTPUT: CoordinationOutput = {
   changed: ignore,
   replied: ignore,
   refused: ignore,

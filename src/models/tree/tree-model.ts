@@ -1,5 +1,5 @@
 import { below, chance, type Model, pick, type RandomSource, SURVIVABLE } from '../../sim/index.ts'
-import { drawRaftSettings, ELECTION_TIMEOUT_MS } from '../raft/raft-settings.ts'
+import { ELECTION_TIMEOUT_MS, randomRaftSettings } from '../raft/raft-settings.ts'
 import { SESSIONS, TreeCluster } from './tree-cluster.ts'
 import { KEYS } from './tree-machine.ts'
 import type { TreeSettings, TreeTypes } from './tree-types.ts'
@@ -25,22 +25,22 @@ export const treeModel: Model<TreeTypes> = {
   },
   counters: [
     'election',
-    'entries withdrawn',
+    'entries truncated',
     'snapshot installed',
     'session moved',
     'session ended',
     'event',
     'row cut short',
   ],
-  settings: drawSettings,
-  operation: drawOperation,
+  settings: randomSettings,
+  operation: randomOperation,
   probe: { f: 'put', session: 0, key: KEYS[0]!, value: 'probe' },
   begin: (run) => new TreeCluster(run),
 }
 
-function drawSettings(random: RandomSource, nodes: number): TreeSettings {
+function randomSettings(random: RandomSource, nodes: number): TreeSettings {
   return {
-    ...drawRaftSettings(random, nodes, pick(random, [0, 10])),
+    ...randomRaftSettings(random, nodes, pick(random, [0, 10])),
     founders: nodes,
     unrest: 0,
     sessionTickMs: pick(random, [50, 200]),
@@ -48,7 +48,7 @@ function drawSettings(random: RandomSource, nodes: number): TreeSettings {
 }
 
 /** Values are unique, so that a history shows which write each read saw. */
-function drawOperation(random: RandomSource, number: number): TreeTypes['operation'] {
+function randomOperation(random: RandomSource, number: number): TreeTypes['operation'] {
   if (chance(random, 0.01)) return { f: 'transfer', to: below(random, 3) }
   const session = below(random, SESSIONS)
   const key = pick(random, KEYS)

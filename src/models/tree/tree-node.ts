@@ -52,24 +52,24 @@ export class TreeNode implements ModelNode<TreeTypes> {
     if (!this.#isServing) this.coordinator.start(false)
     this.#isServing = true
     this.#log.tick()
-    this.#carryOn()
+    this.#process()
   }
 
   receive(from: number, message: TreeTypes['message']): void {
-    if (message.type === 'errand' || message.type === 'errand-ended') this.#access.receive(from, message)
+    if (message.type === 'forward' || message.type === 'forward-ended') this.#access.receive(from, message)
     else this.#log.receive(from, message)
-    this.#carryOn()
+    this.#process()
   }
 
   written(write: number): void {
     this.#log.written(write)
-    this.#carryOn()
+    this.#process()
   }
 
   unreachable(peer: number): void {
     this.#log.unreachable(peer)
     this.#access.unreachable(peer)
-    this.#carryOn()
+    this.#process()
   }
 
   request(request: number, operation: TreeTypes['operation']): void {
@@ -78,12 +78,12 @@ export class TreeNode implements ModelNode<TreeTypes> {
       this.#clients[operation.session]!.ask(this, request, operation, (...answer) =>
         this.#host.answer(...answer),
       )
-    this.#carryOn()
+    this.#process()
   }
 
-  #carryOn(): void {
+  #process(): void {
     for (let isBusy = true; isBusy; ) {
-      isBusy = this.#access.listen()
+      isBusy = this.#access.poll()
       for (const link of this.links) isBusy = link.work() || isBusy
       if (this.#soon.length === 0) continue
       for (const action of this.#soon.splice(0)) {
@@ -103,7 +103,7 @@ export class TreeNode implements ModelNode<TreeTypes> {
           host.after(delayMs, () => {
             if (isCancelled) return
             action()
-            this.#carryOn()
+            this.#process()
           })
           return {
             cancel: () => {

@@ -18,19 +18,19 @@ export type TreeOperation = { readonly session: number } & (
 )
 
 /** A request forwarded to the leader, or its result. Each is delivered at most once. */
-export type Errand =
+export type Forward =
   | {
-      readonly type: 'errand'
-      readonly errand: number
+      readonly type: 'forward'
+      readonly forward: number
       readonly epoch: number
       /** `propose` appends an entry; `report` passes data to the leader's coordinator. */
-      readonly what: 'propose' | 'tell'
+      readonly what: 'propose' | 'report'
       readonly data: Uint8Array
     }
   /** The requester must apply the log up to `index` first. */
   | {
-      readonly type: 'errand-ended'
-      readonly errand: number
+      readonly type: 'forward-ended'
+      readonly forward: number
       readonly outcome: Outcome
       readonly index: number
     }
@@ -43,6 +43,6 @@ export interface TreeSettings extends RaftSettings {
 type OfLog = LogTypes<RaftMessage, TreeSettings>
 
 export interface TreeTypes extends Omit<OfLog, 'operation' | 'message'> {
-  message: OfLog['message'] | Errand
+  message: OfLog['message'] | Forward
   operation: TreeOperation | Extract<LogOperation, { readonly f: 'transfer' }>
 }

@@ -2,7 +2,7 @@ import type { NodeId, RequestId } from '../../../src/consensus/index.ts'
 import { PaxosInvariants, type PaxosMessage, type PaxosOptions } from '../../../src/consensus/paxos/index.ts'
 import type { Casting } from '../../by-hand/play.ts'
 import { World } from '../../by-hand/world.ts'
-import { PaxosSite, paxosRole, shownBallot, textOf } from './paxos-site.ts'
+import { PaxosDriver, paxosRole, shownBallot, textOf } from './paxos-driver.ts'
 
 /**
  * Who can play: `paxos a b d`, or `hasty a b d`, who try again at once when they are refused. The command of their own is
@@ -10,17 +10,17 @@ import { PaxosSite, paxosRole, shownBallot, textOf } from './paxos-site.ts'
  *     propose a red
  */
 export const CASTS: Readonly<Record<string, Casting<PaxosMessage>>> = {
-  paxos: (nodes, tell) => castOf(nodes as readonly NodeId[], {}, tell),
-  hasty: (nodes, tell) => castOf(nodes as readonly NodeId[], { backOffMs: 0 }, tell),
+  paxos: (nodes, trace) => castOf(nodes as readonly NodeId[], {}, trace),
+  hasty: (nodes, trace) => castOf(nodes as readonly NodeId[], { backOffMs: 0 }, trace),
 }
 
 function castOf(
   nodes: readonly NodeId[],
   options: PaxosOptions,
-  tell: (line: string) => void,
+  trace: (line: string) => void,
 ): ReturnType<Casting<PaxosMessage>> {
-  const world = new World<PaxosMessage>({ told: (node, event) => tell(`${node} ${event}`) })
-  const invariants = new PaxosInvariants(nodes, (invariant, detail) => tell(`!! ${invariant}: ${detail}`))
+  const world = new World<PaxosMessage>({ told: (node, event) => trace(`${node} ${event}`) })
+  const invariants = new PaxosInvariants(nodes, (invariant, detail) => trace(`!! ${invariant}: ${detail}`))
   const role = paxosRole(nodes, invariants, options)
   for (const node of nodes) world.add(node, role)
   let requests = 0
@@ -29,13 +29,13 @@ function castOf(
     stepMs: 50,
     command(name, [node, value]) {
       if (name !== 'propose') throw new Error(`a scenario has no command ${name}`)
-      const { site } = world.process(node as NodeId)
-      if (site instanceof PaxosSite) site.propose(++requests as RequestId, value!)
+      const { driver } = world.process(node as NodeId)
+      if (driver instanceof PaxosDriver) driver.propose(++requests as RequestId, value!)
     },
     get state() {
       return nodes.map((node) => {
-        const { site } = world.process(node)
-        const chosen = site instanceof PaxosSite ? site.core.chosen : undefined
+        const { driver } = world.process(node)
+        const chosen = driver instanceof PaxosDriver ? driver.core.chosen : undefined
         return `${node} ${chosen ? `knows that it is ${textOf(chosen)}` : 'knows nothing'}`
       })
     },

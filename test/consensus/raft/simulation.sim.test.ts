@@ -16,7 +16,7 @@ const SHARES: Readonly<Record<string, number>> = {
   'entries read back': 0.8,
   'snapshot installed': 0.2,
   'voters changed': 0.15,
-  'entries withdrawn': 0.05,
+  'entries truncated': 0.05,
   'unknown outcome': 0.005,
 }
 

@@ -39,8 +39,8 @@ describe('the example', () => {
       "1. client 0 asks node 0
             node 0 writes 1
       2. node 0: a write is durable
-            client 0 is told: executed 1
-      3. node 0 loses patience
+            client 0 receives: executed 1
+      3. node 0 times out
             0 -> 1: copy {"version":1}
       4. node 1 gets from 0: copy {"version":1}
             node 1 writes 1

@@ -12,7 +12,7 @@ test('npm run explore ends with one line of JSON', () => {
   const { status, lines } = explore('--protocol', 'register', '--bounds', 'operations=1,waits=1')
   const { states, depth, seconds, ...rest } = JSON.parse(lines.at(-1)!)
   expect(lines[0]).toBe(
-    `register with operations=1,waits=1,crashes=1,copies=1,breaks=0: ${states} states, all there are`,
+    `register with operations=1,waits=1,crashes=1,copies=1,breaks=0: ${states} states, complete`,
   )
   expect([states, depth, seconds].every((count) => count > 0)).toBe(true)
   expect(rest).toEqual({
@@ -27,7 +27,10 @@ test('npm run explore ends with one line of JSON', () => {
 
 test('it tells how the model came to see something', () => {
   const { lines } = explore('--protocol', 'register', '--find', 'primary restarted')
-  expect(lines.slice(1, 3)).toEqual(['"primary restarted" is seen after:', '1. node 0 crashes and restarts'])
+  expect(lines.slice(1, 3)).toEqual([
+    '"primary restarted" is reached after:',
+    '1. node 0 crashes and restarts',
+  ])
 })
 
 test('it says what it does not understand, and what there is', () => {

@@ -128,10 +128,10 @@ test.each([
 })
 
 test.each([
-  ['{"process":0,"type":"ok","f":"read"}', 'event 0: ok read of process 0, which has nothing under way'],
+  ['{"process":0,"type":"ok","f":"read"}', 'event 0: ok read of process 0, which has no pending operation'],
   [
     '{"process":0,"type":"invoke","f":"read"}\n{"process":0,"type":"invoke","f":"write"}',
-    'event 1: invoke write of process 0, which has read of event 0 under way',
+    'event 1: invoke write of process 0, which has read of event 0 pending',
   ],
 ])('a process does one thing after another', (text, message) => {
   expect(() => operationsOf(historyFromNdjson(text))).toThrow(message)

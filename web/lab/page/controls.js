@@ -1,7 +1,7 @@
 import { change, find, make } from './dom.js'
 import { words } from './words.js'
 
-/** What stays the same while a run is played. */
+/** Renders the controls that do not change during playback. */
 export function showRun({ address, scene, plan }) {
   find('#seed').value = String(address.seed)
   change(find('#about'), {}, words().abouts[scene.name])
@@ -12,14 +12,14 @@ export function showRun({ address, scene, plan }) {
   for (const option of find('#speed').options) change(option, {}, words().speeds[option.value])
   change(find('#instant'), { max: scene.model.chaosMs * 1000 })
   const faults = plan.faults.filter(({ kind }) => kind !== 'slow-disk')
-  find('#deeds').replaceChildren(...faults.map(({ atMs }) => make('option', { value: atMs * 1000 })))
+  find('#actions').replaceChildren(...faults.map(({ atMs }) => make('option', { value: atMs * 1000 })))
   change(find('#command'), {}, `npm run sim -- --protocol ${scene.name} --replay run.json`)
   showLegend(scene.name === 'raft' ? ['volatile', 'durable', 'committed'] : ['volatile', 'durable'])
 }
 
 export function showTime({ atMicros, isPlaying, violation }) {
   change(find('#play'), { 'aria-pressed': String(isPlaying) }, words()[isPlaying ? 'pause' : 'play'])
-  // Nobody can listen to a run that is played.
+  // Screen readers cannot keep up with a playing run.
   change(find('#now'), { 'aria-live': isPlaying ? 'off' : 'polite' })
   change(find('#clock'), {}, words().clock((atMicros / 1000).toFixed(1)))
   find('#instant').value = String(atMicros)

@@ -17,7 +17,7 @@ export function draw(name, attributes = {}, ...children) {
   return filled(document.createElementNS(SVG, tag), classes, attributes, children)
 }
 
-/** Only what differs is touched, so that nothing is announced or painted twice. */
+/** Updates only the attributes and text that differ, so that nothing is announced or painted twice. */
 export function change(node, attributes, text) {
   for (const [name, value] of Object.entries(attributes)) {
     if (value === undefined || value === false) node.removeAttribute(name)
@@ -26,7 +26,7 @@ export function change(node, attributes, text) {
   if (text !== undefined && node.textContent !== text) node.textContent = text
 }
 
-/** As many children as there are items, each changed to show its own; they are made only once. */
+/** Renders one child per item, reusing the existing children. */
 export function repeat(parent, items, create, update) {
   while (parent.children.length > items.length) parent.lastElementChild.remove()
   while (parent.children.length < items.length) parent.append(create())

@@ -1,7 +1,7 @@
 import { change, make, repeat } from './dom.js'
 import { words } from './words.js'
 
-/** What a scene shows in the card of a machine. */
+/** The body of a node's card, for each kind of scene. */
 export const BODIES = { raft: { make: makeLog, show: showLog }, commit: { make: makeStock, show: showStock } }
 
 function makeLog() {

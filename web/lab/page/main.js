@@ -2,10 +2,10 @@ import { parseAddress } from '../../../dist/models/lab/index.js'
 import { find, make } from './dom.js'
 import { SPEEDS } from './time.js'
 import { goTo, open, planAsJson, SCENES, showAll, step, tick, togglePlaying } from './visit.js'
-import { speak, translatePage } from './words.js'
+import { setLanguage, translatePage } from './words.js'
 
 const SEEDS = 1_000
-/** A page that was hidden goes on where it was. */
+/** Caps the time between frames, so that a hidden page resumes where it was. */
 const FRAME_MS_MAX = 100
 
 const calm = matchMedia('(prefers-reduced-motion: reduce)')
@@ -17,13 +17,13 @@ speed.value = String(SPEEDS[1])
 
 find('#scenes').addEventListener('click', ({ target }) => {
   const { scene } = target.dataset
-  if (scene) open({ scene, deeds: [], atMicros: 0 })
+  if (scene) open({ scene, actions: [], atMicros: 0 })
 })
 find('#seed').addEventListener('change', ({ target }) => {
-  open({ seed: Math.floor(Math.abs(Number(target.value))), deeds: [], atMicros: 0 })
+  open({ seed: Math.floor(Math.abs(Number(target.value))), actions: [], atMicros: 0 })
 })
 find('#another').addEventListener('click', () => {
-  open({ seed: Math.floor(Math.random() * SEEDS), deeds: [], atMicros: 0 })
+  open({ seed: Math.floor(Math.random() * SEEDS), actions: [], atMicros: 0 })
 })
 find('#start').addEventListener('click', () => goTo(0))
 find('#back').addEventListener('click', () => step(-1, calm.matches))
@@ -37,7 +37,7 @@ find('#save').addEventListener('click', () => {
 })
 for (const button of document.querySelectorAll('[data-language]')) {
   button.addEventListener('click', () => {
-    speak(button.dataset.language)
+    setLanguage(button.dataset.language)
     translatePage()
     showAll()
   })
@@ -49,7 +49,7 @@ const KEYS = {
   ArrowRight: () => step(1, calm.matches),
 }
 addEventListener('keydown', (event) => {
-  // Fields have uses of their own for all of these, and buttons for the space.
+  // Form fields use all these keys themselves, and buttons use the space bar.
   const isTaken = event.target.closest(event.key === ' ' ? 'button, input, select' : 'input, select')
   if (isTaken || !(event.key in KEYS)) return
   KEYS[event.key]()

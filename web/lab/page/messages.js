@@ -1,48 +1,48 @@
 import { change, draw, repeat } from './dom.js'
-import { placesOfMachines, wayBetween } from './stage.js'
-import { isSmallTalk, speech } from './story.js'
+import { lineBetween, positionsOfMachines } from './stage.js'
+import { isHeartbeat, labelOf } from './story.js'
 
-/** How far a lost message comes, as a share of its way, and how long it takes. */
+/** The share of its path that a lost message travels, and the time that it takes. */
 const LOST_SHARE = 0.55
 const LOST_MICROS = 4_000
-/** Messages in opposite directions pass each other on either side of their link, px. */
+/** Offset from the link, in px, so that messages in opposite directions do not overlap. */
 const LANE = 22
-/** How wide what is said may be, px. */
-const SPEECH = 130
+/** Maximum width of a message label, in px. */
+const LABEL_WIDTH = 170
 
-/** What is drawn over the machines. */
+/** The layer above the nodes in which messages are drawn. */
 export const messages = draw('svg.messages', { 'aria-hidden': 'true' })
 
-/** Those that are on their way at this instant. */
+/** Draws the messages that are in flight at this instant. */
 export function showMessages({ flights }, atMicros) {
-  const places = placesOfMachines()
+  const places = positionsOfMachines()
   repeat(
     messages,
     flights.filter(({ from, to }) => from !== to),
     () => draw('g', {}, draw('circle', { r: 5 }), draw('text', { dy: '-0.7em' })),
     (dot, flight) => {
-      const [from, to] = wayBetween(places[flight.from], places[flight.to])
+      const [from, to] = lineBetween(places[flight.from], places[flight.to])
       const length = Math.hypot(to.x - from.x, to.y - from.y) || 1
       const [dx, dy] = [(to.x - from.x) / length, (to.y - from.y) / length]
-      const share = shareOfWay(flight, atMicros)
+      const share = progressOf(flight, atMicros)
       const x = from.x + dx * length * share - dy * LANE
       const y = from.y + dy * length * share + dx * LANE
       const kind = kindOf(flight)
       change(dot, { transform: `translate(${x.toFixed(1)} ${y.toFixed(1)})`, 'data-kind': kind })
-      // What is said stands between the machines, not behind one.
-      const text = kind === 'small' ? '' : speech(flight.message)
-      change(dot.children[1], { dx: ((0.5 - share) * SPEECH * dx).toFixed(1) }, text)
+      // Keep the label between the nodes, not behind one.
+      const text = kind === 'small' ? '' : labelOf(flight.message)
+      change(dot.children[1], { dx: ((0.5 - share) * LABEL_WIDTH * dx).toFixed(1) }, text)
     },
   )
 }
 
-function shareOfWay({ sentMicros, arrivesMicros }, atMicros) {
+function progressOf({ sentMicros, arrivesMicros }, atMicros) {
   const takes = arrivesMicros === undefined ? LOST_MICROS / LOST_SHARE : arrivesMicros - sentMicros
   return Math.min(1, (atMicros - sentMicros) / takes)
 }
 
 function kindOf({ message, arrivesMicros }) {
   if (arrivesMicros === undefined) return 'lost'
-  if (isSmallTalk(message)) return 'small'
+  if (isHeartbeat(message)) return 'small'
   return (message.message ?? message).claim ? 'claim' : 'talk'
 }

@@ -6,14 +6,11 @@ const stage = find('#stage')
 const lines = draw('svg', { 'aria-hidden': 'true' })
 const links = make('div.links')
 let cards = []
-/** Every two machines, by their numbers. */
+/** All pairs of node numbers. */
 let pairs = []
 let body
 
-/**
- * Builds the cards of the machines and the links between them, and puts `above` over all. `act(deed, nodes)` is called for
- * what is clicked.
- */
+/** Builds the nodes' cards and links, with the layer `above` on top. Clicks call `act(action, nodes)`. */
 export function setStage(kind, count, act, above) {
   body = BODIES[kind]
   cards = Array.from({ length: count }, (_, node) => makeCard(node, act))
@@ -25,8 +22,8 @@ export function setStage(kind, count, act, above) {
 
 function makeCard(node, act) {
   const toggle = make('button', { type: 'button' })
-  const ask = make('button', { type: 'button', 'data-deed': 'ask' })
-  toggle.addEventListener('click', () => act(toggle.dataset.deed, [node]))
+  const ask = make('button', { type: 'button', 'data-action': 'ask' })
+  toggle.addEventListener('click', () => act(toggle.dataset.action, [node]))
   ask.addEventListener('click', () => act('ask', [node]))
   const buttons = make('p.buttons', {}, toggle, ask)
   return make('article.machine', { 'data-node': node }, make('h3'), body.make(), buttons)
@@ -34,46 +31,46 @@ function makeCard(node, act) {
 
 function makeLink(pair, act) {
   const button = make('button.link', { type: 'button' }, make('span', { 'aria-hidden': 'true' }))
-  button.addEventListener('click', () => act(button.dataset.deed, pair))
+  button.addEventListener('click', () => act(button.dataset.action, pair))
   return button
 }
 
-/** `asked`: whom a client would ask now. */
+/** `asked` is the node to which a client request would go. */
 export function showMachines({ nodes }, kind, names, asked) {
   for (const [node, card] of cards.entries()) {
-    const look = nodes[node]
-    const isUp = look.isUp ?? look.role !== 'down'
-    const role = look.role ?? (node === 0 ? 'leader' : 'follower')
+    const view = nodes[node]
+    const isUp = view.isUp ?? view.role !== 'down'
+    const role = view.role ?? (node === 0 ? 'leader' : 'follower')
     const [heading, inside, buttons] = card.children
     const [toggle, ask] = buttons.children
-    const deed = isUp ? 'crash' : 'start'
-    change(card, { 'data-up': isUp, 'data-role': role, 'data-locked': look.isLocked })
+    const action = isUp ? 'crash' : 'start'
+    change(card, { 'data-up': isUp, 'data-role': role, 'data-locked': view.isLocked })
     change(heading, {}, names[node])
-    body.show(inside, look, node)
-    const label = words().of(words()[deed], names[node])
-    change(toggle, { 'data-deed': deed, 'aria-label': label }, words()[deed])
+    body.show(inside, view, node)
+    const label = words().of(words()[action], names[node])
+    change(toggle, { 'data-action': action, 'aria-label': label }, words()[action])
     change(ask, { hidden: node !== asked }, words().ask[kind])
   }
 }
 
-/** `cuts`: pairs that hear nothing of each other. */
+/** `cuts` are the pairs whose link is cut. */
 export function showLinks(names, cuts) {
-  const places = placesOfMachines()
+  const places = positionsOfMachines()
   for (const [place, [a, b]] of pairs.entries()) {
-    const [from, to] = wayBetween(places[a], places[b])
+    const [from, to] = lineBetween(places[a], places[b])
     const isCut = cuts.some(([one, other]) => one === a && other === b)
     change(lines.children[place], { x1: from.x, y1: from.y, x2: to.x, y2: to.y, 'data-cut': isCut })
-    const deed = isCut ? 'join' : 'cut'
-    const name = words()[deed](names[a], names[b])
+    const action = isCut ? 'join' : 'cut'
+    const name = words()[action](names[a], names[b])
     const button = links.children[place]
-    change(button, { 'data-deed': deed, 'aria-label': name, title: name })
+    change(button, { 'data-action': action, 'aria-label': name, title: name })
     button.style.left = `${(from.x + to.x) / 2}px`
     button.style.top = `${(from.y + to.y) / 2}px`
   }
 }
 
-/** The middle of each card and half of its size, px. */
-export function placesOfMachines() {
+/** The center and half size of each card, in px. */
+export function positionsOfMachines() {
   const { left, top } = stage.getBoundingClientRect()
   return cards.map((card) => {
     const { x, y, width, height } = card.getBoundingClientRect()
@@ -81,8 +78,8 @@ export function placesOfMachines() {
   })
 }
 
-/** From the edge of one card to that of the other. */
-export function wayBetween(from, to) {
+/** The line from the edge of one card to the edge of the other. */
+export function lineBetween(from, to) {
   return [edgeOf(from, to), edgeOf(to, from)]
 }
 

@@ -2,40 +2,40 @@ import { change, find, make, repeat } from './dom.js'
 import { words } from './words.js'
 
 const LINES_MAX = 12
-/** What leaders and followers say when they have nothing to say. */
-const SMALL_TALK = new Set(['HeartbeatAck'])
+/** Heartbeat traffic, which gets no label and no line in the event log. */
+const HEARTBEATS = new Set(['HeartbeatAck'])
 
-/** What a message says, as its sender would say it. */
-export function speech(message) {
-  const { says, newTerm } = words()
+/** The label of a message. */
+export function labelOf(message) {
+  const { messages, newTerm } = words()
   if (message.type === 'AppendEntries') {
     const texts = message.entries.map(({ type, data }) => (type === 'data' ? valueIn(data) : newTerm))
-    return says.AppendEntries(texts.join(', '))
+    return messages.AppendEntries(texts.join(', '))
   }
-  return (says[message.type] ?? (() => message.type))(message.matchIndex)
+  return (messages[message.type] ?? (() => message.type))(message.matchIndex)
 }
 
-export function isSmallTalk({ type, entries }) {
-  return SMALL_TALK.has(type) || (type === 'AppendEntries' && entries.length === 0)
+export function isHeartbeat({ type, entries }) {
+  return HEARTBEATS.has(type) || (type === 'AppendEntries' && entries.length === 0)
 }
 
-/** One sentence for each moment that is worth one; what one says to several is one sentence. */
+/** One sentence per notable event of a frame. A broadcast is one sentence. */
 function sentencesOf({ events }, machines) {
   const { happened } = words()
-  const heard = new Map()
+  const receivers = new Map()
   const sentences = []
   for (const { type, node, from, to, message, takesMicros, outcome, fault, unit } of events) {
     const machine = machines[node]
     if (type === 'sent') {
-      if (isSmallTalk(message)) continue
-      const tell = takesMicros === undefined ? happened.lost : happened.said
-      const key = `${from} ${tell === happened.lost} ${speech(message)}`
-      if (!heard.has(key)) {
+      if (isHeartbeat(message)) continue
+      const format = takesMicros === undefined ? happened.lost : happened.sent
+      const key = `${from} ${format === happened.lost} ${labelOf(message)}`
+      if (!receivers.has(key)) {
         const listeners = []
-        heard.set(key, listeners)
-        sentences.push(() => tell(machines[from], listeners.join(words().and), speech(message)))
+        receivers.set(key, listeners)
+        sentences.push(() => format(machines[from], listeners.join(words().and), labelOf(message)))
       }
-      heard.get(key).push(machines[to])
+      receivers.get(key).push(machines[to])
     } else if (type === 'answered') sentences.push(() => happened[outcome])
     else if (type === 'durable') {
       const kept = namesIn(unit)
@@ -43,21 +43,21 @@ function sentencesOf({ events }, machines) {
     } else if (fault?.kind === 'partition') sentences.push(() => happened.cut)
     else if (type in happened) sentences.push(() => happened[type](machine))
   }
-  return sentences.map((tell) => tell())
+  return sentences.map((sentence) => sentence())
 }
 
-/** By frame and language: a story is told again at every event. */
-const told = new WeakMap()
+/** Cache by frame and language, since the event log is rebuilt at every event. */
+const cache = new WeakMap()
 
 function textOf(frame, machines) {
-  const known = told.get(frame)
+  const known = cache.get(frame)
   if (known?.machines === machines) return known.text
   const text = sentencesOf(frame, machines).join('; ')
-  told.set(frame, { machines, text })
+  cache.set(frame, { machines, text })
   return text
 }
 
-/** What a write holds, as it is called on the machines; empty if it is not shown there. */
+/** Describes the contents of a write; empty if the cards do not show them. */
 function namesIn({ records, write }) {
   const { record, newTerm, vote } = words()
   if (records) return records.map(({ type }) => record[type] ?? '').join('')
@@ -66,10 +66,7 @@ function namesIn({ records, write }) {
   return texts.length > 0 ? texts.join(', ') : vote
 }
 
-/**
- * What happened last up to an event, the newest first; what is said again and again is one line. Each leads back to its
- * instant.
- */
+/** Renders the event log up to a frame, newest first, with repeats merged. Each line links to its instant. */
 export function showStory(playback, number, machines, goTo) {
   const lines = new Map()
   for (let at = number; at >= 0 && lines.size < LINES_MAX; at--) {

@@ -1,12 +1,12 @@
-/** Virtual milliseconds in a second of the visitor's time. */
+/** Playback speeds, in simulated ms per real second. */
 export const SPEEDS = [2, 8, 30, 150]
-/** One event forward is shown ever more slowly: in so long about two thirds of what is left, and never less than this. */
+/** A step forward eases out: it covers about two thirds of the remainder in this time, with a minimum advance. */
 const GLIDE_MS = 200
 const GLIDE_MICROS_PER_MS_MIN = 20
-/** While nothing is on its way, time passes this many times faster. */
+/** Speed-up while no message is in flight. */
 const QUIET = 25
 
-/** The instant that playing comes to after so long; undefined at the end of the run. */
+/** The playback position after the elapsed time; undefined at the end of the run. */
 export function advanced(playback, atMicros, passedMs, speed) {
   let left = passedMs * speed
   let at = atMicros
@@ -22,7 +22,7 @@ export function advanced(playback, atMicros, passedMs, speed) {
   return at
 }
 
-/** How far a step forward has come after so long. */
+/** The position of a step forward after the elapsed time. */
 export function glided(atMicros, goal, passedMs) {
   const share = Math.min(1, passedMs / GLIDE_MS)
   return atMicros + Math.max(passedMs * GLIDE_MICROS_PER_MS_MIN, (goal - atMicros) * share)

@@ -14,39 +14,39 @@ import { advanced, glided } from './time.js'
 import { words } from './words.js'
 
 export const SCENES = [raftScene, twoPhaseScene, threePhaseScene]
-const FIRST = { scene: raftScene.name, seed: 1, deeds: [], atMicros: 0 }
+const FIRST = { scene: raftScene.name, seed: 1, actions: [], atMicros: 0 }
 
-/** Where the run is looked at, and everything that was done to it. */
+/** The playback position and the user's actions. */
 let address
 let scene
 let plan
 let playback
 let isPlaying = false
-/** While a step is shown: the instant that it leads to. */
+/** The target instant while a step is being animated. */
 let goal
-/** What the cards and the story show: they change less often than messages move. */
+/** The frame shown by the cards and the event log, which change less often than messages move. */
 let shown = {}
 
-/** Opens a run; the first one if the address is none. What is left out of it stays as it is. */
+/** Opens a run. Omitted fields keep their values, and an invalid address opens the default run. */
 export function open(next) {
   const before = scene
   const wanted = { ...FIRST, ...address, ...next }
   const found = SCENES.find(({ name }) => name === wanted.scene)
   address = found ? wanted : FIRST
   scene = found ?? raftScene
-  plan = planWith(scene, address.seed, address.deeds)
+  plan = planWith(scene, address.seed, address.actions)
   playback = play(scene, plan)
   goal = undefined
-  if (scene !== before) setStage(kind(), plan.nodes, interfere, messages)
+  if (scene !== before) setStage(kind(), plan.nodes, applyAction, messages)
   showAll()
 }
 
-/** Does something to the run at this instant. What was done later belongs to another story. */
-function interfere(deed, nodes) {
+/** Applies a user action at the current instant, and discards later actions. */
+function applyAction(action, nodes) {
   const atMicros = Math.floor(address.atMicros) + 1
-  const deeds = address.deeds.filter((earlier) => earlier.atMicros < atMicros)
+  const actions = address.actions.filter((earlier) => earlier.atMicros < atMicros)
   isPlaying = true
-  open({ atMicros: atMicros + 1, deeds: [...deeds, { deed, atMicros, nodes }] })
+  open({ atMicros: atMicros + 1, actions: [...actions, { action, atMicros, nodes }] })
 }
 
 export function goTo(atMicros) {
@@ -56,7 +56,7 @@ export function goTo(atMicros) {
   show()
 }
 
-/** So many events on; a step forward is shown as it happens, unless nothing shall move. */
+/** Moves by a number of events. A step forward is animated unless the user prefers reduced motion. */
 export function step(by, isCalm) {
   const frame = playback.frame(Math.max(0, playback.frameAt(address.atMicros) + by))
   if (!frame) return
@@ -71,7 +71,7 @@ export function togglePlaying(next = !isPlaying) {
   show()
 }
 
-/** `passedMs` of the visitor's time went by; `speed` is that of the run. */
+/** Advances playback by `passedMs` of real time at `speed`. */
 export function tick(passedMs, speed) {
   if (goal !== undefined) {
     const atMicros = glided(address.atMicros, goal, passedMs)
@@ -85,7 +85,7 @@ export function tick(passedMs, speed) {
   show()
 }
 
-/** For another language or another size of the page. */
+/** Redraws after a change of language or page size. */
 export function showAll() {
   shown = {}
   showRun({ address, scene, plan })

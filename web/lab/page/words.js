@@ -9,7 +9,7 @@ export function words() {
   return WORDS[language]
 }
 
-export function speak(next) {
+export function setLanguage(next) {
   language = next
   try {
     localStorage.setItem(KEPT, next)
@@ -18,7 +18,7 @@ export function speak(next) {
   }
 }
 
-/** What is written in the page itself; `data-name` is for those who do not see the sign on a control. */
+/** Translates the static page. `data-name` gives icon buttons their accessible names. */
 export function translatePage() {
   document.documentElement.lang = language
   document.title = `${words().title} · fenbu`

@@ -11,14 +11,14 @@ import {
   type TransactionId,
 } from '../../atomic-commit/index.ts'
 import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
-import type { AnyMessage, Site, SiteHost } from './site.ts'
+import type { AnyMessage, Driver, DriverHost } from './driver.ts'
 
 /** Drives a coordinator, and plays an application that commits each transaction as soon as it has begun. */
-export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutput<AnyMessage> {
+export class CoordinatorDriver implements Driver<CoordinatorRecord>, CoordinatorOutput<AnyMessage> {
   readonly id: NodeId
   readonly counts: readonly number[] = []
   readonly #core: Coordinator<AnyMessage>
-  readonly #host: SiteHost<CoordinatorRecord>
+  readonly #host: DriverHost<CoordinatorRecord>
   readonly #invariants: CommitInvariants
   readonly #rolledBackOneIn: number
   /** Decision writes that the last agent will roll back. The core's fingerprint already determines them. */
@@ -33,7 +33,7 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
   constructor(
     id: NodeId,
     core: Coordinator<AnyMessage>,
-    host: SiteHost<CoordinatorRecord>,
+    host: DriverHost<CoordinatorRecord>,
     invariants: CommitInvariants,
     rolledBackOneIn: number = Number.POSITIVE_INFINITY,
   ) {
@@ -44,8 +44,8 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
     this.#invariants = invariants
   }
 
-  clone(host: SiteHost<CoordinatorRecord>, invariants: CommitInvariants): CoordinatorSite {
-    const copy = new CoordinatorSite(this.id, this.#core.clone(), host, invariants, this.#rolledBackOneIn)
+  clone(host: DriverHost<CoordinatorRecord>, invariants: CommitInvariants): CoordinatorDriver {
+    const copy = new CoordinatorDriver(this.id, this.#core.clone(), host, invariants, this.#rolledBackOneIn)
     copy.#doomed = this.#doomed
     for (const [request, branches] of this.#asked) copy.#asked.set(request, branches)
     for (const [transaction, request] of this.#requests) copy.#requests.set(transaction, request)
@@ -115,7 +115,7 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
 
   begun(request: RequestId, transaction: TransactionId): void {
     if (!this.#host.reaches()) return
-    this.#host.tell(`begins ${transaction}`)
+    this.#host.trace(`begins ${transaction}`)
     const branches = this.#asked.get(request)!
     this.#asked.delete(request)
     this.#requests.set(transaction, request)
@@ -125,14 +125,14 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
 
   rejected(request: RequestId, reason: string): void {
     if (!this.#host.reaches()) return
-    this.#host.tell(`rejects a transaction: ${reason}`)
+    this.#host.trace(`rejects a transaction: ${reason}`)
     this.#asked.delete(request)
     this.#host.answer(request, { type: 'aborted', reason })
   }
 
   outcome(transaction: TransactionId, end: TransactionEnd): void {
     if (!this.#host.reaches()) return
-    this.#host.tell(`reports ${transaction} ${end.type}${end.type === 'committed' ? '' : `: ${end.reason}`}`)
+    this.#host.trace(`reports ${transaction} ${end.type}${end.type === 'committed' ? '' : `: ${end.reason}`}`)
     this.#invariants.ended(this.id, transaction, end)
     const request = this.#requests.get(transaction)
     this.#requests.delete(transaction)
@@ -140,11 +140,11 @@ export class CoordinatorSite implements Site<CoordinatorRecord>, CoordinatorOutp
   }
 
   dropped(reason: string): void {
-    this.#host.tell(`ignores it: ${reason}`)
+    this.#host.trace(`ignores it: ${reason}`)
   }
 
   trace(event: string): void {
-    this.#host.tell(event)
+    this.#host.trace(event)
   }
 
   #step(input: CoordinatorInput<AnyMessage>): void {

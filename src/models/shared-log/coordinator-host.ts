@@ -12,13 +12,13 @@ import type { Outcome } from '../../base/index.ts'
 import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
 import type { Host } from '../../sim/index.ts'
 import { COORDINATOR_TIMES } from '../atomic-commit/commit-cluster.ts'
-import { CoordinatorSite } from '../atomic-commit/coordinator-site.ts'
-import { OUTCOMES } from '../atomic-commit/simulated-site.ts'
-import type { AnyMessage, SiteHost } from '../atomic-commit/site.ts'
+import { CoordinatorDriver } from '../atomic-commit/coordinator-driver.ts'
+import type { AnyMessage, DriverHost } from '../atomic-commit/driver.ts'
+import { OUTCOMES } from '../atomic-commit/simulated-host.ts'
 import { COORDINATOR } from './coordinator-id.ts'
 
 /** The node's services for its coordinator. */
-export interface OfficeDoor {
+export interface CoordinatorServices {
   post(from: NodeId, to: NodeId, message: AnyMessage): void
   /** Proposes an entry through the current leader. `index` is 0 if it was refused. */
   propose(data: Uint8Array, ended: (outcome: Outcome, index: number) => void): void
@@ -36,29 +36,29 @@ interface Write extends CommitWrite<CoordinatorRecord> {
  * Hosts a coordinator whose records are in a shared log. It stops as soon as a write is refused or indeterminate; its
  * successor recovers from the log.
  */
-export class OfficeHost implements SiteHost<CoordinatorRecord> {
+export class CoordinatorHost implements DriverHost<CoordinatorRecord> {
   readonly #host: Host
-  readonly #door: OfficeDoor
+  readonly #services: CoordinatorServices
   readonly #invariants: CommitInvariants
-  readonly #site: CoordinatorSite
+  readonly #site: CoordinatorDriver
   /** Pending writes, in order. */
   readonly #writes: Write[] = []
   #epoch = 0
-  isOver = false
+  isFinished = false
 
   constructor(
     host: Host,
-    door: OfficeDoor,
+    services: CoordinatorServices,
     invariants: CommitInvariants,
     records: readonly CoordinatorRecord[],
   ) {
     this.#host = host
-    this.#door = door
+    this.#services = services
     this.#invariants = invariants
     for (const record of records) invariants.decided(COORDINATOR, record)
-    if (records.some(({ type }) => type === 'commit')) door.saw('decision taken over')
+    if (records.some(({ type }) => type === 'commit')) services.saw('decision taken over')
     const core = twoPhaseCommit.coordinator({ id: COORDINATOR, records, options: COORDINATOR_TIMES })
-    this.#site = new CoordinatorSite(COORDINATOR, core, this, invariants)
+    this.#site = new CoordinatorDriver(COORDINATOR, core, this, invariants)
     this.#site.tick()
   }
 
@@ -84,7 +84,7 @@ export class OfficeHost implements SiteHost<CoordinatorRecord> {
   }
 
   send(to: NodeId, message: AnyMessage): void {
-    this.#door.post(COORDINATOR, to, message)
+    this.#services.post(COORDINATOR, to, message)
   }
 
   sendAfter(id: WriteId, to: NodeId, message: AnyMessage): void {
@@ -98,7 +98,7 @@ export class OfficeHost implements SiteHost<CoordinatorRecord> {
     const write: Write = { id, records, forced, end: undefined, held: [] }
     this.#writes.push(write)
     const data = encodeDecisionEntry({ coordinator: COORDINATOR, epoch: this.#epoch, records })
-    this.#door.propose(data, (outcome, index) => this.#proposed(write, outcome, index > 0))
+    this.#services.propose(data, (outcome, index) => this.#proposed(write, outcome, index > 0))
   }
 
   /** Used only by participants. */
@@ -112,23 +112,23 @@ export class OfficeHost implements SiteHost<CoordinatorRecord> {
     return this.#host.reaches()
   }
 
-  tell(): void {}
+  trace(): void {}
 
   /**
    * Reports writes in order. After an indeterminate write, the coordinator must not learn that a later one was refused.
    */
   #proposed(write: Write, outcome: Outcome, isTaken: boolean): void {
     write.end = outcome !== 'executed' ? 'lost' : isTaken ? 'recorded' : 'refused'
-    while (!this.isOver && this.#writes[0]?.end === 'recorded') this.#written(this.#writes.shift()!)
+    while (!this.isFinished && this.#writes[0]?.end === 'recorded') this.#written(this.#writes.shift()!)
     const [next] = this.#writes
-    if (this.isOver || !next?.end) return
+    if (this.isFinished || !next?.end) return
     // The messages that wait for this write are never sent.
-    this.isOver = true
+    this.isFinished = true
     if (next.end === 'refused') this.#refused(next)
   }
 
   #refused({ id, records }: Write): void {
-    if (records.some(({ type }) => type === 'commit')) this.#door.saw('late decision refused')
+    if (records.some(({ type }) => type === 'commit')) this.#services.saw('late decision refused')
     this.#site.refused(id)
   }
 

@@ -4,17 +4,17 @@ import type { CommitTypes } from '../atomic-commit/commit-model.ts'
 import type { CommitNode } from '../atomic-commit/commit-node.ts'
 
 /** The displayed state of a coordinator or participant. */
-export interface CommitLook {
+export interface CommitView {
   readonly isUp: boolean
   /** Its log records, oldest first. */
-  readonly records: readonly RecordLook[]
+  readonly records: readonly RecordView[]
   /** Stock count of the transferred item. */
   readonly count: number
   /** True while a transaction holds its lock. */
   readonly isLocked: boolean
 }
 
-export interface RecordLook {
+export interface RecordView {
   readonly side: CommitUnit['side']
   readonly type: CommitUnit['records'][number]['type']
   /** Whether it would be there after a crash. */
@@ -24,9 +24,9 @@ export interface RecordLook {
 /** The item that the scenes transfer. */
 export const ITEM = 0
 
-export function lookAtCommit({ core, disk, pendingWrites }: LiveNode<CommitTypes>): CommitLook {
+export function commitView({ core, disk, pendingWrites }: LiveNode<CommitTypes>): CommitView {
   const node = core as CommitNode | undefined
-  const looks = (units: readonly CommitUnit[], isDurable: boolean): RecordLook[] =>
+  const views = (units: readonly CommitUnit[], isDurable: boolean): RecordView[] =>
     units.flatMap(({ side, records }) => records.map(({ type }) => ({ side, type, isDurable })))
   const written: readonly CommitUnit[] = [
     { side: 'coordinator', records: disk.coordinator },
@@ -34,7 +34,7 @@ export function lookAtCommit({ core, disk, pendingWrites }: LiveNode<CommitTypes
   ]
   return {
     isUp: node !== undefined,
-    records: [...looks(written, true), ...looks(pendingWrites, false)],
+    records: [...views(written, true), ...views(pendingWrites, false)],
     count: (node?.counts ?? disk.counts)[ITEM]!,
     isLocked: node !== undefined && node.participant.stock.lockedBy.length > 0,
   }

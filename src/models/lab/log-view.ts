@@ -5,17 +5,17 @@ import type { LogTypes } from '../replicated-log/log-types.ts'
 import type { MapCommand } from '../replicated-log/map-machine.ts'
 
 /** The displayed state of a node of a replicated log. */
-export interface LogLook {
+export interface LogView {
   readonly role: LogStatus['role'] | 'down'
   /** Its current term; 0 while it is down. */
   readonly epoch: number
   readonly commitIndex: number
   /** Entries up to here are in the snapshot. */
   readonly snapshotIndex: number
-  readonly entries: readonly EntryLook[]
+  readonly entries: readonly EntryView[]
 }
 
-export interface EntryLook {
+export interface EntryView {
   readonly index: number
   readonly epoch: number
   /** The client's value; empty for the protocol's own entries. */
@@ -25,7 +25,7 @@ export interface EntryLook {
 }
 
 /** The log including pending writes, with each entry marked as durable or not. */
-export function lookAtLog<M extends Message>({ core, disk, pendingWrites }: LiveNode<LogTypes<M>>): LogLook {
+export function logView<M extends Message>({ core, disk, pendingWrites }: LiveNode<LogTypes<M>>): LogView {
   const wanted = disk.copy()
   for (const unit of pendingWrites) wanted.write(unit)
   const status = (core as LogNode<M, CopiedLog<M>> | undefined)?.log.status()

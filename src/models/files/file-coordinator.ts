@@ -12,16 +12,16 @@ import {
 import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
 import { COORDINATOR_TIMES } from '../atomic-commit/commit-cluster.ts'
 import { type Answer, FileTransaction, type Work } from './file-transaction.ts'
-import type { Life } from './life.ts'
+import type { Lifetime } from './lifetime.ts'
 import type { OpenFile } from './open-file.ts'
 import { withDecision } from './tables.ts'
 
 const NO_WORK = new Uint8Array(0)
 
 /** Connects the production coordinator core to the production file participants. */
-export class FileOffice implements CoordinatorOutput<TwoPhaseMessage> {
+export class FileCoordinator implements CoordinatorOutput<TwoPhaseMessage> {
   readonly #name: string
-  readonly #life: Life
+  readonly #lifetime: Lifetime
   readonly #files: readonly OpenFile[]
   readonly #log: OpenFile
   readonly #core: Coordinator<TwoPhaseMessage>
@@ -34,9 +34,9 @@ export class FileOffice implements CoordinatorOutput<TwoPhaseMessage> {
   #lastWritten = 0
 
   /** The caller must have synced `log`. */
-  constructor(name: string, life: Life, files: readonly OpenFile[], log: OpenFile) {
+  constructor(name: string, lifetime: Lifetime, files: readonly OpenFile[], log: OpenFile) {
     this.#name = name
-    this.#life = life
+    this.#lifetime = lifetime
     this.#files = files
     this.#log = log
     const records = log.committed.tables.decisions
@@ -56,16 +56,16 @@ export class FileOffice implements CoordinatorOutput<TwoPhaseMessage> {
   tick(): void {
     this.#step({ type: 'tick', nowMs: this.#nowMs })
     this.#files.forEach(({ committed }, file) => {
-      const transaction = committed.promise?.gid as TransactionId | undefined
+      const transaction = committed.prepared?.gid as TransactionId | undefined
       if (transaction?.startsWith(this.#name))
-        this.#hear(file, { type: 'inquire', transaction, incarnation: 1 })
+        this.#receive(file, { type: 'inquire', transaction, incarnation: 1 })
     })
   }
 
   persist({ id, records, forced }: CommitWrite<CoordinatorRecord>): void {
     const log = this.#log
     const write = () => log.update((tables) => records.reduce(withDecision, tables))
-    const reject = (): void => this.#life.die()
+    const reject = (): void => this.#lifetime.die()
     if (forced) log.participant.change(write, { resolve: () => this.#written(id), reject })
     else log.participant.retryWhileBusy(write, { resolve() {}, reject })
   }
@@ -84,7 +84,7 @@ export class FileOffice implements CoordinatorOutput<TwoPhaseMessage> {
 
   begun(request: RequestId, transaction: TransactionId): void {
     const work = this.#works[request]!
-    const begun = new FileTransaction(transaction, work, this.#life, this.#files)
+    const begun = new FileTransaction(transaction, work, this.#lifetime, this.#files)
     this.#begun.set(transaction, begun)
     begun.perform((isDone) => {
       const branches = work.files.map((file) => ({
@@ -113,7 +113,7 @@ export class FileOffice implements CoordinatorOutput<TwoPhaseMessage> {
   trace(): void {}
 
   get #nowMs(): number {
-    return this.#life.machine.host.monotonicMs
+    return this.#lifetime.machine.host.monotonicMs
   }
 
   /** Applies a decision to a file. On a failure the coordinator sends it again. */
@@ -126,8 +126,8 @@ export class FileOffice implements CoordinatorOutput<TwoPhaseMessage> {
     }
     participant.complete(gid, decision, {
       resolve: (wasThere) => {
-        if (wasThere && !begun) this.#life.saw(`${decision} by recovery`)
-        if (!wasThere && decision === 'commit') this.#life.saw('commit told again')
+        if (wasThere && !begun) this.#lifetime.saw(`${decision} by recovery`)
+        if (!wasThere && decision === 'commit') this.#lifetime.saw('commit resent')
         leave()
         participant.syncDecision(decision, { resolve: kept, reject: leave })
       },
@@ -140,15 +140,15 @@ export class FileOffice implements CoordinatorOutput<TwoPhaseMessage> {
     this.#lastWritten = id
     this.#held = []
     this.#step({ type: 'written', id })
-    for (const letter of held) this.sendAfter(...letter)
+    for (const envelope of held) this.sendAfter(...envelope)
   }
 
   #answered(file: number, transaction: TransactionId, type: Answer): void {
-    if (type === 'yes' || type === 'acknowledge') this.#hear(file, { type, transaction, claim: 'durable' })
-    else this.#hear(file, { type, transaction })
+    if (type === 'yes' || type === 'acknowledge') this.#receive(file, { type, transaction, claim: 'durable' })
+    else this.#receive(file, { type, transaction })
   }
 
-  #hear(file: number, message: TwoPhaseMessage): void {
+  #receive(file: number, message: TwoPhaseMessage): void {
     this.#step({ type: 'message', from: String(file) as NodeId, nowMs: this.#nowMs, message })
   }
 

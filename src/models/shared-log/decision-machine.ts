@@ -18,7 +18,7 @@ export class DecisionMachine implements LogMachine {
   }
 
   /** The entry that fences the current coordinator. */
-  get vacancy(): Uint8Array {
+  get fenceEntry(): Uint8Array {
     return this.#decisions.fenceEntry(COORDINATOR)
   }
 

@@ -4,7 +4,7 @@ import type { LogDisk } from '../replicated-log/log-disk.ts'
 import type { LogUnit } from '../replicated-log/log-types.ts'
 
 /** The durable state of one node: its replica of the shared log and its participant's records. */
-export class OfficeDisk implements ModelDisk<LogUnit | CommitUnit> {
+export class SharedLogDisk implements ModelDisk<LogUnit | CommitUnit> {
   readonly log: LogDisk
   readonly own: CommitDisk
 
@@ -18,7 +18,7 @@ export class OfficeDisk implements ModelDisk<LogUnit | CommitUnit> {
     else this.log.write(unit)
   }
 
-  copy(): OfficeDisk {
-    return new OfficeDisk(this.log.copy(), this.own.copy())
+  copy(): SharedLogDisk {
+    return new SharedLogDisk(this.log.copy(), this.own.copy())
   }
 }

@@ -1,28 +1,28 @@
 import type { Fault, Plan } from '../../sim/index.ts'
 
 /** An action of the lab's user at one instant of a run. */
-export interface Interference {
-  readonly deed: Deed
+export interface UserAction {
+  readonly action: UserActionKind
   readonly atMicros: number
   /** One node, or the two ends of a link. */
   readonly nodes: readonly number[]
 }
 
-export type Deed = 'crash' | 'start' | 'cut' | 'join' | 'ask'
+export type UserActionKind = 'crash' | 'start' | 'cut' | 'join' | 'ask'
 
 /**
  * Adds a user action to a plan. The run is unchanged up to that time, because random decisions depend only on the time.
  * `operation` is used for `ask`. Every fault ends by `healedMs`.
  */
-export function interfered(
+export function withAction(
   plan: Plan,
-  { deed, atMicros, nodes }: Interference,
+  { action, atMicros, nodes }: UserAction,
   operation: unknown,
   healedMs: number,
 ): Plan {
   const atMs = atMicros / 1000
   const forMs = Math.max(0, healedMs - atMs)
-  switch (deed) {
+  switch (action) {
     case 'crash':
       return withFault(plan, { kind: 'crash', atMs, forMs, nodes })
     case 'cut':

@@ -13,7 +13,7 @@ import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
 export type AnyMessage = TwoPhaseMessage | ThreePhaseMessage
 
 /** A core with its host logic: a coordinator with its application, or a participant with its data. */
-export interface Site<Record> {
+export interface Driver<Record> {
   tick(): void
   receive(from: NodeId, message: AnyMessage): void
   written(id: WriteId): void
@@ -28,12 +28,12 @@ export interface Site<Record> {
   /** The stock counts to write together with these records. */
   countsWith(write: CommitWrite<Record>): readonly number[]
   /** An independent copy, taken between two steps. */
-  clone(host: SiteHost<Record>, invariants: CommitInvariants): Site<Record>
+  clone(host: DriverHost<Record>, invariants: CommitInvariants): Driver<Record>
   fingerprint(): string
 }
 
 /** The environment of a driver. It may crash between any two calls. */
-export interface SiteHost<Record> {
+export interface DriverHost<Record> {
   readonly nowMs: number
   send(to: NodeId, message: AnyMessage): void
   sendAfter(write: WriteId, to: NodeId, message: AnyMessage): void
@@ -45,5 +45,5 @@ export interface SiteHost<Record> {
   /** A crash point before every other visible effect; false if the node has crashed. */
   reaches(): boolean
   /** Adds a line to the trace. */
-  tell(event: string): void
+  trace(event: string): void
 }

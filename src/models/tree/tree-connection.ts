@@ -18,7 +18,7 @@ import type { TreeNode } from './tree-node.ts'
 import type { TreeOperation } from './tree-types.ts'
 
 /** Time without an answer after which a client reconnects. */
-const PATIENCE_MS = 1_500
+const TIMEOUT_MS = 1_500
 const utf8 = new TextEncoder()
 const text = new TextDecoder()
 const NO_DATA = new Uint8Array(0)
@@ -35,14 +35,14 @@ interface Asked {
  * One ZooKeeper connection of a client. It checks that the server never goes back in time, shows a change before its
  * watch event, or expires a session that it has just answered.
  */
-export class Visit implements PacketListener {
+export class TreeConnection implements PacketListener {
   readonly node: TreeNode
   readonly #client: TreeClient
   readonly #answer: Answer
   readonly #link: TreeLink
   readonly #row: Row
   readonly #helloMs: number
-  #isWelcome = false
+  #hasSession = false
   /** Operations that wait for the session. */
   #later: (readonly [request: number, operation: TreeOperation])[] = []
   readonly #asked: Asked[] = []
@@ -71,14 +71,14 @@ export class Visit implements PacketListener {
     )
   }
 
-  get isOver(): boolean {
-    return this.#link.isOver
+  get isFinished(): boolean {
+    return this.#link.isFinished
   }
 
   /** True if the oldest request has timed out. */
   get isIgnored(): boolean {
-    const sinceMs = this.#isWelcome ? this.#asked[0]?.sentMs : this.#helloMs
-    return sinceMs !== undefined && this.#client.watch.nowMs - sinceMs > PATIENCE_MS
+    const sinceMs = this.#hasSession ? this.#asked[0]?.sentMs : this.#helloMs
+    return sinceMs !== undefined && this.#client.watch.nowMs - sinceMs > TIMEOUT_MS
   }
 
   hangUp(): void {
@@ -86,7 +86,7 @@ export class Visit implements PacketListener {
   }
 
   ask(request: number, operation: TreeOperation): void {
-    if (this.#isWelcome) this.#do(request, operation)
+    if (this.#hasSession) this.#do(request, operation)
     else this.#later.push([request, operation])
   }
 
@@ -94,8 +94,8 @@ export class Visit implements PacketListener {
     // The client has moved, or the node crashed before sending this.
     if (!this.#client.isAt(this) || !this.node.reaches()) return
     const packet = new ByteReader(bytes, start, end)
-    if (this.#isWelcome) this.#heard(packet)
-    else this.#welcomed(packet)
+    if (this.#hasSession) this.#received(packet)
+    else this.#connected(packet)
   }
 
   closed(): void {
@@ -105,7 +105,7 @@ export class Visit implements PacketListener {
     for (const { ended } of this.#asked.splice(0)) ended(undefined, NOTHING)
   }
 
-  #welcomed(packet: ByteReader): void {
+  #connected(packet: ByteReader): void {
     const client = this.#client
     const { watch } = client
     const { timeoutMs, sessionId, password } = readConnectResponse(packet)
@@ -120,7 +120,7 @@ export class Visit implements PacketListener {
     if (!isNew) watch.saw('session moved')
     Object.assign(client, { id: sessionId, password, grantedMs: timeoutMs })
     client.leaseEndsMs = Math.max(client.leaseEndsMs, this.#helloMs + timeoutMs)
-    this.#isWelcome = true
+    this.#hasSession = true
     if (isNew) this.#create(`${LIVE}/${sessionId}`, CREATE_FLAGS.EPHEMERAL, () => undefined)
     for (const [request, operation] of this.#later.splice(0)) this.#do(request, operation)
   }
@@ -188,9 +188,9 @@ export class Visit implements PacketListener {
 
   #extendRow(request: number | undefined): void {
     const row = this.#row
-    const place = ++row.asked
-    this.#create(`${ROWS}/${row.name}-${place}`, CREATE_FLAGS.PERSISTENT, (error) => {
-      if (error === ERROR_CODE.OK) row.answered = place
+    const position = ++row.asked
+    this.#create(`${ROWS}/${row.name}-${position}`, CREATE_FLAGS.PERSISTENT, (error) => {
+      if (error === ERROR_CODE.OK) row.answered = position
       if (request !== undefined) this.#answer(request, error === ERROR_CODE.OK ? 'executed' : 'unknown')
     })
   }
@@ -222,7 +222,7 @@ export class Visit implements PacketListener {
     this.#link.send(writer.view())
   }
 
-  #heard(packet: ByteReader): void {
+  #received(packet: ByteReader): void {
     const { watch } = this.#client
     const [xid, zxid, error] = [packet.int32(), packet.int64(), packet.int32()]
     if (xid === RESERVED_XID.NOTIFICATION) {

@@ -3,7 +3,7 @@ import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
 import type { Host } from '../../sim/index.ts'
 import type { CommitUnit } from './commit-disk.ts'
 import type { CommitTypes } from './commit-model.ts'
-import type { AnyMessage, Site, SiteHost } from './site.ts'
+import type { AnyMessage, Driver, DriverHost } from './driver.ts'
 
 export const SIDES = ['coordinator', 'participant'] as const
 export type Side = (typeof SIDES)[number]
@@ -19,11 +19,11 @@ export function idOf(side: Side, node: number): NodeId {
 }
 
 /** Connects a driver to the simulator. Both roles of a node share one disk, with separate write numbers. */
-export class SimulatedSite<Record extends CommitUnit['records'][number]> implements SiteHost<Record> {
+export class SimulatedHost<Record extends CommitUnit['records'][number]> implements DriverHost<Record> {
   readonly #host: Host<CommitTypes>
   readonly #side: Side
   readonly #id: NodeId
-  #site: Site<Record> | undefined
+  #driver: Driver<Record> | undefined
 
   constructor(host: Host<CommitTypes>, side: Side) {
     this.#host = host
@@ -32,9 +32,9 @@ export class SimulatedSite<Record extends CommitUnit['records'][number]> impleme
   }
 
   /** Attaches the driver. */
-  runs<Runs extends Site<Record>>(site: Runs): Runs {
-    this.#site = site
-    return site
+  runs<Runs extends Driver<Record>>(driver: Runs): Runs {
+    this.#driver = driver
+    return driver
   }
 
   get nowMs(): number {
@@ -46,19 +46,19 @@ export class SimulatedSite<Record extends CommitUnit['records'][number]> impleme
   }
 
   sendAfter(write: WriteId, to: NodeId, message: AnyMessage): void {
-    const letter = { type: message.type, from: this.#id, to, message }
-    this.#host.sendAfter(this.#numberOf(write), nodeOf(to), letter)
+    const envelope = { type: message.type, from: this.#id, to, message }
+    this.#host.sendAfter(this.#numberOf(write), nodeOf(to), envelope)
   }
 
   persist(write: CommitWrite<Record>): void {
     const { id, records } = write
-    const counts = this.#site!.countsWith(write)
+    const counts = this.#driver!.countsWith(write)
     this.#host.persist(this.#numberOf(id), { side: this.#side, records, counts } as CommitUnit)
   }
 
   work(transaction: TransactionId): void {
     const takesMs = (this.#host.seed + transaction.length * 7) % WORK_MS
-    this.#host.after(takesMs, () => this.#site?.vote?.(transaction))
+    this.#host.after(takesMs, () => this.#driver?.vote?.(transaction))
   }
 
   answer(request: RequestId, { type }: TransactionEnd): void {
@@ -69,7 +69,7 @@ export class SimulatedSite<Record extends CommitUnit['records'][number]> impleme
     return this.#host.reaches()
   }
 
-  tell(): void {}
+  trace(): void {}
 
   #numberOf(write: WriteId): number {
     return 2 * write + SIDES.indexOf(this.#side)

@@ -9,15 +9,15 @@ import type {
   TransactionId,
 } from '../../atomic-commit/index.ts'
 import type { NodeId, WriteId } from '../../consensus/index.ts'
-import type { AnyMessage, Site, SiteHost } from './site.ts'
+import type { AnyMessage, Driver, DriverHost } from './driver.ts'
 import type { Stock } from './stock.ts'
 
 /** Drives a participant, with a stock as its data. */
-export class ParticipantSite implements Site<ParticipantRecord>, ParticipantOutput<AnyMessage> {
+export class ParticipantDriver implements Driver<ParticipantRecord>, ParticipantOutput<AnyMessage> {
   readonly id: NodeId
   readonly #core: Participant<AnyMessage>
   readonly stock: Stock
-  readonly #host: SiteHost<ParticipantRecord>
+  readonly #host: DriverHost<ParticipantRecord>
   readonly #invariants: CommitInvariants
   readonly #work = new Map<TransactionId, Uint8Array>()
   /** Cached fingerprint; most drivers do not change between two states. */
@@ -29,7 +29,7 @@ export class ParticipantSite implements Site<ParticipantRecord>, ParticipantOutp
     id: NodeId,
     core: Participant<AnyMessage>,
     stock: Stock,
-    host: SiteHost<ParticipantRecord>,
+    host: DriverHost<ParticipantRecord>,
     invariants: CommitInvariants,
   ) {
     this.id = id
@@ -39,8 +39,8 @@ export class ParticipantSite implements Site<ParticipantRecord>, ParticipantOutp
     this.#invariants = invariants
   }
 
-  clone(host: SiteHost<ParticipantRecord>, invariants: CommitInvariants): ParticipantSite {
-    const copy = new ParticipantSite(this.id, this.#core.clone(), this.stock.clone(), host, invariants)
+  clone(host: DriverHost<ParticipantRecord>, invariants: CommitInvariants): ParticipantDriver {
+    const copy = new ParticipantDriver(this.id, this.#core.clone(), this.stock.clone(), host, invariants)
     for (const [transaction, work] of this.#work) copy.#work.set(transaction, work)
     return copy
   }
@@ -110,7 +110,7 @@ export class ParticipantSite implements Site<ParticipantRecord>, ParticipantOutp
 
   applyDecision(transaction: TransactionId, decision: Decision, payload: Uint8Array): void {
     if (!this.#host.reaches()) return
-    this.#host.tell(decision === 'commit' ? `redoes ${transaction}` : `undoes ${transaction}`)
+    this.#host.trace(decision === 'commit' ? `redoes ${transaction}` : `undoes ${transaction}`)
     this.#invariants.applied(this.id, transaction, decision)
     this.stock.apply(payload)
     this.#inputs.push({ type: 'applied', transaction })
@@ -118,17 +118,17 @@ export class ParticipantSite implements Site<ParticipantRecord>, ParticipantOutp
 
   releaseLocks(transaction: TransactionId): void {
     if (!this.#host.reaches()) return
-    this.#host.tell(`unlocks ${transaction}`)
+    this.#host.trace(`unlocks ${transaction}`)
     this.#invariants.released(this.id, transaction)
     this.stock.release(transaction)
   }
 
   dropped(reason: string): void {
-    this.#host.tell(`ignores it: ${reason}`)
+    this.#host.trace(`ignores it: ${reason}`)
   }
 
   trace(event: string): void {
-    this.#host.tell(event)
+    this.#host.trace(event)
   }
 
   #step(input: ParticipantInput<AnyMessage>): void {

@@ -8,18 +8,18 @@ import type { LogMachine } from '../replicated-log/log-machine.ts'
 const OPTIONS = resolveBrokerOptions()
 
 /** The broker core as the state machine of a replicated log. */
-export class BrokerSite implements LogMachine {
+export class BrokerLogMachine implements LogMachine {
   /** True if the broker has asked for a tick. */
   isDue = false
-  readonly #door: EntryLog
+  readonly #adapter: EntryLog
   readonly #seed: number
   /** Created lazily, since a node usually starts by restoring a state. */
   #broker: Broker | undefined
   #machine: BrokerMachine | undefined
   #starts = 0
 
-  constructor(door: EntryLog, seed: number) {
-    this.#door = door
+  constructor(adapter: EntryLog, seed: number) {
+    this.#adapter = adapter
     this.#seed = seed
   }
 
@@ -53,8 +53,8 @@ export class BrokerSite implements LogMachine {
     return undefined
   }
 
-  copy(): BrokerSite {
-    const copy = new BrokerSite(this.#door, this.#seed)
+  copy(): BrokerLogMachine {
+    const copy = new BrokerLogMachine(this.#adapter, this.#seed)
     copy.restore(this.state)
     return copy
   }
@@ -66,7 +66,7 @@ export class BrokerSite implements LogMachine {
 
   #newBroker(): Broker {
     const world = {
-      log: this.#door,
+      log: this.#adapter,
       pages: NO_PAGES,
       random: seededRandom(`${this.#seed} ${this.#starts++}`),
       soon: () => {

@@ -5,7 +5,7 @@ import type { BarrierTypes, Commit } from './barrier-types.ts'
 const MARKS = ['action', 'confirm', 'cancel', 'handled', 'message', 'other message']
 
 /** The committed barrier rows of one database. */
-export class MarkTable implements ModelDisk<BarrierTypes['unit']> {
+export class BarrierTable implements ModelDisk<BarrierTypes['unit']> {
   /** Creation time by row, oldest first. */
   readonly #madeMs: Map<number, number>
   readonly #committed: (commit: Commit) => void
@@ -27,8 +27,8 @@ export class MarkTable implements ModelDisk<BarrierTypes['unit']> {
     }
   }
 
-  copy(): MarkTable {
-    return new MarkTable(this.#committed, new Map(this.#madeMs))
+  copy(): BarrierTable {
+    return new BarrierTable(this.#committed, new Map(this.#madeMs))
   }
 
   #sweep(beforeMs: number): void {

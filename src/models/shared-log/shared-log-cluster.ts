@@ -3,25 +3,25 @@ import type { Cluster, Host, Run } from '../../sim/index.ts'
 import { checkStock, DOUBT_MS } from '../atomic-commit/commit-cluster.ts'
 import { CommitDisk } from '../atomic-commit/commit-disk.ts'
 import type { CommitTypes } from '../atomic-commit/commit-model.ts'
-import { ParticipantSite } from '../atomic-commit/participant-site.ts'
-import { idOf, SimulatedSite } from '../atomic-commit/simulated-site.ts'
+import { ParticipantDriver } from '../atomic-commit/participant-driver.ts'
+import { idOf, SimulatedHost } from '../atomic-commit/simulated-host.ts'
 import { INITIAL_COUNT, Stock } from '../atomic-commit/stock.ts'
 import { branchesOf, ITEMS } from '../atomic-commit/transfer.ts'
 import { RaftCluster, type RaftTypes } from '../raft/raft-cluster.ts'
-import { OfficeDisk } from './office-disk.ts'
-import { OfficeNode } from './office-node.ts'
-import type { OfficeTypes } from './office-types.ts'
+import { SharedLogDisk } from './shared-log-disk.ts'
+import { SharedLogNode } from './shared-log-node.ts'
+import type { SharedLogTypes } from './shared-log-types.ts'
 
 /** One run. It checks Raft's invariants for the shared log, and those of atomic commit across coordinator changes. */
-export class OfficeCluster implements Cluster<OfficeTypes> {
-  readonly #run: Run<OfficeTypes>
+export class SharedLogCluster implements Cluster<SharedLogTypes> {
+  readonly #run: Run<SharedLogTypes>
   readonly #group: RaftCluster
   readonly #invariants: CommitInvariants
-  readonly #nodes: OfficeNode[] = []
+  readonly #nodes: SharedLogNode[] = []
   /** Counts the starts of each node. */
   readonly #incarnations: number[]
 
-  constructor(run: Run<OfficeTypes>) {
+  constructor(run: Run<SharedLogTypes>) {
     const participants = Array.from({ length: run.nodes }, (_, node) => idOf('participant', node))
     this.#run = run
     this.#group = new RaftCluster(run as Run as Run<RaftTypes>)
@@ -29,15 +29,15 @@ export class OfficeCluster implements Cluster<OfficeTypes> {
     this.#incarnations = participants.map(() => 0)
   }
 
-  emptyDisk(): OfficeDisk {
-    return new OfficeDisk(this.#group.emptyDisk(), new CommitDisk(Array(ITEMS).fill(INITIAL_COUNT)))
+  emptyDisk(): SharedLogDisk {
+    return new SharedLogDisk(this.#group.emptyDisk(), new CommitDisk(Array(ITEMS).fill(INITIAL_COUNT)))
   }
 
-  start(host: Host<OfficeTypes>, disk: OfficeDisk): OfficeNode {
+  start(host: Host<SharedLogTypes>, disk: SharedLogDisk): SharedLogNode {
     const { node } = host
     const run = this.#run
     this.#incarnations[node]!++
-    this.#nodes[node] = new OfficeNode(host, {
+    this.#nodes[node] = new SharedLogNode(host, {
       nodes: run.nodes,
       invariants: this.#invariants,
       startLog: (hostOfLog, machine) => this.#group.start(hostOfLog, disk.log, machine),
@@ -64,7 +64,7 @@ export class OfficeCluster implements Cluster<OfficeTypes> {
     checkStock(this.#run, this.#nodes)
   }
 
-  #startParticipant(host: Host<CommitTypes>, disk: CommitDisk): ParticipantSite {
+  #startParticipant(host: Host<CommitTypes>, disk: CommitDisk): ParticipantDriver {
     const id = idOf('participant', host.node)
     const note = (records: readonly ParticipantRecord[]): void => {
       for (const record of records) this.#invariants.prepared(id, record)
@@ -79,8 +79,8 @@ export class OfficeCluster implements Cluster<OfficeTypes> {
       records: disk.participant,
       options: { doubtMs: DOUBT_MS },
     })
-    const site = new SimulatedSite<ParticipantRecord>(host, 'participant')
+    const site = new SimulatedHost<ParticipantRecord>(host, 'participant')
     const stock = Stock.recovered(disk.counts, disk.participant)
-    return site.runs(new ParticipantSite(id, core, stock, site, this.#invariants))
+    return site.runs(new ParticipantDriver(id, core, stock, site, this.#invariants))
   }
 }

@@ -10,12 +10,12 @@ import {
   type PaxosOutput,
   type PaxosWrite,
 } from '../../../src/consensus/paxos/index.ts'
-import type { Process, Role, Site } from '../../by-hand/process.ts'
+import type { Driver, Process, Role } from '../../by-hand/process.ts'
 
 type PaxosProcess = Process<PaxosMessage, PaxosWrite>
 
 /** A node of Paxos, by hand. Values are short texts. */
-export class PaxosSite implements Site<PaxosMessage, PaxosWrite>, PaxosOutput {
+export class PaxosDriver implements Driver<PaxosMessage, PaxosWrite>, PaxosOutput {
   readonly core: Paxos
   readonly #process: PaxosProcess
   readonly #invariants: PaxosInvariants
@@ -56,15 +56,15 @@ export class PaxosSite implements Site<PaxosMessage, PaxosWrite>, PaxosOutput {
   }
 
   proposalEnded(_id: RequestId, value: Uint8Array): void {
-    this.#process.tell(`answers its client: ${textOf(value)}`)
+    this.#process.trace(`answers its client: ${textOf(value)}`)
   }
 
   dropped(reason: string): void {
-    this.#process.tell(`ignores it: ${reason}`)
+    this.#process.trace(`ignores it: ${reason}`)
   }
 
   trace(event: string): void {
-    this.#process.tell(event)
+    this.#process.trace(event)
   }
 
   get #now(): Instant {
@@ -77,7 +77,7 @@ export class PaxosSite implements Site<PaxosMessage, PaxosWrite>, PaxosOutput {
     this.core.step(input, this)
     if (before || !this.core.chosen) return
     this.#invariants.learned(this.#process.id, this.core.chosen)
-    this.#process.tell(`knows that it is ${textOf(this.core.chosen)}`)
+    this.#process.trace(`knows that it is ${textOf(this.core.chosen)}`)
   }
 }
 
@@ -90,7 +90,7 @@ export function paxosRole(
     run(process) {
       const seed = nodes.indexOf(process.id) + 1
       const setup = { id: process.id, nodes, seed, options }
-      return new PaxosSite(process, new Paxos(setup, process.writes.at(-1)?.state), invariants)
+      return new PaxosDriver(process, new Paxos(setup, process.writes.at(-1)?.state), invariants)
     },
     stored: (node, { state }) => invariants.wrote(node, state),
     shown: ({ state: { promised, accepted } }) => [

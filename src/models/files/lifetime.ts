@@ -1,9 +1,9 @@
 import type { Timer, Timers } from '../../base/index.ts'
-import type { Trouble } from './files-types.ts'
+import type { ProcessFault } from './files-types.ts'
 import type { Machine } from './machine.ts'
 
 /** The lifetime of one process. It may be killed before any statement; its later calls then have no effect. */
-export class Life implements Timers {
+export class Lifetime implements Timers {
   readonly machine: Machine
   isDead = false
   /** The next sync of any file fails. */
@@ -20,11 +20,11 @@ export class Life implements Timers {
     return this.machine.run.nowMs < this.#frozenUntilMs
   }
 
-  get hasRoom(): boolean {
+  get hasSpace(): boolean {
     return this.machine.run.nowMs >= this.#fullUntilMs
   }
 
-  suffer({ kind, amount }: Trouble): void {
+  inject({ kind, amount }: ProcessFault): void {
     const { run, host } = this.machine
     const forMs = 10 * amount
     if (kind === 'kill') this.#statementsLeft = amount
