@@ -24,7 +24,6 @@ async function busyApp(options: Parameters<typeof connect>[1]) {
   const app = await connect(server.url, options)
   onTestFinished(() => app.close())
   const [hold, calling, handling] = [gate(), gate(), gate()]
-  const stock = app.service<Stock>('stock', { timeoutMs: 60_000 })
   const useEverything = async (): Promise<number> => {
     await hold.opened
     const lease = await app.lock('stock', { timeoutMs: 60_000 })
@@ -40,6 +39,7 @@ async function busyApp(options: Parameters<typeof connect>[1]) {
       return useEverything()
     },
   })
+  const stock = app.service<Stock>('stock', { timeoutMs: 60_000 })
   const orders = app.queue<number>('orders')
   await Promise.all([0, 1, 2, 3].map((n) => orders.send(n)))
   const results: unknown[] = []
