@@ -12,7 +12,7 @@ const blocks = pages()
   .flatMap((page) => codeBlocks(page))
 const programs = blocks.filter(({ language }) => language === 'ts' || language === 'js')
 /** A translated program does what the first one does. */
-const isTold = (i: number): boolean =>
+const isRepeated = (i: number): boolean =>
   programs.findIndex(({ code }) => withoutComments(code) === withoutComments(programs[i]!.code)) < i
 /** What a page says that a program prints: the text right behind it. */
 const outputOf = (program: CodeBlock): string | undefined => {
@@ -48,7 +48,7 @@ describe('every program in the documentation', () => {
   // Those of README.md run in test/packaging, from the package as others install it.
   const run = programs
     .map((block, i) => ({ title: name(block), i }))
-    .filter(({ i }) => !isTold(i) && programs[i]!.page !== 'README.md')
+    .filter(({ i }) => !isRepeated(i) && programs[i]!.page !== 'README.md')
   // However busy the machine is: the programs have a time limit of their own.
   it('runs to its end', { timeout: 150_000 }, () => {
     // What they write lies in the folder that goes with them.
@@ -83,7 +83,7 @@ describe('every command in the documentation', () => {
     const options = words.slice(named).filter((word) => /^--\w/.test(word))
     const unknown = (help: string): string[] => options.filter((option) => !help.includes(` ${option} `))
     if (program === 'npm' && first === 'run') expect(Object.keys(scripts)).toContain(second)
-    else if (program === 'npm' && first === 'start') expect(unknown(SHOP_HELP)).toEqual([])
+    else if (first === 'start' || first === 'demo') expect(unknown(SHOP_HELP)).toEqual([])
     else if (program === 'npm') expect(['ci', 'i', 'init', 'install', 'test']).toContain(first)
     else if (program === 'fenbu') {
       const help = await fenbu(...words.slice(1, named), '--help')

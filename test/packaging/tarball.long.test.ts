@@ -33,8 +33,9 @@ const manifest = JSON.parse(readFileSync('package.json', 'utf8')) as {
   scripts: Record<string, string>
   dependencies: Record<string, string>
 }
+/** The entry points that need no optional peer. */
 const entryPoints = Object.keys(manifest.exports)
-  .filter((path) => path !== './package.json')
+  .filter((path) => path !== './package.json' && path !== './dal')
   .map((path) => path.replace(/^\./, 'fenbu'))
 const programs = codeBlocks('README.md').filter(({ language }) => language === 'ts')
 
@@ -119,6 +120,13 @@ describe('the package, installed into an empty project', () => {
     })
   })
 
+  it('loads fenbu/dal once Kysely is installed', () => {
+    symlinkSync(resolve('node_modules/kysely'), join(project, 'node_modules/kysely'))
+    onTestFinished(() => unlinkSync(join(project, 'node_modules/kysely')))
+    const program = "console.log(typeof (await import('fenbu/dal')).sharded)"
+    expect(run('node', ['--input-type=module', '--eval', program], project).trim()).toBe('function')
+  })
+
   const surroundings: readonly [string, readonly string[]][] = [
     ['lib es2022 alone', ['--lib', 'es2022', '--types', '']],
     ['the DOM', ['--lib', 'es2022,dom', '--types', '']],
@@ -172,8 +180,8 @@ describe('the package, installed into an empty project', () => {
       programs.map((_, at) => `built/readme-${at}.js`),
       project,
     )
-    const told = programs.map(({ line }, at) => ({ line, ...outcomes[at]! }))
-    expect(told.filter(({ stdout, stderr }) => stdout === '' || stderr !== '')).toEqual([])
+    const results = programs.map(({ line }, at) => ({ line, ...outcomes[at]! }))
+    expect(results.filter(({ stdout, stderr }) => stdout === '' || stderr !== '')).toEqual([])
   })
 
   const fenbu = (...args: string[]) => attempt('node_modules/.bin/fenbu', args, project)
