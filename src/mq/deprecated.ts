@@ -1,0 +1,5 @@
+// Internals that a release exported. They stay importable, but are not part of the documented API.
+export {
+  /** @deprecated Internal. */
+  mqClientError,
+} from './client/errors.ts'
