@@ -1,4 +1,4 @@
-// Ten million messages wait in a durable queue: the broker's memory, and what the consumers of another queue notice.
+// Ten million messages wait in a durable queue: the broker's memory, and the effect on the consumers of another queue.
 import { table } from './harness/page.js'
 import { median, rounded } from './harness/statistics.js'
 import { peakResidentBytes, residentBytes, startFenbu } from './mq/brokers.js'
@@ -14,7 +14,7 @@ const BODY_BYTES = 100
 const PER_WRITE = 50
 /** Messages that are not confirmed yet, or not acknowledged. */
 const WINDOW = 20_000
-/** Memory is looked at so often while the queue fills. */
+/** Sampling rate of the memory while the queue fills. */
 const STEPS = 5
 const FLOW = { bytes: BODY_BYTES, acknowledges: 50, isDurable: true }
 

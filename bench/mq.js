@@ -10,7 +10,7 @@ export const help = '--only fenbu   without RabbitMQ'
 const FULL = { rounds: 5, roundMs: 1_500, warmUpMs: 1_500, backlog: 1_000_000, idle: 1_000, idleMs: 5_000 }
 const QUICK = { rounds: 1, roundMs: 200, warmUpMs: 100, backlog: 20_000, idle: 50, idleMs: 100 }
 const PER_WRITE = 50
-/** Messages that may be on their way: published and not delivered, or not confirmed. */
+/** Maximum number of messages in flight: published but not yet delivered or confirmed. */
 const WINDOW = { transient: 20_000, durable: 2_000 }
 const PACE = { perSecond: 5_000, everyMs: 2 }
 
@@ -83,7 +83,7 @@ function compared(found, summary) {
   return Object.fromEntries(Object.entries(found).map(([name, one]) => [name, summary(one)]))
 }
 
-/** Deliveries per second, and what the broker's processor does for one. */
+/** Deliveries per second, and the broker's CPU time per delivery. */
 export async function runFlow(broker, { bytes, acknowledges, isDurable = false, queues: copies = 1 }, forMs) {
   const [publishing, consuming] = [await RawClient.open(broker.port), await RawClient.open(broker.port)]
   const queues = Array.from({ length: copies }, (_, at) => `bench-${performance.now()}-${at}`)
@@ -120,7 +120,7 @@ export async function runFlow(broker, { bytes, acknowledges, isDurable = false, 
   return { rate, us }
 }
 
-/** Memory that a connection with one channel takes while nothing happens on it, and what the broker does meanwhile. */
+/** Memory per idle connection with one channel, and the broker's load meanwhile. */
 async function measureIdle(brokers, { idle, idleMs }, log) {
   const found = {}
   for (const broker of brokers) {
@@ -138,7 +138,7 @@ async function measureIdle(brokers, { idle, idleMs }, log) {
   return found
 }
 
-/** From the write of a message to its arrival, at an even pace. */
+/** Latency from publish to delivery, at a constant rate. */
 async function measureLatency(brokers, { rounds, roundMs }, log) {
   const found = Object.fromEntries(brokers.map((broker) => [broker.name, { p50: [], p99: [] }]))
   for (let round = 0; round < rounds; round++)
@@ -171,7 +171,7 @@ async function measureLatency(brokers, { rounds, roundMs }, log) {
   return compared(found, ({ p50, p99 }) => ({ p50Ms: rounded(median(p50)), p99Ms: rounded(median(p99)) }))
 }
 
-/** Fills a durable queue with persistent messages, looks at the memory, and empties it again. */
+/** Fills a durable queue with persistent messages, measures the memory, and empties it again. */
 async function measureBacklogs(brokers, { backlog: count }, log) {
   const results = {}
   for (const broker of brokers) {

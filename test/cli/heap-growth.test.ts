@@ -22,7 +22,7 @@ console.log(JSON.stringify({ small, large, smallAgain: hasRoom() }))`
 
 test.each([
   ['while the heap is small; a large one is left to V8', [], true],
-  ['only where nobody has said how much', ['--heap-growing-percent=50'], false],
+  ['only if the flag is not set already', ['--heap-growing-percent=50'], false],
 ])('the collector gets room %s', async (_, flags, isGiven) => {
   const args = [...flags, '--expose-gc', '--input-type=module', '--eval', PROGRAM]
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args)

@@ -12,7 +12,7 @@ import {
   writeMethod,
 } from '../../src/mq/core/index.ts'
 
-/** Names that meet: so that methods drawn at random find what others made. */
+/** A small set of names, so that random methods refer to each other's objects. */
 const NAMES = [
   '',
   'a',
@@ -100,7 +100,7 @@ function anyMethodOf(names: readonly MethodName[]): fc.Arbitrary<AnyMethod> {
 
 export const anyMethod: fc.Arbitrary<AnyMethod> = anyMethodOf(Object.keys(METHODS) as MethodName[])
 
-/** What a client may send on a channel, without the flags that no broker has: those end the connection. */
+/** Methods that a client may send on a channel, without unimplemented flags, which would close the connection. */
 export const channelMethod: fc.Arbitrary<AnyMethod> = anyMethodOf(
   (Object.keys(METHODS) as MethodName[]).filter(
     (name) =>

@@ -4,14 +4,14 @@ import { encodeMethod } from './arbitraries.ts'
 import { type Channel, type Client, table } from './client.ts'
 
 export interface Attack {
-  /** The reply code that names it. */
+  /** The expected reply code. */
   readonly code: number
-  /** RabbitMQ does not name it, names it differently, or does not mind. */
+  /** RabbitMQ sends no reply code or another one, or accepts the input. */
   readonly isOurs?: boolean
   run(client: Client, channel: Channel): void
 }
 
-/** What a peer does that reads the specification to break it. */
+/** Protocol violations that a client can commit. */
 export const ATTACKS: Readonly<Record<string, Attack>> = {
   'a frame that does not end where it says': {
     code: 501,
@@ -121,7 +121,7 @@ export const ATTACKS: Readonly<Record<string, Attack>> = {
   },
 }
 
-/** Begins a message, with this class and weight, flags of its properties, and these. */
+/** Starts a message with this class id and weight, property flags and properties. */
 function begun(head: readonly number[], flags: number, properties: readonly number[]): Attack['run'] {
   return (client, channel) => {
     channel.send('basic.publish')

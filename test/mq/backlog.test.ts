@@ -6,7 +6,7 @@ import { setMessageHead, uint32 } from '../../src/mq/core/message.ts'
 import { effort } from '../effort.ts'
 import { MemoryPages } from './memory-pages.ts'
 
-/** A record that a backlog can hold: its number stands in its body. */
+/** Returns a record whose body is its number. */
 function record(number: number, bytes: number): Uint8Array {
   const record = new Uint8Array(Math.max(16, bytes))
   setMessageHead(record, 0, record.length, 0, 0, 0)
@@ -26,12 +26,12 @@ function append(backlog: Backlog, number: number, bytes = 40, sharing?: Sharing)
   backlog.append(message, 0, message.length, 0, sharing)
 }
 
-/** The number in the body of the message that is taken; undefined if none is ready. */
+/** Takes a message and returns its number, or undefined if none is ready. */
 function take(backlog: Backlog, pages: MemoryPages, memory: PageMemory): number | undefined {
   while (!backlog.peek()) {
     if (backlog.ready === 0) return undefined
     memory.trim()
-    if (pages.isIdle) throw new Error('a message is ready, and nobody fetches it')
+    if (pages.isIdle) throw new Error('a message is ready, but no read is in flight')
     pages.run()
   }
   backlog.take()
@@ -39,7 +39,7 @@ function take(backlog: Backlog, pages: MemoryPages, memory: PageMemory): number 
 }
 
 describe('a backlog', () => {
-  it('gives messages in their order, and those that came back in their old place', () => {
+  it('yields messages in order, and requeued ones at their original position', () => {
     const { backlog, pages, memory } = open(1_000_000)
     for (let n = 1; n <= 5; n++) append(backlog, n)
     expect([
@@ -81,7 +81,7 @@ describe('a backlog', () => {
     expect([backlog.ready, backlog.unsettled, pages.files.size]).toEqual([0, 0, 0])
   })
 
-  it('does what a sorted list would, whatever is appended, taken, returned, settled, written and restored', () => {
+  it('behaves like a sorted list under append, take, requeue, settle, eviction and restore', () => {
     const step = fc.oneof(
       { weight: 5, arbitrary: fc.record({ type: fc.constant('append'), value: fc.nat(40_000) }) },
       { weight: 4, arbitrary: fc.record({ type: fc.constant('take'), value: fc.constant(0) }) },
@@ -126,7 +126,7 @@ describe('a backlog', () => {
             mostTaken = next - 1
             ready = []
           } else if (type === 'foreign') {
-            // Settled by an entry of the log, without ever having been taken here.
+            // Settled by a log entry without having been taken here.
             const fresh = ready.filter((number) => number > mostTaken)
             const number = fresh[value % fresh.length]
             if (number === undefined) continue

@@ -27,7 +27,7 @@ if (realRabbitMqInstalled) {
     afterAll(() => broker.stop())
 
     it.each(Object.entries(ATTACKS).filter(([, { isOurs }]) => !isOurs))(
-      'by %s loses its connection, with the code that ours gives it',
+      'by %s loses its connection, with the same reply code as on fenbu',
       async (_what, { code: replyCode, run }) => {
         const client = await Client.open(broker.port)
         const closed = client.control.next('connection.close')

@@ -11,7 +11,7 @@ import { describeRestarts } from './behaviour/restarts.ts'
 import { Scene } from './behaviour/scene.ts'
 import type { TestBroker } from './embedded-broker.ts'
 
-/** What any broker that speaks AMQP 0-9-1 as RabbitMQ does it does for its clients. */
+/** The contract suite that both fenbu's broker and RabbitMQ must pass. */
 export function describeBehaviour(
   name: string,
   startBroker: () => Promise<TestBroker>,

@@ -1,5 +1,5 @@
 // A message broker as a process of its own: `node broker-process.mjs <folder> [port]` prints its port and serves until it is
-// killed, or until whoever started it is gone. Runs what `tsc -b` built.
+// killed, or until its parent exits. Runs what `tsc -b` built.
 import { startServer } from '../../dist/server/index.js'
 
 const [folder, port = '0'] = process.argv.slice(2)

@@ -20,7 +20,7 @@ describe('dead letters', () => {
     expect(await channel.count('dead')).toBe(count)
   })
 
-  it('of a refused message do not take its own place in another queue', async () => {
+  it("of a rejected message do not use up that message's capacity in another queue", async () => {
     const channel = await (await new MemoryBroker().connect()).channel()
     const small = table({ 'x-max-length': 1, 'x-overflow': 'reject-publish' })
     const full = table({ ...TO_DEAD, 'x-max-length': 0, 'x-overflow': 'reject-publish-dlx' })
@@ -30,7 +30,7 @@ describe('dead letters', () => {
     expect(await channel.count('dead')).toBe(1)
   })
 
-  it('of a transaction may be more than an entry of the log takes', async () => {
+  it('of a transaction may exceed one log entry', async () => {
     const broker = new MemoryBroker()
     const channel = await (await broker.connect()).channel()
     await channel.call('queue.declare', { queue: 'dead', durable: true })
@@ -69,7 +69,7 @@ describe('a broker whose disk is slow', () => {
     expect(seen.sort()).toEqual(['confirmed', 'declared', 'delivered'])
   })
 
-  it('answers what looks into a queue only when earlier messages are in it', async () => {
+  it('answers a read of a queue only after earlier messages are in it', async () => {
     const broker = new MemoryBroker()
     const channel = await (await broker.connect()).channel()
     await channel.call('queue.declare', { queue: 'q', durable: true })
@@ -82,7 +82,7 @@ describe('a broker whose disk is slow', () => {
     expect((await got)?.body).toBe('x')
   })
 
-  it('stops reading from publishers when too much waits, and goes on later', async () => {
+  it('stops reading from publishers when too much is unsynced, and resumes later', async () => {
     const broker = new MemoryBroker({ publishBufferBytes: 10_000 })
     const channel = await (await broker.connect()).channel()
     await channel.call('queue.declare', { queue: 'q', durable: true })
@@ -96,7 +96,7 @@ describe('a broker whose disk is slow', () => {
 })
 
 describe('a broker whose memory is full', () => {
-  it('blocks publishers until messages have left for the disk', async () => {
+  it('blocks publishers until pages are written to disk', async () => {
     const broker = new MemoryBroker({ memoryBytes: 2 ** 19 })
     const client = await broker.connect()
     const channel = await client.channel()
@@ -113,7 +113,7 @@ describe('a broker whose memory is full', () => {
 })
 
 describe('a broker whose log is gone', () => {
-  it('refuses what its log does not take', async () => {
+  it('nacks messages that its log rejects', async () => {
     const broker = new MemoryBroker()
     const client = await broker.connect()
     const [channel, other] = [await client.channel(), await client.channel()]
@@ -128,7 +128,7 @@ describe('a broker whose log is gone', () => {
 })
 
 describe('a broker that stops', () => {
-  it('confirms what it took before it closes a connection', async () => {
+  it('confirms the accepted messages before it closes a connection', async () => {
     const broker = new MemoryBroker()
     const link = broker.link()
     const client = await broker.connect(link)
@@ -139,7 +139,7 @@ describe('a broker that stops', () => {
     channel.publish('', 'q', 'x', PERSISTENT)
     link.shutDown()
     await turns()
-    expect(link.isOver).toBe(false)
+    expect(link.isClosed).toBe(false)
     broker.isDiskHeld = false
     broker.run()
     expect(await channel.next('basic.ack')).toMatchObject({ deliveryTag: 1 })
@@ -148,7 +148,7 @@ describe('a broker that stops', () => {
 })
 
 describe('a broker whose disk is full', () => {
-  it('tells publishers why they wait, and when they need no longer', async () => {
+  it('sends connection.blocked with the reason, and later connection.unblocked', async () => {
     const broker = new MemoryBroker()
     const client = await broker.connect()
     const channel = await client.channel()
@@ -164,7 +164,7 @@ describe('a broker whose disk is full', () => {
 })
 
 describe('a broker that was killed', () => {
-  it('has every confirmed message, marked as perhaps delivered, and none that was acknowledged', async () => {
+  it('has every confirmed message, marked as redelivered, and none that was acknowledged', async () => {
     const broker = new MemoryBroker()
     const channel = await (await broker.connect()).channel()
     await channel.call('queue.declare', {
@@ -230,8 +230,8 @@ describe('a broker that was killed', () => {
   })
 })
 
-describe('a broker that was stopped in order', () => {
-  it('does not mark what nobody was handed, until it is killed in its turn', async () => {
+describe('a broker that was shut down cleanly', () => {
+  it('does not mark undelivered messages as redelivered, until it is killed', async () => {
     const broker = new MemoryBroker()
     const channel = await (await broker.connect()).channel()
     await channel.call('queue.declare', { queue: 'q', durable: true })
@@ -250,7 +250,7 @@ describe('a broker that was stopped in order', () => {
 })
 
 describe('a queue of many messages', () => {
-  it('lets others have their turn while they expire', async () => {
+  it('does not starve other work while they expire', async () => {
     const broker = new MemoryBroker()
     const channel = await (await broker.connect()).channel()
     await channel.call('queue.declare', { queue: 'q', arguments: table({ 'x-message-ttl': 10 }) })
@@ -264,8 +264,8 @@ describe('a queue of many messages', () => {
   })
 })
 
-describe('a message that may not wait for long', () => {
-  it('is gone in time also behind another one that somebody fetches', async () => {
+describe('a message with a short TTL', () => {
+  it('expires on time after basic.get has taken the message before it', async () => {
     const broker = new MemoryBroker()
     const channel = await (await broker.connect()).channel()
     await channel.call('queue.declare', { queue: 'q' })
@@ -280,7 +280,7 @@ describe('a message that may not wait for long', () => {
 })
 
 describe('a message that expires behind one of a higher priority', () => {
-  it('waits for its turn to go, as with RabbitMQ, and gives the broker nothing to do until then', async () => {
+  it('expires only at the head, as in RabbitMQ, and causes no ticks until then', async () => {
     const broker = new MemoryBroker()
     const channel = await (await broker.connect()).channel()
     await channel.call('queue.declare', { queue: 'q', arguments: table({ 'x-max-priority': 1 }) })
@@ -292,8 +292,8 @@ describe('a message that expires behind one of a higher priority', () => {
   })
 })
 
-describe('a message that may not wait', () => {
-  it('reaches a consumer that is there, however long the disk takes, and is gone if there is none', async () => {
+describe('a message with a TTL of 0', () => {
+  it('reaches a waiting consumer, however slow the disk is, and expires if there is none', async () => {
     const broker = new MemoryBroker()
     const channel = await (await broker.connect()).channel()
     for (const queue of ['q', 'nobody']) await channel.call('queue.declare', { queue, durable: true })
@@ -309,12 +309,12 @@ describe('a message that may not wait', () => {
 })
 
 describe('a message that expires behind another', () => {
-  it('goes where dead letters go as soon as that one was got', async () => {
+  it('is dead-lettered as soon as that one is fetched', async () => {
     const broker = new MemoryBroker()
     const channel = await (await broker.connect()).channel()
     await channel.call('queue.declare', { queue: 'dead' })
-    const letters = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'dead' }
-    await channel.call('queue.declare', { queue: 'q', arguments: table(letters) })
+    const deadLetterArgs = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'dead' }
+    await channel.call('queue.declare', { queue: 'q', arguments: table(deadLetterArgs) })
     channel.publish('', 'q', 'first')
     channel.publish('', 'q', 'second', { expiration: '10' })
     broker.pass(20)
@@ -325,7 +325,7 @@ describe('a message that expires behind another', () => {
 })
 
 describe('a consumer', () => {
-  it('that does not read gets no more than its connection holds', async () => {
+  it('that does not read gets no more than its write buffer holds', async () => {
     const broker = new MemoryBroker()
     const link = broker.link()
     const channel = await (await broker.connect(link)).channel()
@@ -351,13 +351,13 @@ describe('a consumer', () => {
       if (body === 'taken') slow.send('basic.ack', { deliveryTag: 1 })
       broker.pass(900)
     }
-    expect(slow.isOver).toBe(false)
+    expect(slow.isClosed).toBe(false)
     broker.pass(1000)
     await expect(slow.next('basic.ack')).rejects.toMatchObject({ replyCode: 406, closes: 'channel' })
     expect(await other.get('q')).toMatchObject({ body: 'forgotten', fields: { redelivered: true } })
   })
 
-  it('that fails with a message as often as the limit says sees it no more', async () => {
+  it('that requeues a message up to the delivery limit does not receive it again', async () => {
     const broker = new MemoryBroker()
     const channel = await (await broker.connect()).channel()
     await channel.call('queue.declare', { queue: 'dead' })
@@ -375,7 +375,7 @@ describe('a consumer', () => {
   })
 })
 
-/** Long enough for all promises that can go on by themselves. */
+/** Waits until all pending promise callbacks have run. */
 async function turns(): Promise<void> {
   for (let i = 0; i < 20; i++) await new Promise((resolve) => setImmediate(resolve))
 }

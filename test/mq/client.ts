@@ -25,7 +25,7 @@ import {
 } from '../../src/mq/core/index.ts'
 import { writeTable } from '../../src/mq/core/wire/field-table.ts'
 
-/** What a broker said when it closed a channel or a connection. */
+/** The reply with which a broker closed a channel or a connection. */
 class ClosedError extends Error {
   readonly replyCode: number
   readonly closes: 'channel' | 'connection'
@@ -51,13 +51,13 @@ export function table(values: Readonly<Record<string, FieldValue>>): FieldTable 
 
 type Given<Name extends MethodName> = Partial<MethodFields<Name>>
 
-/** The way to a broker: a socket, or a broker in memory. */
+/** The transport to a broker: a socket, or an in-memory link. */
 export interface Transport {
   write(bytes: Uint8Array): void
   /** Ends it; `gone` resolves. */
   destroy(): void
   readonly gone: Promise<unknown>
-  /** Told what arrives. */
+  /** Called with the received bytes. */
   onData: (chunk: Uint8Array) => void
 }
 
@@ -67,7 +67,7 @@ export interface ClientOptions {
   readonly virtualHost?: string
   readonly mechanism?: 'PLAIN' | 'AMQPLAIN' | 'EXTERNAL' | 'ANONYMOUS'
   readonly tls?: ConnectionOptions
-  /** What the client says that it takes. */
+  /** The frame size that the client negotiates. */
   readonly frameBytesMax?: number
   readonly clientProperties?: Readonly<Record<string, FieldValue>>
   /** Default: the broker's limit. */
@@ -76,9 +76,9 @@ export interface ClientOptions {
   readonly heartbeatSeconds?: number
 }
 
-/** A connection of a test: it does what it is told, also what no honest client does. */
+/** A raw AMQP test client, which can also violate the protocol. */
 export class Client {
-  /** What the broker says of itself. */
+  /** The server properties from `connection.start`. */
   serverProperties: FieldTable = EMPTY_TABLE
   readonly #transport: Transport
   readonly #channels = new Map<number, Channel>()
@@ -169,7 +169,7 @@ export class Client {
     this.endAll(new Error('the connection is closed'))
   }
 
-  /** The broker closed the connection: nobody waits on any channel any more. */
+  /** Rejects all pending calls after the broker has closed the connection. */
   endAll(error: Error): void {
     for (const channel of this.#channels.values()) channel.end(error)
   }
@@ -189,7 +189,7 @@ export class Client {
 
 const text = new TextEncoder()
 
-/** What AMQPLAIN sends: a table without its length. */
+/** Encodes the AMQPLAIN response: a table without its length. */
 function bareTable(user: string, password: string): Uint8Array {
   const writer = new ByteWriter()
   writeTable(writer, table({ LOGIN: user, PASSWORD: password }))
@@ -232,11 +232,11 @@ export class Channel {
     this.number = number
   }
 
-  get isOver(): boolean {
+  get isClosed(): boolean {
     return this.#closed !== undefined
   }
 
-  /** Takes the tag of one of the messages that came and that nobody asked for; undefined if there is none. */
+  /** Removes one of the buffered messages and returns its delivery tag, if there is any. */
   takeTag(index: number): number | undefined {
     const messages = this.#arrived.filter((item): item is Message => 'body' in item)
     const message = messages[index % messages.length]
@@ -269,14 +269,14 @@ export class Channel {
     return (await this.#take((item) => 'body' in item, false)) as unknown as Message
   }
 
-  /** Waits for the next confirm, and says which it is. */
+  /** Waits for the next confirm and returns it. */
   async confirmed(): Promise<string> {
     const isConfirm = (item: AnyMethod | Message): boolean =>
       !('body' in item) && (item.name === 'basic.ack' || item.name === 'basic.nack')
     return ((await this.#take(isConfirm, false)) as AnyMethod).name
   }
 
-  /** The messages that came and that nobody asked for. */
+  /** The received messages that the test has not read yet. */
   takeMessages(): Message[] {
     const messages = this.#arrived.filter((item): item is Message => 'body' in item)
     for (const message of messages) this.#arrived.splice(this.#arrived.indexOf(message), 1)
@@ -318,7 +318,7 @@ export class Channel {
     this.#client.write(writer.take())
   }
 
-  /** How many messages wait in a queue. */
+  /** Returns the number of ready messages in a queue. */
   async count(queue: string): Promise<number> {
     const { messageCount } = await this.call('queue.declare', { queue, passive: true })
     return messageCount
@@ -343,7 +343,7 @@ export class Channel {
     }
   }
 
-  /** Nothing comes any more. */
+  /** Ends the channel's input. */
   end(error: Error): void {
     this.#closed ??= error
     for (const { reject } of this.#waiting.splice(0)) reject(this.#closed)

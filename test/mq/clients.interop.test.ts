@@ -38,7 +38,7 @@ const PROGRAMS: readonly {
   },
 ]
 
-/** What is used here of amqplib. */
+/** The subset of amqplib's API that is used here. */
 interface Amqplib {
   connect(url: string): Promise<AmqplibConnection>
 }
@@ -57,7 +57,7 @@ interface AmqplibChannel {
   ack(message: AmqplibMessage): void
 }
 
-/** Of @cloudamqp/amqp-client. */
+/** The subset of @cloudamqp/amqp-client. */
 interface CloudAmqpClient {
   readonly AMQPClient: new (url: string) => { connect(): Promise<CloudAmqpConnection> }
 }
@@ -76,7 +76,7 @@ interface CloudAmqpChannel {
   ): Promise<unknown>
 }
 
-/** And of rabbitmq-client. */
+/** The subset of rabbitmq-client. */
 interface RabbitMqClient {
   readonly Connection: new (
     url: string,
@@ -95,7 +95,7 @@ interface RabbitMqClient {
   }
 }
 
-describe('clients that others wrote for RabbitMQ', () => {
+describe('third-party RabbitMQ clients', () => {
   let broker: EmbeddedBroker
   let url: string
 

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { expect, it } from 'vitest'
 import { Deadlines } from '../../src/mq/core/deadlines.ts'
 
-it('gives what is due in its order, each once, at the latest time that it was given, and nothing that was taken back', () => {
+it('yields due subjects in order, each once at its latest deadline, and no cancelled ones', () => {
   const step = fc.tuple(fc.nat(12), fc.oneof(fc.nat(50), fc.constant(Number.POSITIVE_INFINITY)))
   const property = fc.property(fc.array(step, { maxLength: 60 }), fc.nat(50), (steps, nowMs) => {
     const deadlines = new Deadlines<number>()

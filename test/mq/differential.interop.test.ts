@@ -41,7 +41,7 @@ const messageProperties: fc.Arbitrary<MessageProperties> = fc.record(
   { requiredKeys: [] },
 )
 
-/** One thing that a client does; what came of it as text. */
+/** One client operation, which returns its result as text. */
 interface Step {
   readonly [fc.toStringMethod]: () => string
   readonly run: (client: Session) => Promise<string>
@@ -136,16 +136,16 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
 class Session {
   readonly #port: number
   readonly #hasSlowQueues: boolean
-  /** Those that there are. */
+  /** The exchanges that exist. */
   readonly queues: Set<string> = new Set()
-  /** Between exchanges, most of which nobody can delete. */
+  /** Exchange-to-exchange bindings. Most of these exchanges cannot be deleted. */
   readonly bindings: { source: string; destination: string; routingKey: string }[] = []
   #client!: Client
   #watcher: Channel | undefined
   channel!: Channel
   #tags: number[] = []
 
-  /** `hasSlowQueues`: they hear of dead letters and of what was given back after the client was answered. */
+  /** `hasSlowQueues`: queues receive dead letters and requeues only after the client has its reply. */
   constructor(port: number, hasSlowQueues: boolean) {
     this.#port = port
     this.#hasSlowQueues = hasSlowQueues
@@ -230,7 +230,7 @@ class Session {
     await this.#settle()
   }
 
-  /** Errors of what has no answer come before that of what has one. */
+  /** Errors of asynchronous methods arrive before that of a later synchronous one. */
   async #settle(): Promise<void> {
     await this.channel.call('basic.qos')
     if (this.#watcher === undefined) return
@@ -243,7 +243,7 @@ class Session {
   }
 }
 
-/** A channel that has the one message that it may have: its consumers get nothing. */
+/** A channel that has used up its prefetch of one, so that its consumers receive nothing. */
 async function fullChannel(client: Client): Promise<Channel> {
   const channel = await client.channel()
   const { queue: own } = await channel.call('queue.declare', { exclusive: true })
@@ -254,7 +254,7 @@ async function fullChannel(client: Client): Promise<Channel> {
   return channel
 }
 
-/** What a client sees of a message, without what differs by nature: times and tags. */
+/** Describes a message without the fields that always differ: times and tags. */
 function shown({ body, fields, properties: { headers, ...properties } }: Message): unknown {
   const { deliveryTag: _tag, consumerTag: _consumer, ...rest } = fields
   return { body, rest, properties, headers: headers && plain(headers) }

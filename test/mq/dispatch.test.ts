@@ -22,7 +22,7 @@ it('alternates between the channels of a connection whose write buffer is the bo
   expect(channels.map((channel) => channel.takeMessages().length)).toEqual([3, 3])
 })
 
-it('applies a length limit before a request, also if that takes several turns and pages on disk', async () => {
+it('applies a length limit before a request, also if that takes several ticks and pages on disk', async () => {
   const broker = new MemoryBroker({ memoryBytes: 2 ** 16 })
   const client = await broker.connect()
   const channel = await client.channel()

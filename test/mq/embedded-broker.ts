@@ -6,7 +6,7 @@ import { Listener, type ListenerOptions, nodeClock, nodeRandom, nodeTimers } fro
 import { MqServer, type MqServerOptions } from '../../src/mq/server/index.ts'
 import { WriteAheadLog } from '../../src/storage/index.ts'
 
-/** A broker for the behaviour that all brokers share. */
+/** A broker under test, for the shared contract suite. */
 export interface TestBroker {
   readonly port: number
   /** Stops it; the data stays. */

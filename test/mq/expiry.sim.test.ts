@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import { table } from './client.ts'
 import { SimulatedServer } from './simulated-server.ts'
 
-it('a queue has its whole time left when the connection of a consumer breaks that was silent for long', async () => {
+it('x-expires counts from the disconnect of a consumer that was idle for long', async () => {
   const server = new SimulatedServer('expiry')
   await server.start()
   const pass = (ms: number) => server.until(new Promise<void>((resolve) => server.time.after(ms, resolve)))

@@ -4,22 +4,22 @@ import { SimulatedServer } from './simulated-server.ts'
 const PERSISTENT = { deliveryMode: 2 } as const
 const BODY_BYTES = 8_000
 
-it('a broker whose disk is full holds publishers, serves consumers, and goes on when there is room, with all that it confirmed', async () => {
+it('a broker whose disk is full blocks publishers, serves consumers, and resumes without losing confirmed messages', async () => {
   const server = new SimulatedServer('full disk', { capacityBytes: 8 * 2 ** 20 })
   await server.start()
   const [publishing, consuming] = [await server.connect(), await server.connect()]
   const channel = await server.until(publishing.channel())
   await server.until(channel.call('queue.declare', { queue: 'q', durable: true }))
   await server.until(channel.call('confirm.select'))
-  const [told, seen] = [{ isBlocked: false, isFree: false }, [] as number[]]
+  const [observed, seen] = [{ isBlocked: false, isFree: false }, [] as number[]]
   void publishing.control.next('connection.blocked').then(() => {
-    told.isBlocked = true
+    observed.isBlocked = true
   })
   void publishing.control.next('connection.unblocked').then(() => {
-    told.isFree = true
+    observed.isFree = true
   })
   let published = 0
-  while (!told.isBlocked) {
+  while (!observed.isBlocked) {
     for (let i = 0; i < 10; i++)
       channel.publish('', 'q', `${published++} `.padEnd(BODY_BYTES, '.'), PERSISTENT)
     await server.until(passed(server, 5))
@@ -37,7 +37,7 @@ it('a broker whose disk is full holds publishers, serves consumers, and goes on 
   }
   expect(seen).toEqual(Array.from({ length: published }, (_, number) => number))
   for (let last = 0; last < published; ) last = (await server.until(channel.next('basic.ack'))).deliveryTag
-  expect(told.isFree).toBe(true)
+  expect(observed.isFree).toBe(true)
   expect(server.failures).toEqual([])
 })
 

@@ -6,7 +6,7 @@ import { VirtualBroker } from './virtual-broker.ts'
 
 const HEARTBEAT_S = 1
 
-it('sends a heartbeat twice in each interval, and gives up a client that is silent for two of them', async () => {
+it('sends two heartbeats per interval, and disconnects a client that misses two intervals', async () => {
   const broker = new VirtualBroker('heartbeats')
   await broker.start()
   const { time } = broker.server

@@ -6,7 +6,7 @@ import { startRealRabbitMq } from '../interop/real-rabbitmq.ts'
 import type { TestBroker } from './embedded-broker.ts'
 
 const MESSAGES = 3_000
-/** Taken for safe by their sender when the broker is killed. */
+/** Number of completed sends before the broker is killed. */
 const SENT_MIN = 1_000
 const RESTART_MS_MAX = 120_000
 
@@ -15,7 +15,7 @@ const BROKERS: Readonly<Record<string, () => Promise<TestBroker>>> = {
   RabbitMQ: () => startRealRabbitMq(),
 }
 
-/** What docs/guide/mq.md says of the hop "in the broker". */
+/** Checks the row on killed brokers in the table "Message loss" of docs/guide/mq.md. */
 it.each([
   ['fenbu', true, 'nothing'],
   ['fenbu', false, 'nothing'],

@@ -20,18 +20,18 @@ import { MemoryPages } from './memory-pages.ts'
 const ENTRY_BYTES_MAX = 64 * 1024
 const NEAR: Peer = { address: 'memory:0', isLoopback: true, certificateName: undefined }
 
-/** Entries that were acknowledged: what a broker is made of again after it was killed. */
+/** The durable entries, from which a killed broker recovers. */
 export interface KeptLog {
   readonly entries: Entry[]
   epoch: number
 }
 
-/** More than a broker has reason to take without time going by. */
+/** More steps than this without advancing the clock indicate a livelock. */
 const TURNS_MAX = 10_000
 
 /**
- * The broker's core without sockets, disk or clock: everything happens when the test lets it. `run` carries on until
- * nothing is left to do, and makes what was proposed durable unless `isDiskHeld`.
+ * The broker's core without sockets, disk or clock, driven by the test. `run` continues until no work is left, and
+ * makes proposed entries durable unless `isDiskHeld` is set.
  */
 export class MemoryBroker {
   readonly broker: Broker
@@ -42,7 +42,7 @@ export class MemoryBroker {
   isDiskHeld = false
   /** While it is true no page leaves memory. */
   arePagesHeld = false
-  /** The log refuses what is proposed, as one does whose leader is another node. */
+  /** Makes the log reject proposals, as a follower's would. */
   isLogGone = false
   readonly #machine: BrokerMachine
   readonly #links: MemoryLink[] = []
@@ -58,7 +58,7 @@ export class MemoryBroker {
     this.log = log
     log.epoch++
     const proposed = (): number => this.#proposed.reduce((bytes, { data }) => bytes + data.length, 0)
-    const door: EntryLog = {
+    const log: EntryLog = {
       maxEntryBytes,
       get waitingBytes() {
         return proposed()
@@ -69,7 +69,7 @@ export class MemoryBroker {
       },
     }
     const world = {
-      log: door,
+      log,
       pages: this.pages,
       random: seededRandom('memory broker'),
       soon: () => {
@@ -86,20 +86,20 @@ export class MemoryBroker {
     this.run()
   }
 
-  /** Ends in order: its clients are gone, and it says its last word. */
+  /** Shuts down cleanly: disconnects the clients and logs the undelivered messages. */
   stop(): this {
-    for (const link of this.#links) if (!link.isOver) link.destroy()
+    for (const link of this.#links) if (!link.isClosed) link.destroy()
     this.broker.shutDown(this.nowMs)
     this.run()
     return this
   }
 
-  /** A broker that finds what this one made durable. */
+  /** Returns a broker that recovers from this one's log. */
   restart(options: BrokerOptionsInput = {}): MemoryBroker {
     return new MemoryBroker(options, this.log)
   }
 
-  /** The same after a snapshot instead of all entries. */
+  /** Returns a broker that recovers from a snapshot of this one. */
   restoreFromSnapshot(): MemoryBroker {
     const cursor = this.#machine.snapshot()
     const restored = new MemoryBroker({}, { entries: [], epoch: this.log.epoch })
@@ -119,14 +119,14 @@ export class MemoryBroker {
     return client
   }
 
-  /** Bytes of a client, as they come from the way. */
+  /** Feeds bytes from a client to the broker. */
   link(peer?: Peer): MemoryLink {
     const link = new MemoryLink(this, peer)
     this.#links.push(link)
     return link
   }
 
-  /** Lets time pass, with all that is due on the way. */
+  /** Advances the clock, and runs the timers that become due. */
   pass(ms: number): void {
     const endMs = this.nowMs + ms
     while (this.#wakeMs <= endMs) {
@@ -172,11 +172,11 @@ export class MemoryBroker {
   }
 }
 
-/** The way between a client and the broker, as both see it. */
+/** An in-memory transport between a client and the broker. */
 export class MemoryLink implements ClientLink, Transport {
   readonly peer: Peer
   readonly writer: ByteWriter = new ByteWriter()
-  /** Whether the client has taken enough. */
+  /** False while the client is not reading. */
   isFull = false
   onData: (chunk: Uint8Array) => void = () => undefined
   readonly gone: Promise<void>
@@ -184,7 +184,7 @@ export class MemoryLink implements ClientLink, Transport {
   readonly #connection: AmqpConnection
   #end!: () => void
   #isHeld = false
-  #isOver = false
+  #isClosed = false
   #pending: Uint8Array = new Uint8Array(0)
 
   constructor(broker: MemoryBroker, peer: Peer = NEAR) {
@@ -196,11 +196,11 @@ export class MemoryLink implements ClientLink, Transport {
     this.#connection = new AmqpConnection(broker.broker, this)
   }
 
-  get isOver(): boolean {
-    return this.#isOver
+  get isClosed(): boolean {
+    return this.#isClosed
   }
 
-  // What the client does.
+  // The client's side.
 
   write(bytes: Uint8Array): void {
     this.#pending = Buffer.concat([this.#pending, bytes])
@@ -209,25 +209,25 @@ export class MemoryLink implements ClientLink, Transport {
   }
 
   destroy(): void {
-    this.#isOver = true
+    this.#isClosed = true
     this.#connection.closed()
     this.#broker.run()
     this.#end()
   }
 
-  /** The broker goes away. */
+  /** Shuts the connection down gracefully. */
   shutDown(): void {
     this.#connection.shutDown()
     this.#broker.run()
   }
 
-  /** The client has read on. */
+  /** Signals that the client is reading again. */
   writable(): void {
     this.#connection.writable()
     this.#broker.run()
   }
 
-  // What the broker does.
+  // The broker's side.
 
   hold(): void {
     this.#isHeld = true
@@ -241,7 +241,7 @@ export class MemoryLink implements ClientLink, Transport {
   established(): void {}
 
   end(): void {
-    this.#isOver = true
+    this.#isClosed = true
     this.flush()
     this.#end()
   }
@@ -255,7 +255,7 @@ export class MemoryLink implements ClientLink, Transport {
 
   #take(): void {
     this.#broker.broker.nowMs = this.#broker.nowMs
-    while (!this.#isHeld && !this.#isOver && this.#pending.length > 0) {
+    while (!this.#isHeld && !this.#isClosed && this.#pending.length > 0) {
       const bytes = this.#pending
       try {
         const length = frameBytes(bytes, 0, bytes.length)
@@ -266,6 +266,6 @@ export class MemoryLink implements ClientLink, Transport {
         this.#connection.refuse(error)
       }
     }
-    if (!this.#isOver) this.#connection.batchEnd()
+    if (!this.#isClosed) this.#connection.batchEnd()
   }
 }

@@ -1,6 +1,6 @@
 import type { PageLocation, PageOwner, PageStore } from '../../src/mq/core/index.ts'
 
-/** A disk of pages in memory, whose writes and reads end when the test says so. */
+/** An in-memory page store whose reads and writes complete when the test calls for it. */
 export class MemoryPages implements PageStore {
   readonly files: Map<number, Uint8Array> = new Map()
   readonly #waiting: (() => void)[] = []
@@ -33,7 +33,7 @@ export class MemoryPages implements PageStore {
     if (!this.files.delete(location.file)) throw new Error(`file ${location.file} is freed twice`)
   }
 
-  /** Ends what is under way, and what that begins. */
+  /** Completes the operations in flight, and those that they start. */
   run(): void {
     for (let next = this.#waiting.shift(); next; next = this.#waiting.shift()) next()
   }

@@ -4,7 +4,7 @@ import { PageFiles } from '../../src/mq/server/page-files.ts'
 import { seededRandom, VirtualProcess } from '../../src/sim/index.ts'
 import { SimulatedServer } from './simulated-server.ts'
 
-describe('the files of pages', () => {
+describe('page files', () => {
   async function open() {
     const machine = new SimulatedServer('page files', { capacityBytes: 2 ** 16 })
     const { world } = new VirtualProcess(machine.time, machine.disk, seededRandom('page files'))
@@ -14,7 +14,7 @@ describe('the files of pages', () => {
     return { machine, files, write }
   }
 
-  it('are read and removed while a write waits for room, which makes the room', async () => {
+  it('are read and deleted while a write waits for disk space, which frees that space', async () => {
     const { machine, files, write } = await open()
     const place = await machine.until(write(1))
     const full = new Promise((resolve) => {
@@ -36,7 +36,7 @@ describe('the files of pages', () => {
     expect(written).toEqual([1])
   })
 
-  it('set the pace at which a log is read back whose messages reach many queues', async () => {
+  it('apply back-pressure to the replay of a log whose messages reach many queues', async () => {
     const server = new SimulatedServer('pace')
     server.snapshotAfterBytes = 2 ** 30
     await server.start()
@@ -64,7 +64,7 @@ describe('the files of pages', () => {
     expect(mostBytes, 'of nearly ten million').toBeLessThan(4_000_000)
   })
 
-  it('do not get the number of one that a snapshot names and that has gone since', async () => {
+  it('do not reuse the number of a deleted file that a snapshot refers to', async () => {
     const { machine, files, write } = await open()
     files.adopt({ file: 1, at: 0, bytes: 100, crc: 0 })
     expect((await machine.until(write(1))).file).toBe(2)

@@ -25,10 +25,10 @@ describe('a broker with more queues than it has memory for', () => {
       for (const queue of queues) expect((await channel.get(queue))?.body.trim()).toBe(`${queue} ${n}`)
     expect(broker.pages.files.size).toBe(0)
     for (const queue of broker.broker.state.logged.values())
-      expect(queue.levels.backlogs[0]!.bytes.length, 'a buffer that nobody counts').toBe(0)
+      expect(queue.levels.backlogs[0]!.bytes.length, 'a buffer outside the memory budget').toBe(0)
   })
 
-  it('reads no more than there is room for when all consumers come at once', async () => {
+  it('stays within its memory budget when all consumers start at once', async () => {
     const { broker, channel } = await open()
     const queues = await declare(channel, 20)
     for (const queue of queues) channel.publish('', queue, queue.padEnd(LARGE_BYTES))
@@ -72,7 +72,7 @@ describe('a message for many queues', () => {
     expect(broker.pages.files.size).toBe(0)
   })
 
-  it('is in memory once, also from the log and from a snapshot, and has its own time in each', async () => {
+  it('is in memory once, also after log replay or a snapshot, and has its own expiry in each queue', async () => {
     const broker = new MemoryBroker()
     const channel = await (await broker.connect()).channel()
     for (const [queue, ms] of Object.entries({ short: 100, long: 200 })) {
@@ -130,7 +130,7 @@ describe('a basic.get that waits for the disk', () => {
     expect([heldBy(broker), broker.pages.files.size]).toEqual([0, 0])
   })
 
-  it('leaves the message to others when its client goes', async () => {
+  it('requeues the message when its client disconnects', async () => {
     const { broker, link, queue } = await waitingGet()
     const { messageCount } = queue
     link.destroy()
@@ -143,22 +143,22 @@ describe('a basic.get that waits for the disk', () => {
 describe('the buffers of channels', () => {
   const BODY = new Uint8Array(100_000)
 
-  it('count once there are many, if their messages are begun and not ended', async () => {
+  it('count against the quota once there are many, if their messages are incomplete', async () => {
     const broker = new MemoryBroker({ maxMessageBytes: LARGE_BYTES })
     const link = broker.link()
     const client = await broker.connect(link)
-    for (let i = 0; i < 150 && !link.isOver; i++) {
+    for (let i = 0; i < 150 && !link.isClosed; i++) {
       const channel = await client.channel()
       channel.send('basic.publish', { routingKey: 'q' })
       link.write(header(LARGE_BYTES, channel.number))
       link.write(frame(3, channel.number, BODY))
     }
-    expect(link.isOver).toBe(true)
+    expect(link.isClosed).toBe(true)
     await expect(client.control.next('connection.close')).rejects.toMatchObject({ replyCode: 506 })
     expect(broker.broker.partial.total).toBe(0)
   })
 
-  it('are given back once there are many, if their messages are whole, and the channels go on', async () => {
+  it('are released once there are many, if their messages are complete, and the channels keep working', async () => {
     const { broker, channel } = await open()
     await declare(channel, 1)
     const enqueue = vi.spyOn(broker.broker, 'enqueue')
@@ -173,7 +173,7 @@ describe('the buffers of channels', () => {
   })
 })
 
-it('a snapshot of version 1, whose pages say nothing of expiry and sharing, is read', async () => {
+it('a snapshot of version 1, whose pages lack expiry and sharing, is read', async () => {
   const broker = new MemoryBroker()
   const loader = new BrokerMachine(broker.broker).restore()
   const snapshot =
@@ -189,7 +189,7 @@ async function open(): Promise<{ broker: MemoryBroker; channel: Channel }> {
   return { broker, channel: await (await broker.connect()).channel() }
 }
 
-/** `q0`, `q1`, …, which `amq.fanout` leads to. */
+/** Declares `q0`, `q1`, … and binds them to `amq.fanout`. */
 async function declare(channel: Channel, count: number, durable = true): Promise<string[]> {
   const queues = Array.from({ length: count }, (_, number) => `q${number}`)
   for (const queue of queues) {

@@ -55,7 +55,7 @@ const step = <Fields extends object>(
   })),
 })
 
-/** What honest clients do, and how they err. */
+/** Operations of well-behaved clients, including ordinary mistakes. */
 const anyStep: fc.Arbitrary<Step> = fc.oneof(
   step(
     5,
@@ -130,7 +130,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
   step(1, 'commit', fc.constant({}), (channel) => channel.send('tx.commit')),
 )
 
-/** Durable queues with the messages in them, and what leads to them. */
+/** The durable queues with their messages and bindings. */
 function lasting({ broker }: MemoryBroker): unknown {
   const host = broker.state.host('/')
   return {
@@ -150,8 +150,8 @@ function lasting({ broker }: MemoryBroker): unknown {
   }
 }
 
-describe('a broker with clients that do anything at any moment', () => {
-  it('comes to rest with every message in its place, and is the same after a restart and from a snapshot', async () => {
+describe('a broker with concurrent random clients', () => {
+  it('becomes idle with every message accounted for, and has the same state after a restart and from a snapshot', async () => {
     const steps = fc.array(fc.tuple(fc.nat(3), anyStep, fc.constantFrom(0, 0, 0, 1, 20)), {
       minLength: 40,
       maxLength: 150,
@@ -169,21 +169,21 @@ describe('a broker with clients that do anything at any moment', () => {
       for (const [index, [who, { run }, ms]] of drawn.entries()) {
         broker.isDiskHeld = index % 60 > held
         const { link, channel } = peers[who]!
-        if (link.isOver || channel.isOver) {
+        if (link.isClosed || channel.isClosed) {
           broker.isDiskHeld = false
           broker.run()
-          if (!link.isOver) link.destroy()
+          if (!link.isClosed) link.destroy()
           peers[who] = await connect()
         }
         run(peers[who]!.channel)
         broker.pass(ms)
-        // What the broker said has to arrive.
+        // Let the broker's output arrive.
         await undefined
         await undefined
       }
       broker.isDiskHeld = false
       broker.run()
-      for (const { link } of peers) if (!link.isOver) link.destroy()
+      for (const { link } of peers) if (!link.isClosed) link.destroy()
       broker.run()
       for (const one of broker.broker.state.host('/').queues.values()) {
         const unsettled = [...one.levels.counts()].reduce((sum, [, level]) => sum + level.unsettled, 0)

@@ -9,20 +9,20 @@ describe.each([
 ])('entries that the log refuses with %s', (code, isShortage) => {
   it('keep their order, also where a later one would fit', () => {
     const time = new VirtualTime()
-    const door = new ReplicaAdapter(time.timers)
+    const adapter = new ReplicaAdapter(time.timers)
     const taken: number[] = []
     let [roomBytes, isShort] = [10, false]
-    door.onShortage = (told) => {
-      isShort = told
+    adapter.onShortage = (reported) => {
+      isShort = reported
     }
-    door.replica = {
+    adapter.replica = {
       maxEntryBytes: 100,
       submit({ length }) {
         if (length > roomBytes) throw new FenbuError(code, 'not-executed', 'no room')
         taken.push(length)
       },
     }
-    for (const bytes of [1, 50, 2, 60, 3]) door.propose(new Uint8Array(bytes), () => undefined)
+    for (const bytes of [1, 50, 2, 60, 3]) adapter.propose(new Uint8Array(bytes), () => undefined)
     time.runNext()
     expect({ taken, isShort }).toEqual({ taken: [1], isShort: isShortage })
     roomBytes = 100

@@ -3,7 +3,10 @@ import { mqModel } from '../../src/models/index.ts'
 import { randomPlan, Simulation, Tally } from '../../src/sim/index.ts'
 import { effort } from '../effort.ts'
 
-/** In such a share of the runs it must happen, or the others prove little; with few seeds half of it is enough. */
+/**
+ * Minimum fraction of runs in which each event must occur for the test to be meaningful. With few seeds, half of it
+ * suffices.
+ */
 const SHARES: Readonly<Record<string, number>> = {
   election: 0.99,
   redelivery: 0.8,
@@ -13,7 +16,7 @@ const SHARES: Readonly<Record<string, number>> = {
   'unknown outcome': 0.002,
 }
 
-it('delivers all that it confirmed, in order, and marks what comes again, alone and on three servers, whatever befalls them', () => {
+it('delivers all confirmed messages in order and marks redeliveries, on one and on three servers, under all faults', () => {
   const seeds = Math.ceil(100 * effort)
   const tally = new Tally(mqModel)
   for (let seed = 0; seed < seeds; seed++) {

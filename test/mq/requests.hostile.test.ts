@@ -6,7 +6,7 @@ import { MemoryBroker, type MemoryLink } from './memory-broker.ts'
 
 describe('a client that breaks the rules', () => {
   it.each(Object.entries(ATTACKS))(
-    'by %s loses its connection, with the code for it, and nobody else does',
+    'by %s loses its connection with the right reply code, and other clients are not affected',
     async (_what, { code: replyCode, run }) => {
       const broker = new MemoryBroker()
       const honest = await (await broker.connect()).channel()
@@ -16,7 +16,7 @@ describe('a client that breaks the rules', () => {
       const closed = client.control.next('connection.close')
       run(client, channel)
       await expect(closed).rejects.toMatchObject({ replyCode, closes: 'connection' })
-      expect(link.isOver).toBe(true)
+      expect(link.isClosed).toBe(true)
       const { queue } = await honest.call('queue.declare', { exclusive: true })
       honest.publish('', queue, 'x')
       expect((await honest.get(queue))?.body).toBe('x')
@@ -30,7 +30,7 @@ describe('a client that breaks the rules', () => {
     await expect(channel.next('basic.ack')).rejects.toMatchObject({ replyCode: 501 })
   })
 
-  it('by speaking another version is told which one is spoken', async () => {
+  it('by using another protocol version receives the supported one', async () => {
     const link = new MemoryBroker().link()
     const answer = new Promise((resolve) => {
       link.onData = resolve
@@ -41,7 +41,7 @@ describe('a client that breaks the rules', () => {
   })
 })
 
-describe('a client that wants more than there is', () => {
+describe('a client that exceeds a limit', () => {
   it('loses its channel for a message that is too large, before any of its body is held', async () => {
     const broker = new MemoryBroker({ maxMessageBytes: 1000 })
     const channel = await (await broker.connect()).channel()
@@ -63,13 +63,13 @@ describe('a client that wants more than there is', () => {
     const client = await broker.connect(greedy)
     const closed = client.control.next('connection.close')
     const flood = async (): Promise<void> => {
-      while (!greedy.isOver) await begin(client, greedy)
+      while (!greedy.isClosed) await begin(client, greedy)
     }
     await Promise.all([
       expect(closed).rejects.toMatchObject({ replyCode: 506 }),
       flood().catch(() => undefined),
     ])
-    expect(modest.isOver).toBe(false)
+    expect(modest.isClosed).toBe(false)
     expect(broker.broker.partial.total).toBeLessThan(600_000)
   })
 
@@ -137,7 +137,7 @@ describe('a client that wants more than there is', () => {
     expect(await honest.count(queue)).toBe(1_000)
   })
 
-  it('and consumes without a prefetch gets a share of the room, and the rest as it acknowledges', async () => {
+  it('and consumes without a prefetch gets a share of the quota, and the rest as it acknowledges', async () => {
     const broker = new MemoryBroker({ maxUnacknowledged: 10_000 })
     const channel = await (await broker.connect()).channel()
     const queue = await queueWith(channel, 1_500)
@@ -152,7 +152,7 @@ describe('a client that wants more than there is', () => {
     expect(await channel.count(queue)).toBe(0)
   })
 
-  it('takes no room for what it acknowledged or need not acknowledge, behind a message that it keeps', async () => {
+  it('uses no quota for settled or no-ack deliveries behind an unacknowledged one', async () => {
     const broker = new MemoryBroker()
     const channel = await (await broker.connect()).channel()
     const queue = await queueWith(channel, 600)
@@ -166,7 +166,7 @@ describe('a client that wants more than there is', () => {
     expect(broker.broker.unacked.total).toBe(total)
   })
 
-  it('gives back the room of what it closes', async () => {
+  it('releases the quota of closed channels', async () => {
     const broker = new MemoryBroker()
     const link = broker.link()
     const client = await broker.connect(link)
@@ -196,7 +196,7 @@ describe('a client that wants more than there is', () => {
     })
   })
 
-  it('is refused a transaction that no entry of the log could take, as soon as it is too large', async () => {
+  it('is refused a transaction as soon as it exceeds one log entry', async () => {
     const channel = await (await new MemoryBroker().connect()).channel()
     await channel.call('tx.select')
     for (let i = 0; i < 8; i++) channel.publish('', 'q', 'x'.repeat(10_000))

@@ -42,7 +42,7 @@ describe(`a message broker that is killed (FENBU_SEED=${firstSeed})`, () => {
   })
 })
 
-/** What was published, confirmed and delivered, over all lives of the broker. */
+/** The messages that were published, confirmed and delivered, across all restarts. */
 class Ledger {
   confirmed = 0
   #next = 1

@@ -9,13 +9,13 @@ import { Client, type Transport } from './client.ts'
 
 const EVENTS_MAX = 20_000
 
-/** The shipped server on virtual time and a virtual disk that may lose power. Small bounds: everything happens often. */
+/** The real server on virtual time and a virtual disk that can lose power. Small limits make rare events frequent. */
 export class SimulatedServer {
   readonly time: VirtualTime = new VirtualTime()
   readonly disk: VirtualDisk
   readonly failures: unknown[] = []
   readonly warnings: string[] = []
-  /** Files that its starts found, by folder: what a test that saw none has not tried. */
+  /** Number of files found at start-up, by directory, which shows whether a test exercised them. */
   readonly found = { snapshots: 0, pages: 0 }
   /** For the next start. */
   snapshotAfterBytes = 150_000
@@ -54,7 +54,7 @@ export class SimulatedServer {
     )
   }
 
-  /** It stops in order; its clients are gone. */
+  /** Shuts down cleanly and disconnects the clients. */
   async stop(): Promise<void> {
     await this.until(this.#server!.close())
     await this.until(this.#wal!.close())
@@ -82,7 +82,7 @@ export class SimulatedServer {
     return this.#process!.world.files
   }
 
-  /** What a virtual network leads to. */
+  /** The endpoint for a virtual network. */
   get service(): Service {
     return this.#server!.service()
   }
@@ -95,13 +95,13 @@ export class SimulatedServer {
 
   /** Lets virtual time pass until the work is done. */
   async until<Result>(work: Promise<Result>): Promise<Result> {
-    let isOver = false
+    let isDone = false
     const note = (): void => {
-      isOver = true
+      isDone = true
     }
     work.then(note, note)
-    await this.time.run(settle, EVENTS_MAX, () => isOver)
-    if (!isOver) throw new Error(`seed ${this.#seed}: not over after ${EVENTS_MAX} events ${this.failures}`)
+    await this.time.run(settle, EVENTS_MAX, () => isDone)
+    if (!isDone) throw new Error(`seed ${this.#seed}: not done after ${EVENTS_MAX} events ${this.failures}`)
     return work
   }
 }
@@ -110,7 +110,7 @@ function settle(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
 
-/** As much of a connection of the host as the server asks for. */
+/** The subset of a host `Connection` that the server uses. */
 class SimulatedConnection implements Transport {
   readonly remoteHost = '127.0.0.1'
   readonly remoteAddress = '127.0.0.1:1'

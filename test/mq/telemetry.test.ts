@@ -34,11 +34,11 @@ afterEach(() => {
   for (const api of [trace, context, propagation]) api.disable()
 })
 
-it('one trace goes from who sends through the handler to whom the handler tells', async () => {
+it('one trace spans the sender, the handler and the messages that the handler publishes', async () => {
   const mq = open()
   const orders = mq.queue<string>('traced')
   const bought = mq.topic<string>('order.bought')
-  const told = new Promise<MessageContext>((resolve) => {
+  const observed = new Promise<MessageContext>((resolve) => {
     void bought.subscribe('mailer', (_, message) => resolve(message))
   })
   await orders.consume((order) => bought.publish(order))
@@ -46,7 +46,7 @@ it('one trace goes from who sends through the handler to whom the handler tells'
     await orders.send('HHKB键盘', { messageId: 'm-1' })
     request.end()
   })
-  expect((await told).headers['traceparent']).toMatch(/^00-/)
+  expect((await observed).headers['traceparent']).toMatch(/^00-/)
   await mq.close()
   expect(tree(exported.getFinishedSpans())).toEqual([
     'request',
@@ -64,7 +64,7 @@ it('one trace goes from who sends through the handler to whom the handler tells'
   })
 })
 
-it('attempts of a handler that fails belong to one trace, and say which they are and what went wrong', async () => {
+it('the attempts of a failing handler share one trace, and record their number and error', async () => {
   const mq = open()
   const queue = mq.queue<string>('failing')
   const done = new Promise<void>((resolve) => {
@@ -91,7 +91,7 @@ it('attempts of a handler that fails belong to one trace, and say which they are
   })
 })
 
-it('a message that is refused says so, and requests are no more than their messages', async () => {
+it('a nacked message records the error, and requests add no spans beyond their messages', async () => {
   const mq = open()
   const full = mq.queue<string>('full', { arguments: { 'x-max-length': 0, 'x-overflow': 'reject-publish' } })
   await expect(full.send('x')).rejects.toMatchObject({ code: 'MQ_NOT_TAKEN' })
@@ -107,7 +107,7 @@ it('a message that is refused says so, and requests are no more than their messa
   ])
 })
 
-it('messages arrive whatever the SDK throws, and it is told once', async () => {
+it('messages arrive whatever the SDK throws, and the error is reported once', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
   onTestFinished(() => warn.mockRestore())
   const odd = (): never => {
@@ -142,7 +142,7 @@ function one(name: string): ReadableSpan {
   return found[0]!
 }
 
-/** Each span below the one that it belongs to. */
+/** Formats the spans as a tree. */
 function tree(spans: readonly ReadableSpan[], parent?: string, depth = 0): string[] {
   return spans
     .filter(({ parentSpanContext }) => parentSpanContext?.spanId === parent)

@@ -22,7 +22,7 @@ describe('a topic exchange', () => {
   })
 
   it('is not kept busy by patterns that match in countless ways', () => {
-    // If it tried the ways, or only each pair of places in a key, these would take minutes.
+    // Backtracking, or even trying each pair of positions in a key, would take minutes here.
     const patterns = Array.from({ length: 700 }, (_, i) => `#.${i}${'.#'.repeat(120)}`)
     expect(found(patterns, [patterns.map((_, i) => i).join('.')])).toHaveLength(700)
   })

@@ -12,13 +12,13 @@ async function open(broker: MemoryBroker): Promise<Channel> {
 }
 
 describe('the topology of a hostile client', () => {
-  it('changes as fast when hundreds of thousands of bindings lead to one place', () => {
+  it('changes as fast when one destination has hundreds of thousands of bindings', () => {
     const host = new VirtualHost('/')
     const declaration = { type: 'direct', isDurable: false, isAutoDelete: false, isInternal: false }
     const [source, destination] = ['from', 'to'].map((name) =>
       host.addExchange({ name, ...declaration, args: EMPTY_TABLE }),
     ) as [Exchange, Exchange]
-    // If each looked through the others, these would take minutes.
+    // A linear search per binding would take minutes here.
     for (let i = 0; i < 150_000; i++) host.addBinding(source, destination, `${i}`, EMPTY_TABLE)
     for (const i of [1, 2, 1]) host.addBinding(source, destination, 'k', new Map([['i', i]]))
     expect(source.bindings.size).toBe(150_002)
@@ -40,7 +40,7 @@ describe('the topology of a hostile client', () => {
     },
   )
 
-  it('is not searched for keys without end', async () => {
+  it('limits the number of CC and BCC keys', async () => {
     const channel = await open(new MemoryBroker())
     channel.publish('amq.topic', 'a', 'x', {
       headers: table({ CC: ['.'.repeat(600)], BCC: ['.'.repeat(600)] }),
@@ -48,7 +48,7 @@ describe('the topology of a hostile client', () => {
     await expect(channel.call('basic.qos')).rejects.toMatchObject({ replyCode: 406, closes: 'channel' })
   })
 
-  it('may be a chain of any length: a message passes it, also a dead one, and it goes as a whole', async () => {
+  it('may be a chain of any length, for routing, dead-lettering and auto-deletion', async () => {
     const channel = await open(new MemoryBroker())
     const [length, last] = [20_000, 'e19999']
     for (let i = 0; i < length; i++)
@@ -57,8 +57,8 @@ describe('the topology of a hostile client', () => {
       channel.send('exchange.bind', { destination: `e${i}`, source: `e${i - 1}`, noWait: true })
     await channel.call('queue.declare', { queue: 'end' })
     await channel.call('queue.bind', { queue: 'end', exchange: last })
-    const letters = { 'x-message-ttl': 0, 'x-dead-letter-exchange': 'e0' }
-    await channel.call('queue.declare', { queue: 'dying', arguments: table(letters) })
+    const deadLetterArgs = { 'x-message-ttl': 0, 'x-dead-letter-exchange': 'e0' }
+    await channel.call('queue.declare', { queue: 'dying', arguments: table(deadLetterArgs) })
     channel.publish('e0', '', 'alive')
     channel.publish('', 'dying', 'dead')
     await expect.poll(() => channel.count('end')).toBe(2)
@@ -68,7 +68,7 @@ describe('the topology of a hostile client', () => {
     })
   })
 
-  it('cannot keep the broker from others with one message that dies into more and more queues', async () => {
+  it('cannot starve other clients with one message that is dead-lettered into ever more queues', async () => {
     const broker = new MemoryBroker()
     const channel = await open(broker)
     const layers = 4
@@ -76,9 +76,9 @@ describe('the topology of a hostile client', () => {
       await channel.call('exchange.declare', { exchange: `l${layer}`, type: 'fanout' })
     for (let layer = 0; layer < layers; layer++)
       for (let i = 0; i < 10; i++) {
-        const letters = { 'x-max-length': 0, 'x-dead-letter-exchange': `l${layer + 1}` }
+        const deadLetterArgs = { 'x-max-length': 0, 'x-dead-letter-exchange': `l${layer + 1}` }
         const queue = `q${layer}-${i}`
-        await channel.call('queue.declare', { queue, arguments: table(letters) })
+        await channel.call('queue.declare', { queue, arguments: table(deadLetterArgs) })
         await channel.call('queue.bind', { queue, exchange: `l${layer}` })
       }
     const turns = vi.spyOn(broker.broker, 'turn')
@@ -91,26 +91,26 @@ describe('the topology of a hostile client', () => {
   it.each([
     { 'x-dead-letter-exchange': 'x'.repeat(256) },
     { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': '键'.repeat(86) },
-  ])('names no place for dead letters that no message has room for', async (args) => {
+  ])('cannot use a dead-letter exchange or routing key that exceeds a short string', async (args) => {
     const channel = await open(new MemoryBroker())
     await expect(
       channel.call('queue.declare', { queue: 'q', arguments: table({ 'x-message-ttl': 0, ...args }) }),
     ).rejects.toMatchObject({ replyCode: 406, message: expect.stringContaining('invalid arg') })
   })
 
-  it('lets go of hundreds of thousands of consumers of one queue at once', () => {
+  it('cancels hundreds of thousands of consumers of one queue at once', () => {
     const consumers = new ConsumerList(false)
     const many = Array.from({ length: 400_000 }, () => ({ priority: 0, isReady: true }) as Consumer)
     for (const consumer of many) consumers.add(consumer)
     const first = consumers.next()!
-    // Looking for each among the others, and moving them up, would take minutes.
+    // A linear search and shift per consumer would take minutes here.
     for (const half of [many.slice(200_000), many.slice(0, 200_000)])
       for (const consumer of half) if (consumer !== many[7]) consumers.remove(consumer)
     expect([first, consumers.next(), consumers.next()]).toEqual([many[0], many[7], many[7]])
     expect(consumers.size).toBe(1)
   })
 
-  it('has less room the longer its arguments are', async () => {
+  it('counts large arguments towards maxObjects', async () => {
     const channel = await open(new MemoryBroker({ maxObjects: 1_000 }))
     const long = { arguments: table({ note: 'x'.repeat(50 * 1024) }) }
     const fill = async (): Promise<void> => {
@@ -123,7 +123,7 @@ describe('the topology of a hostile client', () => {
     await expect(fill()).rejects.toMatchObject({ message: expect.stringContaining('maxObjects') })
   })
 
-  it('may have as many words in the patterns of its topics as it may have queues', async () => {
+  it('counts each word of a topic pattern towards maxObjects', async () => {
     const channel = await open(new MemoryBroker({ maxObjects: 1_000 }))
     await channel.call('queue.declare', { queue: 'q' })
     const words = '.a'.repeat(99)

@@ -21,7 +21,7 @@ it('settles what a list of tags would, in its order, whatever was settled or ski
     for (const [what, tag] of steps) {
       const settled: number[] = []
       const note = (_queue: Queue, _level: number, sequence: number): void => void settled.push(sequence)
-      // The sequence is the tag, so that it tells which one was settled.
+      // The sequence number equals the tag, which identifies the settled delivery.
       if (what === 'add') expected.push(unacked.add(QUEUE, 0, unacked.nextTag, undefined))
       else if (what === 'skip') unacked.skip()
       else {

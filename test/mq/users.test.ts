@@ -52,9 +52,9 @@ describe('a user', () => {
     await expect(
       (await open()).call('queue.bind', { queue: 'shop.orders', exchange: 'amq.topic' }),
     ).rejects.toMatchObject(refused)
-    const letters = table({ 'x-dead-letter-exchange': 'amq.fanout' })
+    const deadLetterArgs = table({ 'x-dead-letter-exchange': 'amq.fanout' })
     await expect(
-      (await open()).call('queue.declare', { queue: 'shop.b', arguments: letters }),
+      (await open()).call('queue.declare', { queue: 'shop.b', arguments: deadLetterArgs }),
     ).rejects.toMatchObject(refused)
     const publishing = await open()
     publishing.publish('amq.topic', '', 'x')
@@ -64,7 +64,7 @@ describe('a user', () => {
     })
   })
 
-  it('that is not whole is refused at the start', () => {
+  it('with an invalid definition is rejected at start-up', () => {
     const bad: unknown[] = [
       [],
       {},

@@ -44,7 +44,7 @@ describe('the codec of AMQP', () => {
     fc.assert(property, { numRuns: RUNS })
   })
 
-  it('knows without reading a table whether it can be read', () => {
+  it('validates a table without decoding it', () => {
     const edits = fc.array(fc.tuple(fc.nat(60), fc.nat(255)), { maxLength: 2 })
     const property = fc.property(fieldTable, edits, (given, changed) => {
       const bytes = encodeTable(given)
@@ -83,7 +83,7 @@ describe('the codec of AMQP', () => {
     expect(writer.take()).toEqual(short)
   })
 
-  it('refuses what is no method with an error that says so', () => {
+  it('rejects malformed methods with a typed error', () => {
     const changed = fc.tuple(
       anyMethod,
       fc.array(fc.tuple(fc.nat(200), fc.nat(255)), { minLength: 1, maxLength: 5 }),
@@ -125,7 +125,7 @@ describe('a broker', () => {
       let link = broker.link()
       let client: Client | undefined
       for (const [channel, what, ms] of drawn) {
-        if (client === undefined || link.isOver) {
+        if (client === undefined || link.isClosed) {
           link = broker.link()
           client = await broker.connect(link)
           for (let number = 1; number <= 3; number++) await client.channel()

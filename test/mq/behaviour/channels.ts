@@ -39,7 +39,7 @@ export function describeChannels(name: string, scene: Scene): void {
       await channel.call('queue.delete', { queue })
     })
 
-    it('does nothing of a transaction that acknowledges a delivery twice', async () => {
+    it('applies nothing of a transaction that acknowledges a delivery twice', async () => {
       const [channel, other] = [await open(), await open()]
       const queue = await queueOf(channel)
       channel.publish('', queue, 'old')
@@ -54,7 +54,7 @@ export function describeChannels(name: string, scene: Scene): void {
       expect(await other.get(queue)).toBeUndefined()
     })
 
-    it('says so when a full queue has refused a message of a transaction', async () => {
+    it('reports that a full queue rejected a message of a transaction', async () => {
       const channel = await open()
       const queue = await queueOf(channel, { 'x-max-length': 1, 'x-overflow': 'reject-publish' })
       await channel.call('tx.select')
@@ -85,7 +85,7 @@ export function describeChannels(name: string, scene: Scene): void {
       expect(await asking.message()).toMatchObject({ body: 'answer', properties: { correlationId: '7' } })
     })
 
-    it('takes its last queue where a name is left out', async () => {
+    it('uses its last declared queue for an empty name', async () => {
       const channel = await open()
       const queue = await queueOf(channel)
       channel.publish('', queue, 'x')

@@ -7,7 +7,7 @@ export function describeConnections(name: string, scene: Scene): void {
   const { connect, queueOf } = scene
 
   describe(`${name}: a connection`, () => {
-    it('says that the broker is RabbitMQ, and which: clients decide by it what a prefetch means', async () => {
+    it('reports RabbitMQ and a version, by which clients interpret the prefetch', async () => {
       const { serverProperties } = await connect()
       expect(serverProperties.get('product')).toBe('RabbitMQ')
       expect(serverProperties.get('version')).toMatch(/^(3\.10|4\.2)\./)

@@ -5,8 +5,8 @@ import { bodies, consume, PERSISTENT, type Scene } from './scene.ts'
 export function describeDeadLetters(name: string, scene: Scene): void {
   const { open, fresh, queueOf } = scene
 
-  describe(`${name}: a message that nobody took`, () => {
-    it('expires after its own time or that of its queue, and goes where dead letters go', async () => {
+  describe(`${name}: an unconsumed message`, () => {
+    it("expires after its own TTL or its queue's, and is dead-lettered", async () => {
       const channel = await open()
       const dead = await queueOf(channel)
       const args = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': dead }
@@ -37,7 +37,7 @@ export function describeDeadLetters(name: string, scene: Scene): void {
       expect(await channel.message()).toMatchObject({ body: 'common' })
     })
 
-    it('and may not wait at all reaches a consumer that is there, also through a durable queue', async () => {
+    it('with a TTL of 0 reaches a waiting consumer, also through a durable queue', async () => {
       const channel = await open()
       const queue = await queueOf(channel, {}, { durable: true })
       await consume(channel, queue, { noAck: true })
@@ -47,7 +47,7 @@ export function describeDeadLetters(name: string, scene: Scene): void {
       await channel.call('queue.delete', { queue })
     })
 
-    it('is not taken as a dead letter by a full queue that refuses messages', async () => {
+    it('is not dead-lettered into a full queue that rejects publishes', async () => {
       const channel = await open()
       const full = await queueOf(channel, { 'x-max-length': 1, 'x-overflow': 'reject-publish' })
       const args = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': full }
@@ -60,7 +60,7 @@ export function describeDeadLetters(name: string, scene: Scene): void {
       expect((await channel.get(full))?.body).toBe('there first')
     })
 
-    it('is dead-lettered when it is rejected or when its queue is too long, and deaths are counted', async () => {
+    it('is dead-lettered on rejection and on overflow, and x-death counts it', async () => {
       const channel = await open()
       const queue = fresh()
       const dead = await queueOf(channel, {
@@ -69,7 +69,7 @@ export function describeDeadLetters(name: string, scene: Scene): void {
       })
       const args = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': dead, 'x-max-length': 1 }
       await channel.call('queue.declare', { queue, arguments: table(args) })
-      /** Rejects the next message of `from`, and returns its deaths in `queue`. */
+      /** Rejects the next message of `from`, and returns its `x-death` entries in `queue`. */
       const reject = async (from: string): Promise<unknown[]> => {
         let got = await channel.get(from, false)
         while (got === undefined) got = await channel.get(from, false)
@@ -92,7 +92,7 @@ export function describeDeadLetters(name: string, scene: Scene): void {
       ])
     })
 
-    it('does not go round for ever when the way of its dead letters is a circle', async () => {
+    it('is dropped from a dead-letter cycle', async () => {
       const channel = await open()
       const queue = fresh()
       const args = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': queue, 'x-message-ttl': 5 }

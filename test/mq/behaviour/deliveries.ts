@@ -5,7 +5,7 @@ export function describeDeliveries(name: string, scene: Scene): void {
   const { connect, open, queueOf } = scene
 
   describe(`${name}: a delivery`, () => {
-    it('that is given back stands in its old place and is marked', async () => {
+    it('that is requeued keeps its position and is marked as redelivered', async () => {
       const channel = await open()
       const queue = await queueOf(channel)
       for (let i = 1; i <= 3; i++) channel.publish('', queue, `${i}`)
@@ -20,7 +20,7 @@ export function describeDeliveries(name: string, scene: Scene): void {
       ])
     })
 
-    it('waits while as many as the prefetch says are not acknowledged', async () => {
+    it('waits while the prefetch count is reached', async () => {
       const channel = await open()
       const queue = await queueOf(channel)
       await channel.call('basic.qos', { prefetchCount: 2 })
@@ -32,7 +32,7 @@ export function describeDeliveries(name: string, scene: Scene): void {
       expect(await bodies(channel, 2)).toEqual(['3', '4'])
     })
 
-    it('counts for all consumers of its channel, where the prefetch is theirs together', async () => {
+    it('counts towards the global prefetch of its channel', async () => {
       const channel = await open()
       const queue = await queueOf(channel)
       await channel.call('basic.qos', { prefetchCount: 2, global: true })
@@ -44,7 +44,7 @@ export function describeDeliveries(name: string, scene: Scene): void {
       expect(await bodies(channel, 1)).toEqual(['3'])
     })
 
-    it('comes back when its channel ends without an acknowledgement', async () => {
+    it('is requeued when its channel closes without an acknowledgement', async () => {
       const client = await connect()
       const [channel, other] = [await client.channel(), await client.channel()]
       const queue = await queueOf(channel)
@@ -55,7 +55,7 @@ export function describeDeliveries(name: string, scene: Scene): void {
       expect(await other.get(queue)).toMatchObject({ body: 'x', fields: { redelivered: true } })
     })
 
-    it('all that are not acknowledged come again after recover', async () => {
+    it('is redelivered after basic.recover', async () => {
       const channel = await open()
       const queue = await queueOf(channel)
       await consume(channel, queue)
@@ -68,7 +68,7 @@ export function describeDeliveries(name: string, scene: Scene): void {
       })
     })
 
-    it('of a quorum queue says how often it came back', async () => {
+    it('of a quorum queue carries x-delivery-count', async () => {
       const channel = await open()
       const queue = await queueOf(channel, { 'x-queue-type': 'quorum' }, { durable: true })
       channel.publish('', queue, 'x')
@@ -97,7 +97,7 @@ export function describeDeliveries(name: string, scene: Scene): void {
       await expect(channel.next('basic.ack')).rejects.toMatchObject({ replyCode: 406 })
     })
 
-    it('of a large message comes in frames that the client takes', async () => {
+    it('of a large message is split by the negotiated frame size', async () => {
       const channel = await open()
       const queue = await queueOf(channel, {}, { durable: true })
       const body = 'fenbu '.repeat(800_000)

@@ -32,7 +32,7 @@ export function describeExchanges(name: string, scene: Scene): void {
       return exchange
     }
 
-    it('of type direct leads to the queues with that key, one of type fanout to all', async () => {
+    it('of type direct routes by key, and one of type fanout to all queues', async () => {
       const channel = await open()
       const direct = await declare(channel, 'direct')
       const reached = await bound(channel, direct, { a: 'red', b: 'red', c: 'blue' })
@@ -44,7 +44,7 @@ export function describeExchanges(name: string, scene: Scene): void {
       await all(['a', 'b'])
     })
 
-    it('of type topic leads by patterns of words', async () => {
+    it('of type topic routes by pattern', async () => {
       const channel = await open()
       const exchange = await declare(channel, 'topic')
       const patterns = {
@@ -71,7 +71,7 @@ export function describeExchanges(name: string, scene: Scene): void {
       }
     })
 
-    it('of type headers leads by all or any of the headers', async () => {
+    it('of type headers routes by all or any of the headers', async () => {
       const channel = await open()
       const exchange = await declare(channel, 'headers')
       const reached = await bound(channel, exchange, {
@@ -87,7 +87,7 @@ export function describeExchanges(name: string, scene: Scene): void {
       await reached([])
     })
 
-    it('can be bound to another one, and a message comes once on two ways', async () => {
+    it('can be bound to another one, and a message with two routes arrives once', async () => {
       const channel = await open()
       const [source, destination] = [await declare(channel, 'fanout'), await declare(channel, 'fanout')]
       const queue = await queueOf(channel)
@@ -101,7 +101,7 @@ export function describeExchanges(name: string, scene: Scene): void {
       await expect.poll(() => channel.count(queue)).toBe(1)
     })
 
-    it('with an alternate one sends there what it has no queue for', async () => {
+    it('passes unroutable messages to its alternate exchange', async () => {
       const channel = await open()
       const other = await declare(channel, 'fanout')
       const exchange = await declare(channel, 'direct', { arguments: table({ 'alternate-exchange': other }) })
@@ -110,7 +110,7 @@ export function describeExchanges(name: string, scene: Scene): void {
       await reached(['other'])
     })
 
-    it('that is internal takes no messages of clients', async () => {
+    it('that is internal rejects publishes', async () => {
       const channel = await open()
       const exchange = await declare(channel, 'fanout', { internal: true })
       channel.publish(exchange, '', 'x')
@@ -145,7 +145,7 @@ export function describeExchanges(name: string, scene: Scene): void {
       })
     })
 
-    it('gives back a mandatory message that reaches no queue, before it is confirmed', async () => {
+    it('returns an unroutable mandatory message before confirming it', async () => {
       const channel = await open()
       await channel.call('confirm.select')
       channel.publish('', fresh(), 'lost', { messageId: 'm' }, { mandatory: true })
@@ -157,7 +157,7 @@ export function describeExchanges(name: string, scene: Scene): void {
       expect(await channel.next('basic.ack')).toMatchObject({ deliveryTag: 1 })
     })
 
-    it('shows all keys of a message to the next exchange, and to its alternate only what none of them led on', async () => {
+    it('passes all routing keys to the next exchange, and uses its alternate only if none matched', async () => {
       const channel = await open()
       const [next, spare] = [await declare(channel, 'direct'), await declare(channel, 'fanout')]
       const first = await declare(channel, 'direct', {
@@ -174,7 +174,7 @@ export function describeExchanges(name: string, scene: Scene): void {
       await alternate([])
     })
 
-    it('follows the keys in CC and BCC too, and hides those in BCC', async () => {
+    it('also routes by CC and BCC, and removes BCC', async () => {
       const channel = await open()
       const queues = [await queueOf(channel), await queueOf(channel), await queueOf(channel)] as const
       const headers = table({ CC: [queues[1]], BCC: [queues[2]] })

@@ -27,7 +27,7 @@ export function describeQueues(name: string, scene: Scene): void {
       expect(await channel.message()).toMatchObject({ body: '', fields: { deliveryTag: 2 } })
     })
 
-    it('that refuses messages when it is full keeps those that come back', async () => {
+    it('in reject-publish mode keeps requeued messages beyond its limit', async () => {
       const channel = await open()
       const queue = await queueOf(channel, { 'x-max-length': 1, 'x-overflow': 'reject-publish' })
       await channel.call('confirm.select')
@@ -41,7 +41,7 @@ export function describeQueues(name: string, scene: Scene): void {
       expect(await channel.get(queue)).toMatchObject({ body: 'first' })
     })
 
-    it('shares messages among its consumers in turns', async () => {
+    it('distributes messages round-robin among its consumers', async () => {
       const channel = await open()
       const queue = await queueOf(channel)
       await consume(channel, queue, { consumerTag: 'a' })
@@ -64,7 +64,7 @@ export function describeQueues(name: string, scene: Scene): void {
       expect(tags).toEqual(['high', 'high', 'low'])
     })
 
-    it('is told apart from one with other arguments, which is refused', async () => {
+    it('cannot be redeclared with other arguments', async () => {
       const channel = await open()
       const queue = await queueOf(channel, { 'x-max-length': 5 })
       const same = { queue, arguments: table({ 'x-max-length': 5 }) }
@@ -112,7 +112,7 @@ export function describeQueues(name: string, scene: Scene): void {
       })
     })
 
-    it('tells its consumers when it is deleted', async () => {
+    it('cancels its consumers when it is deleted', async () => {
       const channel = await open()
       const queue = await queueOf(channel)
       await consume(channel, queue, { consumerTag: 'one' })
@@ -132,7 +132,7 @@ export function describeQueues(name: string, scene: Scene): void {
       expect(await other.call('queue.delete', { queue })).toEqual({ messageCount: 1 })
     })
 
-    it('can be purged of what waits, not of what was delivered', async () => {
+    it('is purged of ready messages, but not of unacknowledged ones', async () => {
       const channel = await open()
       const queue = await queueOf(channel)
       for (let i = 0; i < 3; i++) channel.publish('', queue, `${i}`)
@@ -161,7 +161,7 @@ export function describeQueues(name: string, scene: Scene): void {
       expect((await channel.get(queue))?.body).toBe('1')
     })
 
-    it('that is full refuses messages, where it was asked to, and their publisher hears of it', async () => {
+    it('in reject-publish mode nacks messages when it is full', async () => {
       const channel = await open()
       const queue = await queueOf(channel, { 'x-max-length': 1, 'x-overflow': 'reject-publish' })
       await channel.call('confirm.select')
@@ -172,7 +172,7 @@ export function describeQueues(name: string, scene: Scene): void {
       await expect.poll(() => channel.count(queue)).toBe(1)
     })
 
-    it('with a maximal length in bytes drops its oldest messages, or refuses what there is no room for', async () => {
+    it('with a byte limit drops its oldest messages, or rejects those that do not fit', async () => {
       const channel = await open()
       const [dropping, refusing] = [
         await queueOf(channel, { 'x-max-length-bytes': 10 }),
@@ -192,7 +192,7 @@ export function describeQueues(name: string, scene: Scene): void {
       await channel.call('queue.delete', { queue: refusing })
     })
 
-    it('that is full may send what it refuses where dead letters go, and its publisher hears of it', async () => {
+    it('in reject-publish-dlx mode nacks and dead-letters messages when it is full', async () => {
       const channel = await open()
       const dead = await queueOf(channel)
       const queue = await queueOf(channel, {
@@ -250,12 +250,12 @@ export function describeQueues(name: string, scene: Scene): void {
       expect((await channel.message()).fields['consumerTag']).toBe('b')
     })
 
-    it('expires when nobody uses it', async () => {
+    it('expires when it is unused', async () => {
       const channel = await open()
       const queue = await queueOf(channel, { 'x-expires': 1_000 })
       channel.publish('', queue, 'left behind')
       const other = await connect()
-      // To be refused is no use of it, and what is gone can be deleted once more.
+      // A refused request does not count as a use, and deleting a missing queue succeeds.
       const isThere = async (): Promise<boolean> => {
         const asking = await other.channel()
         return asking.call('queue.delete', { queue, ifEmpty: true }).then(

@@ -5,7 +5,7 @@ import type { TestBroker } from '../embedded-broker.ts'
 
 export const PERSISTENT = { deliveryMode: 2 } as const
 
-/** The broker of a suite, and what its tests do again and again. */
+/** The broker of a suite, with helpers that its tests share. */
 export class Scene {
   broker!: TestBroker
   /** The broker is RabbitMQ 3.10, which differs from the reference, RabbitMQ 4.2, in a few cases. */
@@ -26,7 +26,7 @@ export class Scene {
   /** A channel of a connection of its own. */
   readonly open = async (): Promise<Channel> => (await this.connect()).channel()
 
-  /** A name that only this test knows. */
+  /** Returns a name that is unique to this test. */
   readonly fresh = (): string => `q${++this.#names}-${Math.random().toString(36).slice(2)}`
 
   readonly queueOf = async (

@@ -38,7 +38,7 @@ describe('a client', () => {
     })
   })
 
-  it('gets a returned message and its confirm in one piece: some look for the one only when they have the other', async () => {
+  it('gets a returned message and its confirm in one write, as some clients expect', async () => {
     const client = await Client.open(await portOf({}))
     onTestFinished(() => client.close())
     const channel = await client.channel()
@@ -56,7 +56,7 @@ describe('a client', () => {
     expect(pieces.find((piece) => piece.includes('NO_ROUTE'))?.includes(basicAck)).toBe(true)
   })
 
-  it('of this machine is one also where its address is written as one of IPv6', async () => {
+  it('on localhost is also recognised by an IPv4-mapped IPv6 address', async () => {
     const port = await portOf({ listener: { host: '::', insecure: true } })
     expect(await enter(port, {})).toBe('here')
   })
