@@ -14,7 +14,7 @@ const BODY_BYTES = 100
 const PER_WRITE = 50
 /** Messages that are not confirmed yet, or not acknowledged. */
 const WINDOW = 20_000
-/** Sampling rate of the memory while the queue fills. */
+/** Number of memory samples while the queue fills. */
 const STEPS = 5
 const FLOW = { bytes: BODY_BYTES, acknowledges: 50, isDurable: true }
 

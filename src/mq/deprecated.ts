@@ -2,4 +2,4 @@
 export {
   /** @deprecated Internal. */
   mqClientError,
-} from './client/errors.ts'
+} from './client/internal.ts'

@@ -132,7 +132,7 @@ describe('fenbu server', () => {
     })
   })
 
-  it('names a data folder that cannot be made, and why', async () => {
+  it('names a data folder that cannot be created, and why', async () => {
     const { exitCode, stderr } = await fenbu('server', '--port', '0', '--data', 'package.json/data')
     expect(exitCode).toBe(EXIT.FAILED)
     expect(stderr).toMatch(/package\.json\/data cannot be created: a part of the path is a file/)

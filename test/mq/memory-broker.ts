@@ -58,7 +58,7 @@ export class MemoryBroker {
     this.log = log
     log.epoch++
     const proposed = (): number => this.#proposed.reduce((bytes, { data }) => bytes + data.length, 0)
-    const log: EntryLog = {
+    const entryLog: EntryLog = {
       maxEntryBytes,
       get waitingBytes() {
         return proposed()
@@ -69,7 +69,7 @@ export class MemoryBroker {
       },
     }
     const world = {
-      log,
+      log: entryLog,
       pages: this.pages,
       random: seededRandom('memory broker'),
       soon: () => {
