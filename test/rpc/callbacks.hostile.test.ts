@@ -251,7 +251,7 @@ describe('a server', () => {
     ])
     await expect(call).rejects.toMatchObject({
       code: 'RPC_CONNECTION_LOST',
-      message: expect.stringContaining(`at most ${CALLBACKS_PER_CALL_MAX}`),
+      message: expect.stringContaining(`the limits are ${CALLBACKS_PER_CALL_MAX}`),
     })
     expect(ran).toBeLessThanOrEqual(CALLBACKS_PER_CALL_MAX)
   })
