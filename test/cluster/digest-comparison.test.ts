@@ -22,7 +22,7 @@ test('a node whose state two others do not share must stop; the two need not', (
   corrupt.digests.own(512, 1)
   corrupt.digests.received('b', 512, 7)
   corrupt.digests.received('c', 512, 7)
-  expect(corrupt.judged()).toMatch(/after entry 512 .* b, c another/)
+  expect(corrupt.judged()).toMatch(/after entry 512 .* differs from that of b, c/)
 
   const sound = comparison()
   sound.digests.received('a', 512, 1)

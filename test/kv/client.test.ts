@@ -15,7 +15,7 @@ test('what a map cannot take is refused with what it takes, and the client goes 
   const refusals: readonly [call: () => Promise<unknown>, message: string][] = [
     [() => map.put('colour', wrong('red')), 'kv: value is "red"; allowed: a Uint8Array'],
     [() => map.put('colour', wrong(undefined)), 'kv: value is undefined; allowed: a Uint8Array'],
-    [() => map.put('colour', new Uint8Array(5_000_000)), 'a value of 5000000 bytes is longer'],
+    [() => map.put('colour', new Uint8Array(5_000_000)), 'a value of 5000000 bytes exceeds the frame limit'],
     [() => map.put(wrong(5), red), 'a key must be a string of 1 to 1024 bytes'],
     [
       () => map.put('colour', red, { ifVersion: wrong('1') }),

@@ -23,7 +23,7 @@ export async function readLinearizably<Fields, Result>(
       fields: { path: STRICT_SYNC.ASKED },
       result(error, reader) {
         const { path } = replyBody(what, error, reader, operations.sync.reply)
-        if (path !== STRICT_SYNC.PROMISED) throw unsupported(what)
+        if (path !== STRICT_SYNC.CONFIRMED) throw unsupported(what)
         syncedOver = session.connections
       },
     }
