@@ -1,8 +1,8 @@
-// Simulates the mesh of src/models and writes its figures into docs/guide/governance.md and its plots into docs/images.
+// Simulates the mesh of src/models and writes its figures into docs/internals/governance.md and its plots into docs/images.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { SCENARIOS } from '../dist/models/index.js'
 
-const PAGE = 'docs/guide/governance.md'
+const PAGE = 'docs/internals/governance.md'
 const PLOTS = { 'twice the load': 'overload', 'a bad day': 'bad-day' }
 const AXES = {
   'twice the load': 'answered in time, share of the capacity; twice the load from second 10',

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest'
 import { SCENARIOS, type ScenarioRow } from '../../src/models/index.ts'
 import { effort } from '../effort.ts'
 
-const page = readFileSync('docs/guide/governance.md', 'utf8')
+const page = readFileSync('docs/internals/governance.md', 'utf8')
 
 function ran(scenario: string, policy: string): { row: ScenarioRow; of: (column: string) => number } {
   const found = SCENARIOS.find(({ name }) => name === scenario)!

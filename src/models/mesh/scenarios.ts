@@ -10,7 +10,7 @@ export interface Series {
   readonly values: readonly number[]
 }
 
-/** One comparison in `docs/guide/governance.md`: the same faults under several policies. */
+/** One comparison in `docs/internals/governance.md`: the same faults under several policies. */
 export interface Scenario {
   readonly name: string
   readonly columns: readonly string[]
