@@ -33,7 +33,9 @@ class AmqpBroker implements BrokerEngine {
       await this.client.ready({ timeoutMs, ...(signal && { signal }) })
     } catch (cause) {
       signal?.throwIfAborted()
-      throw engineError('ENGINE_UNREACHABLE', `cannot connect to ${this.url}`, { cause })
+      throw engineError('ENGINE_UNREACHABLE', `${this.url} is unreachable or refused the connection`, {
+        cause,
+      })
     }
   }
 
