@@ -11,12 +11,12 @@ const PAGES = {
     columns: [
       '',
       'messages',
-      'one after another',
+      'message delays',
       'forced writes: coordinator + each participant',
-      'coordinator gone: wait, disagree',
-      'network parted: wait, disagree',
+      'coordinator crash: blocked, inconsistent',
+      'partition: blocked, inconsistent',
     ],
-    rows: ['two phases', 'three phases, time-out', 'three phases, survivors', 'three phases, quorum'],
+    rows: ['2PC', '3PC, timeout', '3PC, survivors', '3PC, quorum'],
   },
   'docs/zh-CN/concepts/atomic-commit.md': {
     columns: [
@@ -24,10 +24,10 @@ const PAGES = {
       '消息数',
       '串行消息数',
       '强制写盘：协调者 + 每个参与者',
-      '协调者失联：阻塞、不一致',
+      '协调者宕机：阻塞、不一致',
       '网络分区：阻塞、不一致',
     ],
-    rows: ['二阶段', '三阶段，超时', '三阶段，幸存者', '三阶段，多数派'],
+    rows: ['两阶段', '三阶段，超时', '三阶段，幸存者', '三阶段，多数派'],
   },
 }
 
@@ -35,8 +35,8 @@ const protocols = [twoPhaseCommit, ...(['time-out', 'survivors', 'quorum'] as co
 
 const figures = protocols.map((protocol) => {
   const { messages, delays, coordinatorWrites, participantWrites } = costOf(protocol)
-  const troubles = [withoutCoordinator(protocol), inPartedNetwork(protocol)].map(shown)
-  return [messages, delays, `${coordinatorWrites} + ${participantWrites}`, ...troubles]
+  const failures = [withoutCoordinator(protocol), inPartedNetwork(protocol)].map(shown)
+  return [messages, delays, `${coordinatorWrites} + ${participantWrites}`, ...failures]
 })
 
 test.each(Object.entries(PAGES))(
