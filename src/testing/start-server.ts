@@ -1,5 +1,5 @@
 import { booleanOption, checkKnownOptions, stringOption } from '../base/index.ts'
-import { type EmbeddedServer, type ServerFeature, startEmbedded } from '../server/index.ts'
+import { type EmbeddedServer, type ServerFeature, startEmbedded } from '../server/internal.ts'
 import { FaultProxy } from './fault-proxy.ts'
 
 /** A feature that a test server can run. */

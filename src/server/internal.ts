@@ -1,0 +1,3 @@
+// For `fenbu/testing`, whose main thread only starts the server's thread and should not load the rest of the server.
+export { type EmbeddedServer, startEmbedded } from './embedded-server.ts'
+export type { ServerFeature } from './options.ts'
