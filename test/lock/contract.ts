@@ -159,7 +159,7 @@ export function describeLocks(
       const refused = { code: 'LOCK_PERMITS_DIFFER', outcome: 'not-executed' }
       await expect(b.permit(printer, 2)).rejects.toMatchObject({
         ...refused,
-        message: expect.stringMatching(/permits is 2.* have 1/),
+        message: expect.stringMatching(/permits is 2.* in use with 1/),
       })
       await expect(a.permit(printer, 2, { owner })).rejects.toMatchObject(refused)
       expect(first.isHeld()).toBe(true)
