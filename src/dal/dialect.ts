@@ -10,7 +10,6 @@ import type {
 } from 'kysely'
 import { checkKnownOptions, invalidOption } from '../base/index.ts'
 import { DATABASE_GROUP } from '../transaction/internal.ts'
-import { statementOf } from './compile/template.ts'
 import { DIALECT_OPTIONS, type DialectOptions, resolveOptions, type SourceOption } from './options.ts'
 import { Cluster } from './runtime/cluster.ts'
 import type { Router } from './runtime/connection.ts'
@@ -19,6 +18,7 @@ import { DalDriver } from './runtime/driver.ts'
 import { COMPILED, command, type Query, takeHint } from './runtime/query.ts'
 import type { ReplicaStatus } from './runtime/replicas.ts'
 import { SingleRouter } from './runtime/single-router.ts'
+import type { DdlJournal } from './sharding/ddl-journal.ts'
 import { logicalIntrospector } from './sharding/introspector.ts'
 import { resolveShardedOptions, type ShardedOptions } from './sharding/options.ts'
 import { type Preview, previewOn } from './sharding/preview.ts'
@@ -108,15 +108,18 @@ class FenbuDialect implements DalDialect {
       compileQuery(query, queryId): Query {
         const hint = takeHint(queryId)
         const template = compile(query, { sharded, queryId })
-        const compiled = { query, queryId, sql: template.sql, parameters: template.parameters }
-        return sharded || hint ? { ...compiled, [COMPILED]: { template, hint, router } } : compiled
+        const { sql, parameters } = template
+        if (!sharded && !hint) return { query, queryId, sql, parameters }
+        return { query, queryId, sql, parameters, [COMPILED]: { template, hint, router } }
       },
     }
   }
 
   createAdapter(): DialectAdapter {
     const adapter = this.#cluster.engine.createAdapter()
-    return this.#shards ? shardedAdapter(adapter, this.#shards) : adapter
+    // Kysely's adapter for SQLite has no lock, because its own driver has one connection.
+    const needsLock = this.#shards || this.#cluster.engine.name === 'sqlite'
+    return needsLock ? withMigrationLock(adapter, this.#shards?.journal) : adapter
   }
 
   createIntrospector(db: Kysely<unknown>): DatabaseIntrospector {
@@ -128,15 +131,15 @@ class FenbuDialect implements DalDialect {
   }
 }
 
-/** Migrations run outside a transaction, under a lock in the first source, with the journal making them resumable. */
-function shardedAdapter(adapter: DialectAdapter, { cluster, journal }: ShardRouter): DialectAdapter {
-  const { lockSql } = cluster.engine.sharding!
+/** Migrations run outside a transaction, under a lock in the first source. On shards, the journal makes them resumable. */
+function withMigrationLock(adapter: DialectAdapter, journal: DdlJournal | undefined): DialectAdapter {
   const step = (which: 'acquire' | 'release') => async (db: Kysely<unknown>) => {
     const query = command(`-- ${which} the migration lock`, async (connection) => {
-      if (which === 'acquire') journal.migrations.set(connection, { seen: new Set() })
-      else journal.migrations.delete(connection)
-      if (lockSql)
-        await connection.use(0, { isSticky: true }, (session) => session.query(statementOf(lockSql[which])))
+      if (which === 'acquire') journal?.migrations.set(connection, { seen: new Set() })
+      else journal?.migrations.delete(connection)
+      await connection.use(0, { isSticky: true }, async (session) =>
+        session.setMigrationLock?.(which === 'acquire'),
+      )
     })
     await db.executeQuery(query)
   }

@@ -475,6 +475,37 @@ export function sharding(engine) {
       ])
     })
 
+    it('runs a migration once when several migrators start together', async () => {
+      for (const url of [undefined, await made.url()]) {
+        const ran = []
+        const up = (on) =>
+          on.schema
+            .createTable(`once_${ran.push('up')}`)
+            .addColumn('id', 'integer')
+            .execute()
+        const provider = { getMigrations: async () => ({ only: { up } }) }
+        const migrate = () =>
+          new Migrator({
+            db: url ? made.plain(url) : open(),
+            provider,
+            migrationTableName: 'other',
+          }).migrateToLatest()
+        expect(
+          (await Promise.all([migrate(), migrate(), migrate()])).flatMap(({ error }) => error ?? []),
+        ).toEqual([])
+        expect(ran).toEqual(['up'])
+      }
+    })
+
+    it('reads a column that was added after a query had been repeated', async () => {
+      const single = open({ poolSize: 1 })
+      const query = single.selectFrom('orders').selectAll().where('user_id', '=', KEYS[0]).where('id', '=', 1)
+      for (let n = 0; n < 3; n++) await query.execute()
+      if (engine === 'postgres') expect(await count(single, 'pg_prepared_statements')).toBe(1)
+      await db.schema.alterTable('orders').addColumn('late', 'integer').execute()
+      for (let n = 0; n < 3; n++) expect(await query.execute()).toMatchObject([{ late: null }])
+    })
+
     it('forgets a schema change that no shard accepted', async () => {
       expect((await failure(db.schema.alterTable('orders').dropColumn('none'))).code).not.toMatch(/^DAL_/)
       await db.schema.alterTable('items').addColumn('other', 'integer').execute()

@@ -6,6 +6,7 @@ import { runShop, shopFolder } from './shop-process.ts'
 test.each([
   ['PostgreSQL', 'xa'],
   ['PostgreSQL', 'saga'],
+  ['SQLite', 'saga'],
   ['SQLite', 'xa'],
   ['SQLite', 'message'],
   ['SQLite', 'tcc'],

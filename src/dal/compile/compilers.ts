@@ -3,7 +3,7 @@
 import type * as K from 'kysely'
 import { createQueryId, MysqlQueryCompiler, PostgresQueryCompiler, SqliteQueryCompiler } from 'kysely'
 import { ast, type Node } from '../core/index.ts'
-import { withOnDuplicateKey } from './mysql-upsert.ts'
+import { isTranslatable, withOnDuplicateKey } from './mysql-upsert.ts'
 import type { Compile, CompileOptions, Hole, Template } from './template.ts'
 
 const { is, raw, literal } = ast
@@ -100,7 +100,7 @@ class PostgresCompiler extends withTemplates(PostgresQueryCompiler, '$') {
 
 class MysqlCompiler extends withTemplates(MysqlQueryCompiler) {
   protected override visitInsertQuery(node: K.InsertQueryNode): void {
-    super.visitInsertQuery(node.onConflict ? withOnDuplicateKey(node) : node)
+    super.visitInsertQuery(node.onConflict && isTranslatable(node) ? withOnDuplicateKey(node) : node)
   }
 
   protected override visitOffset(node: K.OffsetNode): void {

@@ -9,19 +9,22 @@ export const READ_SKIPPED = 'select @fenbu_skipped'
 /** The error of the subquery below, by which the statement reports a duplicate outside the conflict target. */
 export const OTHER_KEY_ERRNO = 1242
 
+/** True for a list of values with a conflict target of plain columns, or none. Other upserts are refused when they run. */
+export function isTranslatable({ onConflict, columns, values }: K.InsertQueryNode): boolean {
+  const { constraint, indexExpression, indexWhere } = onConflict!
+  return (
+    !(constraint || indexExpression || indexWhere) && Boolean(columns?.length) && is(values, 'ValuesNode')
+  )
+}
+
 /**
  * Translates ON CONFLICT into ON DUPLICATE KEY UPDATE. The two differ in three ways, which the translation removes: MySQL
  * reacts to every unique key, has no WHERE, and lets an assignment see the ones before it.
  */
 export function withOnDuplicateKey({ onConflict, ...node }: K.InsertQueryNode): K.InsertQueryNode {
-  const { columns = [], updates = [], updateWhere, constraint, indexExpression, indexWhere } = onConflict!
+  const { columns = [], updates = [], updateWhere } = onConflict!
   const table = ast.tableName(node.into!)
-  const first = columns[0] ?? node.columns?.[0]
-  if (constraint || indexExpression || indexWhere || !first || !is(node.values, 'ValuesNode'))
-    throw unsupported(
-      table,
-      'needs a list of values and a conflict target of plain columns; use onDuplicateKeyUpdate',
-    )
+  const first = columns[0] ?? node.columns![0]!
   const isTarget = ast.joined([raw`true`, ...columns.map((each) => raw`${each} = values(${each})`)], ' and ')
   const applies = updates.length === 0 ? raw`false` : updateWhere ? inserted(updateWhere.where) : raw`true`
   const decide = raw`if(@fenbu_apply := (${applies}) is true, 1, @fenbu_skipped := @fenbu_skipped + 1)`

@@ -177,6 +177,7 @@ class MergePlanner {
     if (selected && (clause === 'ORDER BY' || columnOf(withoutAlias(selected))?.column === name))
       return withoutAlias(selected)
     if (selected && !this.#mayBeColumn(name!)) return withoutAlias(selected)
+    if (columnOf(node) && !this.#selections.some(aliasOf)) return node
     const inner = unwrapRaw(node)
     const code = is(inner, 'RawNode') ? (topLevelCodeOf(inner) ?? ',') : ''
     if (is(inner, 'ValueNode') || /^\s*\d+\s*$|,|\b(?:asc|desc|nulls|rollup)\b/i.test(code))

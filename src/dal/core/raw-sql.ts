@@ -23,7 +23,8 @@ const READ_ONLY_AGGREGATES = /^(?:count|sum|avg|min|max|\w+_agg|json_arrayagg|js
 
 /** The text of a fragment without string literals and comments, with `?` for each parameter. */
 export function codeOf({ sqlFragments }: RawNode): string {
-  const text = sqlFragments.join(' ? ')
+  const text = sqlFragments.length === 1 ? sqlFragments[0]! : sqlFragments.join(' ? ')
+  if (isDirection(text)) return text
   // Engines disagree on where a literal with a backslash, or after `#` or `$$`, ends.
   if (/[\\#]|\$\w*\$/.test(text)) return text
   return text.replace(QUOTED_OR_COMMENT, (found) =>
@@ -66,6 +67,7 @@ export function bindsLooserThanAnd(node: Node, pipesAreOr: boolean): boolean {
 
 /** True if a fragment may continue the statement with a clause of its own. */
 export function hasClause(node: RawNode): boolean {
+  if (isDirection(codeOf(node))) return false
   const top = topLevelCodeOf(node)
   return top === undefined || /\b(?:limit|offset|fetch|union|intersect|except|having|by|over)\b|;/i.test(top)
 }
@@ -99,9 +101,14 @@ export function isPlainRead(statement: Node): boolean {
   return is(statement, 'SelectQueryNode') && nodesOf(statement).every(isPlain)
 }
 
+/** Kysely writes sort directions as fragments, which are by far the most common ones. */
+export function isDirection(text: string | undefined): boolean {
+  return text === 'asc' || text === 'desc'
+}
+
 function callsOf(node: Node, filter = (code: string): string => code): string[] {
   if (is(node, 'FunctionNode')) return [node.func.toLowerCase()]
-  if (!is(node, 'RawNode')) return []
+  if (!is(node, 'RawNode') || !node.sqlFragments.some((text) => text.includes('('))) return []
   const calls = filter(codeOf(node)).matchAll(/([\p{L}\p{N}_.]+|["`?])\s*\(/gu)
   return [...calls].map(([, name]) => name!.toLowerCase())
 }

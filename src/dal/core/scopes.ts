@@ -2,7 +2,7 @@ import type * as K from 'kysely'
 import { aliasOf, eachChild, is, isWrite, type Node, tableName, withoutAlias } from './ast.ts'
 import { dalError } from './errors.ts'
 import type { Layout, ShardedTable, Table } from './layout.ts'
-import { codeOf } from './raw-sql.ts'
+import { codeOf, isDirection } from './raw-sql.ts'
 
 /** One use of a sharded table in a FROM, JOIN or USING clause, or as the target of a write. */
 export interface Occurrence {
@@ -147,6 +147,7 @@ export class Analysis {
   }
 
   #raw(node: K.RawNode): void {
+    if (node.sqlFragments.length === 1 && isDirection(node.sqlFragments[0])) return
     this.tableInText ??= this.#layout.tablesIn(codeOf(node)).find((table) => this.#needsRouting(table))
     for (const parameter of node.parameters) {
       if (is(parameter, 'IdentifierNode'))

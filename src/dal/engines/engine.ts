@@ -65,8 +65,6 @@ export interface ShardingSupport {
   columnsOf(session: Session, table: string): Promise<ColumnInfo[]>
   /** Counts the prepared transactions of `fenbu/transaction`. */
   countInDoubt(session: Session): Promise<number>
-  /** Statements that take and release a lock of the session, which lets one process at a time migrate or rebalance. */
-  readonly lockSql?: { readonly acquire: string; readonly release: string }
 }
 
 export interface ReplicationSupport {

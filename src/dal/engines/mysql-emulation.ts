@@ -1,6 +1,6 @@
 // ON CONFLICT and RETURNING on MySQL. MariaDB returns rows from INSERT and DELETE itself.
 import type * as K from 'kysely'
-import { OTHER_KEY_ERRNO, READ_SKIPPED, RESET_UPSERT } from '../compile/mysql-upsert.ts'
+import { isTranslatable, OTHER_KEY_ERRNO, READ_SKIPPED, RESET_UPSERT } from '../compile/mysql-upsert.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import { ast, columnIndex, dalError, isDefault, type Node, type RawRow, withRows } from '../core/index.ts'
 import type { RawResult } from './engine.ts'
@@ -23,6 +23,11 @@ export function emulateOnMysql(
 
 /** Counts as PostgreSQL does: one for each row that was inserted or updated. */
 async function upsert(session: Session, node: K.InsertQueryNode, compile: Compile): Promise<RawResult> {
+  if (!isTranslatable(node))
+    throw dalError(
+      'DAL_UNSUPPORTED',
+      `on MySQL, onConflict for ${ast.tableName(node.into!)} needs a list of values and a target of plain columns; use onDuplicateKeyUpdate`,
+    )
   const { doNothing, updateWhere } = node.onConflict!
   const maySkip = doNothing || updateWhere
   if (maySkip) await session.query(statementOf(RESET_UPSERT))

@@ -137,6 +137,12 @@ class MysqlSession extends Session {
     return `kill ${scope === 'session' ? 'connection' : 'query'} ${this.#connection.threadId}`
   }
 
+  override async setMigrationLock(isHeld: boolean): Promise<void> {
+    await this.query(
+      statementOf(isHeld ? `select get_lock(${LOCK_NAME}, 31536000)` : `select release_lock(${LOCK_NAME})`),
+    )
+  }
+
   release(): void {
     if (this.isLost || this.isInTransaction) this.#connection.destroy()
     else this.#connection.release()
@@ -260,9 +266,5 @@ export const mysql: Engine = {
     },
     /** The server lists the branches of all its databases. */
     countInDoubt: async (session) => (await session.query(statementOf('xa recover'))).rows.length,
-    lockSql: {
-      acquire: `select get_lock(${LOCK_NAME}, 31536000)`,
-      release: `select release_lock(${LOCK_NAME})`,
-    },
   },
 }

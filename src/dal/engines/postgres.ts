@@ -4,6 +4,7 @@ import { compilePostgres } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import type { ColumnKind, DalErrorCode, RawRow, ValueType } from '../core/index.ts'
 import type { Decode, Engine, PoolOptions, RawResult, ResultColumn } from './engine.ts'
+import { PreparedNames } from './prepared-names.ts'
 import { isNetworkError, quoted, Session } from './session.ts'
 import { decodeBoolean, decodeJson, decodeTime } from './values.ts'
 
@@ -83,6 +84,10 @@ const LOCK_KEY = `hashtext('fenbu_dal.' || coalesce(current_schema(), ''))`
 const RAW_TYPES = { getTypeParser: () => keep }
 const keep = (text: string): string => text
 
+/** Errors that a prepared statement gives after a change of its tables, or after `discard all`. */
+const MAY_BE_STALE = /^(?:0A|22|26|42)/
+
+const preparedOn = new WeakMap<Client, PreparedNames>()
 let parserOf: (oid: number) => Decode
 
 class PostgresSession extends Session {
@@ -93,9 +98,24 @@ class PostgresSession extends Session {
     this.#client = client
   }
 
-  protected async run({ sql, parameters }: Statement): Promise<RawResult> {
-    const config = { text: sql, values: parameters.map(parameterOf), rowMode: 'array', types: RAW_TYPES }
-    const results = await this.#client.query(config)
+  protected async run({ sql, parameters }: Statement, mayPrepare: boolean): Promise<RawResult> {
+    const client = this.#client
+    // Within a transaction, a failed statement could not be repeated.
+    const prepared =
+      mayPrepare && !this.isInTransaction
+        ? (preparedOn.get(client) ?? (await this.#startPreparing()))
+        : undefined
+    const name = prepared?.nameOf(sql)
+    const values = parameters.map(parameterOf)
+    let results: Result | Result[]
+    try {
+      results = await client.query({ name, text: sql, values, rowMode: 'array', types: RAW_TYPES })
+    } catch (error) {
+      if (name === undefined || !MAY_BE_STALE.test(String((error as { readonly code?: unknown }).code)))
+        throw error
+      results = await client.query({ text: sql, values, rowMode: 'array', types: RAW_TYPES })
+      prepared!.forget(sql)
+    }
     const { command, rowCount, rows, fields } = Array.isArray(results) ? results.at(-1)! : results
     const columns = fields.map(({ name, dataTypeID }): ResultColumn => {
       const known = TYPES.get(dataTypeID)
@@ -105,6 +125,15 @@ class PostgresSession extends Session {
     const isWrite =
       command === 'INSERT' || command === 'UPDATE' || command === 'DELETE' || command === 'MERGE'
     return isWrite ? { columns, rows, numAffectedRows: BigInt(rowCount!) } : { columns, rows }
+  }
+
+  /** A pooler makes up the process id, and may send each statement to another server process. */
+  async #startPreparing(): Promise<PreparedNames> {
+    const prepared = new PreparedNames(
+      Number(await this.scalar('select pg_backend_pid()')) === this.#client.processID,
+    )
+    preparedOn.set(this.#client, prepared)
+    return prepared
   }
 
   /** An SQL cursor, which exists only within a transaction. */
@@ -131,6 +160,10 @@ class PostgresSession extends Session {
   override interruptSql(scope: 'statement' | 'session'): string {
     if (scope === 'session') this.isLost = true
     return `select pg_${scope === 'session' ? 'terminate' : 'cancel'}_backend(${this.#client.processID})`
+  }
+
+  override async setMigrationLock(isHeld: boolean): Promise<void> {
+    await this.query(statementOf(`select pg_advisory_${isHeld ? 'lock' : 'unlock'}(${LOCK_KEY})`))
   }
 
   release(): void {
@@ -214,10 +247,6 @@ export const postgres: Engine = {
       Number(
         await session.scalar('select count(*) from pg_prepared_xacts where database = current_database()'),
       ),
-    lockSql: {
-      acquire: `select pg_advisory_lock(${LOCK_KEY})`,
-      release: `select pg_advisory_unlock(${LOCK_KEY})`,
-    },
   },
 
   replication: {

@@ -19,18 +19,21 @@ export abstract class Session {
     this.label = label
   }
 
-  protected abstract run(statement: Statement): Promise<RawResult>
+  protected abstract run(statement: Statement, mayPrepare: boolean): Promise<RawResult>
   /** Yields at least one result, and none with more than `rows` rows. */
   protected abstract runStream(statement: Statement, rows: number): AsyncIterable<RawResult>
   /** True if the failure of a statement has aborted the whole transaction. */
   protected abstract abortsTransaction(error: unknown): boolean
   abstract release(): void
+  /** Takes or releases the lock that lets one process at a time migrate or rebalance. It ends with the process. */
+  setMigrationLock?(isHeld: boolean): Promise<void>
   /** The statement with which another session cancels the running statement, or ends this session. */
   interruptSql?(scope: 'statement' | 'session'): string
 
-  async query(statement: Statement): Promise<RawResult> {
+  /** `mayPrepare`: the statement only reads, and is worth preparing if it recurs. */
+  async query(statement: Statement, mayPrepare = false): Promise<RawResult> {
     try {
-      const result = await this.run(statement)
+      const result = await this.run(statement, mayPrepare)
       // PostgreSQL accepts a statement again only after a rollback to a savepoint.
       if (this.engine.name === 'postgres') this.isAborted = false
       return result

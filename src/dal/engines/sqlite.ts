@@ -71,6 +71,7 @@ class OwnSession extends SqliteSession {
   readonly #pool: SqlitePool
   readonly #connection: SqliteConnection
   #holdsWriteLock = false
+  #migrationLock: SqliteConnection | undefined
 
   constructor(pool: SqlitePool, connection: SqliteConnection) {
     super(sqlite, pool.label)
@@ -119,7 +120,20 @@ class OwnSession extends SqliteSession {
     return !this.#connection.inTransaction
   }
 
+  /** The write lock of an empty file beside the database. */
+  override async setMigrationLock(isHeld: boolean): Promise<void> {
+    if (!isHeld) return this.#releaseMigrationLock()
+    this.#migrationLock = (await sqliteOf(`sqlite:${this.#connection.path}-migration-lock`)).connect()
+    while (!tryBegin(this.#migrationLock)) await sleep(10 * POLL_MS)
+  }
+
+  #releaseMigrationLock(): void {
+    this.#migrationLock?.close()
+    this.#migrationLock = undefined
+  }
+
   release(): void {
+    this.#releaseMigrationLock()
     this.#unlock()
     this.#pool.release(this.#connection)
   }
@@ -153,15 +167,20 @@ class OwnSession extends SqliteSession {
 
 /** A prepared branch of `fenbu/transaction` counts as the holder of the write lock. */
 function tryLock(connection: SqliteConnection): boolean {
+  if (!tryBegin(connection)) return false
+  if (countPrepared(connection) === 0) return true
+  connection.exec('rollback')
+  return false
+}
+
+function tryBegin(connection: SqliteConnection): boolean {
   try {
     connection.exec('begin immediate')
+    return true
   } catch (error) {
     if (isSqliteBusy(error)) return false
     throw error
   }
-  if (countPrepared(connection) === 0) return true
-  connection.exec('rollback')
-  return false
 }
 
 function countPrepared(connection: SqliteConnection): number {

@@ -1,4 +1,5 @@
 import {
+  booleanOption,
   checkFunction,
   checkKnownOptions,
   checkRecord,
@@ -69,6 +70,11 @@ export interface ShardedOptions extends DialectOptions {
   readonly crossSourceWrites?: 'best-effort'
   /** Most rows that one merge holds in memory. Default 100 000. It does not limit `stream()` without aggregates. */
   readonly maxMergeRows?: number
+  /**
+   * PostgreSQL: prepare recurring reads of sharded tables outside transactions. Default true; behind a pooler nothing is
+   * prepared. Turn it off if a generic plan is slow for skewed data.
+   */
+  readonly prepare?: boolean
 }
 
 export interface ResolvedShardedOptions extends ResolvedOptions {
@@ -77,6 +83,7 @@ export interface ResolvedShardedOptions extends ResolvedOptions {
   readonly transactions: ShardedOptions['transactions']
   readonly isBestEffort: boolean
   readonly maxMergeRows: number
+  readonly prepare: boolean
 }
 
 const WHERE = 'sharded'
@@ -91,6 +98,7 @@ export function resolveShardedOptions(options: ShardedOptions): ResolvedShardedO
     'transactions',
     'crossSourceWrites',
     'maxMergeRows',
+    'prepare',
     ...DIALECT_OPTIONS,
   ])
   const { sources, tables, transactions, crossSourceWrites } = options
@@ -125,6 +133,7 @@ export function resolveShardedOptions(options: ShardedOptions): ResolvedShardedO
     layout: layoutOf(names, tables),
     ids: new Map(Object.entries(tables).flatMap(([name, table]) => idOf(name, table as ShardedTableOptions))),
     transactions,
+    prepare: booleanOption(WHERE, 'prepare', options.prepare, true),
     isBestEffort: crossSourceWrites !== undefined,
     maxMergeRows: wholeNumberOption(WHERE, 'maxMergeRows', options.maxMergeRows, 100_000, 1),
   }

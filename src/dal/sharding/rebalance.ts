@@ -52,9 +52,8 @@ export async function rebalance(
   const cluster = new Cluster(resolved)
   try {
     return await cluster.sources[0]!.pool.use(async (session) => {
-      const { lockSql } = cluster.engine.sharding!
       // Closing the pool releases it.
-      if (lockSql) await session.query(statementOf(lockSql.acquire))
+      await session.setMigrationLock!(true)
       const record = await readRecord(session)
       if (!record || record.state === 'creating')
         throw failed(

@@ -287,11 +287,13 @@ export class ShardRouter implements Router {
   }
 
   #run(session: Session, planned: Planned, unit: Unit): Promise<RawResult> {
-    const compile = (node: Node): Statement => this.statementOf(planned, { ...unit, node })
-    return (
-      this.cluster.engine.emulate?.(session, unit.node, compile) ??
-      session.query(this.statementOf(planned, unit))
+    const { engine } = this.cluster
+    const emulated = engine.emulate?.(session, unit.node, (node) =>
+      this.statementOf(planned, { ...unit, node }),
     )
+    const mayPrepare =
+      this.#options.prepare && unit.node.kind === 'SelectQueryNode' && planned.analysis.occurrences.length > 0
+    return emulated ?? session.query(this.statementOf(planned, unit), mayPrepare)
   }
 
   async #write(connection: Connection, planned: Planned, units: readonly Unit[]): Promise<RawResult> {
@@ -319,12 +321,14 @@ export class ShardRouter implements Router {
       for (const [source] of statements) await connection.transaction.session(source)
     const results = await settled(
       statements.map(([source, statement]) =>
-        connection.use(source, this.#accessOf(planned, source), (session) => session.query(statement)),
+        connection.use(source, this.#accessOf(planned, source), (session) =>
+          session.query(statement, this.#options.prepare),
+        ),
       ),
     )
     const { maxMergeRows } = this.#options
     const { grouping, limit, offset } = planned.plan.merge
-    const rows = results.flatMap((result) => result.rows)
+    const rows = ([] as RawRow[]).concat(...results.map((result) => result.rows))
     // With a LIMIT within the budget, each source has returned at most that many rows.
     if (rows.length > maxMergeRows && (grouping || limit === undefined || offset + limit > maxMergeRows)) {
       const advice = grouping
