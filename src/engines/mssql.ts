@@ -41,5 +41,8 @@ export async function openMssql(given: string, connectTimeoutMs: number): Promis
 
 /** By a variable, so that neither the compiler nor a bundler needs the package. */
 function load(driver: string): Promise<{ readonly Connection: new (config: object) => unknown }> {
-  return loadDriver({ scheme: 'mssql', driver }, () => import(driver))
+  return loadDriver(
+    { scheme: 'mssql', driver },
+    () => import(/* webpackIgnore: true */ /* @vite-ignore */ driver),
+  )
 }

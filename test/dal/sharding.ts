@@ -109,6 +109,11 @@ export function sharding(engine) {
       })
     })
 
+    it('sorts by a name that only the select list makes unambiguous', async () => {
+      const joined = db.selectFrom('orders').innerJoin('regions', 'regions.id', 'orders.region')
+      expect(await joined.selectAll('orders').orderBy('id').execute()).toHaveLength(4)
+    })
+
     it('follows a hint, for one query only', async () => {
       const query = db.selectFrom('orders').select('user_id').where('id', '=', 1)
       expect(await query.withPlugin(route({ key: KEYS[2] })).execute()).toEqual([

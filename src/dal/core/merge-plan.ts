@@ -1,6 +1,7 @@
 import type * as K from 'kysely'
 import {
   aliasOf,
+  column,
   columnOf,
   is,
   type Node,
@@ -177,6 +178,8 @@ class MergePlanner {
     if (selected && (clause === 'ORDER BY' || columnOf(withoutAlias(selected))?.column === name))
       return withoutAlias(selected)
     if (selected && !this.#mayBeColumn(name!)) return withoutAlias(selected)
+    const starred = name !== undefined && clause === 'ORDER BY' ? this.#starredColumn(name) : undefined
+    if (starred) return starred
     if (columnOf(node) && !this.#selections.some(aliasOf)) return node
     const inner = unwrapRaw(node)
     const code = is(inner, 'RawNode') ? (topLevelCodeOf(inner) ?? ',') : ''
@@ -202,6 +205,16 @@ class MergePlanner {
         )
     }
     return node
+  }
+
+  /** ORDER BY finds a column of `selectAll(table)` by its name alone, which would be ambiguous in the select list. */
+  #starredColumn(name: string): K.ReferenceNode | undefined {
+    for (const each of this.#selections) {
+      const table = is(each, 'ReferenceNode') && each.column.kind === 'SelectAllNode' ? each.table : undefined
+      const reference = table && ({ kind: 'ReferenceNode', table, column: column(name) } as const)
+      if (reference && this.#column(reference)) return reference
+    }
+    return undefined
   }
 
   #mayBeColumn(name: string): boolean {

@@ -62,6 +62,11 @@ export function planQuery(analysis: Analysis, context: PlanContext, hint: RouteH
   if (single) return single
   if (analysis.tableInRaw) throw rawSql(analysis.tableInRaw)
   const shards = shardsOf(drivingOccurrence(analysis, conditions))
+  if (shards.length === 0)
+    throw dalError(
+      'DAL_CROSS_SHARD_QUERY',
+      `no source has all of ${namesOf(analysis)}; run one statement for each source`,
+    )
   checkUnshardedTables(analysis, shards, context.layout)
   checkFanOut(root, namesOf(analysis))
   if (is(root, 'SelectQueryNode')) return { type: 'merge', shards, merge: planMerge(root, analysis, context) }

@@ -71,7 +71,7 @@ const CODES: Readonly<Record<number, DalErrorCode>> = {
 
 const COLUMNS = `select column_name, column_type, data_type, collation_name, datetime_precision, column_default, extra
 from information_schema.columns where table_schema = database() and table_name = ? order by ordinal_position`
-const LOCK_NAME = `concat('fenbu_dal.', md5(database()))`
+const LOCK_NAME = `concat('fenbu.', sha2(database(), 224))`
 
 class MysqlSession extends Session {
   readonly #connection: Connection
