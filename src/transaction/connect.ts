@@ -18,13 +18,13 @@ import { groupOf, withMembers } from './run/database-group.ts'
 import { Transactions } from './transactions.ts'
 import { NODE_WORLD, pause } from './world.ts'
 
-/** How often is looked whether a file is free again, ms. */
+/** Poll interval while waiting for the recovery of an SQLite file, in ms. */
 const POLL_MS = 20
 
 /**
- * Transactions over several databases of PostgreSQL, MariaDB, MySQL and SQLite: all commit, or none. Resolves when every
- * database has answered; from then on this process also finishes what others that share the log have left behind.
- * Where a crash has left an SQLite file in the middle of a commit, it waits until that is finished: about `leaseMs`.
+ * Starts a transaction manager for PostgreSQL, MariaDB, MySQL and SQLite databases. Resolves when every database has
+ * answered. From then on, this process also recovers the transactions of dead processes that used the same decision
+ * log. If a crash has left a prepared branch in an SQLite file, it waits for its recovery, which takes about `leaseMs`.
  *
  * ```ts
  * const transactions = await connect({
@@ -38,9 +38,9 @@ const POLL_MS = 20
  * })
  * ```
  *
- * Fails with `TX_PREPARE_DISABLED` if a server does not prepare transactions, with `TX_WRONG_DATABASE` if the log knows
- * another database under one of the names, with `TX_LOG_COPIED` if the log is a copy of one that may be in use, and with
- * `ENGINE_…` if it is out of reach.
+ * Fails with `TX_PREPARE_DISABLED` if a server cannot prepare transactions, with `TX_WRONG_DATABASE` if the log knows
+ * another database under one of the names, with `TX_LOG_COPIED` if the log is a copy of one that may be in use, and
+ * with `ENGINE_…` if the log is unreachable.
  */
 export async function connect(options: TransactionsOptions): Promise<Transactions> {
   const resolved = resolveTransactionsOptions(await withMembers(options))
@@ -70,8 +70,8 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
 }
 
 /**
- * Nobody can write to a file that has promised something, and the lease of a process that has just died lasts longer than
- * a writer waits. What this process cannot finish, or not in time, is left to `problems` and `fenbu tx list`.
+ * A prepared branch blocks all writers of an SQLite file, and a dead coordinator's lease outlasts their lock timeout. A
+ * branch that this process cannot recover in time is reported by `problems` and `fenbu tx list`.
  */
 async function awaitRecovery(
   file: ResourceManager,
@@ -87,7 +87,7 @@ async function awaitRecovery(
     await pause(NODE_FILE_WORLD, POLL_MS)
 }
 
-/** SQLite has one writer per file: a decision would wait for a transaction that waits for it. */
+/** SQLite has one writer per file, so writing a decision would deadlock with the branch that waits for it. */
 function checkThatLogIsApart({ log, databases }: ResolvedTransactionsOptions): void {
   const path = typeof log === 'object' && 'path' in log ? log.path : undefined
   const file = typeof log === 'string' && log.startsWith('sqlite:') ? sqlitePathOf(log) : path

@@ -24,31 +24,29 @@ export type TransactionErrorCode =
   | 'TX_STEP_TWICE'
   | 'TX_STEP_FORGOTTEN'
 
-/** Errors of transactions over several databases. */
+/** Error codes of distributed transactions. */
 export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   TX_ABORTED: {
     outcome: 'not-executed',
-    meaning:
-      'A database could not commit its part, or time ran out: the transaction was rolled back everywhere.',
-    remedy: 'The message names the database and the cause; run it again if that has passed.',
+    meaning: 'A branch could not commit, or the transaction timed out. It was rolled back in every database.',
+    remedy: 'The message names the database and the cause. Fix the cause and retry the transaction.',
   },
   TX_CONFLICT: {
     outcome: 'not-executed',
     meaning:
-      'Others held a row for too long, or a deadlock was broken, also one across databases; all was rolled back.',
+      'A lock wait timed out or a deadlock was detected, possibly across databases. The transaction was rolled back.',
     remedy:
-      'Run the transaction again. If it happens often, touch the databases in the same order everywhere.',
+      'Retry the transaction. If this is frequent, use the databases in the same order in all transactions.',
   },
   TX_OUTCOME_UNKNOWN: {
     outcome: 'unknown',
-    meaning:
-      'The decision was not heard of in time. It is the same everywhere, and is carried out without you.',
-    remedy: 'If it had a key, run it again with that. If not, read later what it would have written.',
+    meaning: 'The outcome was not known in time. All branches will still commit, or all will roll back.',
+    remedy: 'Retry with the same idempotency key. Without a key, check later whether its changes are there.',
   },
   TX_ENDED_WITHIN: {
     outcome: 'unknown',
     meaning:
-      'A transaction was committed or rolled back past the connection that tx.use returned: a part of it may be committed.',
+      'A COMMIT or ROLLBACK bypassed the connection that tx.use returned, so the transaction may be partially committed.',
     remedy: 'Check its changes, and send all statements through the result of tx.use.',
   },
   TX_STATEMENT_REFUSED: {
@@ -61,101 +59,104 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   TX_OVER: {
     outcome: 'not-executed',
     meaning: 'A database or a step was used in a transaction that had ended.',
-    remedy: 'Await everything in the function that is given to run().',
+    remedy: 'Await all work inside the function passed to run().',
   },
   TX_NESTED: {
     outcome: 'not-executed',
     meaning:
-      'A transaction was begun within one that it cannot join, or that holds the SQLite file which it needs.',
+      'A nested transaction cannot join the enclosing one, or needs an SQLite file that the enclosing one has locked.',
     remedy:
-      'Give all databases to one connect() and the key to the outermost run; the message names other ways.',
+      'Pass all databases to one connect(), and the key to the outermost run(). The message names alternatives.',
   },
   TX_UNAVAILABLE: {
     outcome: 'not-executed',
     meaning:
-      'Nothing was begun: a database or the log is out of reach, too many are under way, or it was closed.',
-    remedy: 'Try later; the message says what it is.',
+      'The transaction did not begin: a database or the decision log is unreachable, too many are in flight, or close() was called.',
+    remedy: 'Retry later. The message names the cause.',
   },
   TX_PREPARE_DISABLED: {
     outcome: 'not-executed',
     meaning:
-      'A database cannot promise to commit: PostgreSQL as it is set up at first, MariaDB before 10.5, MySQL before 8.4, a replica, SQLite with triggers.',
-    remedy: 'The message says what to change; fenbu doctor URL shows all that it finds in the server.',
+      'A database cannot prepare transactions: PostgreSQL with default settings, MariaDB before 10.5, MySQL before 8.4, a replica, or SQLite with triggers.',
+    remedy: 'The message names the setting to change. fenbu doctor URL checks the server.',
   },
   TX_DISK_FULL: {
     outcome: 'not-executed',
-    meaning:
-      'There is no room for an SQLite file to grow. From run() it comes as the cause of how the transaction ended.',
-    remedy: 'Make room on its disk; what was promised or decided is then carried out without you.',
+    meaning: 'The disk of an SQLite file is full. run() reports this as the cause of its own error.',
+    remedy: 'Free disk space. Prepared branches are then completed automatically.',
   },
   TX_FILE_FAILED: {
     outcome: 'unknown',
     meaning: 'An SQLite file was removed or replaced while it was open, is damaged, or its disk has failed.',
-    remedy: 'See to the file and start the process again; fenbu tx list shows what is left in doubt.',
+    remedy: 'Restore the file and restart the process. fenbu tx list shows the in-doubt transactions.',
   },
   TX_LOG_LOST: {
     outcome: 'unknown',
     meaning:
-      'A database has promised something to a process that the log does not know: that is lost, or another one.',
+      'A database holds a prepared transaction whose coordinator is not in this decision log. The log was lost, or the wrong log is configured.',
     remedy:
-      'Name the right log. If it is gone, look what the other databases have done, and say so with fenbu tx resolve.',
+      'Configure the right log. If it is lost, check the outcome in the other databases and apply it with fenbu tx resolve.',
   },
   TX_LOG_FULL: {
     outcome: 'not-executed',
     meaning:
-      'A replicated log does not take a step: the inputs are too large, or the steps of too many transactions wait.',
-    remedy: 'Give steps keys instead of documents; fenbu tx list shows which wait, and why.',
+      'A replicated log refused a step: the step inputs are too large, or too many sagas are unfinished.',
+    remedy:
+      'Pass ids to steps instead of documents. fenbu tx list shows the unfinished sagas and their errors.',
   },
   TX_WRONG_DATABASE: {
     outcome: 'not-executed',
-    meaning: 'A process that lives, or may have left something, knows another database under this name.',
+    meaning:
+      'A live or unfinished coordinator in the decision log uses a different database under this name.',
     remedy:
-      'Check the path or URL. If the other one is gone for good, say so: fenbu tx resolve --replaced NAME.',
+      'Check the path or URL. If the old database is permanently gone, run fenbu tx resolve --replaced NAME.',
   },
   TX_LOG_COPIED: {
     outcome: 'not-executed',
     meaning:
-      'The log is a copy of one that was not closed: two coordinators with one identity would undo what the other commits.',
+      'The decision log is a copy of one that was in use. Two coordinators with the same id could roll back what the other commits.',
     remedy:
-      'Name the original. If that is gone for good and the copy lacks nothing, say so: fenbu tx resolve --replaced :log.',
+      'Configure the original log. If it is permanently gone and the copy is complete, run fenbu tx resolve --replaced :log.',
   },
   TX_PART_FORGOTTEN: {
     outcome: 'unknown',
     meaning:
-      'A part of a transaction has not ended as was decided: a database or service has broken its promise, or the log has lost steps.',
+      'Heuristic outcome: a database or service lost a prepared branch or ended it against the decision, or the log lost saga steps.',
     remedy:
-      'Do not run it again. The message says how it has ended, what to repair by hand, and what to tell fenbu tx resolve.',
+      'Do not retry. The message gives the decision, the changes to repair by hand, and the fenbu tx resolve command to run afterwards.',
   },
   TX_KEY_REUSED: {
     outcome: 'not-executed',
-    meaning: 'A request came under the key of another one, or a message under the id of another one.',
-    remedy: 'Give each its own, and the same one only to its repetitions.',
+    meaning:
+      'An idempotency key was reused for a different request, or a message id for a different message.',
+    remedy: 'Use a unique key or id for each, and reuse it only for retries.',
   },
   TX_NO_CALLER: {
     outcome: 'not-executed',
-    meaning: 'A method of a participant was called, and not within a transaction of the caller.',
-    remedy: 'Give the client to transactions.service(), and call it within run(): stock.in(tx).take(sku).',
+    meaning: 'A method of a participant was called outside of a transaction.',
+    remedy: 'Pass the client to transactions.service(), and call it within run(): stock.in(tx).take(sku).',
   },
   TX_NO_STEP: {
     outcome: 'not-executed',
-    meaning: 'A guarded function was called, and not by a step of a transaction.',
-    remedy:
-      'Call it in a function of a step; over RPC with the options that this was given: stock.with(call).',
+    meaning: 'A guarded function was called outside of a saga or TCC step.',
+    remedy: 'Call it from a function of a step. Over RPC, pass on the step context: stock.with(call).',
   },
   TX_STEP_OVER: {
     outcome: 'not-executed',
-    meaning: 'The work of a step came after it was cancelled, or a second time, and was not done.',
-    remedy: 'Nothing: its transaction is being rolled back, or has heard the first answer.',
+    meaning: 'The barrier rejected an action that was a duplicate or arrived after its compensation.',
+    remedy: 'None needed: the transaction is being rolled back, or has received the first reply.',
   },
   TX_STEP_TWICE: {
     outcome: 'not-executed',
     meaning: 'An action, confirm or cancel has called a second guarded function in the same database.',
-    remedy: 'Do all its work there in one guarded function, or make two steps of it.',
+    remedy: 'Do all its work on that database in one guarded function, or split it into two steps.',
   },
   TX_STEP_FORGOTTEN: {
     outcome: 'not-executed',
-    meaning: 'A step was confirmed of which its database knows nothing: that was lost, or is another one.',
-    remedy: 'It is asked again and again: give it the right database, or do by hand what the step had done.',
+    meaning:
+      'A confirm reached a database that has no record of the action. The data was lost, or it is the wrong database.',
+    remedy:
+      'The confirm is retried until it succeeds. Configure the right database, or repeat the action by hand.',
   },
 }
 
@@ -166,13 +167,13 @@ export const txError: (
 ) => FenbuError<TransactionErrorCode> = errorFactory(TX_ERRORS)
 
 export function heuristicRollback(gid: string, databases: readonly string[], flag = '--repaired'): Error {
-  const text = `${gid} is committed, but its part in ${databases.join(', ')} was lost or rolled back: make its changes there by hand, then run fenbu tx resolve ${flag} ${gid}`
+  const text = `${gid} is committed, but its branch in ${databases.join(', ')} was lost or rolled back: make its changes there by hand, then run fenbu tx resolve ${flag} ${gid}`
   return txError('TX_PART_FORGOTTEN', text)
 }
 
-/** Nothing has changed in any database. With `TX_CONFLICT` the same transaction may succeed at once. */
+/** The transaction was rolled back in every database. With `TX_CONFLICT`, an immediate retry may succeed. */
 export class TxAborted extends FenbuError<'TX_ABORTED' | 'TX_CONFLICT'> {
-  /** Names the transaction in the logs of the databases. */
+  /** The global transaction id, which also appears in the logs of the databases. */
   readonly gid: string
 
   constructor(code: 'TX_ABORTED' | 'TX_CONFLICT', gid: string, message: string, cause?: unknown) {
@@ -181,9 +182,9 @@ export class TxAborted extends FenbuError<'TX_ABORTED' | 'TX_CONFLICT'> {
   }
 }
 
-/** All databases commit, or none does, but this process could not learn which. */
+/** The transaction commits in all databases or in none, but this process could not learn which. */
 export class TxOutcomeUnknown extends FenbuError<'TX_OUTCOME_UNKNOWN'> {
-  /** Names the transaction, in the table of decisions as in the databases. */
+  /** The global transaction id, as in the decision log and in the databases. */
   readonly gid: string
 
   constructor(gid: string, message: string, cause?: unknown) {
@@ -192,22 +193,22 @@ export class TxOutcomeUnknown extends FenbuError<'TX_OUTCOME_UNKNOWN'> {
   }
 }
 
-/** A lock that others held for too long, a deadlock, and a snapshot that others have overtaken, as the drivers name them. */
+/** The drivers' codes for a lock timeout, a deadlock and a serialization failure. */
 const CONFLICTS = [
   ...['55P03', '40P01', '40001'],
   'TX_CONFLICT',
   ...['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_DEADLOCK', 'ER_XA_RBDEADLOCK', 'ER_CHECKREAD'],
-  // A copy of the same call has the name of the part.
+  // A duplicate of the same remote call already uses the XID.
   'ER_XAER_DUPID',
 ]
 
 export function isConflict(error: unknown): boolean {
   const { code, cause } = (error ?? {}) as { readonly code?: unknown; readonly cause?: unknown }
-  // fenbu/dal gives the errors of drivers codes of its own.
+  // fenbu/dal wraps driver errors in its own codes.
   return String(code).startsWith('DAL_') ? isConflict(cause) : CONFLICTS.includes(String(code))
 }
 
-/** The snapshot of a PostgreSQL transaction is too old for what it tried to do. */
+/** Whether PostgreSQL reported a serialization failure. */
 export function isSerializationFailure(error: unknown): boolean {
   return (error as { readonly code?: unknown } | null)?.code === '40001'
 }

@@ -11,67 +11,76 @@ import type { EventTopic } from './outbox/outbox.ts'
 import type { DatabaseHandle } from './resource/handle.ts'
 import type { SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
 
-/** What `connect` needs, and times in milliseconds, which are optional. */
+/** Options of `connect`. Times are in milliseconds. */
 export interface TransactionsOptions {
   /**
-   * Where the decisions are kept: the URL of a PostgreSQL database (it may be one of those below) or of an SQLite file
-   * (`sqlite:data/decisions.db`, which must be none of them); or a connected client of `pg` that nobody else uses, or
-   * what `openSqlite` gives. Replicated: the URL of a cluster (`fenbu://a,b,c/shop`, `zookeeper://a,b,c/shop`), or a client
-   * of it such as `app.coordination`. All processes that share databases name the same one.
+   * The decision log. All processes that share databases must use the same one.
+   *
+   * - PostgreSQL: a URL, which may be that of one of the databases, or a connected `pg` client used for nothing else.
+   * - SQLite: a URL (`sqlite:data/decisions.db`) or a result of `openSqlite`. It must not be one of the databases.
+   * - Replicated: a cluster URL (`fenbu://a,b,c/shop`, `zookeeper://a,b,c/shop`) or a client such as
+   *   `app.coordination`.
    */
   readonly log: string | URL | PostgresClient | SqliteDatabase | CoordinationClient
   /**
-   * Those that can take part, each under a name: pools of `pg` or `mysql2`, instances of Kysely, or
-   * what `openSqlite` gives. Names are letters, digits, `_` and
-   * `-`, and the same in every process, since whoever recovers a transaction finds its databases by them.
+   * The participating databases by name: pools of `pg` or `mysql2`, Kysely instances, or results of `openSqlite`. A
+   * name has letters, digits, `_` and `-`. It must be the same in every process, because recovery finds databases by
+   * name.
    */
   readonly databases: Readonly<Record<string, DatabaseHandle>>
   /**
-   * The name of the PostgreSQL database in which the log lies. Its part is then not prepared, and commits with the decision:
-   * two forced writes less. Its role must be allowed to write to the log. Default: none.
+   * Name of the PostgreSQL database that holds the log, to enable the last agent optimisation: its branch is not
+   * prepared but commits with the decision, which saves two forced writes. Its role must be able to write to the log.
+   * Default: none.
    */
   readonly lastAgent?: string | undefined
-  /** Topics of `fenbu/mq` that `tx.publish` can be given. This process also sends what others have left for them. */
+  /** Topics of `fenbu/mq` that `tx.publish` accepts. This process also publishes their events for dead processes. */
   readonly topics?: readonly EventTopic[]
-  /** Where idempotency keys are kept; without this, `run` takes none. */
+  /** Storage of idempotency keys. Without it, `run` accepts no key. */
   readonly keys?: KeysOptions
-  /** How long the function of a transaction may take. Default 30 000. Too large: one that hangs holds its locks as long. */
+  /**
+   * Time limit of a transaction's function. Default 30 000. Too large: a function that hangs holds its locks that long.
+   */
   readonly timeoutMs?: number
   /**
-   * How long a statement waits for a lock that others hold. Default 3 000. It is also what ends a deadlock across
-   * databases, which none of them can see. Too small: transactions fail because somebody is busy.
+   * Longest lock wait of a statement. Default 3 000. It also breaks deadlocks across databases, which no single
+   * database can detect. Too small: transactions fail under ordinary contention.
    */
   readonly lockTimeoutMs?: number
   /**
-   * How long the databases may take to say whether they can commit, and the log to keep the decision. Default 10 000. Too
-   * small: transactions abort, or end with an unknown outcome, because somebody is busy.
+   * Time limit for the votes, and again for logging the decision. Default 10 000. Too small: transactions abort, or end
+   * with an unknown outcome, when a database is slow.
    */
   readonly commitTimeoutMs?: number
   /**
-   * After how long a silence others take over what a process has left behind. Default 10 000. Too small: a process that
-   * was busy for a moment must run its transactions again.
+   * Duration of the coordinator lease, after which other processes recover this one's transactions. Default 10 000. Too
+   * small: a short pause of the process aborts its transactions.
    */
   readonly leaseMs?: number
 }
 
-/** The same in every process that may get the same request. */
+/** Storage of idempotency keys. It must be the same in every process that may receive the same request. */
 export interface KeysOptions {
-  /** One of `databases`. It takes part in every transaction that has a key, as the first: best one that does anyway. */
+  /** One of `databases`. It is the first branch of every transaction with a key, so choose one that they use anyway. */
   readonly database: DatabaseHandle
-  /** How long a key is kept at least. Default 86 400 000, a day. Too small: a late repetition takes effect again. */
+  /** Minimum retention of a key. Default 86 400 000, a day. Too small: a late retry takes effect again. */
   readonly retentionMs?: number
 }
 
-/** Of one transaction. */
+/** Options of one transaction. */
 export interface RunOptions {
   /**
-   * An idempotency key of up to 200 characters. Of all runs with it, in whatever process, one commits; the others wait for
-   * that, and get its result without calling their function. The result is plain data, as in RPC, of up to 1 MiB.
+   * An idempotency key of up to 200 characters. Of all runs with this key, in any process, one commits; the others wait
+   * for it and return its result without calling their function. The result must be plain data, as in RPC, of up to 1
+   * MiB.
    */
   readonly key?: string
-  /** What is asked for under the key, as plain data. Anything else under the same key fails with `TX_KEY_REUSED`. */
+  /**
+   * The request that the key stands for, as plain data. A different request with the same key fails with
+   * `TX_KEY_REUSED`.
+   */
   readonly request?: unknown
-  /** Within another transaction it does not join that, and commits whatever becomes of it. Default false. */
+  /** Starts a separate transaction instead of joining the enclosing one, like `REQUIRES_NEW` in JTA. Default false. */
   readonly independent?: boolean
 }
 
@@ -83,9 +92,9 @@ export interface ResolvedTransactionsOptions
 
 const WHERE = 'transaction connect'
 const TIMES = { timeoutMs: 30_000, lockTimeoutMs: 3_000, commitTimeoutMs: 10_000, leaseMs: 10_000 }
-/** PostgreSQL takes 200 bytes for the name of a prepared transaction. */
+/** PostgreSQL limits the name of a prepared transaction to 200 bytes. */
 const NAME = /^[\w-]{1,60}$/
-/** Without what databases refuse or change: control characters, and halves of surrogate pairs. */
+/** Excludes characters that databases reject or change: control characters and lone surrogates. */
 const KEY = /^[^\p{Cc}\p{Cs}]{1,200}$/u
 const DAY_MS = 24 * 3_600_000
 
@@ -131,7 +140,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
   }
 }
 
-/** The driver of PostgreSQL would take any text, and speak its protocol to MariaDB or to a host of its own choice. */
+/** The PostgreSQL driver accepts any string, and would connect to a MariaDB server or to its default host. */
 function isLog(log: unknown): boolean {
   if (typeof log === 'string') return /^(postgres|postgresql|sqlite|fenbu|zookeeper|embedded):/.test(log)
   return ['query', 'multi'].some((method) => method in Object(log))
@@ -152,7 +161,7 @@ export function checkRunOptions(options: RunOptions): RunOptions {
   checkKnownOptions('run', options, ['key', 'request', 'independent'])
   const { key, independent } = options
   booleanOption('run', 'independent', independent, false)
-  // `{ key: undefined }` is a header that was missing, and would take effect each time.
+  // `{ key: undefined }` usually comes from a missing header, and would silently disable deduplication.
   if (('key' in options || 'request' in options) && (typeof key !== 'string' || !KEY.test(key)))
     throw invalidOption('run', 'key', key, 'a text of 1 to 200 printable characters')
   return options

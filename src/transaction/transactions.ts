@@ -42,9 +42,9 @@ import type { Step, StepFunctions } from './saga/step.ts'
 import { Steps } from './saga/steps.ts'
 import { type TransactionWorld, within } from './world.ts'
 
-/** What is decided is carried out whatever happens; this long `run` waits to see it, ms. */
+/** Longest wait of `run` for phase two, in ms. Phase two continues in the background after that. */
 export const SETTLE_MS = 2_000
-/** How often events are looked for that other processes have left, ms. */
+/** Poll interval for outbox events that other processes have left, in ms. */
 const POLL_MS = 1_000
 const BARRIER_ATTEMPTS_MAX = 5
 /** Longest wait of `stopRecovery`, ms: a transaction may be waiting for the shutdown to cancel its call. */
@@ -52,7 +52,10 @@ const STOP_RECOVERY_MS = 10_000
 
 type Work<Result> = (tx: Transaction) => Promise<Result>
 
-/** Transactions over several databases; see `connect`. */
+/**
+ * The transaction manager that `connect` returns. It runs XA, saga and TCC transactions, and recovers those of dead
+ * processes.
+ */
 export class Transactions implements AsyncClosable {
   readonly #log: DecisionLog
   readonly #databases: ReadonlyMap<DatabaseHandle, ResourceManager>
@@ -62,7 +65,7 @@ export class Transactions implements AsyncClosable {
   readonly #steps: Steps
   readonly #keys: IdempotencyKeys | undefined
   readonly #topics: ReadonlyMap<string, EventTopic>
-  /** By database; none where nothing is published. */
+  /** By database. Empty if no topics are configured. */
   readonly #outboxes: ReadonlyMap<string, Outbox>
   readonly #remoteBranches: RemoteBranches[] = []
   #poll: Timer | undefined
@@ -93,7 +96,7 @@ export class Transactions implements AsyncClosable {
     )
   }
 
-  /** Resolves when it can begin transactions, and has looked for what others left behind. */
+  /** Acquires a coordinator lease and runs the first recovery scan. `connect` calls it. */
   async open(): Promise<this> {
     await openMarkers([...this.#databases.values()])
     await Promise.all([...this.#databases.values()].map(locateTables))
@@ -108,7 +111,7 @@ export class Transactions implements AsyncClosable {
     return this.#options.databases
   }
 
-  /** What waits and why, such as events while the broker is away; empty if all is well. */
+  /** Blocked work and its causes, such as events while the broker is down. Empty when healthy. */
   get problems(): readonly string[] {
     const problems = new Map([...this.#recovery.problems, ...this.#steps.problems])
     for (const [name, { problem }] of this.#outboxes)
@@ -117,9 +120,9 @@ export class Transactions implements AsyncClosable {
   }
 
   /**
-   * Runs the function and commits what it has done in all databases, or in none. Resolves with what it returned once all
-   * have committed. What the function throws comes back as it is, after everything was rolled back. Within the function of
-   * another `run` it joins that transaction, and commits only with it.
+   * Runs the function in a transaction, and commits its changes in all databases or in none. Resolves with the
+   * function's result after the commit. If the function throws, the transaction is rolled back and the error is
+   * rethrown. Inside another `run`, it joins the enclosing transaction.
    *
    * Fails with `TX_ABORTED` or `TX_CONFLICT` (`TxAborted`: nothing was changed), `TX_OUTCOME_UNKNOWN`
    * (`TxOutcomeUnknown`: all or none, but not known which), `TX_KEY_REUSED`, `TX_NESTED`, `TX_ENDED_WITHIN`,
@@ -153,7 +156,7 @@ export class Transactions implements AsyncClosable {
   #databaseOf(where: string, handle: DatabaseHandle): ResourceManager {
     const database = this.#databases.get(firstMemberOf(handle))
     if (database) return database
-    throw invalidOption(where, 'database', handle, 'what connect() was given under databases')
+    throw invalidOption(where, 'database', handle, 'one of the databases passed to connect()')
   }
 
   #start<Result>(work: (tx: OpenTransaction) => Promise<Result>): Promise<Result> {
@@ -191,9 +194,9 @@ export class Transactions implements AsyncClosable {
   }
 
   /**
-   * A handler for the messages of a queue or topic that does its work once, however often a message comes: that it was
-   * handled is kept in `database`, in the transaction of the work. `name` is that of the consumer; others have their own.
-   * A message is remembered for 30 days; another one under its id fails with `TX_KEY_REUSED`.
+   * Creates an idempotent message handler. The message id is recorded in `database`, in the same transaction as the
+   * handler's changes, so redeliveries are skipped. `name` identifies the consumer; each consumer has its own records.
+   * An id is kept for 30 days, and a different message with the same id fails with `TX_KEY_REUSED`.
    *
    * ```ts
    * await created.subscribe('delivery', transactions.idempotent('delivery', orderPool, async ({ orderId }, tx) => {
@@ -210,7 +213,12 @@ export class Transactions implements AsyncClosable {
     return async (message, context) => {
       const { messageId } = context
       if (messageId === undefined)
-        throw invalidOption(name, 'messageId', messageId, 'an id that stays when the message is sent again')
+        throw invalidOption(
+          name,
+          'messageId',
+          messageId,
+          'an id that stays the same when the message is resent',
+        )
       await barrier.table.open()
       await this.#behindBarrier<void>(
         barrier,
@@ -221,12 +229,12 @@ export class Transactions implements AsyncClosable {
   }
 
   /**
-   * A part of a transaction that commits at once and can be undone: `tx.call` does it. Every process that is connected to
-   * the log and has defined a step of this name tells it how the transaction ended, whoever began that.
+   * Defines a saga or TCC step for `tx.call`: an action that commits at once, and its compensation. Any process that
+   * uses the same log and has defined a step of this name can confirm or compensate it.
    *
    * ```ts
    * const takeStock = transactions.step('take stock', {
-   *   action: ({ sku }: Line, call) => stock.with(call).take(sku),
+   *   action: ({ sku }: OrderItem, call) => stock.with(call).take(sku),
    *   cancel: ({ sku }, call) => stock.with(call).putBack(sku),
    * })
    * await transactions.run((tx) => tx.call(takeStock, { sku: 'HHKB' }))
@@ -237,10 +245,10 @@ export class Transactions implements AsyncClosable {
   }
 
   /**
-   * What a step changes in `database`, in a transaction that remembers it: so it is done once however often it is asked for,
-   * an undoing changes nothing if nothing was done, and what comes after that is refused (`TX_STEP_OVER`). For functions of
-   * steps in this process, and for methods of services that steps of others call. Each function of a step calls one guarded
-   * function in a database; a second one fails with `TX_STEP_TWICE`.
+   * Puts a step's changes to `database` behind the sub-transaction barrier (TCC fence): they are made once despite
+   * retries, a compensation without an action is skipped, and an action after its compensation fails with
+   * `TX_STEP_OVER`. Use it in the functions of local steps, and in service methods that remote steps call. Each
+   * function of a step may call one guarded function per database; a second fails with `TX_STEP_TWICE`.
    */
   guarded<Values extends readonly unknown[], Result>(
     database: DatabaseHandle,
@@ -258,14 +266,15 @@ export class Transactions implements AsyncClosable {
           (tx) => work(tx, ...values),
         ),
       )
-      // Only `confirm` and `cancel` are skipped, and nobody asks what they return.
+      // Only `confirm` and `cancel` are skipped, and their results are not used.
       return result as Result
     }
   }
 
   /**
-   * A service whose methods work in `database` within the transactions of their callers (see `service`). What a method has
-   * done is prepared before it answers, and stays invisible and locked until the caller commits or rolls back.
+   * Creates a service whose methods run as XA branches of their callers' transactions (see `service`). A method's
+   * changes to `database` are prepared before it replies, and stay invisible and locked until the caller commits or
+   * rolls back.
    *
    * ```ts
    * await app.provide('stock', transactions.participant(stockPool, {
@@ -303,8 +312,8 @@ export class Transactions implements AsyncClosable {
   }
 
   /**
-   * Lets a `participant` of another process take part: `stock.in(tx).take(sku)`. To be called once, at the start: every
-   * process that is connected to the log and has a service of this name tells it how transactions ended, whoever began them.
+   * Lets a remote `participant` take part in transactions: `stock.in(tx).take(sku)`. Call it once, at startup. Any
+   * process that uses the same log and has a service of this name can complete its branches.
    */
   service<Service extends Participant>(name: string, client: Client<Service>): ParticipatingService<Service> {
     const participant = client as unknown as Client<Participant>
@@ -322,14 +331,17 @@ export class Transactions implements AsyncClosable {
     await within<unknown>(this.#world, STOP_RECOVERY_MS, running, () => {})
   }
 
-  /** Waits for the transactions that are running, and for a moment for their events to leave: before a broker is closed. */
+  /**
+   * Waits for running transactions, and up to 2 s for their events to be published. Call it before closing the broker
+   * client.
+   */
   async flush(): Promise<void> {
     await Promise.allSettled(this.#running.values())
     const sent = Promise.all([...this.#outboxes.values()].map((outbox) => outbox.flush()))
     await within<unknown>(this.#world, SETTLE_MS, sent, () => {})
   }
 
-  /** Waits for what is running. The databases that were handed in stay open. */
+  /** Waits for running transactions and releases the leases. The application's pools and files stay open. */
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -349,7 +361,7 @@ export class Transactions implements AsyncClosable {
     await this.#log.close()
   }
 
-  /** Also events of processes that are gone. */
+  /** Polls for events, including those of dead processes. */
   #pollOutboxes(): void {
     if (this.#outboxes.size === 0) return
     for (const outbox of this.#outboxes.values()) outbox.wake()
@@ -394,12 +406,12 @@ export class Transactions implements AsyncClosable {
     return result
   }
 
-  /** It is in force in all databases, or will be: what does not answer now cannot be waited for. */
+  /** Waits briefly for phase two. The outcome is final, so a database that does not answer is not waited for. */
   #settled(transaction: OpenTransaction): Promise<void> {
     return within(this.#world, SETTLE_MS, transaction.settled(), () => {})
   }
 
-  /** Ends when the function does, or when it has taken too long. */
+  /** Settles with the function, or rejects when the coordinator aborts the transaction. */
   #work<Result>(
     work: (tx: OpenTransaction) => Promise<Result>,
     transaction: OpenTransaction,
@@ -408,7 +420,7 @@ export class Transactions implements AsyncClosable {
   ): Promise<Result> {
     return new Promise((resolve, reject) => {
       let isWorking = true
-      // To make an error takes longer than all else that is done here.
+      // The error is created only if needed, because that costs more than everything else here.
       void begun.ended.then((end) => isWorking && reject(errorOf(begun, end, [], coordinator)))
       enclose(this, transaction, () => transaction.perform(work)).then((result) => {
         isWorking = false
@@ -417,14 +429,14 @@ export class Transactions implements AsyncClosable {
     })
   }
 
-  /** Rolls back what has failed at its work, and resolves with what its caller is told. */
+  /** Rolls back a transaction whose function failed, and returns the error for the caller. */
   async #abandon(
     transaction: OpenTransaction,
     coordinator: TransactionCoordinator,
     error: unknown,
   ): Promise<unknown> {
     coordinator.abort(transaction.gid)
-    // If it is the time that is over, the function may still be at work.
+    // After a timeout, the function may still be running.
     if (transaction.hasReturned) await this.#settled(transaction)
     else transaction.revoke()
     return (
@@ -434,19 +446,19 @@ export class Transactions implements AsyncClosable {
     )
   }
 
-  /** What the function has thrown, unless it was others or the disk that kept it from its work. */
+  /** Returns the function's error as it is, except that conflicts and disk failures become `TxAborted`. */
   #explained(error: unknown, { gid, refusedBy }: OpenTransaction): unknown {
     const aborted = (code: TxAborted['code'], cause: unknown): Error =>
       new TxAborted(code, gid, `${gid} was rolled back: ${shownError(cause)}`, cause)
     if (isFenbuError(error, 'TX_DISK_FULL') || isFenbuError(error, 'TX_FILE_FAILED'))
       return aborted('TX_ABORTED', error)
     if (!isConflict(error)) return error
-    // To run it again would not help then.
+    // A retry would not help if an orphaned branch holds the lock.
     const orphan = refusedBy && this.#recovery.orphanIn(refusedBy)
     return orphan ? aborted('TX_ABORTED', orphan) : aborted('TX_CONFLICT', error)
   }
 
-  /** The votes have a limit of their own; then the decision is written, for as long again. */
+  /** Waits for the outcome: one `commitTimeoutMs` for the votes, and another for logging the decision. */
   #endOf({ ended }: Begun, coordinator: TransactionCoordinator): Promise<TransactionEnd> {
     return within(this.#world, 2 * this.#options.commitTimeoutMs, ended, () => {
       const why = coordinator.problem === undefined ? 'no answer in time' : shownError(coordinator.problem)
@@ -455,7 +467,10 @@ export class Transactions implements AsyncClosable {
   }
 }
 
-/** Steps leave no receipt: those that a successor has told are gone from the log, too. */
+/**
+ * Saga steps have no commit marker. A missing step record means a loss only if this process still owns the lease: a new
+ * owner deletes the records that it has completed.
+ */
 async function lossOfSteps(
   { lossOfSteps: loss }: OpenTransaction,
   coordinator: TransactionCoordinator,
@@ -480,7 +495,7 @@ function errorOf(
   const code = isConflict(problem) ? 'TX_CONFLICT' : 'TX_ABORTED'
   const where = branches.map(({ database }) => database).join(', ') || 'its databases'
   const advice = coordinator.isFenced
-    ? `; this process was silent for leaseMs, and nothing is changed in ${where}: run it again`
+    ? `; the coordinator lease expired (leaseMs) and nothing was committed in ${where}: retry the transaction`
     : ''
   return new TxAborted(code, id, `${id} was rolled back: ${because}${advice}`, problem)
 }

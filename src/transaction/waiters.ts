@@ -1,11 +1,11 @@
 import type { Waiter } from './core/index.ts'
 
-/** What a core tells a waiter, as a promise. */
+/** Calls a function of `core/` that takes a `Waiter`, and returns its result as a promise. */
 export function toPromise<Value = void>(ask: (waiter: Waiter<Value>) => void): Promise<Value> {
   return new Promise((resolve, reject) => ask({ resolve, reject }))
 }
 
-/** The other way round. */
+/** Passes the result of a promise to a `Waiter`. */
 export function toWaiter<Value>(waiter: Waiter<Value>, promise: Promise<Value>): void {
   promise.then(
     (value) => waiter.resolve(value),

@@ -1,10 +1,10 @@
 import type { Clock, Timers } from '../base/index.ts'
 import { nodeClock, nodeUpkeep } from '../engines/index.ts'
 
-/** What transactions take from their surroundings; tests give their own. */
+/** The clock and timers of the transaction manager. Tests pass virtual ones. */
 export interface TransactionWorld {
   readonly clock: Clock
-  /** What waits for these keeps no process alive. */
+  /** These timers do not keep the process alive. */
   readonly timers: Timers
 }
 

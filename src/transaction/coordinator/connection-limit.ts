@@ -1,6 +1,6 @@
 import type { ResourceManager } from '../resource/resource-manager.ts'
 
-/** The same database, which lends only so many connections at a time: the others are left to the application. */
+/** The same database with at most `limit` open sessions, so that recovery leaves connections for the application. */
 export function withConnectionLimit(database: ResourceManager, limit: number): ResourceManager {
   const waiting: (() => void)[] = []
   let inUse = 0

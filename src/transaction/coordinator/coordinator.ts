@@ -29,7 +29,7 @@ export interface CoordinatorOptions {
   readonly commitTimeoutMs: number
 }
 
-/** A transaction that was begun here, until it has ended here. */
+/** A transaction that this coordinator has begun. */
 export interface Begun {
   readonly id: TransactionId
   readonly ended: Promise<TransactionEnd>
@@ -43,12 +43,13 @@ interface Open {
 }
 
 const NO_WORK = new Uint8Array(0)
-/** How long a connection may take to be given back when the office is left, ms. */
+/** Longest wait for connections to be returned when the lease is released, in ms. */
 const RELEASE_MS = 2_000
 
 /**
- * Drives the coordinator of two-phase commit over real databases. They are its participants: they keep their promises by
- * themselves, and this speaks for them.
+ * Runs the two-phase commit state machine of `atomic-commit` under one coordinator lease. Each database stores its own
+ * prepared branches. This class turns the state machine's messages into SQL statements, and their results into votes
+ * and acknowledgements.
  */
 export class TransactionCoordinator {
   readonly name: string
@@ -65,14 +66,14 @@ export class TransactionCoordinator {
   #lastBegun: TransactionId | undefined
   #isFenced = false
   #open = new Map<TransactionId, Open>()
-  /** What was left by an earlier holder of the office, or by a connection that was lost; by transaction and database. */
+  /** Branches of an earlier lease owner or of a lost connection, by transaction and database. */
   readonly #recovered = new Map<string, Branch>()
   #renewal: Promise<void> | undefined
-  /** Why the office could not be kept the last time. */
+  /** Error of the last lease renewal, if it failed. */
   #renewalError: unknown
   readonly #out: CoordinatorOutput<TwoPhaseMessage>
 
-  /** `databases` are those in which it ends what it finds; the application has its own connections. */
+  /** `databases` supplies the connections for recovery. Branches of the application bring their own. */
   constructor(
     lease: CoordinatorLease,
     databases: ReadonlyMap<string, ResourceManager>,
@@ -111,28 +112,28 @@ export class TransactionCoordinator {
     this.tick()
   }
 
-  /** Another process holds this office now: nothing can be committed here any more. */
+  /** Another process has acquired the lease, so this coordinator can commit nothing more. */
   get isFenced(): boolean {
     return this.#isFenced
   }
 
-  /** Nothing is under way, and every database has heard of what it must commit. */
+  /** No transaction is in flight, and every database has acknowledged its commits. */
   get isFinished(): boolean {
     const { undecided, unacknowledged } = this.#machine.status()
     return undecided.length + unacknowledged.length + this.#open.size === 0
   }
 
-  /** Why decisions are not written, if they are not. */
+  /** The reason why decisions cannot be written, if any. */
   get problem(): unknown {
     return this.#writer.problem ?? this.#renewalError ?? this.#lease.loss
   }
 
-  /** Parts that keep their rows locked because they could not be told how it ended. They are told again. */
+  /** Branches that still hold locks because their commit or rollback failed. They are retried. */
   get stuck(): readonly Branch[] {
     return [...this.#branches(), ...this.#recovered.values()].filter(({ isStuck }) => isStuck)
   }
 
-  /** Transactions of which it is not known whether the last agent has committed them, and why. It is asked again. */
+  /** Transactions whose last agent commit has an unknown outcome, with the reason. The log is being polled. */
   get unanswered(): ReadonlyMap<TransactionId, unknown> {
     return this.#agentWriter?.problems ?? new Map()
   }
@@ -148,14 +149,14 @@ export class TransactionCoordinator {
     })
   }
 
-  /** A part of a transaction that was begun here and has not ended. */
+  /** Adds a branch to a transaction. If the transaction has ended, the branch is rolled back. */
   enlist(id: TransactionId, database: string, branch: Branch): void {
     const open = this.#open.get(id)
     if (open?.hasEnded === false) open.branches.set(database, branch)
     else void branch.detach()
   }
 
-  /** Locks are not kept for a decision that cannot be written: then it gives up. */
+  /** Starts the commit. If the log is failing, it aborts instead of holding prepared locks. */
   commit(id: TransactionId): void {
     const nodes = [...(this.#open.get(id)?.branches.keys() ?? [])]
     const branches = nodes.map((node) => ({ node: node as NodeId, incarnation: 1, work: NO_WORK }))
@@ -167,10 +168,10 @@ export class TransactionCoordinator {
     this.#machine.step({ type: 'abort', transaction: id }, this.#out)
   }
 
-  /** What a database has prepared in the name of this office: what is over is ended there, too. */
+  /** Takes this coordinator's prepared branches in a database, and completes those whose transaction is decided. */
   recover(database: string, prepared: readonly TransactionId[]): void {
     const names = new Set(prepared.map((id) => branchKey(id, database)))
-    // Somebody else has ended the others.
+    // Branches that are no longer listed were completed elsewhere.
     for (const [name, branch] of this.#recovered)
       if (branch.database === database && !names.has(name)) void branch.detach()
     for (const transaction of prepared)
@@ -181,22 +182,22 @@ export class TransactionCoordinator {
     this.#machine.step({ type: 'tick', nowMs: this.#nowMs }, this.#out)
   }
 
-  /** Keeps the office, and writes what nobody waits for. */
+  /** Renews the lease, flushes unforced records and compacts commit markers. */
   renew(): Promise<void> {
     void this.#compactMarkers()
-    // The log may take longer to answer than until the next time.
+    // The previous renewal may still be in flight.
     this.#renewal ??= this.#renew().finally(() => {
       this.#renewal = undefined
     })
     return this.#renewal
   }
 
-  /** Whether the log says now that nobody else has taken the office, and so nobody has ended what was begun here. */
+  /** Checks with the log that the lease is still owned, so that no other process has recovered its transactions. */
   confirmLease(): Promise<boolean> {
     return this.#lease.renew().catch(() => false)
   }
 
-  /** Gives back the connections, and leaves what is not finished to others. */
+  /** Releases the connections and the lease. Unfinished transactions are left to the next owner. */
   async release(): Promise<void> {
     const { isFinished, isFenced } = this
     this.#agentWriter?.close()
@@ -235,7 +236,7 @@ export class TransactionCoordinator {
 
   async #compactMarkers(): Promise<void> {
     const { epoch, undecided, isSuperseded } = this.#machine.status()
-    // It no longer knows what is owed. Until it has heard of that, what it knows stays true.
+    // A fenced state machine has dropped its pending decisions. Until it learns of the fencing, its view stays valid.
     if (isSuperseded) return
     const last = this.#lastBegun ? parseTransactionId(this.#lastBegun)! : { epoch, number: 0 }
     const decided = this.#machine.records().filter((record) => record.type === 'commit')
@@ -270,14 +271,14 @@ export class TransactionCoordinator {
     this.#machine.step({ type: 'message', from: from as NodeId, nowMs: this.#nowMs, message }, this.#out)
   }
 
-  /** Does in a database what the coordinator says, and answers for it. */
+  /** Executes a message of the state machine in a database, and feeds the result back as that participant's reply. */
   #send(to: NodeId, message: TwoPhaseMessage): Promise<unknown> {
     const { transaction } = message
     const branch = this.#branch(transaction, to)
     if (message.type === 'abort') return branch.abort()
     if (message.type === 'commit')
       return branch.commit().then((isCommitted) => this.#onCommitResult(branch, transaction, isCommitted))
-    assert(message.type === 'prepare', 'a database is told to prepare, to commit or to abort')
+    assert(message.type === 'prepare', 'a coordinator sends prepare, commit or abort')
     return message.participants.length > 1
       ? this.#prepare(branch).then((vote) => this.#vote(to, transaction, vote))
       : branch.commitOnePhase().then((isCommitted) => this.#acknowledge(to, transaction, isCommitted))
@@ -293,7 +294,10 @@ export class TransactionCoordinator {
     else if (vote !== undefined) this.#receive(from, { type: vote, transaction })
   }
 
-  /** A forgotten part is not acknowledged: the decision stays in the log, and is told again until there is a receipt. */
+  /**
+   * A heuristic rollback is not acknowledged: the decision stays in the log, and is resent until a commit marker
+   * exists.
+   */
   #onCommitResult({ database, isHeuristic }: Branch, transaction: TransactionId, isCommitted: boolean): void {
     const tracker = this.markerTrackers.get(database)
     if (isCommitted) tracker?.committed(transaction)
@@ -301,7 +305,7 @@ export class TransactionCoordinator {
     this.#acknowledge(database as NodeId, transaction, isCommitted || undefined)
   }
 
-  /** Undefined if that is not known yet: then the coordinator says again what it has said. */
+  /** `isCommitted` is undefined while the outcome is unknown. The state machine then resends its message. */
   #acknowledge(from: NodeId, transaction: TransactionId, isCommitted: boolean | undefined): void {
     if (isCommitted) this.#receive(from, { type: 'acknowledge', transaction, claim: 'durable' })
     else if (isCommitted === false) this.#receive(from, { type: 'no', transaction })
@@ -316,7 +320,7 @@ export class TransactionCoordinator {
     if (known !== undefined) return known
     const name = branchKey(id, node)
     const database = this.#databases.get(node)
-    assert(database !== undefined, `${id} is in ${node}, which whoever took the office did not know`)
+    assert(database !== undefined, `${id} has a branch in ${node}, which the lease owner does not know`)
     const found = Branch.recovered(database, id)
     this.#recovered.set(name, found)
     void found.ended.then(() => this.#recovered.delete(name))

@@ -5,9 +5,9 @@ import type { CoordinatorLease } from '../log/decision-log.ts'
 import { pause, type TransactionWorld } from '../world.ts'
 
 const RETRY_MS = 200
-/** Decisions in one write: a replicated log takes no more than 1 MB at a time. */
+/** Most decisions in one write: a replicated log accepts at most 1 MB at a time. */
 const DECISIONS_MAX = 200
-/** Records that nobody waits for. */
+/** Most queued records that are not forced. */
 const QUEUED_MAX = 200
 
 interface Waiting {
@@ -16,11 +16,11 @@ interface Waiting {
 }
 
 /**
- * Writes what a coordinator decides, in order, and all that waits at a time as one: so many transactions share a sync. An
- * attempt that failed is made again until it is known what became of it.
+ * Group commit for the decision log: writes a coordinator's records in order and in batches, so that many transactions
+ * share one sync. A failed write is retried until its outcome is known.
  */
 export class DecisionWriter {
-  /** Why the last attempt failed; undefined once one succeeded. */
+  /** Error of the last write, or undefined if it succeeded. */
   problem: unknown
   readonly #lease: CoordinatorLease
   readonly #world: TransactionWorld
@@ -30,7 +30,7 @@ export class DecisionWriter {
   #lastWritten = 0
   #isClosed = false
   #running: Promise<void> | undefined
-  /** An attempt to write them has begun, and nobody knows that it failed. */
+  /** Transactions whose decision was sent to the log, with no definite answer yet. */
   readonly #uncertain = new Set<TransactionId>()
 
   constructor(
@@ -45,32 +45,32 @@ export class DecisionWriter {
 
   write(write: CommitWrite<CoordinatorRecord>): void {
     this.#queue.push(write)
-    // What nobody waits for goes with the next one, or with the next flush. Beside a last agent no next one may come.
+    // Unforced records wait for the next forced write or flush. With a last agent there may be none, hence the limit.
     if (write.forced || this.#queue.length >= QUEUED_MAX) void this.flush()
   }
 
-  /** Resolves when nothing waits any more. */
+  /** Resolves when the queue is empty. */
   flush(): Promise<void> {
     this.#running ??= this.#run().then(() => {
       this.#running = undefined
-      // Something may have come after the last look.
+      // A record may have been queued after the loop ended.
       if (this.#queue.length > 0 && !this.#isClosed) void this.flush()
     })
     return this.#running
   }
 
-  /** Calls the action as soon as the write is durable; never if it is refused. */
+  /** Calls `action` once the write is durable, and never if it is refused. */
   after(write: WriteId, action: () => void): void {
     if (write <= this.#lastWritten) action()
     else this.#waiting.push({ write, action })
   }
 
-  /** Whether the decision may have been written, and carried out by the next coordinator. */
+  /** Whether the decision may have been written, so that the next lease owner may commit it. */
   isUncertain(transaction: TransactionId): boolean {
     return this.#uncertain.has(transaction)
   }
 
-  /** Tries once more to write what waits; false if some of it is not known to be written. */
+  /** Makes a last attempt to write the queue. False if some record is not known to be written. */
   async close(): Promise<boolean> {
     const flushed = this.flush()
     this.#isClosed = true
@@ -88,7 +88,7 @@ export class DecisionWriter {
     }
   }
 
-  /** Undefined if it was closed before it was known. */
+  /** False if the lease is lost. Undefined if the writer was closed before the outcome was known. */
   async #writeWithRetry(records: readonly CoordinatorRecord[]): Promise<boolean | undefined> {
     const decided = records.flatMap((record) => (record.type === 'commit' ? [record.transaction] : []))
     for (const id of decided) this.#uncertain.add(id)

@@ -5,13 +5,13 @@ import type { TransactionsOptions } from '../options.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import { withSession } from '../resource/session.ts'
 
-/** No database has such a name. */
+/** Stands for the decision log among the database names. It is not a valid database name. */
 export const LOG = ':log'
 
 /**
- * What a process can reach, as the log keeps it with an office: each database as `NAME` and as `NAME@IDENTITY`. Only who
- * reaches all of that takes the office. Another database of the same name has none of its promises, and would seem to have
- * lost them. The log itself is among them: with a copy of it, two processes would hold one office.
+ * The resources of a process, as the log stores them with a lease: each database as `NAME` and as `NAME@IDENTITY`, and
+ * the log itself. Only a process with all of them can acquire the lease. A different database of the same name would
+ * seem to have lost its prepared branches, and a copy of the log would let two processes own one coordinator id.
  */
 export async function identitiesOf(
   log: TransactionsOptions['log'],
@@ -26,14 +26,14 @@ export async function identitiesOf(
   return identity === undefined ? names : [...names, `${LOG}@${identity}`]
 }
 
-/** The names of the databases that the office has, and whoever looks has not. */
+/** Names of the coordinator's databases that the caller lacks. */
 export function missingNames({ missing }: CoordinatorInfo): readonly string[] {
   return [...new Set(missing.map((each) => each.split('@')[0]!))]
 }
 
 /**
- * Fails if somebody who may have left something has another log (`TX_LOG_COPIED`), or knows another database under one of
- * the names (`TX_WRONG_DATABASE`).
+ * Fails if an unfinished coordinator used another log (`TX_LOG_COPIED`), or another database under one of these names
+ * (`TX_WRONG_DATABASE`).
  */
 export function checkIdentities(
   coordinators: readonly CoordinatorInfo[],
@@ -43,13 +43,13 @@ export function checkIdentities(
   const original = unfinished.find((coordinator) => missingNames(coordinator).includes(LOG))
   if (original) {
     const databases = identities.filter((each) => !each.includes('@')).join(', ')
-    const text = `the log is a copy, and ${original.name}/${original.epoch}/… in ${databases} may be decided in the original: name that; if it is gone for good, run fenbu tx resolve --replaced ${LOG}`
+    const text = `the log is a copy, and ${original.name}/${original.epoch}/… in ${databases} may be decided in the original: configure the original; if it is permanently gone, run fenbu tx resolve --replaced ${LOG}`
     throw txError('TX_LOG_COPIED', text)
   }
   const name = unfinished.flatMap(missingNames).find((each) => identities.includes(each))
   if (name === undefined) return
   throw txError(
     'TX_WRONG_DATABASE',
-    `${name} is not the database that the log knows by this name: check its path or URL; if that one is gone for good, run fenbu tx resolve --replaced ${name}`,
+    `${name} is not the database that the log knows by this name: check its path or URL; if the old database is permanently gone, run fenbu tx resolve --replaced ${name}`,
   )
 }

@@ -1,3 +1,4 @@
+// Lists in-doubt transactions and resolves them manually, for `fenbu tx` and other operators' tools.
 import { parseTransactionId, type TransactionId } from '../../atomic-commit/index.ts'
 import { txError } from '../errors.ts'
 import type { CoordinatorInfo, DecisionLogView } from '../log/decision-log.ts'
@@ -13,32 +14,39 @@ import { withMembers } from '../run/database-group.ts'
 import { NODE_WORLD, pause } from '../world.ts'
 import { checkIdentities, identitiesOf, LOG, missingNames } from './identities.ts'
 
-/** A transaction that at least one database has promised to end either way or has forgotten, or with steps that are not at their end. */
+/**
+ * A transaction with a prepared branch, a heuristic rollback, or saga steps that are not yet confirmed or compensated.
+ */
 export interface InDoubt {
   readonly gid: string
-  /** Those that wait for the decision. */
+  /** Databases with a prepared branch that waits for the decision. */
   readonly databases: readonly string[]
-  /** Those that have lost their part of it, though it is committed. A person has to make their changes. */
+  /**
+   * Databases that lost their branch of this committed transaction (heuristic rollback). An operator must repair them.
+   */
   readonly forgotten: readonly string[]
-  /** Steps that have yet to hear it, by their names. */
+  /** Names of the steps that still need their confirm or cancel. */
   readonly steps: readonly string[]
-  /** What went wrong when the steps were last told. */
+  /** Error of the last attempt to confirm or cancel the steps. */
   readonly problem: string | undefined
-  /** When the first of them gave its promise, by its clock: milliseconds since 1970. Undefined if none of them tells. */
+  /** Time of the earliest prepare by that database's clock, in ms since 1970. Undefined if no database records it. */
   readonly sinceMs: number | undefined
   /**
-   * `under-way`: its process lives and has not decided. `committed`: decided, and not yet told. `aborted`: rolled back, and
-   * its steps are not all cancelled. `abandoned`: its process ended without a decision, so the next one rolls it back.
-   * `unknown`: this log has never heard of who began it. `called`: a part of the transaction `caller`.
+   * - `under-way`: its coordinator is alive and has not decided.
+   * - `committed`: the commit is logged, but not yet applied everywhere.
+   * - `aborted`: rolled back, with steps still to compensate.
+   * - `abandoned`: its coordinator died before deciding, so recovery will roll it back.
+   * - `unknown`: its coordinator is not in this log.
+   * - `called`: a remote branch of the transaction `caller`.
    */
   readonly state: 'under-way' | 'committed' | 'aborted' | 'abandoned' | 'unknown' | 'called'
-  /** The transaction of another service, which has called this one and decides in its own log. */
+  /** For a remote branch, the caller's transaction, which is decided in the caller's log. */
   readonly caller?: string
-  /** Databases that were not given here. Only who knows them too takes over what the process has left. */
+  /** The coordinator's databases that were not passed here. Only a process that has them too can recover it. */
   readonly missing: readonly string[]
 }
 
-/** How long a database may take to end a part, ms: MariaDB waits until its connection has surely gone. */
+/** Longest retry of a manual commit or rollback, in ms. MariaDB must wait until the branch's connection has gone. */
 const RETRY_MS_MAX = 5_000
 const RETRY_MS = 250
 
@@ -68,14 +76,14 @@ export async function listInDoubt(targets: Targets, named?: string): Promise<rea
     const sagas = new Map((await view.sagas.waiting()).map((saga) => [saga.gid, saga]))
     for (const saga of sagas.values()) {
       const gid = saga.gid as TransactionId
-      // Without a step that waits, it is only not forgotten yet.
+      // A saga without pending steps is merely not deleted yet.
       if (!found.has(gid) && stepsOf(saga).steps.length > 0)
         found.set(gid, { databases: [], sinceMs: Date.now() - saga.ageMs })
     }
     const forgotten = await heuristicBranches(view, all)
     for (const gid of forgotten.keys())
       if (!found.has(gid)) found.set(gid, { databases: [], sinceMs: undefined })
-    // Read last: what was decided meanwhile is not taken for abandoned.
+    // Read last, so that a transaction that was decided meanwhile is not reported as abandoned.
     const coordinators = await view.coordinators(identities)
     checkIdentities(coordinators, identities)
     const committed = new Set(await view.committed([...found.keys()]))
@@ -93,7 +101,9 @@ export async function listInDoubt(targets: Targets, named?: string): Promise<rea
   }
 }
 
-/** The names of the other databases of all who may have left something: `listInDoubt` does not see what those have promised. */
+/**
+ * Names of the databases that unfinished coordinators use and `databases` lacks. `listInDoubt` misses their branches.
+ */
 export async function databasesLeftOut({ log, databases }: Targets): Promise<readonly string[]> {
   const view = await viewDecisionLog(log)
   try {
@@ -105,7 +115,9 @@ export async function databasesLeftOut({ log, databases }: Targets): Promise<rea
   }
 }
 
-/** The names of the databases, by transaction. Asks in the order in which things happen: decision, promise, receipt. */
+/**
+ * Databases with a heuristic rollback, by transaction. Reads in the order of the protocol: decision, branch, marker.
+ */
 async function heuristicBranches(
   view: DecisionLogView,
   databases: readonly ResourceManager[],
@@ -130,8 +142,8 @@ async function heuristicBranches(
 }
 
 /**
- * Gives a receipt for the parts of a transaction that databases have forgotten, and returns whether there were any. Only who
- * has made their changes by hand may say this.
+ * Records that an operator has repaired the heuristic rollbacks of a transaction, by writing their commit markers.
+ * Returns whether there were any. Call it only after making the lost changes by hand.
  */
 export async function markRepaired(targets: Targets, gid: string): Promise<boolean> {
   const names = (await listInDoubt(targets)).find((each) => each.gid === gid)?.forgotten ?? []
@@ -151,8 +163,8 @@ function stepsOf(saga: WaitingSaga | undefined): Pick<InDoubt, 'steps' | 'proble
 }
 
 /**
- * Forgets the steps of a decided transaction that have not heard of it, and returns whether there were any. Only who has
- * done by hand what they should have done may say this.
+ * Deletes the pending steps of a decided transaction, and returns whether there were any. Call it only after confirming
+ * or compensating them by hand.
  */
 export async function forgetSteps(log: TransactionsOptions['log'], gid: string): Promise<boolean> {
   const view = await viewDecisionLog(log)
@@ -166,8 +178,8 @@ export async function forgetSteps(log: TransactionsOptions['log'], gid: string):
 }
 
 /**
- * Lets another database take the name of one that is gone for good. What that had promised is lost with it; the other
- * databases are told what was decided.
+ * Lets a new database use the name of one that is permanently gone. The old one's prepared branches are lost; the other
+ * databases still receive the decisions.
  */
 export async function forgetDatabase(log: TransactionsOptions['log'], name: string): Promise<void> {
   const view = await viewDecisionLog(log)
@@ -193,7 +205,7 @@ function stateOf(
   return { state: owner.lives && owner.epoch === epoch ? 'under-way' : 'abandoned', missing }
 }
 
-/** What a transaction in doubt keeps from others, by database; without those that do not tell. */
+/** The locks of an in-doubt transaction, by database. Databases that do not report locks are left out. */
 export async function heldBy(
   { gid, databases }: InDoubt,
   handles: TransactionsOptions['databases'],
@@ -211,9 +223,9 @@ export async function heldBy(
 }
 
 /**
- * Rolls back what the log has never heard of, which nobody else will end, and returns how many those were. Only who knows
- * that the databases have no other log may say this: the other one may have decided to commit. With `gid`, it rolls back only
- * that transaction; without, only those that provably belong to this deployment.
+ * Rolls back the transactions whose coordinator is not in the log, and returns their number. Call it only if no other
+ * log serves these databases, since that log may have decided to commit. With `gid`, it rolls back only that
+ * transaction; without, only those that provably belong to this deployment.
  */
 export async function rollBackUnknown(targets: Targets, gid?: string): Promise<number> {
   const chosen: InDoubt[] = []
@@ -234,8 +246,8 @@ async function isOwn(targets: Targets, { gid, databases }: InDoubt): Promise<boo
 }
 
 /**
- * Commits what is left of a transaction that the log has never heard of, and returns whether there was any. Only who has
- * seen its changes in one of its databases may say this: then it was decided, in a log that is lost.
+ * Commits the remaining branches of a transaction whose coordinator is not in the log, and returns whether there were
+ * any. Call it only if another database shows its changes, which proves that the lost log had decided to commit.
  */
 export async function commitUnknown(targets: Targets, gid: string): Promise<boolean> {
   const found = (await listInDoubt(targets, gid)).filter((each) => each.gid === gid)
@@ -243,8 +255,8 @@ export async function commitUnknown(targets: Targets, gid: string): Promise<bool
 }
 
 /**
- * Ends a part whose caller never will, and returns whether it was there. Only who knows how that transaction has ended may
- * say this; a caller that has decided otherwise reports `TX_PART_FORGOTTEN`.
+ * Commits or rolls back a remote branch whose caller will never do so, and returns whether it existed. Call it only if
+ * you know the caller's decision; a caller that decided otherwise reports `TX_PART_FORGOTTEN`.
  */
 export async function endRemoteBranch(
   targets: Targets,

@@ -7,18 +7,18 @@ import { pause, type TransactionWorld, within } from '../world.ts'
 const RETRY_MS = 200
 
 /**
- * Writes decisions by committing the part of the last agent, side by side. Unlike those of `DecisionWriter` they cannot be
- * tried again: if one fails, the log is asked until it is known what became of it.
+ * Writes commit decisions by committing the branch of the last agent, concurrently. Unlike a write of `DecisionWriter`,
+ * such a commit cannot be retried: after a failure the log is polled until the outcome is known.
  */
 export class LastAgentWriter {
   readonly agent: LastAgent
-  /** Why it is not known how they ended. */
+  /** Reasons why outcomes are still unknown, by transaction. */
   readonly problems: Map<TransactionId, unknown> = new Map()
   readonly #timeoutMs: number
   readonly #world: TransactionWorld
-  /** What waits for each decision that may be written or not. */
+  /** Callbacks that wait for each decision whose outcome is unknown. */
   readonly #uncertain = new Map<TransactionId, (() => void)[]>()
-  /** Until all databases have committed. */
+  /** Durable decisions, kept until all databases have committed. */
   readonly #written = new Set<TransactionId>()
   #isClosed = false
 
@@ -28,13 +28,15 @@ export class LastAgentWriter {
     this.#world = world
   }
 
-  /** Is shown every record; true for a decision in which the last agent has changed something. */
+  /** Must be called with every record. True for a commit decision in which the last agent has changes. */
   handles(record: CoordinatorRecord): record is CommitRecord {
     if (record.type === 'end') this.#written.delete(record.transaction)
     return record.type === 'commit' && record.participants.some((name) => name === this.agent.database)
   }
 
-  /** There is no answer if it is closed before the outcome is known. */
+  /**
+   * Commits the branch with the decision. `report` is not called if the writer is closed before the outcome is known.
+   */
   async write(record: CommitRecord, branch: Branch, report: (outcome: AgentOutcome) => void): Promise<void> {
     const { transaction } = record
     const waiting: (() => void)[] = []
@@ -44,26 +46,29 @@ export class LastAgentWriter {
         throw txError('TX_UNAVAILABLE', `no answer from ${branch.database} within ${this.#timeoutMs} ms`)
       }),
     )
-    // Also after an error of the server: one that panics in the middle of a commit says so first.
+    // The log is also polled after a server error: a server that panics during a commit reports an error first.
     const outcome = isCommitted ? 'committed' : await this.#pollOutcome(transaction)
     this.problems.delete(transaction)
     if (outcome === undefined) return
     if (outcome !== 'superseded' || isCommitted === false) this.#uncertain.delete(transaction)
-    // The words in which the database has refused a former holder would only mislead.
+    // The constraint error with which the database rejects a fenced coordinator would only mislead the caller.
     if (outcome === 'superseded' && isCommitted === false) branch.problem = undefined
     if (outcome === 'committed') this.#written.add(transaction)
     report(outcome)
     if (outcome === 'committed') for (const action of waiting) action()
   }
 
-  /** Calls the action as soon as the decision is durable, and never if it fails. False if it is none of these. */
+  /**
+   * Calls `action` once the decision is durable, and never if it fails. False if this writer does not handle the
+   * transaction.
+   */
   after(transaction: TransactionId, action: () => void): boolean {
     if (!this.#written.has(transaction)) return this.#uncertain.get(transaction)?.push(action) !== undefined
     action()
     return true
   }
 
-  /** Whether the decision may have been written, and carried out by the next coordinator. */
+  /** Whether the decision may have been written, so that the next lease owner may commit it. */
   isUncertain(transaction: TransactionId): boolean {
     return this.#uncertain.has(transaction)
   }
@@ -77,7 +82,7 @@ export class LastAgentWriter {
       try {
         const outcome = await this.agent.outcome(transaction)
         if (outcome !== undefined) return outcome
-        this.problems.set(transaction, `its part in ${this.agent.database} is still open`)
+        this.problems.set(transaction, `its branch in ${this.agent.database} is still open`)
       } catch (error) {
         this.problems.set(transaction, error)
       }

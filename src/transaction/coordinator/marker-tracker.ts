@@ -4,12 +4,18 @@ import { ownerOf } from '../resource/commit-markers.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import { withSession } from '../resource/session.ts'
 
-/** What became of the promises that one database has given to one office. */
+/**
+ * Tracks which branches of one coordinator were committed in one database, and compacts their commit markers so that
+ * the table stays small.
+ */
 export class MarkerTracker {
   readonly database: ResourceManager
-  /** Committed, and the database has neither the promise nor a receipt. Their decisions stay in the log. */
+  /**
+   * Heuristic rollbacks: decided to commit, but the database has neither the branch nor a marker. Their decisions stay
+   * logged.
+   */
   readonly heuristic: Set<TransactionId> = new Set()
-  /** Why receipts were not merged the last time. */
+  /** Error of the last compaction, if it failed. */
   problem: unknown
   readonly #coordinator: string
   #hasNewMarkers = false
@@ -26,11 +32,14 @@ export class MarkerTracker {
     this.#hasNewMarkers = true
   }
 
-  /** Replaces the receipts up to `last` by few. `owed`: all that the database may yet have to commit. */
+  /**
+   * Replaces the markers up to `last` by ranges. `pending`: every transaction that the database may still have to
+   * commit.
+   */
   async compact(last: Position, pending: readonly TransactionId[]): Promise<void> {
     if (this.#compacting || !this.#hasNewMarkers) return this.#compacting
     const open = pending.filter((transaction) => !this.heuristic.has(transaction))
-    // Those behind an open one are left for the next time.
+    // Markers after a pending transaction are left for the next compaction.
     this.#hasNewMarkers = open.length > 0
     this.#compacting = this.#write(settledSpans(last, positionsOf(open), positionsOf([...this.heuristic])))
     await this.#compacting

@@ -9,7 +9,7 @@ import { withConnectionLimit } from './connection-limit.ts'
 import { type CoordinatorOptions, TransactionCoordinator } from './coordinator.ts'
 
 const TICK_MS = 100
-/** Connections to each database with which it finishes what others have left: the application needs some as well. */
+/** Most connections to each database that recovery uses, so that the application keeps some. */
 const RECOVERY_CONNECTIONS_MAX = 4
 
 export interface RecoveryOptions extends CoordinatorOptions {
@@ -17,13 +17,13 @@ export interface RecoveryOptions extends CoordinatorOptions {
 }
 
 /**
- * The office in which this process begins transactions, and those that it has taken over from others who are gone: until
- * what they left is finished.
+ * Owns the coordinator leases of this process: its own, for new transactions, and those acquired from dead processes,
+ * until their transactions are recovered. It renews the leases and scans the databases for prepared branches.
  */
 export class RecoveryManager {
   readonly #log: DecisionLog
   readonly #databases: readonly ResourceManager[]
-  /** The same, for what is finished here. */
+  /** The same databases, with the connection limit of recovery. */
   readonly #recoveryDatabases: ReadonlyMap<string, ResourceManager>
   readonly #options: RecoveryOptions
   readonly #world: TransactionWorld
@@ -32,11 +32,11 @@ export class RecoveryManager {
   #own: Promise<TransactionCoordinator> | undefined
   #timer: Timer | undefined
   #renewedMs: number
-  /** One look at a time: a database may be slow to answer. */
+  /** The scan in flight. Only one runs at a time, because a database may be slow. */
   #scanning: Promise<void> | undefined
-  /** Why it is not known what others have left, by where it was to be found. */
+  /** Errors of the last recovery scan, by the description that `problems` shows. */
   readonly #scanErrors = new Map<string, unknown>()
-  /** What was promised to coordinators that the log does not know. Nobody ends it. */
+  /** Prepared branches whose coordinator is not in the log. Only an operator can complete them. */
   #orphans: readonly PreparedBranch[] = []
   #isClosed = false
 
@@ -61,17 +61,17 @@ export class RecoveryManager {
     this.#tick()
   }
 
-  /** What `own` gives, if that is there. */
+  /** The result of `own`, if it is available without waiting. */
   get current(): TransactionCoordinator | undefined {
     return this.#current?.isFenced === false ? this.#current : undefined
   }
 
-  /** Another one if that of before was lost, as after a long standstill. */
+  /** The coordinator for new transactions. Acquires a new lease if the previous one was lost, as after a long pause. */
   async own(): Promise<TransactionCoordinator> {
     if (this.current) return this.current
     const own = this.#own
     if (own !== undefined && !(await own).isFenced) return own
-    // Others may have asked meanwhile.
+    // A concurrent call may have acquired one meanwhile.
     if (this.#own === own) {
       this.#own = this.#acquire()
       this.#own.catch(() => {
@@ -81,7 +81,7 @@ export class RecoveryManager {
     return this.#own!
   }
 
-  /** What waits, and why; empty if all is well. */
+  /** Blocked work and its causes. Empty when healthy. */
   get problems(): ReadonlyMap<string, unknown> {
     const problems = new Map(this.#scanErrors)
     const unwritten = this.#current?.problem
@@ -92,13 +92,13 @@ export class RecoveryManager {
     for (const [name, { heuristic, problem }] of trackers) {
       for (const gid of heuristic)
         problems.set(`${gid} needs repair in ${name}`, heuristicRollback(gid, [name]))
-      if (problem !== undefined) problems.set(`receipts in ${name} pile up`, problem)
+      if (problem !== undefined) problems.set(`commit markers in ${name} pile up`, problem)
     }
     for (const [gid, why] of this.#current?.unanswered ?? [])
       problems.set(`${gid} waits for the last agent`, why)
     for (const { stuck } of this.#coordinators.values())
       for (const { database, problem } of stuck)
-        problems.set(`${database} does not end what it has prepared`, problem)
+        problems.set(`${database} cannot complete a prepared branch`, problem)
     for (const { name } of this.#databases) {
       const orphan = this.orphanIn(name)
       if (orphan) problems.set(`${name} waits for a decision that is lost`, orphan)
@@ -106,11 +106,11 @@ export class RecoveryManager {
     return problems
   }
 
-  /** Says what the database has promised that nobody will end, if there is any such thing. */
+  /** The error for a prepared branch in the database whose coordinator is not in the log, if there is one. */
   orphanIn(database: string): Error | undefined {
     const gid = this.#orphans.find((orphan) => orphan.database === database)?.transaction
     if (gid === undefined) return undefined
-    const text = `${database} has promised ${gid}, which the log does not know: name the right log, or see fenbu tx show ${gid}`
+    const text = `${database} has prepared ${gid}, which the log does not know: configure the right log, or see fenbu tx show ${gid}`
     return txError('TX_LOG_LOST', text)
   }
 
@@ -119,7 +119,7 @@ export class RecoveryManager {
     this.#timer?.cancel()
     await this.#scanning
     const left = [...this.#coordinators.values()].map((coordinator) => coordinator.release())
-    // Where the log does not hear that an office is free, its lease ends before long.
+    // A lease that cannot be released expires soon.
     await Promise.allSettled(left)
   }
 
@@ -129,7 +129,7 @@ export class RecoveryManager {
       this.#current = coordinator
       return coordinator
     } catch (cause) {
-      const text = `no transaction was begun: the log of decisions is out of reach: ${shownError(cause)}`
+      const text = `no transaction was begun: the decision log is unreachable: ${shownError(cause)}`
       throw txError('TX_UNAVAILABLE', text, { cause })
     }
   }
@@ -154,9 +154,9 @@ export class RecoveryManager {
     this.#timer = this.#world.timers.after(TICK_MS, () => this.#tick())
   }
 
-  /** What could not be looked for now is looked for the next time. */
+  /** A failed scan is reported, and repeated at the next renewal. */
   async #rescan(): Promise<void> {
-    const what = 'it is not known whether others have left something'
+    const what = 'the recovery scan failed'
     try {
       await this.#scan()
       this.#scanErrors.delete(what)
@@ -165,7 +165,9 @@ export class RecoveryManager {
     }
   }
 
-  /** Takes over what nobody cares for, and asks for every prepared transaction that the databases have. */
+  /**
+   * Lists the prepared branches of all databases, acquires expired leases, and passes each branch to its coordinator.
+   */
   async #scan(): Promise<void> {
     const own = await this.own()
     const answers = await Promise.all(this.#databases.map((database) => this.#listPrepared(database)))
@@ -200,16 +202,16 @@ export class RecoveryManager {
     this.#orphans = ofOthers.filter(({ coordinator }) => !known.includes(coordinator))
   }
 
-  /** Undefined if it does not answer. */
+  /** Undefined if the database does not answer. */
   async #listPrepared(database: ResourceManager): Promise<readonly PreparedBranch[] | undefined> {
-    const what = `${database.name} does not say what it has prepared`
+    const what = `${database.name} does not list its prepared branches`
     try {
       const late = (): never => {
         throw txError('TX_UNAVAILABLE', 'no answer in time')
       }
       const prepared = await within(this.#world, this.#options.commitTimeoutMs, preparedIn(database), late)
       this.#scanErrors.delete(what)
-      // Those are decided by other services, in logs of their own.
+      // Remote branches are decided by their callers, in other logs.
       return prepared.filter(({ transaction }) => callerOf(transaction) === undefined)
     } catch (error) {
       this.#scanErrors.set(what, error)

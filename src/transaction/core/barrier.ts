@@ -1,20 +1,22 @@
 import type { StepOperation } from './saga.ts'
 
 /**
- * `do`: for the first time. `skip`: there is nothing left to do. `too late`: an action that was done already, or called off
- * before it came. `forgotten`: an action was confirmed that has left no mark, so that its work is lost.
+ * - `do`: first execution.
+ * - `skip`: a duplicate confirm or cancel, or an empty compensation.
+ * - `too late`: a duplicate action, or one that arrives after its compensation.
+ * - `forgotten`: a confirm without the row of its action, whose changes are therefore lost.
  */
 export type Verdict = 'do' | 'skip' | 'too late' | 'forgotten'
 
 /**
- * The marks that an operation leaves where it works, in the transaction of its work and in this order; one that is there
- * already stays as it is. Who comes to an end marks the action as well: if that comes later, it finds itself done.
+ * The barrier rows that an operation inserts, in this order and in the transaction of its changes. Confirm and cancel
+ * also insert the action's row, so that an action that arrives later is rejected.
  */
 export function barrierOpsOf(operation: StepOperation): readonly StepOperation[] {
   return operation === 'action' ? ['action'] : ['action', operation]
 }
 
-/** What to do, by those of its marks that were not there before. */
+/** Decides from the rows that were newly inserted whether the operation runs. */
 export function barrierVerdict(operation: StepOperation, added: readonly StepOperation[]): Verdict {
   const hasActed = !added.includes('action')
   if (operation === 'action') return hasActed ? 'too late' : 'do'

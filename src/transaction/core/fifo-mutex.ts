@@ -1,6 +1,6 @@
 import type { Timers } from '../../base/index.ts'
 
-/** Whoever comes first is served first. SQLite itself would let them all try, and serve who does so at the right moment. */
+/** A FIFO mutex with a timeout. SQLite's own lock is not fair: it goes to the writer that happens to retry first. */
 export class FifoMutex {
   readonly #timers: Timers
   readonly #waiting = new Set<() => void>()
@@ -11,7 +11,7 @@ export class FifoMutex {
     this.#timers = timers
   }
 
-  /** `taken` hears whether the turn came in time; then `end` has to follow. */
+  /** `callback` receives whether the mutex was acquired in time. If so, `release` must follow. */
   acquire(timeoutMs: number, callback: (isAcquired: boolean) => void): void {
     if (!this.#isLocked && this.#waiting.size === 0) {
       this.#isLocked = true
@@ -31,7 +31,7 @@ export class FifoMutex {
 
   release(): void {
     this.#isLocked = false
-    // Thousands may wait that each end their turn at once: too many for the stack.
+    // A loop instead of recursion: thousands of waiters that release at once would overflow the stack.
     if (this.#isPassing) return
     this.#isPassing = true
     for (const serve of this.#waiting) {

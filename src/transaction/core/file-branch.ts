@@ -3,14 +3,14 @@ import type { FileParticipant } from './file-participant.ts'
 import { andThen, type Waiter } from './waiter.ts'
 
 /**
- * The part of one transaction in a file. `prepare` and `commit` throw if nothing was written, and reject if it is not
- * known to be on disk. Whatever happens, `rollBack` or `leave` comes last.
+ * The branch of one transaction in a file. `prepare` and `commit` throw if nothing was written, and reject if the write
+ * is not known to be on disk. The last call is always `rollBack` or `release`.
  */
 export class FileBranch<Redo> {
   readonly #file: FileParticipant<Redo>
   readonly #host: FileHost<Redo>
   #state: 'new' | 'open' | 'over' = 'new'
-  /** This is the one in the process who writes. */
+  /** This branch holds the process's write mutex for the file. */
   #hasMutex = false
 
   constructor(file: FileParticipant<Redo>) {
@@ -22,7 +22,7 @@ export class FileBranch<Redo> {
     return this.#state
   }
 
-  /** Fails with the host's conflict if others keep the file for longer. */
+  /** Fails with the host's conflict error if other writers hold the file for longer than `timeoutMs`. */
   begin(timeoutMs: number, waiter: Waiter): void {
     const { clock } = this.#host
     const untilMs = clock.monotonicMs() + timeoutMs
@@ -37,7 +37,7 @@ export class FileBranch<Redo> {
     })
   }
 
-  /** Keeps nothing but what it takes to do it again. The turn goes on: nobody could write until it is known how this ends. */
+  /** Stores only the redo record. The mutex stays locked, since no other branch could write before the decision. */
   prepare(gid: string, database: string, waiter: Waiter): void {
     const { writer } = this.#host
     this.#state = 'over'
@@ -46,13 +46,13 @@ export class FileBranch<Redo> {
     this.#host.sync(waiter)
   }
 
-  /** Without a promise: it is the only part, or has only read. */
+  /** One-phase commit, for a transaction's only branch or a read-only one. */
   commit(committed: Waiter): void {
     this.#state = 'over'
     this.#host.writer.commit()
-    // While this waits for the disk others go on, and wait with it.
+    // Other branches proceed during the sync, and share the next one.
     this.release(false)
-    // Also if it has only read: what it saw, such as that a message was handled, may not be on disk yet.
+    // A read-only branch syncs too: what it read, such as a barrier row, may not be on disk yet.
     this.#host.sync(committed)
   }
 
@@ -61,7 +61,7 @@ export class FileBranch<Redo> {
     this.release(false)
   }
 
-  /** `isLost`: nobody knows what state the connection is in. */
+  /** `isLost`: the state of the connection is unknown, so it is closed. */
   release(isLost: boolean): void {
     this.#state = 'over'
     if (!this.#hasMutex) return
@@ -70,7 +70,7 @@ export class FileBranch<Redo> {
     this.#file.mutex.release()
   }
 
-  /** Whoever has promised stays the one who writes: what is read before its redo would be out of date. */
+  /** A prepared branch counts as the file's writer: data read before its redo is applied would be stale. */
   #lock(): Busy | undefined {
     const { writer } = this.#host
     do {

@@ -1,7 +1,7 @@
 import type { Clock, Timers } from '../../base/index.ts'
 import type { Waiter } from './waiter.ts'
 
-/** Instead of a result: somebody else writes to the file, or it has promised something. Nothing was done. */
+/** Returned instead of a result when another writer or a prepared branch blocks the file. Nothing was changed. */
 export class Busy {
   readonly cause: unknown
 
@@ -11,36 +11,36 @@ export class Busy {
 }
 
 /**
- * A file with one writer at a time, as one process has it. All processes see a commit at once; a loss of power takes back
- * the last ones unless they were synced. `Redo` is what it takes to do a transaction again.
+ * One process's access to a single-writer database file. A commit is visible to all processes at once, but a power loss
+ * undoes the commits that were not synced. `Redo` is the record from which a branch can be applied again.
  */
 export interface FileHost<Redo> {
   readonly clock: Pick<Clock, 'monotonicMs'>
   readonly timers: Timers
-  /** How long others may write until somebody outside of a transaction gives up, ms. */
+  /** Longest wait for other writers outside of a transaction, in ms. */
   readonly waitMs: number
-  /** How often is looked whether another process has finished, ms. */
+  /** Poll interval while another process writes, in ms. */
   readonly pollMs: number
   readonly writer: FileWriter<Redo>
-  /** Runs statements; tells those that have to wait from those that fail. */
+  /** Runs statements. Returns `Busy` if they have to wait, and throws if they fail. */
   attempt<Result>(statements: () => Result | Busy): Result | Busy
-  /** One transaction beside that of the writer, which a promise does not keep out. */
+  /** Runs a transaction on a second connection, which a prepared branch does not block. */
   withPrepared<Result>(action: (store: PreparedStore<Redo>) => Result): Result | Busy
-  /** Resolves when all that was committed before, by anybody, is on disk. */
+  /** Resolves when all earlier commits of every process are on disk. */
   sync(waiter: Waiter): void
-  /** The error for who has waited in vain: for the file, or, without `taken`, for others in this process. */
+  /** Creates the error for a timed-out wait: for the file, or, without `busy`, for the mutex of this process. */
   conflict(waitedMs: number, busy?: Busy): unknown
 }
 
-/** The connection of the one transaction that writes. What fails throws. */
+/** The connection of the one writing transaction. Its methods throw on failure. */
 export interface FileWriter<Redo> {
-  /** Begins a transaction that keeps all other writers out. */
+  /** Begins a transaction that excludes all other writers. */
   lock(): Busy | undefined
-  /** Undefined unless the file has promised something. */
+  /** Undefined unless the file has a prepared branch. */
   busyIfPrepared(): Busy | undefined
-  /** Writes down what is changed from now on. False if it had to end the transaction to get ready for that. */
+  /** Starts recording changes. False if it had to end the transaction to set the recording up. */
   record(): boolean
-  /** Takes back what was changed; the transaction goes on. */
+  /** Undoes the recorded changes and returns their redo record. The transaction stays open. */
   extractRedo(): Redo
   storePrepared(gid: string, database: string, redo: Redo): void
   commit(): void
@@ -51,7 +51,7 @@ export interface FileWriter<Redo> {
 }
 
 export interface PreparedStore<Redo> {
-  /** Undefined if there is no such promise. */
+  /** Deletes a prepared branch and returns its redo record. Undefined if there is no such branch. */
   remove(gid: string): Redo | undefined
   redo(redo: Redo): void
 }

@@ -2,10 +2,13 @@ import { FifoMutex } from './fifo-mutex.ts'
 import { Busy, type FileHost, type PreparedStore } from './file-host.ts'
 import { andThen, type Waiter } from './waiter.ts'
 
-/** An SQLite file in two-phase commit, as one process sees it: who writes when, how promises end, what waits for the disk. */
+/**
+ * An SQLite file as a participant in two-phase commit: orders the writers of one process, and completes prepared
+ * branches.
+ */
 export class FileParticipant<Redo> {
   readonly host: FileHost<Redo>
-  /** Of those in this process who want to write. */
+  /** Orders the writers of this process. */
   readonly mutex: FifoMutex
 
   constructor(host: FileHost<Redo>) {
@@ -13,7 +16,9 @@ export class FileParticipant<Redo> {
     this.mutex = new FifoMutex(host.timers)
   }
 
-  /** Ends a promise, whoever made it. False if it is not there any more. `keep` has to follow either way. */
+  /**
+   * Commits or rolls back a prepared branch of any process. False if it is gone. `syncDecision` must follow either way.
+   */
   complete(gid: string, decision: 'commit' | 'rollback', waiter: Waiter<boolean>): void {
     const complete = (store: PreparedStore<Redo>): boolean => {
       const redo = store.remove(gid)
@@ -23,13 +28,13 @@ export class FileParticipant<Redo> {
     this.retryWhileBusy(() => this.host.withPrepared(complete), waiter)
   }
 
-  /** Resolves when the decision may be forgotten. A promise that a loss of power brings back after that is rolled back. */
+  /** Resolves when the log may drop the decision. A rollback needs no sync: recovery repeats it (presumed abort). */
   syncDecision(decision: 'commit' | 'rollback', waiter: Waiter): void {
     if (decision === 'commit') this.host.sync(waiter)
     else waiter.resolve()
   }
 
-  /** Statements that commit by themselves, in their turn if others write. What they did and saw is on disk afterwards. */
+  /** Runs autocommit statements, queueing behind other writers. Resolves when what they wrote and read is on disk. */
   change<Result>(statements: () => Result | Busy, waiter: Waiter<Result>): void {
     const changed = andThen(waiter, (result: Result) => {
       this.host.sync(andThen(waiter, () => waiter.resolve(result)))
@@ -40,7 +45,7 @@ export class FileParticipant<Redo> {
     )
   }
 
-  /** Tries again as long as others write; then fails with the host's conflict. */
+  /** Retries while the file is busy, for up to `forMs`; then fails with the host's conflict error. */
   retryWhileBusy<Result>(
     statements: () => Result | Busy,
     waiter: Waiter<Result>,
@@ -57,7 +62,7 @@ export class FileParticipant<Redo> {
     poll()
   }
 
-  /** Undefined if the waiter has its answer. */
+  /** Undefined if the waiter was resolved or rejected. */
   #attempt<Result>(statements: () => Result | Busy, waiter: Waiter<Result>): Busy | undefined {
     let result: Result | Busy
     try {

@@ -1,19 +1,19 @@
 import type { Waiter } from './waiter.ts'
 
-/** One sync of a file at a time, shared by all who asked before it began. */
+/** Group commit: one sync of a file runs at a time, and serves all callers that asked before it began. */
 export class GroupSync {
   readonly #sync: (waiter: Waiter) => void
-  /** They came while a sync was under way, which may not have all that they wrote. */
+  /** Callers that arrived during a sync, which may not cover their writes. */
   #next: Waiter[] = []
   #isRunning = false
-  /** What failed once has lost something: then nothing that comes after it can be kept. */
+  /** A failed sync may have lost data, so every later one fails too. */
   #failure: { readonly error: unknown } | undefined
 
   constructor(sync: (waiter: Waiter) => void) {
     this.#sync = sync
   }
 
-  /** Resolves when all that was written before, by anybody, is on disk. */
+  /** Resolves when all earlier writes of every process are on disk. */
   sync(waiter: Waiter): void {
     this.#next.push(waiter)
     this.#startNext()

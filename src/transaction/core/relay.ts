@@ -1,24 +1,24 @@
 import { andThen, type Waiter } from './waiter.ts'
 
-/** The outbox of one database, and the broker. */
+/** The relay's access to the outbox table of one database and to the broker. */
 export interface RelayHost<Event> {
-  /** How many are taken at a time. */
+  /** Most events in one batch. */
   readonly batchSize: number
-  /** Events that are due, of transactions that no crash takes back. Others leave them alone for a while. */
+  /** Takes a work lease on due events of durably committed transactions. */
   leaseDue(waiter: Waiter<readonly Event[]>): void
-  /** Resolves when the broker answers for it. */
+  /** Resolves when the broker has confirmed the event. */
   publish(event: Event, waiter: Waiter): void
   remove(events: readonly Event[], waiter: Waiter): void
-  /** Others go first, and these the next time that somebody looks. */
+  /** Delays these events until a later poll, so that other events go first. */
   postpone(events: readonly Event[], waiter: Waiter): void
 }
 
 /**
- * Sends the events of committed transactions, one batch at a time, and forgets those that the broker has. A crash between
- * the two sends them again.
+ * The message relay of the transactional outbox. It publishes committed events one batch at a time, and deletes those
+ * that the broker has confirmed. After a crash between the two, they are published again.
  */
 export class Relay<Event> {
-  /** Why the last events were not sent. */
+  /** Error of the last batch, if it failed. */
   problem: unknown
   readonly #host: RelayHost<Event>
   readonly #closing: Waiter[] = []
@@ -30,7 +30,7 @@ export class Relay<Event> {
     this.#host = host
   }
 
-  /** There may be something to send. */
+  /** Starts a batch, or schedules one after the batch in flight. */
   wake(): void {
     this.#isDue = true
     if (this.#isSending || this.#closing.length > 0) return
@@ -41,26 +41,26 @@ export class Relay<Event> {
     this.#host.leaseDue(andThen(batch, (events) => this.#publish(events, batch)))
   }
 
-  /** Resolves when all that it was woken for has been tried. */
+  /** Resolves when every batch requested by `wake` has been attempted. */
   flush(waiter: Waiter): void {
     if (this.#isSending) this.#flushing.push(waiter)
     else waiter.resolve()
   }
 
-  /** Resolves when the batch that is under way has ended; none follows. */
+  /** Stops the relay. Resolves when the batch in flight has ended. */
   close(waiter: Waiter): void {
     this.#closing.push(waiter)
     if (!this.#isSending) waiter.resolve()
   }
 
-  /** `batch` resolves with why some were not sent. */
+  /** `batch` resolves with the first publish error, if any. */
   #publish(events: readonly Event[], batch: Waiter<unknown>): void {
     const host = this.#host
     const sent: Event[] = []
     const failed: Event[] = []
     let why: unknown
     const postponed = andThen(batch, () => {
-      // There may be more; what failed waits for the next time.
+      // A full batch suggests more events. Failed ones wait for a later poll.
       if (events.length === host.batchSize) this.#isDue = true
       batch.resolve(why)
     })

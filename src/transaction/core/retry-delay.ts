@@ -1,7 +1,7 @@
-/** After so many failures in a row the delay does not grow any more. */
+/** The delay stops growing after this many doublings. */
 const DOUBLINGS_MAX = 6
 
-/** How long to wait after an attempt that failed, counted from 1: twice as long each time, and up to half of it less by chance. */
+/** Backoff after a failed attempt, counted from 1, in whole ms. `jitter` is a random number in [0, 1). */
 export function retryDelayMs(attempt: number, firstMs: number, jitter: number): number {
   const longestMs = firstMs * 2 ** Math.min(attempt - 1, DOUBLINGS_MAX)
   return Math.ceil(longestMs * (1 - jitter / 2))

@@ -1,30 +1,30 @@
-/** How a transaction ended, as its steps hear it. */
+/** The outcome of a transaction for its steps. `cancel` is the compensation of a saga, or the cancel phase of TCC. */
 export type Decision = 'confirm' | 'cancel'
 
-/** What is asked of a step: its work, and later to make that final, or to undo it. */
+/** An operation of a step. `action` is the forward action of a saga, or the try phase of TCC. */
 export type StepOperation = 'action' | Decision
 
-/** Work that commits by itself, before the transaction that it belongs to. */
+/** A logged saga or TCC step: work that commits locally before its global transaction is decided. */
 export interface SagaStep {
-  /** From 1, in the order in which they began. */
+  /** Position in the order in which the steps began, from 1. */
   readonly number: number
-  /** Names the functions that do it; every process that knows them can go on with it. */
+  /** Name of the step's definition. Any process that has defined it can confirm or cancel the step. */
   readonly name: string
-  /** What its functions are given, as JSON. */
+  /** Argument of the step's functions, as JSON. */
   readonly input: string
-  /** Without that there is nothing to tell it when the transaction has committed. */
+  /** False for a saga step, which needs no call after a commit. */
   readonly hasConfirm: boolean
-  /** Its work has not committed but is prepared, and keeps others waiting until it hears the decision. */
+  /** The step is a remote XA branch: it is prepared, not committed, and holds its locks until the decision arrives. */
   readonly holdsLocks?: true
 }
 
-/** A decided transaction, with the steps that are not known to have heard of it. */
+/** A decided transaction, with the steps that may still need their confirm or cancel. */
 export interface Saga {
   readonly gid: string
   readonly decision: Decision
   readonly steps: readonly SagaStep[]
-  /** 1 for the process that decided. Whoever takes it over has the next one. */
+  /** 1 for the process that decided; incremented by each new work lease. */
   readonly attempt: number
-  /** Since its first step began. */
+  /** Time since the first step began. */
   readonly ageMs: number
 }

@@ -2,24 +2,24 @@ import { assert } from '../../base/index.ts'
 import type { Decision, Saga, SagaStep } from './saga.ts'
 
 export interface SettlementOutput {
-  /** Asks a step to hear of the decision. The answer is `done` or `failed`, at any time. */
+  /** Calls the confirm or cancel function of a step. The host answers with `done` or `failed`, at any time. */
   call(step: SagaStep, decision: Decision): void
-  /** All have heard of it. */
+  /** All steps are settled, so the saga can be deleted from the log. */
   forget(): void
-  /** Somebody has to go on later with those that are left. */
+  /** The remaining steps must be retried later. */
   postpone(left: readonly SagaStep[], problem: string): void
 }
 
-/** Databases forget after 30 days what they have done; an undoing that came later would take it for never done. */
+/** Barrier rows expire after 30 days. A later cancel would be mistaken for an empty compensation. */
 const AGE_MS_MAX = 29 * 24 * 3_600_000
 
 /**
- * Tells the steps of a transaction how it ended: all at once to confirm, one after the other to cancel, the last one first.
- * It ends when all have heard of it, or as soon as one has failed and nobody else is at work.
+ * The second phase of a saga or TCC transaction: confirms all steps concurrently, or compensates them one by one in
+ * reverse order. It ends when all have succeeded, or when one has failed and no call is in flight.
  */
 export class Settlement {
   readonly #saga: Saga
-  /** In the order of their numbers. */
+  /** In step order. */
   #remaining: readonly SagaStep[]
   readonly #called = new Set<number>()
   #problem: string | undefined
@@ -32,7 +32,8 @@ export class Settlement {
 
   begin(out: SettlementOutput): void {
     if (this.#remaining.length > 0 && this.#saga.ageMs > AGE_MS_MAX)
-      this.#problem = 'it began so long ago that databases may have forgotten it: somebody has to look'
+      this.#problem =
+        'it began so long ago that its barrier rows may have expired: an operator must resolve it'
     this.#advance(out)
   }
 
@@ -52,7 +53,10 @@ export class Settlement {
     assert(this.#called.delete(number), `step ${number} was asked once`)
   }
 
-  /** Those that hold locks go first, and together: any other undoing may be waiting for them. */
+  /**
+   * Steps that hold locks are cancelled first, and together, because other compensations may be waiting for those
+   * locks.
+   */
   #nextToCancel(): readonly SagaStep[] {
     const holding = this.#remaining.filter(({ holdsLocks }) => holdsLocks)
     return holding.length > 0 ? holding : this.#remaining.slice(-1)

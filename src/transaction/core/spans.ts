@@ -1,10 +1,12 @@
-/** Where a transaction stands among those of its office. */
+/** The position of a transaction among those of its coordinator. */
 export interface Position {
   readonly epoch: number
   readonly number: number
 }
 
-/** The transactions of an office from one to another, both included. Their texts sort as they were begun. */
+/**
+ * An inclusive range of a coordinator's transactions. The bounds are strings that sort in the order of the positions.
+ */
 export interface Span {
   readonly low: string
   readonly high: string
@@ -16,8 +18,8 @@ export function spanOf(position: Position): Span {
 }
 
 /**
- * The transactions up to `last` in which a database owes nothing: it has committed its part, or never will have to. They end
- * before the first that is `open`, and leave out those that are `forgotten`, which may stay so for long.
+ * The ranges up to `last` in which a database has nothing left to commit. They end before the first `open` transaction,
+ * and leave out the `heuristic` rollbacks, which may stay unrepaired for a long time.
  */
 export function settledSpans(
   last: Position,
@@ -31,7 +33,7 @@ export function settledSpans(
   return lows.map((low, at) => ({ low, high: highs[at]! })).filter(({ low, high }) => low <= high)
 }
 
-/** Each number after the count of its digits. Nothing but digits, about whose order collations agree. */
+/** Prefixes each number with its digit count. It uses only digits, which all collations order alike. */
 function textOf({ epoch, number }: Position, offset = 0): string {
   return counted(String(epoch)) + counted(String(number + offset))
 }

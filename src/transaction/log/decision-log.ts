@@ -4,34 +4,33 @@ import type { CommitRecord, LastAgent } from './last-agent.ts'
 import type { SagaLog } from './saga-log.ts'
 
 /**
- * Where coordinators keep what they decide, and who holds the office of each. An office outlives its holder: the next one
- * finds the records, finishes what was committed and rolls back the rest. From then on nothing of the last holder is
- * taken, however late it wakes up.
+ * The durable log of commit decisions and coordinator leases. A coordinator id outlives the process that leases it: the
+ * next owner reads its records, commits the transactions that were decided, and rolls back the rest (presumed abort).
+ * Each acquisition increments the epoch, which fences all later writes of the previous owner.
  */
 export interface DecisionLog extends AsyncClosable {
-  /** What steps were begun, in the same place. */
+  /** The saga log, in the same store. */
   readonly sagas: SagaLog
-  /** An office for a process that begins: one that others have left, if there is one. */
+  /** Acquires a lease for a starting process. Reuses a released or expired coordinator id if there is one. */
   acquire(): Promise<CoordinatorLease>
-  /**
-   * The offices of those who have not been heard of for too long, and those of `names` that nobody holds; without those
-   * that this process has.
-   */
+  /** Acquires the expired leases, and the released ones among `names`, for recovery. Skips the ids in `own`. */
   acquireExpired(names: readonly string[], own: readonly string[]): Promise<readonly CoordinatorLease[]>
-  /** Those of the names that are offices of this log. */
+  /** Returns those of `names` that are coordinator ids of this log. */
   known(names: readonly string[]): Promise<readonly string[]>
 }
 
-/** What the log says to those who only look. */
+/** Access to the log without a lease, for operators' tools. */
 export interface DecisionLogView extends AsyncClosable {
   readonly sagas: SagaLog
-  /** All offices. `databases`: those that whoever looks can reach, as `reachOf` names them. */
+  /** Lists all coordinators. `databases`: the caller's databases, as `identitiesOf` returns them. */
   coordinators(databases: readonly string[]): Promise<readonly CoordinatorInfo[]>
-  /** Offices that nobody holds take any database of this name for theirs from now on. */
+  /**
+   * Removes a database's identity from the coordinators without a live lease, so that a replacement can use its name.
+   */
   forgetIdentity(database: string): Promise<void>
-  /** The decisions of an office that are not forgotten yet. */
+  /** The commit decisions of a coordinator that are still in the log. */
   decided(coordinator: string): Promise<readonly CommitRecord[]>
-  /** Those of the transactions that are committed. */
+  /** Returns those of `transactions` that have a commit decision. */
   committed(transactions: readonly string[]): Promise<readonly string[]>
 }
 
@@ -39,26 +38,26 @@ export interface CoordinatorInfo {
   readonly name: string
   readonly epoch: number
   readonly lives: boolean
-  /** It was left in good order. */
+  /** The lease was released with no transaction left to recover. */
   readonly isFinished: boolean
-  /** Databases that whoever takes the office must reach, too. */
+  /** The coordinator's databases that the caller lacks. Acquiring the lease requires all of them. */
   readonly missing: readonly string[]
 }
 
-/** The office of one coordinator, held until another process takes it. */
+/** The lease on one coordinator id. It is valid until another process acquires it. */
 export interface CoordinatorLease {
-  /** Never given to another coordinator: whoever finds it in a database knows whom to ask. */
+  /** The coordinator id. It is unique and part of each transaction id, so a prepared branch names its coordinator. */
   readonly name: string
-  /** All that earlier holders have written. */
+  /** The records of earlier owners. */
   readonly records: readonly CoordinatorRecord[]
-  /** Where one of the databases commits with the decision. */
+  /** Set if one of the databases commits together with the decision. */
   readonly lastAgent?: LastAgent | undefined
-  /** Why nothing can be kept any more, where that shows without a write. */
+  /** Set if the log is known, without a write, to be unable to store records. */
   readonly loss?: Error | undefined
-  /** Writes all of them or none; false if somebody else holds the office, and then none. May be called again with the same. */
+  /** Writes all records or none. False if the lease is lost. Idempotent. */
   write(records: readonly CoordinatorRecord[]): Promise<boolean>
-  /** To be called long before the lease ends; false if somebody else holds the office. */
+  /** Extends the lease; call it well before the expiry. False if the lease is lost. */
   renew(): Promise<boolean>
-  /** `isFinished`: no transaction of this office is left in any database, as far as is known. */
+  /** `isFinished`: no transaction of this coordinator is known to remain in any database. */
   release(isFinished: boolean): Promise<void>
 }

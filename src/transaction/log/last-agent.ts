@@ -3,16 +3,19 @@ import type { BranchChanges, BranchId, Session } from '../resource/resource-mana
 
 export type CommitRecord = Extract<CoordinatorRecord, { readonly type: 'commit' }>
 
-/** `superseded`: no decision is there, but another process holds the office and may have carried it out and forgotten it. */
+/** `superseded`: there is no decision, but a new lease owner may have applied and deleted one. */
 export type AgentOutcome = 'committed' | 'rolled-back' | 'superseded'
 
-/** The database in which the log lies. Its part is not prepared: the decision commits with it, or neither does (ADR 121). */
+/**
+ * The last agent optimisation: the database that holds the log is not prepared. Its branch and the commit decision
+ * commit in one local transaction (ADR 121).
+ */
 export interface LastAgent {
   readonly database: string
-  /** As `Dialect.look`; and from now on `outcome` can tell whether the part is still open. */
+  /** Like `Dialect.inspect`. From then on, `outcome` can detect whether the branch is still open. */
   inspect(session: Session, branchId: BranchId): Promise<BranchChanges>
-  /** Commits the part with the decision, in one step with the check that the office is held. */
+  /** Commits the branch with the decision, atomically with the epoch check. */
   commit(session: Session, record: CommitRecord): Promise<void>
-  /** Asks the log. Undefined as long as the part is open, and so may commit yet. */
+  /** Reads the outcome from the log. Undefined while the branch is open and may still commit. */
   outcome(transaction: TransactionId): Promise<AgentOutcome | undefined>
 }

@@ -15,7 +15,7 @@ import { LogTree } from './zookeeper/log-tree.ts'
 type GivenLog = TransactionsOptions['log']
 type Log = Exclude<GivenLog, URL>
 
-/** The log that `connect` was told of, for a process that can reach the databases of these names. */
+/** Opens the configured decision log for a process that has these databases. */
 export function openDecisionLog(
   given: GivenLog,
   databases: readonly string[],
@@ -31,7 +31,7 @@ export function openDecisionLog(
     : SqliteDecisionLog.open(file, databases, leaseMs)
 }
 
-/** The same, for those who only look. */
+/** Opens the log without a lease, for operators' tools. */
 export async function viewDecisionLog(given: GivenLog): Promise<DecisionLogView> {
   const log = normalizeUrl<GivenLog>(given)
   const tree = treeOf(log)
@@ -41,7 +41,7 @@ export async function viewDecisionLog(given: GivenLog): Promise<DecisionLogView>
   return new PostgresLogView(await openPostgres(log as string | PostgresClient))
 }
 
-/** Tells a log from its copies; undefined where nothing does. */
+/** An id that distinguishes a log from its copies. Undefined if the store offers none. */
 export async function identityOfLog(given: GivenLog): Promise<string | undefined> {
   const log = normalizeUrl<GivenLog>(given)
   const tree = treeOf(log)
@@ -61,13 +61,13 @@ export async function identityOfLog(given: GivenLog): Promise<string | undefined
   return row!.id
 }
 
-/** Undefined if it is a database. */
+/** The coordination URL or client. Undefined if the log is in an SQL database. */
 function treeOf(log: Log): string | CoordinationClient | undefined {
   if (typeof log === 'string') return /^(fenbu|zookeeper|embedded):/.test(log) ? log : undefined
   return 'multi' in log ? log : undefined
 }
 
-/** Undefined if it is a PostgreSQL database. */
+/** The SQLite URL or file. Undefined if the log is in PostgreSQL. */
 function fileOf(log: Log): string | SqliteFile | undefined {
   const isFile = typeof log === 'string' ? log.startsWith('sqlite:') : log instanceof SqliteFile
   return isFile ? (log as string | SqliteFile) : undefined

@@ -1,40 +1,40 @@
 import type { Decision, Saga, SagaStep } from '../core/index.ts'
 
-/** A transaction with steps that are not all at their end. */
+/** A transaction with steps that are not all confirmed or compensated. */
 export interface WaitingSaga extends Omit<Saga, 'decision'> {
   /** Undefined while the transaction is open. */
   readonly decision: Decision | undefined
-  /** What went wrong the last time. */
+  /** Error of the last attempt. */
   readonly problem: string | undefined
 }
 
 /**
- * Where it is kept which steps were begun, beside the decisions. What a method has written is durable when it resolves.
- * `src/models/saga/saga-ledger.ts` does the same in memory.
+ * The durable log of saga and TCC steps, stored beside the decisions. A write is durable when its method resolves. The
+ * simulator has an in-memory equivalent in `src/models/saga`.
  */
 export interface SagaLog {
   /**
-   * Before the last of these steps acts; the others were added before, and the first one begins the saga. False if that is
-   * decided meanwhile: then the step must not act.
+   * Logs the last of `steps` before its action runs. The others are already logged, and the first creates the saga.
+   * False if the saga was decided meanwhile, in which case the action must not run.
    */
   add(gid: string, steps: readonly SagaStep[]): Promise<boolean>
   /**
-   * Undefined if it was decided or forgotten before, or never begun. Otherwise the caller tells the steps, and others leave
-   * that to it for a while. No step is added from then on.
+   * Logs the decision and gives the caller a work lease to settle the steps. No step can be added afterwards. Undefined
+   * if the saga was already decided or deleted, or never began.
    */
   decide(gid: string, decision: Decision): Promise<Saga | undefined>
-  /** Undefined if it is open, or not there. */
+  /** Undefined if the saga is open or absent. */
   decisionOf(gid: string): Promise<Decision | undefined>
-  /** Decided ones that nobody tells now, and whose steps are all among these. The caller does from now on. */
+  /** Takes a work lease on decided sagas that are due and whose steps are all among `names`. */
   leaseDue(names: readonly string[]): Promise<readonly Saga[]>
-  /** Somebody may go on in a while, with the steps that are left. Changes nothing if somebody has done so already. */
+  /** Schedules a retry of the remaining steps. Does nothing if another process has leased the saga since. */
   postpone(saga: Saga, left: readonly SagaStep[], delayMs: number, problem: string): Promise<void>
-  /** All steps are at their end. */
+  /** Deletes a saga whose steps are all settled. */
   forget(gid: string): Promise<void>
-  /** The gids of all that are there. */
+  /** The gids of all sagas. */
   gids(): Promise<readonly string[]>
-  /** The gids of those that are open. */
+  /** The gids of the open sagas. */
   undecided(): Promise<readonly string[]>
-  /** Everything that is there, oldest first. */
+  /** All sagas, oldest first. */
   waiting(): Promise<readonly WaitingSaga[]>
 }

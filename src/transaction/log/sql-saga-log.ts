@@ -5,15 +5,15 @@ import { dueSql, workLeaseMsOf } from './work-lease.ts'
 /** Runs one statement; parameters are `$1`, `$2` and so on. */
 export type Query = <Row>(text: string, values: readonly unknown[]) => Promise<readonly Row[]>
 
-/** What databases say differently. */
+/** The SQL that differs between dialects. */
 export interface SagaSql {
-  /** The time, ms since 1970, as a whole number. */
+  /** Expression for the current time, in whole ms since 1970. */
   readonly nowMs: string
-  /** Returned with each write: makes sure that it is on disk when it is said to be. */
+  /** Expression that each write returns, and that makes its commit synchronous. */
   readonly onDisk: string
 }
 
-/** A saga is open without `decision`; `steps` are JSON. `due_ms`: from when on somebody else may go on with it. */
+/** A saga without `decision` is open. `steps` is JSON. `due_ms` is the end of the work lease or of the retry delay. */
 export const SAGA_COLUMNS = `gid text primary key, begun_ms bigint not null, steps text not null, decision text,
   attempt bigint not null default 0, due_ms bigint, problem text`
 
@@ -27,16 +27,16 @@ interface Row {
   readonly problem: string | null
 }
 
-/** Sagas that are looked at together. */
+/** Most sagas that one poll reads. */
 const PAGE = 100
 
-/** One table beside the decisions, `fenbu_saga`; the same statements for every make of database. */
+/** The saga log in the table `fenbu_saga`, for PostgreSQL and SQLite. */
 export class SqlSagaLog implements SagaLog {
   readonly #query: Query
   readonly #sql: SagaSql
   readonly #columns: string
   readonly #workLeaseMs: number
-  /** Sagas at the beginning of the queue that only others can tell. */
+  /** Number of sagas at the head of the queue whose steps this process has not defined. */
   #skipped = 0
 
   constructor(query: Query, sql: SagaSql, leaseMs: number) {

@@ -1,20 +1,23 @@
-/** Below this, a step or a broker that is only slow would be asked by several processes at once. */
+// Work leases: a process that picks up a saga or an outbox event moves its `due_ms` ahead, and other processes skip it
+// until then.
+
+/** With a shorter lease, several processes would call a step or a broker that is merely slow. */
 const WORK_LEASE_MS_MIN = 5_000
 const WORK_LEASE_MS_MAX = 120_000
-/** No claim and no pause between attempts is so long: what is due later is from before the clock was set back. */
+/** Longer than any work lease or retry delay: a later due time was written before the clock was set back. */
 const AHEAD_MS_MAX = 180_000
 
-/** How long others leave steps and events to the process that has taken them; after that it may be dead. */
+/** Duration of a work lease, in ms. After it, the owner is presumed dead. */
 export function workLeaseMsOf(leaseMs: number): number {
   return Math.min(WORK_LEASE_MS_MAX, Math.max(WORK_LEASE_MS_MIN, 3 * leaseMs))
 }
 
-/** Whether what is due then may be claimed now. */
+/** Whether work with this due time may be leased now. */
 export function isDue(dueMs: number, nowMs: number): boolean {
   return dueMs <= nowMs || dueMs > nowMs + AHEAD_MS_MAX
 }
 
-/** The condition under which a row with the column `due_ms` may be claimed. */
+/** SQL condition under which a row with the column `due_ms` may be leased. */
 export function dueSql(nowMs: string): string {
   return `(due_ms <= ${nowMs} or due_ms > ${nowMs} + ${AHEAD_MS_MAX})`
 }

@@ -7,7 +7,7 @@ import { tableIn } from '../resource/table-names.ts'
 import type { EventRow, EventTable } from '../resource/tables.ts'
 import { toPromise, toWaiter } from '../waiters.ts'
 
-/** What is used of a topic of `fenbu/mq`. */
+/** The members that fenbu uses of a topic of `fenbu/mq`. */
 export interface EventTopic<Event = never> {
   readonly name: string
   publish(
@@ -27,14 +27,14 @@ export function insertEventSql(database: ResourceManager): string {
   return `insert into ${tableIn(database, TABLE)} (message_id, topic, event) values ($1, $2, $3)`
 }
 
-/** How long the broker may take, ms. */
+/** Timeout of one publish, in ms. */
 const SEND_MS = 20_000
-/** How many are sent at a time. */
+/** Most events in one batch. */
 const SENDING_MAX = 100
-/** After how long those are due again that could not be sent, ms: others go first. */
+/** Delay before a failed event is due again, in ms, so that other events go first. */
 const RETRY_MS = 500
 
-/** Sends what was published in committed transactions of one database, and forgets what the broker has. */
+/** The transactional outbox of one database: connects the `Relay` to the table `fenbu_outbox` and to the topics. */
 export class Outbox {
   readonly #database: ResourceManager
   readonly #topics: ReadonlyMap<string, EventTopic>
@@ -74,12 +74,12 @@ export class Outbox {
     )
   }
 
-  /** Why the last events were not sent. */
+  /** Error of the last batch, if it failed. */
   get problem(): unknown {
     return this.#relay.problem
   }
 
-  /** There may be something to send. */
+  /** Checks for events to publish. */
   wake(): void {
     this.#relay.wake()
   }

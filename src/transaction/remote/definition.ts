@@ -1,7 +1,7 @@
 import type { StandardSchema } from '../../base/index.ts'
 import type { BranchOutcome } from './protocol.ts'
 
-/** What a `participant` that is described by `defineService` has beside its own: `methods: { ...PARTICIPANT_METHODS, take }`. */
+/** The extra methods that `defineService` needs for a `participant`: `methods: { ...PARTICIPANT_METHODS, take }`. */
 export const PARTICIPANT_METHODS: {
   readonly fenbuPart: {
     readonly input: readonly [
@@ -13,7 +13,7 @@ export const PARTICIPANT_METHODS: {
   }
 } = { fenbuPart: { input: [text(), text(), text()], output: text() } }
 
-/** Which text it is, both sides check by themselves: they may have no definition. */
+/** Accepts any string. Both sides check the values themselves, because a service may have no definition. */
 function text<Text extends string>(): StandardSchema<Text> {
   const validate = (value: unknown) =>
     typeof value === 'string' ? { value: value as Text } : { issues: [{ message: 'expected a text' }] }

@@ -6,12 +6,12 @@ import type { Transaction } from '../run/open-transaction.ts'
 import { BRANCH_KEY, callerOf, type Participant, remoteBranchName } from './protocol.ts'
 import type { RemoteBranches } from './remote-branches.ts'
 
-/** Each gets the transaction of its caller, and then what it was called with. */
+/** The methods of a participant. Each receives the caller's transaction, followed by the arguments of the call. */
 export type ParticipantMethods = Readonly<
   Record<string, (tx: Transaction, ...values: never[]) => Promise<unknown>>
 >
 
-/** The same as a service. */
+/** The RPC service that `transactions.participant` makes of the methods. */
 export type ParticipantOf<Methods> = Participant & {
   readonly [Name in keyof Methods]: Methods[Name] extends (
     tx: Transaction,
@@ -21,12 +21,12 @@ export type ParticipantOf<Methods> = Participant & {
     : never
 }
 
-/** Its caller ends a call at one participant: what a second one had prepared would be left for ever. */
+/** The caller completes each call at one participant, so a branch of a second one would stay prepared forever. */
 const branchesOfCalls = new WeakMap<object, RemoteBranches>()
-/** Whose parts a `fenbuPart` ends: a service has one, of however many participants it was put together. */
+/** The branches that each `fenbuPart` completes. A service has only one, even if it combines several participants. */
 const branchesEndedBy = new WeakMap<object, RemoteBranches>()
 
-/** The door of the called side: names from the wire go into statements, and are checked here. */
+/** Creates the RPC service of a participant. Branch names from the wire end up in SQL, so they are validated here. */
 export function participantOf<Methods extends ParticipantMethods>(
   branches: RemoteBranches,
   methods: Methods,
@@ -40,14 +40,14 @@ export function participantOf<Methods extends ParticipantMethods>(
       if (!call || !isBranchName(name))
         throw txError(
           'TX_NO_CALLER',
-          `${method} was called for no transaction: call it as service.in(tx).${method}()`,
+          `${method} was called outside of a transaction: call it as service.in(tx).${method}()`,
         )
       if ((branchesOfCalls.get(call) ?? branches) !== branches) {
-        const text = `${method} is of a second participant in one call of ${callerOf(name)}: provide it as a service of its own, and let the caller call both`
+        const text = `${method} belongs to a second participant in one call of ${callerOf(name)}: provide it as a service of its own, and let the caller call both`
         throw txError('TX_NESTED', text)
       }
       if (this?.fenbuPart && (branchesEndedBy.get(this.fenbuPart) ?? branches) !== branches) {
-        const text = `${method} shares a service with another participant, which cannot end its part of ${callerOf(name)}: provide each as a service of its own`
+        const text = `${method} shares a service with another participant, which cannot complete its branch of ${callerOf(name)}: provide each as a service of its own`
         throw txError('TX_NESTED', text)
       }
       branchesOfCalls.set(call, branches)
@@ -57,7 +57,7 @@ export function participantOf<Methods extends ParticipantMethods>(
   })
   const fenbuPart: Participant['fenbuPart'] = async (wanted, gid, secret) => {
     const name = remoteBranchName(gid, secret)
-    if (!isBranchName(name)) throw invalidOption('fenbuPart', 'gid', gid, 'that of a transaction')
+    if (!isBranchName(name)) throw invalidOption('fenbuPart', 'gid', gid, 'a transaction id')
     if (wanted === 'prepared') return (await branches.isPrepared(name)) ? wanted : 'absent'
     if (wanted === 'committed' || wanted === 'rolled back') return branches.end(name, wanted)
     throw invalidOption('fenbuPart', 'wanted', wanted, 'prepared, committed or rolled back')

@@ -11,27 +11,28 @@ import { enclose } from '../run/propagation.ts'
 import { pause, type TransactionWorld, within } from '../world.ts'
 import { type BranchOutcome, callerOf } from './protocol.ts'
 
-/** Kept for longer than a `Settlement` goes on asking. */
+/** Rows are kept for longer than a `Settlement` retries. */
 const TABLE = { name: 'fenbu_part', key: ['name'], values: ['outcome'], retentionMs: 30 * 24 * 3_600_000 }
-/** How often a database is asked that has not taken a part over from its connection, ms. */
+/** Retry interval while MariaDB has not detached a branch from its connection, in ms. */
 const RETRY_MS = 100
 
 type Work<Result> = (tx: OpenTransaction) => Promise<Result>
 
-/** What is needed of the `Transactions` that has the database. */
+/** The services that `RemoteBranches` needs from the `Transactions` that owns the database. */
 export interface RemoteBranchHost {
-  /** Whose `run` joins a part. */
+  /** The `Transactions` whose `run` joins a remote branch. */
   readonly owner: object
-  /** Fails once it is closing. */
+  /** Creates the subordinate transaction. Fails once `close` was called. */
   open(name: TransactionId): OpenTransaction
-  /** A transaction that commits by itself. */
+  /** Runs a separate local transaction. */
   run<Result>(work: Work<Result>): Promise<Result>
   sendEvents(): void
 }
 
 /**
- * The parts that callers have in one database. Each writes the row of its name before all else, saying `committed`: that
- * shows if and only if it has. Who ends a part and finds no such row writes `rolled back`, and so no call can come later.
+ * The branches that remote callers have in one database. Each branch first inserts a row with the outcome `committed`,
+ * which becomes visible if and only if it commits. Ending a branch that has no such row inserts `rolled back`, which
+ * also rejects a late call.
  */
 export class RemoteBranches {
   readonly #database: ResourceManager
@@ -40,7 +41,10 @@ export class RemoteBranches {
   readonly #options: ResolvedTransactionsOptions
   readonly #world: TransactionWorld
   readonly #working = new Map<string, Promise<unknown>>()
-  /** Prepared, and still with their connections: all others of the pool may be waiting for their rows. */
+  /**
+   * Prepared branches that keep their connection, because all other connections of the pool may be waiting for their
+   * locks.
+   */
   readonly #held = new Map<string, { readonly branch: Branch; readonly expiry: Timer }>()
 
   constructor(
@@ -56,7 +60,7 @@ export class RemoteBranches {
     this.#world = world
   }
 
-  /** Resolves when the database has promised what the work has done. `signal`: the caller has given up. */
+  /** Runs `work` in a new branch, and resolves when it is prepared. `signal` aborts when the caller gives up. */
   async prepare<Result>(name: TransactionId, signal: AbortSignal, work: Work<Result>): Promise<Result> {
     if (this.#working.has(name) || this.#held.has(name)) throw cameTooLate(name)
     const working = this.#prepare(name, signal, work)
@@ -65,8 +69,8 @@ export class RemoteBranches {
       return await working
     } catch (cause) {
       if (!isConflict(cause)) throw cause
-      // Errors of drivers do not reach the caller.
-      const text = `others hold what ${name} needs in ${this.#database.name}, or an earlier call of its transaction does`
+      // Driver errors are not sent to the caller, so the conflict gets a fenbu code.
+      const text = `${name} timed out waiting for a lock in ${this.#database.name}, held by another transaction or by an earlier call of its own`
       throw txError('TX_CONFLICT', text, { cause })
     } finally {
       this.#working.delete(name)
@@ -79,7 +83,7 @@ export class RemoteBranches {
     )
   }
 
-  /** How the part has ended for good, whoever prepared it, and if nobody did. May be called again. */
+  /** Completes a branch of any instance, and returns its final outcome, also if it was never prepared. Idempotent. */
   async end(name: TransactionId, wanted: BranchOutcome): Promise<BranchOutcome> {
     await Promise.allSettled([this.#working.get(name)])
     const decision = wanted === 'committed' ? 'commit' : 'abort'
@@ -90,7 +94,7 @@ export class RemoteBranches {
     return isCompleted && wanted === 'committed' ? wanted : this.#seal(name)
   }
 
-  /** What is prepared stays so, for other instances to end. */
+  /** Prepared branches stay prepared, for other instances to complete. */
   async close(): Promise<void> {
     await Promise.allSettled(this.#working.values())
     await Promise.all([...this.#held.keys()].map((name) => this.#take(name)!.detach()))
@@ -113,11 +117,12 @@ export class RemoteBranches {
       throw transaction.endedWithin ?? error
     }
     if ((await branch.prepare()) !== 'yes') {
-      // If it has promised all the same, the caller rolls that back.
+      // If the branch was prepared despite the error, the caller rolls it back.
       if (!isConflict(branch.problem)) await checkCanPrepare(this.#database)
       throw branch.problem
     }
-    // The decision may go to another instance, to which MariaDB leaves the part only without its connection.
+    // The decision may reach another instance, and MariaDB lets that complete the branch only once this connection
+    // closes.
     const expiry = this.#world.timers.after(
       this.#options.lockTimeoutMs,
       () => void this.#take(name)?.detach(),
@@ -126,7 +131,7 @@ export class RemoteBranches {
     return result
   }
 
-  /** Ends when the work does, or when nobody waits for it any more. */
+  /** Settles with `work`, or rejects on a timeout or when the caller gives up. */
   #perform<Result>(transaction: OpenTransaction, signal: AbortSignal, work: Work<Result>): Promise<Result> {
     const { gid } = transaction
     const { timeoutMs } = this.#options
@@ -136,12 +141,12 @@ export class RemoteBranches {
       enclose(this.#host.owner, transaction, () => transaction.perform(work)).then(resolve, reject)
     })
     return within(this.#world, timeoutMs, done, () => {
-      const text = `the part of ${gid} in ${this.#database.name} took more than ${timeoutMs} ms`
+      const text = `the branch of ${gid} in ${this.#database.name} took more than ${timeoutMs} ms`
       throw new TxAborted('TX_ABORTED', gid, text)
     })
   }
 
-  /** A file has one promise at a time, and this one would be kept only after the call that waits for it. */
+  /** An SQLite file has one prepared branch at a time, so a second call of the same transaction would deadlock. */
   async #checkNotHeldByCaller(name: TransactionId): Promise<void> {
     const [found] = this.#database.file === undefined ? [] : await preparedIn(this.#database)
     if (found === undefined || callerOf(found.transaction) !== callerOf(name)) return
@@ -165,7 +170,10 @@ export class RemoteBranches {
     }
   }
 
-  /** Fails with `TX_CONFLICT` if a copy of the call has prepared meanwhile: the next attempt ends that. */
+  /**
+   * Makes the outcome final. Fails with `TX_CONFLICT` if a duplicate call has prepared meanwhile; the retry completes
+   * that.
+   */
   async #seal(name: TransactionId): Promise<BranchOutcome> {
     await this.#table.open()
     return this.#host.run(async (tx) => {
@@ -176,7 +184,7 @@ export class RemoteBranches {
     })
   }
 
-  /** False if the name has its row. Waits for others who are writing it. */
+  /** False if the branch already has a row. Waits for a concurrent insert of it. */
   async #insertOutcome(branch: Branch, name: string, outcome: BranchOutcome): Promise<boolean> {
     return (
       (await this.#database.dialect.tables!.insertIfAbsent(branch, this.#table.name, [{ name, outcome }]))

@@ -9,32 +9,35 @@ import type { Steps } from '../saga/steps.ts'
 import type { TransactionWorld } from '../world.ts'
 import { BRANCH_KEY, type BranchOutcome, type Participant, remoteBranchName } from './protocol.ts'
 
-/** Another service whose database takes part in transactions of this one; made by `transactions.service`. */
+/** A remote service whose database takes part in this service's transactions. Created by `transactions.service`. */
 export interface ParticipatingService<Service> {
-  /** Its methods within the transaction, which cannot commit once one of them has failed. */
+  /** The service's methods within a transaction. If one fails, the transaction can only roll back. */
   in(tx: Transaction): Omit<Client<Service>, 'with' | keyof Participant>
 }
 
-/** All that the log keeps of a call. */
+/** The step input that the log stores for a call. */
 interface Ticket {
   readonly gid: string
   readonly secret: string
 }
 
-/** A call of this process whose part has not been told how it ended. */
+/** A call of this process whose branch has not received the decision. */
 interface OpenCall {
   readonly transaction: OpenTransaction
   readonly method: string
   readonly values: readonly unknown[]
-  /** Leads back to the instance that has the connection of the part. */
+  /** Sticks to the instance that has the branch's connection. */
   readonly client: Client<Participant>
-  /** Another process may end the transaction, and this one never hear of it. */
+  /** Drops the entry if another process completes the transaction without this one noticing. */
   readonly expiry: Timer
   /** Until the method is called, the service has nothing to roll back. */
   isSent: boolean
 }
 
-/** The caller's side. Each call is a step: its action prepares a part, and the decision commits it or rolls it back. */
+/**
+ * The caller's side of XA across services. Each call is a TCC step: try prepares a branch, confirm commits it, and
+ * cancel rolls it back.
+ */
 export class RemoteService<Service> implements ParticipatingService<Service> {
   readonly #client: Client<Participant>
   readonly #step: Step<Ticket, unknown>
@@ -69,9 +72,9 @@ export class RemoteService<Service> implements ParticipatingService<Service> {
 
   in(tx: Transaction): ReturnType<ParticipatingService<Service>['in']> {
     if (!(tx instanceof OpenTransaction))
-      throw invalidOption(this.#step.name, 'tx', tx, 'what run() has given to its function')
+      throw invalidOption(this.#step.name, 'tx', tx, 'the transaction that run() passed to its function')
     const get = (plain: object, name: string | symbol): unknown =>
-      // The client knows which names are no methods, such as `then`.
+      // The client knows which names are not methods, such as `then`.
       name in plain || Reflect.get(this.#client, name) === undefined
         ? Reflect.get(plain, name)
         : (...values: unknown[]) => this.#call(tx, String(name), values)
@@ -92,20 +95,23 @@ export class RemoteService<Service> implements ParticipatingService<Service> {
     if (call === undefined) throw txError('TX_OVER', `${gid} ran out of time before ${this.#step.name}`)
     const { client, method, values } = call
     if (!this.#hasAnswered) await this.#checkThatItAnswers(client, { gid, secret })
-    // A call that has failed may have prepared all the same: its part would commit beside the result of a fallback.
+    // No fallback: a failed call may still have prepared, and its branch would commit beside the fallback's result.
     const carrying = client.with({
       metadata: { [BRANCH_KEY]: remoteBranchName(gid, secret) },
       fallback: false,
     })
     call.isSent = true
     const result: unknown = await Reflect.get(carrying, method)(...values)
-    // An answer is no vote: a mock may have given it, or a method that takes part in nothing.
+    // A reply is not a vote: it may come from a mock, or from a method that prepares nothing.
     if ((await client.fenbuPart('prepared', gid, secret)) === 'prepared') return result
-    const text = `${method} of ${this.#step.name} has prepared nothing for ${gid}: it is no method of participant(), or a mock has answered`
+    const text = `${method} of ${this.#step.name} has prepared nothing for ${gid}: it is not a method of participant(), or a mock has answered`
     throw txError('TX_ABORTED', text)
   }
 
-  /** A service that hides `fenbuPart`, by its definition or by `authorize`, would prepare what nobody can end. */
+  /**
+   * A service that hides `fenbuPart`, by its definition or by `authorize`, would prepare branches that cannot be
+   * completed.
+   */
   async #checkThatItAnswers(client: Client<Participant>, { gid, secret }: Ticket): Promise<void> {
     const { name } = this.#step
     const state = await client.fenbuPart('prepared', gid, secret).catch((cause) => {

@@ -5,7 +5,7 @@ import type { ResourceManager } from '../resource/resource-manager.ts'
 import { OpenTransaction } from '../run/open-transaction.ts'
 import { callerOf } from './protocol.ts'
 
-/** The transaction of a caller, as the method of a participant sees it: one database, and no coordinator in this process. */
+/** A remote caller's transaction, as a participant's method sees it: one database, and no local coordinator. */
 export class SubordinateTransaction extends OpenTransaction {
   override readonly gid: TransactionId
   readonly #database: ResourceManager
@@ -16,11 +16,11 @@ export class SubordinateTransaction extends OpenTransaction {
     this.#database = database
   }
 
-  /** Nobody would tell anything else how it ended: the log of the caller knows only this part. */
+  /** Other resources are refused: the caller's log knows only this branch, so they would never receive the decision. */
   override async branch(database: ResourceManager): Promise<Branch> {
     if (database === this.#database) return super.branch(database)
     const what = database.dialect.tables ? database.name : 'steps or further services'
-    const text = `the part of ${this.gid} in ${this.#database.name} cannot use ${what}: leave that to the caller, or publish an event`
+    const text = `the branch of ${this.gid} in ${this.#database.name} cannot use ${what}: leave that to the caller, or publish an event`
     throw txError('TX_NESTED', text)
   }
 }

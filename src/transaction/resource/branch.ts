@@ -13,27 +13,31 @@ import type {
   Session,
 } from './resource-manager.ts'
 
-/** The application's own function, which works on the connections of a transaction. */
+/** The application's function, which uses the connections of a transaction. */
 export interface Work {
   readonly hasReturned: boolean
 }
 
 /**
- * `working`: what was done is lost with the connection. `committing`: the only branch, told to commit. `prepared`: the
- * server may have promised to do either, whatever becomes of this process. `left`: to somebody else, who finds out how it
- * ends. `forgotten`: it was to commit, and the database has neither its promise nor its receipt.
+ * - `active`: the changes are lost with the connection.
+ * - `committing`: a one-phase commit was sent.
+ * - `prepared`: the server may have prepared the branch, which then survives this process.
+ * - `detached`: left to recovery.
+ * - `heuristic`: decided to commit, but the database has neither the prepared branch nor its commit marker.
  */
 type State = 'working' | 'committing' | 'prepared' | 'left' | 'forgotten' | 'over'
 
-/** The part of a transaction in one database. Its methods run in turn; each may be called again. */
+/**
+ * The work of one transaction in one database: an XA branch. Its methods run one at a time, and each may be repeated.
+ */
 export class Branch {
   readonly database: string
   readonly ended: Promise<void>
-  /** Why it could not commit, or not be told to. */
+  /** Error of the last failed prepare, commit or rollback. */
   problem: unknown
-  /** Its promise was gone when it was last told how the transaction ended. */
+  /** The database no longer had the prepared branch when the decision was last sent. */
   wasMissing = false
-  /** What the application works with. */
+  /** The connection proxy that the application gets from `tx.use`. */
   handle: unknown
   readonly #database: ResourceManager
   readonly #dialect: Dialect
@@ -42,12 +46,11 @@ export class Branch {
   readonly #work: Work | undefined
   #end: () => void = () => {}
   #state: State
-  /** The coordinator has spoken: the connection is no longer that of the application. */
+  /** The coordinator has started to complete the branch, so the application may no longer use the connection. */
   #isRevoked = false
   #session: Session | undefined
   #changes: BranchChanges | undefined
   #last: Promise<unknown> | undefined
-  /** Calls that have not ended. */
   #pendingCalls = 0
 
   private constructor(
@@ -58,7 +61,7 @@ export class Branch {
     this.database = database.name
     this.#database = database
     this.#dialect = database.dialect
-    // The part of a caller has a row of its own to show, and no office here that would merge its receipt.
+    // A remote branch has its own row in `fenbu_part`, and no local coordinator that would compact its marker.
     this.#markers = callerOf(branchId.transaction) ? undefined : database.markers
     this.#id = branchId
     this.#session = begun?.session
@@ -78,7 +81,7 @@ export class Branch {
     const session = await database.open()
     const branch = new Branch(database, { transaction, database: database.name }, { session, work })
     try {
-      // Here and below nothing is awaited that is there: each promise costs the hooks that follow a transaction (ADR 134).
+      // Only real promises are awaited, here and below: each one costs a call of the AsyncLocalStorage hooks.
       const lent = session.lend(() => branch.#revocation())
       branch.handle = lent instanceof Promise ? await lent : lent
       const begun = database.dialect.begin(session, branch.#id, limits)
@@ -90,12 +93,12 @@ export class Branch {
     }
   }
 
-  /** One that an earlier coordinator has left, if it is still there. */
+  /** A branch that another connection or process may have prepared. */
   static recovered(database: ResourceManager, transaction: TransactionId, isNamed = false): Branch {
     return new Branch(database, { transaction, database: database.name, isNamed })
   }
 
-  /** It was told how the transaction ended, and did not take it. */
+  /** The decision was sent, and the database failed to apply it. */
   get isStuck(): boolean {
     return this.#state === 'prepared' && this.problem !== undefined
   }
@@ -104,7 +107,7 @@ export class Branch {
     return this.#state === 'forgotten'
   }
 
-  /** A statement of ours beside those of the application. */
+  /** Runs one of fenbu's own statements in the branch. */
   query<Row>(text: string, values: readonly unknown[]): Promise<readonly Row[]> {
     const error = this.#revocation()
     if (error) return Promise.reject(error)
@@ -113,7 +116,10 @@ export class Branch {
     return session.guard ? session.guard.send(undefined, send) : send()
   }
 
-  /** Undefined if it was asked before; `forgotten` if nobody knows what became of it, so that it must be rolled back. */
+  /**
+   * Phase one. Returns the vote, or undefined if it was requested before. `forgotten` means that the result of the
+   * prepare is unknown, so the transaction must abort.
+   */
   prepare(): Promise<Vote | 'forgotten' | undefined> {
     return this.#serialized(async () => {
       if (this.#state !== 'working') return undefined
@@ -142,7 +148,9 @@ export class Branch {
     })
   }
 
-  /** The last agent promises nothing: its `yes` leaves the part open for `commitLast`. Undefined if it was asked before. */
+  /**
+   * Votes without preparing: `yes` leaves the branch open for `commitAsLastAgent`. Undefined if it has voted before.
+   */
   voteAsLastAgent(agent: LastAgent): Promise<Vote | undefined> {
     return this.#serialized(async () => {
       if (this.#changes !== undefined || this.#state !== 'working') return undefined
@@ -161,7 +169,7 @@ export class Branch {
     })
   }
 
-  /** Ends the part of the last agent. False if the database has refused, undefined if it has not answered. */
+  /** Commits the last agent's branch. False if the database refused, undefined if it did not answer. */
   commitAsLastAgent(commit: (session: Session) => Promise<void>): Promise<boolean | undefined> {
     return this.#serialized(async () => {
       if (this.#state !== 'working') return false
@@ -179,7 +187,7 @@ export class Branch {
     })
   }
 
-  /** The only branch needs no promise. Undefined as long as it is not known whether it has committed: ask again. */
+  /** One-phase commit of a transaction's only branch. Undefined while the outcome is unknown: call it again. */
   commitOnePhase(): Promise<boolean | undefined> {
     return this.#serialized(async () => {
       if (this.#state === 'committing') return this.#queryCommitStatus()
@@ -204,12 +212,12 @@ export class Branch {
     })
   }
 
-  /** The decision. False if the database did not take it, or has forgotten the part: tell it again. */
+  /** Phase two. False if the commit failed or the branch was rolled back heuristically: call it again. */
   commit(): Promise<boolean> {
     return this.#serialized(() => this.#applyDecision('commit'))
   }
 
-  /** The decision, or the end of work that nobody wants to commit. False if it is left to who recovers. */
+  /** Rolls back an active or prepared branch. False if that failed and is left to recovery. */
   abort(): Promise<boolean> {
     return this.#serialized(async () => {
       if (this.#state === 'prepared') return this.#applyDecision('rollback')
@@ -218,7 +226,7 @@ export class Branch {
     })
   }
 
-  /** This process decides nothing any more; what is prepared is left to who does. */
+  /** Releases the connection. An active branch is rolled back; a prepared one is left to recovery. */
   async detach(): Promise<void> {
     await this.#serialized(async () => {
       if (this.#state === 'working') await this.#rollBackWork()
@@ -242,7 +250,7 @@ export class Branch {
 
   async #queryCommitStatus(): Promise<boolean | undefined> {
     const changes = this.#changes!
-    // Where nothing was written there is nothing that could be lost.
+    // A read-only branch has nothing to lose.
     let isCommitted = changes.hasChanged ? undefined : true
     try {
       isCommitted ??= await this.#dialect.hasCommitted(await this.#connect(), changes)
@@ -270,7 +278,7 @@ export class Branch {
         }
       }
       this.#finish()
-      // Others see it already. The decision must not be forgotten before.
+      // The commit is already visible, but the decision must stay in the log until the commit is durable.
       if (this.#dialect.syncDecision) await this.#dialect.syncDecision(decision)
       return true
     } catch (error) {
@@ -281,13 +289,16 @@ export class Branch {
     }
   }
 
-  /** By an attempt whose answer was lost, by another holder of the office, or by hand. */
+  /**
+   * A missing branch may have been committed by an attempt whose reply was lost, by another lease owner, or by an
+   * operator.
+   */
   async #hasCommitMarker(): Promise<boolean> {
     const markers = this.#markers
     return markers === undefined || markers.has(this.#session!, this.#id)
   }
 
-  /** Rolls back a branch that was never asked to commit, and notes if the application has ended it before. */
+  /** Rolls back a branch that was never asked to commit, and records whether the application had already ended it. */
   async #rollBackWork(): Promise<void> {
     if (this.#dialect.checkNotEnded && this.#work?.hasReturned)
       await this.#dialect.checkNotEnded(this.#session!, this.#id).catch((error) => {
@@ -297,7 +308,7 @@ export class Branch {
     await this.#rollBack()
   }
 
-  /** Never waits for the function of the application: that may be waiting for somebody who needs this connection. */
+  /** Never waits for the application's function, which may itself be waiting for this connection. */
   async #rollBack(): Promise<void> {
     if (this.#work?.hasReturned === false && this.#dialect.queuesStatements) return this.#finish(true)
     try {

@@ -5,23 +5,27 @@ import { txError } from '../errors.ts'
 import type { BranchId, ResourceManager, Session } from './resource-manager.ts'
 import { withSession } from './session.ts'
 
-/** Where the makes of database differ in `fenbu_receipt (owner, low, high)`. All is done outside of any transaction. */
+/** The dialect's SQL for the marker table, `fenbu_receipt (owner, low, high)`. It runs outside of any transaction. */
 export interface MarkerSql {
   /**
-   * Names of the tables that hold whatever schema the application turns to: first the one to write to, then those in which
-   * others, with other roles or schemas, may have written.
+   * Qualified names of the marker tables: first the one to write to, then those that processes with other roles or
+   * schemas may have written to.
    */
   find(session: Session): Promise<readonly string[]>
   create(session: Session): Promise<void>
   /** Whether a committed row meets the condition. */
   has(session: Session, table: string, condition: string): Promise<boolean>
-  /** Adds the row unless it is there, and no sooner removes those that meet the condition. Waits for no promise. */
+  /**
+   * Inserts the row if absent, and only then deletes the rows that meet the condition. Never waits for a prepared
+   * branch.
+   */
   replace(session: Session, table: string, row: string, condition: string): Promise<void>
 }
 
 /**
- * Tells a promise that was kept from one that was lost: a row commits with each prepared part (ADR 133). A row speaks for a
- * span of transactions, and is removed only for one that includes it. So what had a receipt once has one for ever.
+ * Commit markers distinguish a committed branch from a lost one, since a database lists neither: each prepared branch
+ * inserts a row that commits with it (ADR 133). A row covers a range of transactions, and is deleted only in favour of
+ * a range that includes it, so a marker never disappears.
  */
 export class CommitMarkers {
   readonly #sql: MarkerSql
@@ -32,7 +36,7 @@ export class CommitMarkers {
     this.#sql = sql
   }
 
-  /** Makes the table unless it is there: an application that may not make tables finds it made. */
+  /** Creates the table if absent. A role without the right to create tables can use an existing one. */
   async open(session: Session): Promise<void> {
     if ((await this.#sql.find(session)).length === 0) await this.#sql.create(session)
     this.#table = (await this.#sql.find(session))[0]!
@@ -44,27 +48,30 @@ export class CommitMarkers {
     return { text: this.#insert, values: [owner, low, high] }
   }
 
-  /** Of a part that was decided to commit, and whose promise was found gone before: whether it has committed. */
+  /**
+   * Whether a branch has committed. Only valid if the decision is commit and the prepared branch was already found
+   * missing.
+   */
   async has(session: Session, branchId: BranchId): Promise<boolean> {
     const marker = commitMarkerOf(branchId)
     const condition = `owner = '${marker.owner}' and low <= '${marker.low}' and high >= '${marker.high}'`
     return (await this.#tableWith(session, condition)) !== undefined
   }
 
-  /** Takes the place of all that it includes. */
+  /** Adds a marker, and deletes the markers that its range includes. */
   add(session: Session, { owner, low, high }: CommitMarker, table: string = this.#table): Promise<void> {
     const included = `owner = '${owner}' and low >= '${low}' and high <= '${high}' and (low <> '${low}' or high <> '${high}')`
     return this.#sql.replace(session, table, `('${owner}', '${low}', '${high}')`, included)
   }
 
-  /** For a part that a person has made by hand: beside the other receipts of its office, where that will look for it. */
+  /** Adds the marker of a manually repaired branch, in the table that has the other markers of its coordinator. */
   async repaired(session: Session, branchId: BranchId): Promise<void> {
     const marker = commitMarkerOf(branchId)
     await this.open(session)
     await this.add(session, marker, await this.#tableWith(session, `owner = '${marker.owner}'`))
   }
 
-  /** They are looked for anew: what has lost a promise may have lost the table with it. */
+  /** Searches for the tables again, because a database that lost a branch may have lost the table too. */
   async #tableWith(session: Session, condition: string): Promise<string | undefined> {
     for (const table of await this.#sql.find(session))
       if (await this.#sql.has(session, table, condition)) return table
@@ -72,12 +79,12 @@ export class CommitMarkers {
   }
 }
 
-/** A database owes nothing to these transactions of an office; `ownerOf` names the two. */
+/** A range of a coordinator's transactions with nothing left to commit in a database. `owner` comes from `ownerOf`. */
 export interface CommitMarker extends Span {
   readonly owner: string
 }
 
-/** The last statement of a part before it is prepared. Its values can stand between quotes as they are. */
+/** The last statement of a branch before its prepare. Its values are safe to inline between quotes. */
 export interface MarkerInsert {
   readonly text: string
   readonly values: readonly string[]
@@ -89,14 +96,16 @@ export function commitMarkerOf({ transaction, database }: BranchId): CommitMarke
   return { owner: ownerOf(name.coordinator, database), low, high }
 }
 
-/** Fails with `TX_PREPARE_DISABLED` if one of several databases refuses the table. */
+/**
+ * Opens the marker tables. Fails with `TX_PREPARE_DISABLED` if one of several databases refuses to create its table.
+ */
 export async function openMarkers(databases: readonly ResourceManager[]): Promise<void> {
   for (const database of databases) {
     try {
       await withSession(database, async (session) => database.markers?.open(session))
     } catch (cause) {
       if (isFenbuError(cause) || !database.dialect.isRefusal(cause)) throw cause
-      // It may never have to promise. If it has, that fails for want of the table.
+      // A single database may never need to prepare. If it does, the prepare fails because the table is missing.
       if (databases.length === 1) return
       const text = `${database.name} has no table fenbu_receipt: connect once with a role that may create it, and grant this one select, insert and delete on it (${shownError(cause)})`
       throw txError('TX_PREPARE_DISABLED', text, { cause })
@@ -110,6 +119,6 @@ function insertInto(table: string): string {
 
 export function ownerOf(coordinator: string, database: string): string {
   const owner = `${coordinator}:${database}`
-  assert(/^[\w/:-]+$/.test(owner), 'names stand in statements as they are')
+  assert(/^[\w/:-]+$/.test(owner), 'names are safe to inline in SQL')
   return owner
 }

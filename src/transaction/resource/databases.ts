@@ -3,16 +3,21 @@ import { inContext, NO_CONTEXT } from '../run/context.ts'
 import { type DatabaseHandle, databaseOf } from './handle.ts'
 import type { ResourceManager } from './resource-manager.ts'
 
-/** The databases that were handed in, each under one name. */
+/** Creates a resource manager for each handle. A handle may have only one name. */
 export function databasesOf(
   handles: Readonly<Record<string, DatabaseHandle>>,
 ): ReadonlyMap<DatabaseHandle, ResourceManager> {
   const databases = new Map<DatabaseHandle, ResourceManager>()
   for (const [name, handle] of Object.entries(handles)) {
     if (databases.has(handle))
-      throw invalidOption('transaction connect', `databases.${name}`, handle, 'what no other name has')
+      throw invalidOption(
+        'transaction connect',
+        `databases.${name}`,
+        handle,
+        'a database that is not also given under another name',
+      )
     const database = databaseOf(name, handle)
-    // A connection that a pool makes outlives the transaction, and calls back in the context that it was made in.
+    // A pooled connection outlives the transaction, and its callbacks run in the async context in which it was created.
     databases.set(handle, { ...database, open: () => inContext(NO_CONTEXT, database.open) })
   }
   return databases

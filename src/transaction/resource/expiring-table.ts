@@ -6,16 +6,16 @@ import { tableIn } from './table-names.ts'
 
 interface Definition {
   readonly name: string
-  /** The columns of the primary key, and the others; all hold texts. */
+  /** The primary key columns and the other columns. All hold text. */
   readonly key: readonly string[]
   readonly values: readonly string[]
   readonly retentionMs: number
 }
 
-/** Often, so that there is little to delete each time: transactions wait for it. */
+/** Interval of the cleanup, in ms. It is short so that each cleanup is small, because transactions wait for it. */
 const SWEEP_MS = 60_000
 
-/** A table of ours that is made when it is first needed, and whose rows are deleted when they are old. */
+/** One of fenbu's own tables. It is created on first use, and its rows are deleted after a retention period. */
 export class ExpiringTable {
   readonly #database: ResourceManager
   readonly #definition: Definition
@@ -33,7 +33,7 @@ export class ExpiringTable {
     return tableIn(this.#database, this.#definition.name)
   }
 
-  /** Before a transaction uses the database: the table is there, and without what is too old to come again. */
+  /** Creates the table and deletes expired rows. Must be called before a transaction uses the database. */
   async open(): Promise<void> {
     checkNotHeld(this.#database)
     const nowMs = this.#clock.monotonicMs()

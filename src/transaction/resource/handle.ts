@@ -12,19 +12,19 @@ import { SqliteDialect } from './sqlite/dialect.ts'
 import { sqliteSession } from './sqlite/session.ts'
 import { type SqliteClient, type SqliteDatabase, SqliteFile } from './sqlite/sqlite-file.ts'
 
-/** What is used of a `Pool` of the package `pg`. */
+/** The members that fenbu uses of a `Pool` of `pg`. */
 export interface PostgresPool {
   // biome-ignore lint/suspicious/noExplicitAny: the driver's own overloads, which also take a callback.
   connect(...args: any[]): any
 }
 
-/** What is used of a `Pool` of `mysql2/promise`, over MariaDB or MySQL. */
+/** The members that fenbu uses of a `Pool` of `mysql2/promise`, for MariaDB or MySQL. */
 export interface MysqlPool {
   // biome-ignore lint/suspicious/noExplicitAny: what the driver gives.
   getConnection(): Promise<any>
 }
 
-/** What is used of an instance of Kysely over PostgreSQL. */
+/** The members that fenbu uses of a Kysely instance for PostgreSQL. */
 export interface KyselyInstance {
   connection(): {
     // biome-ignore lint/suspicious/noExplicitAny: Kysely hands out itself, bound to one connection.
@@ -32,12 +32,10 @@ export interface KyselyInstance {
   }
 }
 
+/** A pool, a Kysely instance or an SQLite file that can take part in transactions. */
 export type DatabaseHandle = PostgresPool | MysqlPool | KyselyInstance | SqliteDatabase
 
-/**
- * What a transaction works with: a client or connection of the pool, or the same kind of Kysely, on the connection of the
- * transaction.
- */
+/** The result of `tx.use`: a client of the pool, or a Kysely instance that is bound to the branch's connection. */
 export type SessionOf<Handle> = Handle extends KyselyInstance
   ? Handle
   : Handle extends SqliteDatabase
@@ -48,7 +46,9 @@ type SessionOfPool<Handle> = Handle extends { getConnection(): Promise<infer Con
   ? Omit<Connection, 'release' | 'destroy'>
   : Omit<ClientOf<Handle>, 'release'>
 
-/** The pool of `pg` also connects with a callback; the compiler tells the two apart only if both are asked for. */
+/**
+ * `connect` of `pg` also has a callback overload. The compiler infers the client only if both overloads are matched.
+ */
 type ClientOf<Pool> = Pool extends { connect(): Promise<infer Client> }
   ? unknown extends Client
     ? ClientOfOverloaded<Pool>
@@ -63,7 +63,7 @@ type ClientOfOverloaded<Pool> = Pool extends {
   ? Client
   : never
 
-/** Knows by what a database was handed in how to speak to it. */
+/** Chooses the dialect from the shape of the handle. */
 export function databaseOf(name: string, handle: DatabaseHandle): ResourceManager {
   if (Object(handle) !== handle) throw noDatabase(name, handle)
   if (handle instanceof SqliteFile)
@@ -81,7 +81,7 @@ export function databaseOf(name: string, handle: DatabaseHandle): ResourceManage
       markers: new CommitMarkers(postgresMarkers),
       open: () => kyselySession(handle),
     }
-  // They look like what is wanted: a single client of either driver, a pool of mysql2 that takes callbacks, another Kysely.
+  // Rejects lookalikes: a single client of either driver, a callback pool of mysql2, or Kysely for another database.
   if ('connection' in handle || 'promise' in handle) throw noDatabase(name, handle)
   if ('getConnection' in handle && typeof handle.getConnection === 'function')
     return {
@@ -107,6 +107,6 @@ export function databaseOf(name: string, handle: DatabaseHandle): ResourceManage
 
 function noDatabase(name: string, handle: unknown): Error {
   const given = typeof handle === 'string' ? withoutCredentials(handle) : handle
-  const allowed = 'what openSqlite() gives, a Pool of pg or of mysql2/promise, or Kysely over PostgreSQL'
+  const allowed = 'the result of openSqlite(), a Pool of pg or of mysql2/promise, or Kysely over PostgreSQL'
   return invalidOption('transaction connect', `databases.${name}`, given, allowed)
 }

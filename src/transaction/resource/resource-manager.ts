@@ -3,7 +3,7 @@ import type { CommitMarkers, MarkerInsert } from './commit-markers.ts'
 import type { StatementGuard } from './proxy/statement-guard.ts'
 import type { TableSql } from './tables.ts'
 
-/** Why the application may not work on a connection any more; undefined as long as it may. */
+/** Returns the error for a connection that the application may no longer use, or undefined while it may. */
 export type Revocation = () => Error | undefined
 
 /** A connection that belongs to one transaction until it is released. */
@@ -11,25 +11,27 @@ export interface Session {
   readonly handle: unknown
   /** Checks and orders the statements of the application; undefined for saga steps, which have none. */
   readonly guard?: StatementGuard
-  /** What the application works with, or a promise of it. Once it is revoked, nothing of it reaches the database. */
+  /**
+   * Returns the application's proxy of the connection, or a promise of it. After revocation the proxy sends nothing.
+   */
   lend(revocation: Revocation): unknown
   query<Row>(text: string, values?: readonly unknown[]): Promise<readonly Row[]>
-  /** `isLost`: it is of no use any more. */
+  /** `isLost`: the connection is unusable and must be destroyed. */
   release(isLost: boolean): void
 }
 
-/** A database that can take part. */
+/** A participant in two-phase commit, the resource manager of XA: a database, or the saga steps of a transaction. */
 export interface ResourceManager {
   readonly name: string
   readonly dialect: Dialect
-  /** Its path, if it is a file that a transaction has for itself. */
+  /** Path of the file, if a transaction locks the whole database (SQLite). */
   readonly file?: string
-  /** Undefined for the steps, whose promises are kept by the log itself. */
+  /** Undefined for saga steps, whose state is in the saga log. */
   readonly markers?: CommitMarkers
   open(): Promise<Session>
 }
 
-/** The part of a transaction in the database of that name. */
+/** Identifies a branch by its transaction and the name of its database, like an XID. */
 export interface BranchId {
   readonly transaction: TransactionId
   readonly database: string
@@ -37,82 +39,86 @@ export interface BranchId {
   readonly isNamed?: boolean
 }
 
-/** A part that a database has promised to end either way. */
+/** A prepared branch, as `Dialect.recover` lists it. */
 export interface PreparedBranch extends BranchId {
-  /** Who began the transaction. */
+  /** Id of the coordinator that began the transaction. */
   readonly coordinator: string
-  /** By the clock of the database, milliseconds since 1970; undefined if it does not know. */
+  /** Time of the prepare by the database's clock, in ms since 1970. Undefined if the database does not record it. */
   readonly sinceMs: number | undefined
   /** True if it is listed only because its transaction was named: it may belong to another deployment. */
   readonly isUnproved?: boolean
 }
 
-/** What a prepared transaction keeps from others. */
+/** The locks of a prepared branch. */
 export interface HeldLocks {
-  /** Who alone may end it, beside superusers. */
+  /** The role that may commit or roll back the branch, besides superusers. */
   readonly owner: string
   readonly tables: readonly string[]
 }
 
 export interface BranchLimits {
-  /** For each statement. */
+  /** Longest lock wait of each statement. */
   readonly lockTimeoutMs: number
-  /** How long the application may work; no statement need take longer. */
+  /** Time limit of the application's function, and so of each statement. */
   readonly timeoutMs: number
 }
 
-/** What a part has done, as its database will know it later. */
+/** Result of `Dialect.inspect`. A dialect adds what `hasCommitted` needs to identify the local transaction. */
 export interface BranchChanges {
-  /** Something was written, or a row locked. */
+  /** The branch wrote or locked a row. */
   readonly hasChanged: boolean
 }
 
-/** How the databases of one make are told to take part. What fails has the error of the driver. */
+/** The XA operations in the SQL of one database product. Failures are the driver's errors. */
 export interface Dialect {
-  /** How events and handled messages are kept in it; undefined for the steps, which are no database. */
+  /** SQL for fenbu's own tables. Undefined for saga steps. */
   readonly tables: TableSql | undefined
-  /** What must be done before the server can take part with others; undefined if it can. */
+  /** The reason why the server cannot prepare transactions, or undefined if it can. */
   whyCannotPrepare(session: Session): Promise<string | undefined>
-  /** Tells it from other databases, wherever it is moved. Undefined if it needs a `mark`, and has none. */
+  /** An id that distinguishes the database from others, also after a move. Undefined until `createIdentity` has run. */
   identity(session: Session): Promise<string | undefined>
-  /** Gives it an identity that no crash takes back, unless it has one; undefined if each has one by itself. */
+  /** Durably stores an identity unless there is one. Absent if the server provides identities. */
   createIdentity?(session: Session): Promise<void>
-  /** Undefined if there is nothing to wait for. */
+  /** Starts the branch (`XA START`). Returns undefined if there is nothing to await. */
   begin(session: Session, branchId: BranchId, limits: BranchLimits): Promise<unknown> | undefined
-  /** A condition that is false once the application has ended the part; undefined where no statement is taken after that. */
+  /** SQL condition that is false once the application has ended the branch. Absent if later statements are rejected. */
   readonly isBegunSql?: string
   /** The statement that ends a local transaction, if a plain `rollback` does not. */
   readonly rollbackSql?: string
   /** Before a rollback: fails with `TX_ENDED_WITHIN` if the branch was ended past the guard, and may have committed. */
   checkNotEnded?(session: Session, branchId: BranchId): Promise<void>
-  /** Fails if the transaction cannot commit any more, or is not the one that was begun. */
+  /**
+   * Reports whether the branch has changes. Fails if it can no longer commit, or is not the transaction that was begun.
+   */
   inspect(session: Session, branchId: BranchId): Promise<BranchChanges>
   /**
-   * `look` and `prepare` with one question, where that can be; false if there is nothing to promise or the transaction is
-   * another one, which `look` then tells.
+   * `inspect` and `prepare` in one round trip. False if the branch is read-only or was ended by the application;
+   * `inspect` then tells which.
    */
   prepareIfChanged?(session: Session, branchId: BranchId, marker?: MarkerInsert): Promise<boolean>
-  /** When it resolves the database has promised to end the part as it is told, whatever becomes of it or of us. */
+  /** Phase one (`XA PREPARE`). Once it resolves, the branch survives a crash of the database or of this process. */
   prepare(session: Session, branchId: BranchId, marker?: MarkerInsert): Promise<void>
-  /** Whether a connection can be given back with what it has prepared, and others can end that. */
+  /** Whether a prepared branch is detached from its connection, so that the connection can be reused. */
   readonly detachesPrepared: boolean
-  /** Tells what is prepared how it ended. False if there is no such promise any more. */
+  /** Phase two (`XA COMMIT` or `XA ROLLBACK`). False if the prepared branch no longer exists. */
   complete(session: Session, branchId: BranchId, decision: 'commit' | 'rollback'): Promise<boolean>
-  /** Resolves when the decision that `end` was told may be forgotten, whatever crashes; undefined if `end` waits for that. */
+  /** Resolves when the log may drop the decision that `complete` applied. Absent if `complete` is durable by itself. */
   syncDecision?(decision: 'commit' | 'rollback'): Promise<void>
-  /** Commits the only part of a transaction. */
+  /** Commits without preparing (`XA COMMIT … ONE PHASE`). */
   commitOnePhase(session: Session, branchId: BranchId): Promise<void>
-  /** Asked on another connection when the answer to `commit` was lost; undefined if that is not known, or not yet. */
+  /** Called on another connection if the reply to `commitOnePhase` was lost. Undefined while the outcome is unknown. */
   hasCommitted(session: Session, inspect: BranchChanges): Promise<boolean | undefined>
-  /** Whether `rollBack` waits behind statements of the application; closing the connection then does the same at once. */
+  /** Whether `rollBack` queues behind the application's statements. Closing the connection then rolls back sooner. */
   readonly queuesStatements: boolean
   rollBack(session: Session, branchId: BranchId): Promise<void>
-  /** The prepared branches of this database under this name, and that of the transaction `named` wherever the server has it. */
+  /**
+   * Lists this database's prepared branches (`XA RECOVER`), and that of the transaction `named` anywhere on the server.
+   */
   recover(session: Session, database: string, named?: string): Promise<readonly PreparedBranch[]>
   /** Whether a prepared branch provably belongs to this deployment; undefined where no other one can have branches. */
   isOwn?(session: Session, branchId: BranchId): Promise<boolean>
-  /** Undefined if it has ended, or the database does not tell. */
+  /** Undefined if the branch has ended, or the database does not report locks. */
   heldLocks(session: Session, branchId: BranchId): Promise<HeldLocks | undefined>
-  /** Whether the server has answered that a statement failed: then it surely did nothing. */
+  /** Whether the server reported that the statement failed, so that it certainly had no effect. */
   isRefusal(error: unknown): boolean
 }

@@ -2,7 +2,7 @@ import { shownError } from '../../base/index.ts'
 import { txError } from '../errors.ts'
 import type { PreparedBranch, ResourceManager, Session } from './resource-manager.ts'
 
-/** Does something on a connection of its own, which goes back to where it came from. */
+/** Runs `action` on a connection borrowed from the pool, outside of any transaction. */
 export async function withSession<Result>(
   database: ResourceManager,
   action: (session: Session) => Promise<Result>,
@@ -20,15 +20,16 @@ export async function withSession<Result>(
   }
 }
 
-/** What a database has promised to end either way, and has not ended. */
+/** Lists the prepared branches of a database. */
 export function preparedIn(database: ResourceManager, named?: string): Promise<readonly PreparedBranch[]> {
   return withSession(database, (session) => database.dialect.recover(session, database.name, named))
 }
 
+/** Fails with `TX_PREPARE_DISABLED` if the server cannot prepare transactions. */
 export async function checkCanPrepare(database: ResourceManager): Promise<void> {
   const why = await withSession(database, (session) => database.dialect.whyCannotPrepare(session))
   if (why === undefined) return
-  throw txError('TX_PREPARE_DISABLED', `${database.name} cannot take part with others: ${why}`)
+  throw txError('TX_PREPARE_DISABLED', `${database.name} cannot take part in two-phase commit: ${why}`)
 }
 
 async function opened(database: ResourceManager): Promise<Session> {

@@ -3,15 +3,18 @@ import type { Session } from './resource-manager.ts'
 import type { EventTable, TableSql } from './tables.ts'
 
 interface SqlFragments extends Pick<TableSql, 'nowMs' | 'createTable' | 'schemaOf'> {
-  /** At the end of a query whose rows are to be changed: without those that others are changing. */
+  /** Suffix of a query that selects rows for update, and skips locked ones. */
   readonly free: string
-  /** The texts of a parameter that is a JSON list. */
+  /** Subquery for the strings of a parameter that is a JSON array. */
   texts(parameter: string): string
   /** Wraps a session for statements that run outside of the application's transactions. */
   alone?(session: Session): Pick<Session, 'query'>
 }
 
-/** For databases that have `on conflict` and `returning`, and lock no row that a statement only passes. */
+/**
+ * Table SQL for databases that have `on conflict` and `returning`, and do not lock the rows that a statement only
+ * scans.
+ */
 export function standardTables(fragments: SqlFragments): TableSql {
   const { alone = (session) => session } = fragments
   return {

@@ -1,23 +1,25 @@
 import type { Session } from './resource-manager.ts'
 
-/** The longest text in a column of the type `key`: three of them fit into an index of every make. */
+/** Longest value of a `key` column, in bytes. Three of them fit into an index in every dialect. */
 export const KEY_BYTES_MAX = 800
 
 /**
- * Where the makes of database differ in what is said to tables of ours. They have in common: `$1`, `bigint`, and one
- * statement at a time. What takes a whole `Session` is done outside of any transaction, and waits for none of the
- * application that has added rows: that may be in doubt for long.
+ * The dialect's SQL for fenbu's own tables. All dialects accept `$1`, `bigint` and one statement at a time. Methods
+ * that take a whole `Session` run outside of any transaction, and never wait for a branch that has inserted rows, since
+ * that may stay in doubt for a long time.
  */
 export interface TableSql {
-  /** Now, in milliseconds since 1970. */
+  /** Expression for the current time, in ms since 1970. */
   readonly nowMs: string
-  /** Types of columns for texts, which are equal only if their bytes are. Only a `key` can be indexed. */
+  /** Column types for strings that are compared bytewise. Only a `key` can be indexed. */
   readonly types: { readonly key: string; readonly text: string }
   /** The quoted schema in which this connection finds or would create the table; absent where there are no schemas. */
   schemaOf?(session: Session, name: string): Promise<string | undefined>
-  /** Makes a table and its index unless it is there: an application that may not make tables finds it made. */
+  /** Creates a table and its index if absent. A role without the right to create tables can use an existing one. */
   createTable(session: Session, name: string, columns: string, index: string): Promise<void>
-  /** Within a transaction: adds the rows whose keys are new, and returns them. Waits for others who add the same. */
+  /**
+   * Inserts the rows whose keys are new, within a transaction, and returns them. Waits for concurrent inserts of a key.
+   */
   insertIfAbsent<Row extends object>(
     session: Pick<Session, 'query'>,
     table: string,
@@ -35,10 +37,10 @@ export interface EventRow {
   readonly event: string
 }
 
-/** `fenbu_outbox`. Its column `due_ms` says from when on an event may be sent. No list is empty. */
+/** The table `fenbu_outbox`. An event may be published from its `due_ms` on. Array arguments are never empty. */
 export interface EventTable {
   readonly columns: string
-  /** The oldest events that are due. No lock is kept: nobody else gets them for `claimMs`, which `claimMsOf` gives. */
+  /** Takes a work lease on the oldest due events. No row lock is kept. */
   leaseDue(
     session: Session,
     table: string,

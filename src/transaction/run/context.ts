@@ -3,25 +3,29 @@ import { ambientCall } from '../../rpc/internal.ts'
 import type { RunningStep } from '../saga/running-step.ts'
 import type { OpenTransaction } from './open-transaction.ts'
 
-/** What the running code is a part of, also after `await`. */
+/** The ambient transaction and saga step of the running code. It is preserved across `await`. */
 export interface Context {
   readonly step?: RunningStep | undefined
-  /** The one that `run` joins, and the `Transactions` that began it. A step commits at once, and so has none. */
+  /**
+   * The transaction that `run` joins, and the `Transactions` that began it. Absent in a step, which commits at once.
+   */
   readonly joinable?: { readonly transaction: OpenTransaction; readonly owner: object }
-  /** All transactions whose functions have led here, and may be waiting for it. */
+  /** All transactions whose functions have called this code and may be waiting for it. */
   readonly enclosing: readonly OpenTransaction[]
 }
 
 export const NO_CONTEXT: Context = { enclosing: [] }
 
-/** One for steps and transactions: on Node 20 each makes all promises dearer. `call`: the one that was being handled. */
+/**
+ * One store for steps and transactions, because on Node 20 each slows all promises. `call`: the RPC call being handled.
+ */
 const storage = new AsyncLocalStorage<{ readonly context: Context; readonly call: unknown }>()
 
 export function currentContext(): Context {
   const here = storage.getStore()
   const call = ambientCall()
-  // A call from this very process may be handled in the wake of any other: only the call knows what it is for.
-  // That holds for what its handler has left running, too.
+  // The handler of an in-process RPC call may inherit the async context of an unrelated call, so a context counts only
+  // within the call that set it. This also applies to tasks that the handler leaves running.
   return here && (call === undefined || call === here.call) ? here.context : NO_CONTEXT
 }
 

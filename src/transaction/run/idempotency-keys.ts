@@ -16,20 +16,22 @@ const CODEC = codecNamed('messagepack')
 interface Row {
   readonly request: string
   readonly gid: string
-  /** MessagePack in base64; null if the function has committed the row by itself. */
+  /** MessagePack in base64. Null if the function committed the row before it returned. */
   readonly result: string | null
 }
 
 type Work<Result> = (tx: OpenTransaction) => Promise<Result>
 
-/** Idempotency keys. Each is a row that its transaction writes before all else: it is there if and only if that has committed. */
+/**
+ * Idempotency keys. A transaction first inserts a row for its key, so the row exists if and only if it has committed.
+ */
 export class IdempotencyKeys {
   readonly #database: ResourceManager
   readonly #table: ExpiringTable
   readonly #timeoutMs: number
   readonly #clock: Clock
 
-  /** `timeoutMs`: how long a repetition waits for the transaction that has its key. */
+  /** `timeoutMs`: longest wait of a duplicate request for the transaction that has its key. */
   constructor(database: ResourceManager, retentionMs: number, timeoutMs: number, clock: Clock) {
     this.#database = database
     this.#table = new ExpiringTable(database, { ...TABLE, retentionMs }, clock)
@@ -37,7 +39,7 @@ export class IdempotencyKeys {
     this.#clock = clock
   }
 
-  /** The result of the one transaction that commits under the key. `run` runs a transaction; `work` is called once at most. */
+  /** Returns the result of the one transaction that commits under the key. `work` is called at most once. */
   async once<Result>(
     key: string,
     request: unknown,
@@ -69,8 +71,8 @@ export class IdempotencyKeys {
       } catch (error) {
         if (ownsKey || !(error instanceof TxAborted)) throw error
         if (isConflict(error) && this.#clock.monotonicMs() < untilMs) continue
-        // This attempt has changed nothing, but the caller must not take the request for undone.
-        const text = `another transaction may have the key ${key} in ${this.#database.name}: run it again with the same key (${error.message})`
+        // This attempt changed nothing, but a concurrent one may commit, so the caller must not see an abort.
+        const text = `another transaction may have the key ${key} in ${this.#database.name}: retry with the same key (${error.message})`
         throw new TxOutcomeUnknown(error.gid, text, error)
       }
     }
@@ -78,11 +80,11 @@ export class IdempotencyKeys {
 
   #resultOf({ gid, result }: Row, key: string): string {
     if (result !== null) return result
-    const text = `${gid} has the key ${key}, and was ended by a commit within it: look for its changes in ${this.#database.name}, then delete the key from ${TABLE.name}`
+    const text = `${gid} has the key ${key}, and was ended by a commit within it: check its changes in ${this.#database.name}, then delete the key from ${TABLE.name}`
     throw txError('TX_ENDED_WITHIN', text)
   }
 
-  /** Undefined if the key is now that of this transaction; else what was committed under it. */
+  /** Undefined if this transaction now owns the key; otherwise the committed row. */
   async #insertKey(branch: Branch, key: string, digest: string, gid: string): Promise<Row | undefined> {
     const table = this.#table.name
     const row = { name: key, request: digest, gid }
@@ -93,7 +95,7 @@ export class IdempotencyKeys {
     ])
     if (first === undefined) throw txError('TX_CONFLICT', `the key ${key} has just expired`)
     if (first.request === digest) return first
-    const text = `${first.gid} has committed another request under the key ${key} in ${this.#database.name}: give this one a key of its own`
+    const text = `${first.gid} has committed another request under the key ${key} in ${this.#database.name}: give this request a unique key`
     throw txError('TX_KEY_REUSED', text)
   }
 }

@@ -1,6 +1,6 @@
 import { invalidOption, optionError, shownError, stringifyJson } from '../../base/index.ts'
 
-/** An event or the input of a step as it is kept, for whichever process goes on with it. */
+/** Serialises an event or a step input, which another process may have to read. */
 export function jsonOf(where: string, name: string, value: unknown): string {
   let text: string | undefined
   try {
@@ -9,6 +9,6 @@ export function jsonOf(where: string, name: string, value: unknown): string {
     const advice = "a bigint goes as String(id), or make ids with form: 'decimal'"
     throw optionError('OPTION_INVALID', `${where}: ${name} is kept as JSON (${advice}): ${shownError(cause)}`)
   }
-  if (text === undefined) throw invalidOption(where, name, value, 'what JSON can say')
+  if (text === undefined) throw invalidOption(where, name, value, 'a JSON value')
   return text
 }

@@ -13,51 +13,52 @@ import { groupOf } from './database-group.ts'
 import { jsonOf } from './json.ts'
 import { checkNotHeld } from './propagation.ts'
 
-/** A transaction, as the function that is given to `run` sees it. */
+/** A global transaction, as the function passed to `run` sees it. */
 export interface Transaction {
-  /** Names it in the table of decisions and in the databases. */
+  /** The global transaction id, as in the decision log and in the databases. */
   readonly gid: string
   /**
-   * The database within this transaction: for a pool of `pg` a client, for Kysely the same kind of Kysely. It is one of
-   * those that `connect` was given, takes part from now on, and fails with `TX_OVER` once the transaction has ended.
-   * BEGIN, COMMIT and ROLLBACK on it become savepoints; other statements that would end the transaction fail with
-   * `TX_STATEMENT_REFUSED`.
+   * Enlists a database that was passed to `connect`, and returns the connection of its branch: a client for a pool, a
+   * Kysely instance for Kysely. The connection fails with `TX_OVER` once the transaction has ended. BEGIN, COMMIT and
+   * ROLLBACK on it become savepoints; other statements that would end the transaction fail with `TX_STATEMENT_REFUSED`.
    */
   use<Handle extends DatabaseHandle>(database: Handle): Promise<SessionOf<Handle>>
   /**
-   * The event leaves once the transaction has committed, and never if it does not: at least once, each time under the same
-   * `messageId`, with the `gid` in the header `fenbu-gid`.
-   * The topic is one of those that `connect` was given; the event is what JSON can say.
+   * Stores an event in the transactional outbox. It is published if and only if the transaction commits: at least once,
+   * always with the same `messageId`, and with the `gid` in the header `fenbu-gid`. The topic must have been passed to
+   * `connect`, and the event must be a JSON value.
    */
   publish<Event>(topic: EventTopic<Event>, event: Event): Promise<void>
   /**
-   * Does a step, and resolves with what its action returns. That commits at once. If the transaction does not, the step is
-   * cancelled, and it never commits if a step has failed. The input is what JSON can say.
+   * Runs the action of a saga or TCC step, which commits at once, and resolves with its result. If the transaction
+   * rolls back, the step is compensated. A failed step makes the transaction roll back. The input must be a JSON value.
    */
   call<Input, Result>(step: Step<Input, Result>, input: Input): Promise<Result>
 }
 
-/** What the databases of one transaction have in common until its function has ended. */
+/**
+ * The state of a transaction while its function runs: its branches, its events and the nested runs that have joined it.
+ */
 export class OpenTransaction implements Transaction, Work {
   readonly gid: TransactionId
   hasReturned = false
-  /** Its function has returned in time, after all that have joined it. */
+  /** The function has returned in time, and so have all nested runs. */
   hasSucceeded = false
-  /** By database; also those whose connection is still being made. */
+  /** By database, including branches that are still connecting. */
   readonly branches: Map<string, Promise<Branch>> = new Map()
-  /** The databases that have events to send when this has committed. */
+  /** The databases whose outbox has events to publish after the commit. */
   readonly publishedIn: Set<string> = new Set()
-  /** The last database in which it could not begin. */
+  /** The last database in which a branch failed to begin. */
   refusedBy: string | undefined
-  /** Other services that no longer had their promise when they were told to commit. */
+  /** Services whose remote branch was found rolled back at the commit. */
   readonly heuristicServices: string[] = []
   /** Called after the commit, before `run` resolves. */
   readonly commitListeners: (() => void)[] = []
   /** The results of `use` for groups of databases. */
   #groups: Map<DatabaseHandle, Promise<unknown>> | undefined
-  /** Names its parts and events. It is not the `gid` where that belongs to a caller. */
+  /** The id in branch names and message ids. In a subordinate transaction it differs from the caller's `gid`. */
   readonly #name: TransactionId
-  /** Those of the branches that have their connection. */
+  /** The branches that have a connection. */
   readonly #begun: Branch[] = []
   #events = 0
   readonly #coordinator: TransactionCoordinator | undefined
@@ -66,11 +67,11 @@ export class OpenTransaction implements Transaction, Work {
   readonly #steps: Steps
   readonly #limits: BranchLimits
   #isRevoked = false
-  /** Functions of nested runs that have not ended. */
+  /** Number of nested runs in flight. */
   #joined = 0
-  /** What the first of them to fail has thrown. */
+  /** Error of the first nested run that failed. */
   #failure: { readonly cause: unknown } | undefined
-  /** Each refuses somebody who may still be waiting for a connection. */
+  /** Callbacks that reject callers that may still be waiting for a connection. */
   readonly #waiting: (() => void)[] = []
 
   constructor(
@@ -104,18 +105,18 @@ export class OpenTransaction implements Transaction, Work {
     }
     if (database === undefined)
       return Promise.reject(
-        invalidOption('tx.use', 'database', handle, 'what connect() was given under databases'),
+        invalidOption('tx.use', 'database', handle, 'one of the databases passed to connect()'),
       )
     return this.#ofBranch(database, (branch) => branch.handle as SessionOf<Handle>)
   }
 
   async publish<Event>(topic: EventTopic<Event>, event: Event): Promise<void> {
     if (this.#topics.get(topic.name) !== topic)
-      throw invalidOption('tx.publish', 'topic', topic.name, 'what connect() was given under topics')
+      throw invalidOption('tx.publish', 'topic', topic.name, 'one of the topics passed to connect()')
     const text = jsonOf('tx.publish', 'event', event)
     const messageId = `${this.#name}/${++this.#events}`
     const databases = [...this.#databases.values()]
-    // If it can be helped, no further database has to take part for the sake of an event.
+    // Prefers a database that already has a branch, so that an event adds no participant.
     const database = databases.find(({ name }) => this.branches.has(name)) ?? databases[0]!
     this.publishedIn.add(database.name)
     await (await this.branch(database)).query(insertEventSql(database), [messageId, topic.name, text])
@@ -123,11 +124,11 @@ export class OpenTransaction implements Transaction, Work {
 
   async call<Input, Result>(step: Step<Input, Result>, input: Input): Promise<Result> {
     if (!this.#steps.knows(step))
-      throw invalidOption('tx.call', 'step', step, 'what step() of the same transactions has returned')
+      throw invalidOption('tx.call', 'step', step, 'a result of step() of the same transactions')
     return callsOf(await this.branch(this.#steps.database)).call(step, input)
   }
 
-  /** The part in a database, which begins when it is first asked for. */
+  /** The branch in a database. It begins on first use. */
   branch(database: ResourceManager): Promise<Branch> {
     return this.#ofBranch(database, (branch) => branch)
   }
@@ -143,7 +144,7 @@ export class OpenTransaction implements Transaction, Work {
     })
   }
 
-  /** It was rolled back while its function is at work, which gets nothing more, nor what it is waiting for. */
+  /** Rejects pending and later requests for connections, after a rollback while the function is still running. */
   revoke(): void {
     this.#isRevoked = true
     for (const refuse of this.#waiting) refuse()
@@ -153,16 +154,16 @@ export class OpenTransaction implements Transaction, Work {
     return !this.hasReturned && !this.#isRevoked
   }
 
-  /** Whether its function is at work in the SQLite file of this path. */
+  /** Whether the running function holds the write lock of this SQLite file. */
   holds(path: string): boolean {
     const databases = [...this.#databases.values()]
     return this.isWorking && databases.some(({ name, file }) => file === path && this.branches.has(name))
   }
 
-  /** Runs the function of a nested `run`. If that fails nothing commits: half of its work cannot be taken back alone. */
+  /** Runs the function of a nested `run`. If it fails, the transaction becomes rollback-only. */
   async join<Result>(work: (tx: Transaction) => Promise<Result>): Promise<Result> {
     if (!this.isWorking) {
-      const text = `${this.gid} was rolled back before a run could join it: say { independent: true } if that is to commit by itself`
+      const text = `${this.gid} was rolled back before a run could join it: pass { independent: true } to commit that run separately`
       throw txError('TX_OVER', text)
     }
     this.#joined++
@@ -176,7 +177,10 @@ export class OpenTransaction implements Transaction, Work {
     }
   }
 
-  /** Runs the function of the application. A function of ours that goes on after that one calls this again for it. */
+  /**
+   * Runs the application's function. A wrapper that continues after that function calls this again for the function
+   * itself.
+   */
   async perform<Result>(work: (tx: OpenTransaction) => Promise<Result>): Promise<Result> {
     let result: Result
     try {
@@ -186,12 +190,12 @@ export class OpenTransaction implements Transaction, Work {
     }
     this.#checkJoined()
     this.hasSucceeded = !this.#isRevoked
-    // It may have asked for a database, and not waited for it.
+    // The function may have requested a database without awaiting it.
     if (this.#begun.length < this.branches.size) await Promise.allSettled(this.branches.values())
     return result
   }
 
-  /** Resolves when all databases and steps have heard how it ended. */
+  /** Resolves when all branches are completed and the steps have had their first confirm or cancel. */
   async settled(): Promise<void> {
     if (this.#begun.length < this.branches.size) await Promise.allSettled(this.branches.values())
     for (const { ended } of this.#begun) await ended
@@ -199,8 +203,8 @@ export class OpenTransaction implements Transaction, Work {
   }
 
   /**
-   * After the commit. Every promise that was made within the transaction leads here, and some outlive it: V8 would take all its
-   * parts for long-lived, and leave them to major collections from then on.
+   * Drops references after the commit. Promises created in the transaction refer to this object, and some outlive it;
+   * V8 would then allocate all branches in the old generation.
    */
   dropBranches(): void {
     this.branches.clear()
@@ -208,7 +212,7 @@ export class OpenTransaction implements Transaction, Work {
     this.#waiting.length = 0
   }
 
-  /** The databases that were told to commit, and had lost their part. */
+  /** The databases that had lost their prepared branch at the commit. */
   get heuristicDatabases(): readonly string[] {
     return this.#begun.filter(({ isHeuristic }) => isHeuristic).map(({ database }) => database)
   }
@@ -236,7 +240,7 @@ export class OpenTransaction implements Transaction, Work {
     checkNotHeld(database)
     const branch = Branch.begin(database, this.#name, this, this.#limits)
     this.branches.set(database.name, branch)
-    // If the transaction has ended meanwhile, the office ends this part too.
+    // If the transaction has ended meanwhile, the coordinator rolls this branch back.
     branch.then(
       (begun) => {
         this.#begun.push(begun)

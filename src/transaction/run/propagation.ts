@@ -1,11 +1,12 @@
+// Transaction propagation: a nested `run` joins the enclosing transaction, like `REQUIRED` in JTA (ADR 124).
 import { txError } from '../errors.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import { currentContext, inContext } from './context.ts'
 import type { OpenTransaction } from './open-transaction.ts'
 
 /**
- * The transaction that a `run` of `owner` becomes a part of; undefined if it is one of its own. Fails with `TX_NESTED` if
- * it is called within one that it cannot join.
+ * The transaction that a `run` of `owner` joins, or undefined if it starts a new one. Fails with `TX_NESTED` if it
+ * cannot join the enclosing transaction.
  */
 export function transactionToJoin(
   owner: object,
@@ -13,30 +14,33 @@ export function transactionToJoin(
   key: string | undefined,
 ): OpenTransaction | undefined {
   const { joinable } = currentContext()
-  // What a function has left running is on its own. Not so if it has failed: that would commit the rest of its work.
+  // A task that outlives a successful function starts its own transaction. After a failure that would commit partial
+  // work.
   if (joinable === undefined || joinable.transaction.hasSucceeded) return undefined
   const { transaction } = joinable
   if (joinable.owner === owner && key === undefined) return transaction
   const names = [...databases.values()].map(({ name }) => name).join(', ')
   const why =
     joinable.owner === owner
-      ? `it has the key ${key}. Give that to the outermost run`
-      : 'it belongs to another connect(). Give all databases to one connect(), make it a step (tx.call)'
-  const text = `a run over ${names} cannot join ${transaction.gid}: ${why}, or say { independent: true } to let it commit by itself`
+      ? `it has the key ${key}. Pass that to the outermost run`
+      : 'it belongs to another connect(). Pass all databases to one connect(), make it a step (tx.call)'
+  const text = `a run over ${names} cannot join ${transaction.gid}: ${why}, or pass { independent: true } to commit it separately`
   throw txError('TX_NESTED', text)
 }
 
-/** Runs the function of a transaction so that those which are begun in it know of it. */
+/** Runs `work` with `transaction` as the ambient transaction. */
 export function enclose<Result>(owner: object, transaction: OpenTransaction, work: () => Result): Result {
   const { step, enclosing } = currentContext()
   const working = enclosing.filter(({ isWorking }) => isWorking)
   return inContext({ step, joinable: { transaction, owner }, enclosing: [...working, transaction] }, work)
 }
 
-/** Fails with `TX_NESTED` where waiting would be a deadlock: an SQLite file has one writer, and that waits for this code. */
+/**
+ * Fails with `TX_NESTED` instead of deadlocking if an enclosing transaction holds the write lock of this SQLite file.
+ */
 export function checkNotHeld({ name, file }: ResourceManager): void {
   const holder = file && currentContext().enclosing.find((transaction) => transaction.holds(file))
   if (!holder) return
-  const text = `${name} is an SQLite file that the enclosing transaction ${holder.gid} holds: do this before that uses the file, with its tx, or in a file that has neither its work nor its key`
+  const text = `${name} is an SQLite file that the enclosing transaction ${holder.gid} holds: do this before that transaction uses the file, use its tx, or use a file that holds neither its changes nor its key`
   throw txError('TX_NESTED', text)
 }

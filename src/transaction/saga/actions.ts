@@ -1,6 +1,9 @@
 import { runStep, type StepCall } from './running-step.ts'
 
-/** The actions that are running in this process. One that is not guarded would take effect after its undoing. */
+/**
+ * The actions running in this process. A compensation waits for its action, which without a barrier could take effect
+ * later.
+ */
 export class Actions {
   readonly #running = new Map<string, Promise<unknown>>()
 
@@ -18,7 +21,7 @@ export class Actions {
     }
   }
 
-  /** Resolves when it has ended, well or not; undefined if it is not running here. */
+  /** Resolves when the action has succeeded or failed. Undefined if it is not running here. */
   endOf(gid: string, number: number): Promise<unknown> | undefined {
     const running = this.#running.get(`${number} ${gid}`)
     return running && Promise.allSettled([running])

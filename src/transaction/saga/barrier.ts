@@ -9,7 +9,7 @@ import { KEY_BYTES_MAX } from '../resource/tables.ts'
 import { calledTwice, passesBarrier } from './guard.ts'
 import type { RunningStep } from './running-step.ts'
 
-/** The key says what is done, by whom, which of its steps. */
+/** The key is the transaction or message id, the step number or consumer name, and the operation. */
 const TABLE = {
   name: 'fenbu_barrier',
   key: ['gid', 'branch', 'op'],
@@ -17,10 +17,14 @@ const TABLE = {
   retentionMs: 30 * 24 * 3_600_000,
 }
 
-/** A mark that is there only while the work is done: others see it only if that has committed by itself. */
+/** A row that exists only while the handler runs. Other sessions see it only if the handler committed halfway. */
 const UNFINISHED = 'unfinished'
 
-/** Remembers what was done, in the transaction that does it: so it is done once, however often it is asked for. */
+/**
+ * The sub-transaction barrier (Seata calls it the TCC fence). It inserts a row in the same local transaction as the
+ * handler's changes, which makes steps and message handlers idempotent, skips empty compensations and rejects late
+ * actions.
+ */
 export class Barrier {
   readonly database: ResourceManager
   readonly table: ExpiringTable
@@ -30,7 +34,7 @@ export class Barrier {
     this.table = new ExpiringTable(database, TABLE, clock)
   }
 
-  /** Does the work of a step if it is wanted; undefined if not. */
+  /** Runs `work` if the step passes the barrier. Undefined if it is skipped. */
   async step<Result>(
     branch: Branch,
     step: RunningStep,
@@ -40,7 +44,9 @@ export class Barrier {
     return isNew ? this.#runAtomically(branch, step.gid, String(step.number), work) : undefined
   }
 
-  /** Does the work unless the message was handled before. Fails with `TX_KEY_REUSED` if another one was, under this id. */
+  /**
+   * Runs `work` unless the message is a duplicate. Fails with `TX_KEY_REUSED` if a different message had the same id.
+   */
   async message(
     branch: Branch,
     id: string,
@@ -53,11 +59,11 @@ export class Barrier {
     )
     if (verdict === 'do') return this.#runAtomically(branch, id, branchKey, work)
     if (verdict === 'skip') return this.#checkFinished(branch, id, branchKey)
-    const text = `${branchKey} has handled another message with the id ${id} in ${this.database.name}: give this one an id of its own`
+    const text = `${branchKey} has handled another message with the id ${id} in ${this.database.name}: give this message a unique id`
     throw txError('TX_KEY_REUSED', text)
   }
 
-  /** False if the mark was there. Fails with `TX_STEP_TWICE` if another method has confirmed or cancelled the step. */
+  /** False if the row existed. Fails with `TX_STEP_TWICE` if another method has confirmed or cancelled the step. */
   async #insertStepRows(branch: Branch, step: RunningStep, op: StepOperation): Promise<boolean> {
     const { gid, number, method, operation } = step
     const ops = op === 'action' || method === undefined ? [op] : [op, `${op} by ${method}`]
@@ -68,7 +74,10 @@ export class Barrier {
     return false
   }
 
-  /** A `commit` within the work commits the marks with a part of it: they must not pass for the whole. */
+  /**
+   * Detects partial commits: a `commit` inside `work` would make the barrier rows visible with only some of the
+   * changes.
+   */
   async #runAtomically<Result>(
     branch: Branch,
     gid: string,
@@ -90,24 +99,27 @@ export class Barrier {
       throw this.#partiallyCommitted(gid, branchKey)
   }
 
-  /** Values: id, consumer or step number. */
+  /** Parameters: id, consumer name or step number. */
   get #unfinishedRow(): string {
     return `from ${this.table.name} where gid = $1 and branch = $2 and op = '${UNFINISHED}'`
   }
 
   #partiallyCommitted(gid: string, branchKey: string): Error {
-    const text = `the work for ${gid} (${branchKey}) was ended by a commit within it: complete its changes in ${this.database.name} by hand, then delete its row '${UNFINISHED}' from ${TABLE.name}`
+    const text = `the handler of ${gid} (${branchKey}) was partially committed by a commit within it: complete its changes in ${this.database.name} by hand, then delete its row '${UNFINISHED}' from ${TABLE.name}`
     return txError('TX_ENDED_WITHIN', text)
   }
 
-  /** Returns the marks that are new. Waits for another transaction that is leaving the same. */
+  /**
+   * Inserts barrier rows and returns the operations that are new. Waits for a concurrent transaction that inserts the
+   * same.
+   */
   async #insertRows(
     branch: Branch,
     gid: string,
     branchKey: string,
     ops: readonly string[],
   ): Promise<readonly string[]> {
-    // MariaDB may cut it short, and then take another one for the same.
+    // MariaDB may truncate a long key, and then treat a different key as a duplicate.
     const long = [gid, branchKey, ...ops].find((text) => Buffer.byteLength(text) > KEY_BYTES_MAX)
     if (long !== undefined)
       throw invalidOption(this.database.name, 'an id or a name', long, `up to ${KEY_BYTES_MAX} bytes`)

@@ -4,8 +4,8 @@ import type { ResourceManager } from '../resource/resource-manager.ts'
 import type { RunningStep } from './running-step.ts'
 
 /**
- * Whether a step has to do its work in a database now: once, never after it was cancelled, and no undoing of what was not
- * done. `mark` remembers an operation in the transaction of the work, and is false if it was remembered before.
+ * Whether the operation of a step must run: only once, no action after its compensation, and no empty compensation.
+ * `insertRow` inserts a barrier row in the step's transaction, and returns false if it existed.
  */
 export async function passesBarrier(
   { gid, number, operation }: RunningStep,
@@ -15,15 +15,17 @@ export async function passesBarrier(
   for (const each of barrierOpsOf(operation)) if (await insertRow(each)) added.push(each)
   const verdict = barrierVerdict(operation, added)
   const name = `step ${number} of ${gid}`
-  if (verdict === 'too late') throw txError('TX_STEP_OVER', `${name} was done or cancelled before`)
+  if (verdict === 'too late') throw txError('TX_STEP_OVER', `${name} was already executed or compensated`)
   if (verdict === 'forgotten')
-    throw txError('TX_STEP_FORGOTTEN', `${name} is confirmed, and this database does not know it`)
+    throw txError('TX_STEP_FORGOTTEN', `${name} is confirmed, but this database has no record of its action`)
   return verdict === 'do'
 }
 
 const guardedIn = new WeakMap<RunningStep, Set<ResourceManager>>()
 
-/** Refuses a second guarded function while a step runs once: the database would take it for a copy of the first. */
+/**
+ * Refuses a second guarded function in one run of a step, which the barrier would mistake for a duplicate of the first.
+ */
 export async function oncePerDatabase<Result>(
   step: RunningStep,
   database: ResourceManager,
@@ -35,7 +37,7 @@ export async function oncePerDatabase<Result>(
   try {
     return await work()
   } catch (error) {
-    // It may be tried again.
+    // A failed call may be retried.
     databases.delete(database)
     throw error
   }

@@ -3,21 +3,21 @@ import type { StepOperation } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import { currentContext, inContext } from '../run/context.ts'
 
-/** What is being done for a transaction, as the databases remember it. */
+/** The operation of a step that is being executed, as the barrier records it. */
 export interface RunningStep {
   readonly gid: string
   readonly number: number
   readonly operation: StepOperation
-  /** The method of a service that was called for it, if it is the step of another process. */
+  /** The RPC method that was called, if the step belongs to another process. */
   readonly method?: string
 }
 
 /**
- * What the functions of a step are given beside their input. Calls to services of `fenbu/rpc` take it as options, and so
- * carry on for which transaction they are: `stock.with(call).take(sku)`.
+ * The second argument of a step's functions. Pass it as the options of a `fenbu/rpc` call to propagate the step:
+ * `stock.with(call).take(sku)`.
  */
 export interface StepCall {
-  /** Also a good key for services of others that recognise what comes twice. */
+  /** Identifies the operation. Its value also serves as an idempotency key for third-party services. */
   readonly metadata: Readonly<Record<typeof KEY, string>>
 }
 
@@ -30,14 +30,14 @@ export function runStep<Result>(
   step: RunningStep,
   action: (call: StepCall) => Promise<Result>,
 ): Promise<Result> {
-  // Only an action is called by the function of its transaction.
+  // Only an action runs inside the function of its transaction.
   const enclosing = step.operation === 'action' ? currentContext().enclosing : []
   return inContext({ step, enclosing }, () => action(callOf(step)))
 }
 
 /**
- * The step that the running code works for, also in a method of a service or a `stepHandler`: to hand it on to a further
- * service, `warehouse.with(currentStep()).take(sku)`. Fails with `TX_NO_STEP` if there is none.
+ * Returns the current step, also in a service method or a `stepHandler`, to propagate it to a further service:
+ * `warehouse.with(currentStep()).take(sku)`. Fails with `TX_NO_STEP` outside of a step.
  */
 export function currentStep(): StepCall {
   const step = runningStep()
@@ -49,7 +49,10 @@ function callOf({ gid, number, operation }: RunningStep): StepCall {
   return { metadata: { [KEY]: `${operation} ${number} ${gid}` } }
 }
 
-/** In this process, or for a call from another one: the same object as long as that runs. Undefined if this is no step. */
+/**
+ * The current local step, or that of the RPC call being handled; the same object throughout. Undefined outside of a
+ * step.
+ */
 export function runningStep(): RunningStep | undefined {
   const here = currentContext().step
   if (here) return here
@@ -60,7 +63,7 @@ export function runningStep(): RunningStep | undefined {
   return stepsOfCalls.get(call)
 }
 
-/** The step that the metadata of a call or the headers of a message name. */
+/** Parses the step from the metadata of a call or the headers of a message. */
 export function stepIn(metadata: Readonly<Record<string, unknown>>): RunningStep | undefined {
   const [, operation, number, gid] = NAME.exec(String(metadata[KEY])) ?? []
   return gid === undefined

@@ -7,7 +7,7 @@ import type { BranchChanges, Dialect, ResourceManager, Session } from '../resour
 import type { Actions } from './actions.ts'
 import { StepCalls } from './step-calls.ts'
 
-/** No database of an application has such a name. */
+/** Not a valid database name. */
 const NAME = '(steps)'
 
 interface SagaChanges extends BranchChanges {
@@ -15,8 +15,8 @@ interface SagaChanges extends BranchChanges {
 }
 
 /**
- * The steps of a transaction as one more participant. Each has committed by itself and can be undone, so it can always do
- * as it is told; that it was begun is in the log before, and is its promise. Whoever decides has to `tell` the steps.
+ * Presents the steps of a transaction as one more resource manager (ADR 111). Each step is logged before it runs and
+ * can be compensated, so the steps are always prepared. The process that logs the decision calls `settle`.
  */
 export function sagaResource(log: SagaLog, actions: Actions, settle: (saga: Saga) => void): ResourceManager {
   const decide = async (session: Session, gid: string, decision: Decision): Promise<boolean> => {
@@ -50,7 +50,10 @@ export function sagaResource(log: SagaLog, actions: Actions, settle: (saga: Saga
     },
     async commitOnePhase(session, { transaction }) {
       if (!(await decide(session, transaction, 'confirm')))
-        throw txError('TX_ABORTED', 'another process has taken over, and cancels the steps')
+        throw txError(
+          'TX_ABORTED',
+          'another process has recovered the transaction, and compensates its steps',
+        )
     },
     async hasCommitted(session, look) {
       const { gid } = look as SagaChanges
@@ -90,5 +93,5 @@ export function callsOf({ handle }: { readonly handle: unknown }): StepCalls {
 }
 
 async function neverAsked(text: string): Promise<never> {
-  throw new Error(`steps are no database, and know nothing of ${text}`)
+  throw new Error(`saga steps are not a database, and cannot run ${text}`)
 }

@@ -9,18 +9,21 @@ import type { Step } from './step.ts'
 
 /** The steps of one transaction while its function runs. */
 export class StepCalls {
-  /** The log had no trace of steps that must hear the decision. They are lost, unless a successor has told them. */
+  /**
+   * Set if the log had no record of steps that need the decision. They are lost, unless a new lease owner has settled
+   * them.
+   */
   loss: Error | undefined
   readonly #log: SagaLog
   readonly #steps: SagaStep[] = []
   readonly #actions: Actions
   #revocation: Revocation | undefined
   #gid = ''
-  /** One after the other: the first one begins the saga. */
+  /** Log writes run in order, because the first creates the saga. */
   #added: Promise<unknown> = Promise.resolve()
   #logged: readonly SagaStep[] = []
   #inFlight = 0
-  /** Why the transaction cannot commit. */
+  /** The reason why the transaction cannot commit. */
   #failure: string | undefined
 
   constructor(log: SagaLog, actions: Actions) {
@@ -28,7 +31,7 @@ export class StepCalls {
     this.#actions = actions
   }
 
-  /** Resolves when no step is on its way into the log. */
+  /** Resolves when no log write is in flight. */
   get recorded(): Promise<unknown> {
     return this.#added
   }
@@ -65,13 +68,16 @@ export class StepCalls {
     }
   }
 
-  /** Fails unless all of them are done. */
+  /** Fails unless all actions have succeeded. */
   check(): void {
     if (this.#failure !== undefined) throw txError('TX_ABORTED', this.#failure)
     if (this.#inFlight > 0) throw txError('TX_ABORTED', 'the function ended before a step that it had called')
   }
 
-  /** The log has not taken the decision. Only the first attempt knows the steps: a later one may find its own work done. */
+  /**
+   * Called if the log did not accept the decision. Only the first attempt knows the steps: a retry may find them
+   * settled.
+   */
   async detectLoss(decision: Decision): Promise<void> {
     const gid = this.#gid
     const unsettled = this.#logged.filter(({ hasConfirm }) => hasConfirm || decision === 'cancel')

@@ -3,8 +3,8 @@ import { txError } from '../errors.ts'
 import { runStep, stepIn } from './running-step.ts'
 
 /**
- * Makes a guarded function the handler of messages that a step has sent with `{ headers: call.metadata }`. They may come
- * twice, and the one that cancels before the one that acts.
+ * Turns a guarded function into a handler for messages that a step has sent with `{ headers: call.metadata }`. Such
+ * messages may be duplicated, and the compensation may arrive before the action.
  *
  * ```ts
  * await reservations.consume(stepHandler(transactions.guarded(stock, reserve)))
@@ -20,7 +20,7 @@ export function stepHandler<Message>(
     try {
       await runStep(step, () => guarded(message))
     } catch (error) {
-      // Nobody waits to hear that it was done or cancelled before, and the broker would bring it again.
+      // A duplicate or late action is acknowledged: no caller waits for the error, and the broker would redeliver it.
       if (!isFenbuError(error, 'TX_STEP_OVER')) throw error
     }
   }

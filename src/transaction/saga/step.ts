@@ -1,25 +1,28 @@
 import type { StepCall } from './running-step.ts'
 
 /**
- * What a step does, at once or in another process later. The input is what JSON can say, since `confirm` and `cancel` may
- * be called by a process that has only read it. Each must be `guarded` where it changes something, or do no harm twice.
+ * The functions of a saga or TCC step. The input must be a JSON value, because another process may call `confirm` or
+ * `cancel` from the log. Each function must be idempotent, or make its changes through `guarded`.
  */
 export interface StepFunctions<Input, Result> {
-  /** Its work. What it throws comes out of `tx.call`, and the transaction cannot commit any more. */
+  /**
+   * The forward action of a saga, or the try phase of TCC. If it throws, `tx.call` rejects and the transaction rolls
+   * back.
+   */
   readonly action: (input: Input, call: StepCall) => Promise<Result>
   /**
-   * Makes the work final once the transaction has committed, as in TCC, where `action` only reserves. Without it the work
-   * is final at once, as in a saga. Called again until it succeeds.
+   * The confirm phase of TCC: makes the reservation of `action` final after the commit. Retried until it succeeds. A
+   * saga step has none.
    */
   readonly confirm?: (input: Input, call: StepCall) => Promise<unknown>
   /**
-   * Undoes the work when the transaction was rolled back. Called again until it succeeds; also if nobody knows whether the
-   * action was done, or it failed.
+   * The compensation of a saga, or the cancel phase of TCC: undoes `action` after a rollback. Retried until it
+   * succeeds. It is also called if the action failed or may never have run.
    */
   readonly cancel: (input: Input, call: StepCall) => Promise<unknown>
 }
 
-/** What `tx.call` takes; made by `transactions.step`. */
+/** A saga or TCC step for `tx.call`. Created by `transactions.step`. */
 export interface Step<Input, Result> {
   readonly name: string
   /** @internal */

@@ -18,48 +18,50 @@ import { runStep } from './running-step.ts'
 import { sagaResource } from './saga-resource.ts'
 import type { AnyStep, Step, StepFunctions } from './step.ts'
 
-/** A step that did not hear how its transaction ended, as it is told to subscribers of `STUCK_CHANNEL`. */
+/** A failed confirm or cancel, as published on `STUCK_CHANNEL`. */
 export interface StuckStep {
   readonly gid: string
   readonly step: string
   readonly decision: Decision
-  /** Counted from 1; there is no last one. */
+  /** Counted from 1. Retries are unlimited. */
   readonly attempt: number
   readonly problem: string
 }
 
-/** Of `node:diagnostics_channel`: gets a `StuckStep` after each attempt that failed. */
+/** Name of the `node:diagnostics_channel` that receives a `StuckStep` after each failed attempt. */
 export const STUCK_CHANNEL = 'fenbu:transaction:stuck'
 
 const stuck = channel(STUCK_CHANNEL)
 
-/** How often it is looked for what others have left, ms. */
+/** Poll interval for sagas that are due for a retry or abandoned by other processes, in ms. */
 const POLL_MS = 1_000
-/** After the first attempt that failed, ms. */
+/** Initial backoff, in ms. */
 const RETRY_MS = 1_000
-/** How long steps that are being told may keep `close()` waiting, ms. */
+/** Longest wait of `close()` for confirms and cancels in flight, in ms. */
 const CLOSE_MS = 2_000
 
-/** What this process can do for transactions, and the transactions whose steps it tells how they ended. */
+/**
+ * The step definitions of this process. It confirms or compensates the steps of its own and of recovered transactions.
+ */
 export class Steps {
-  /** Takes part in each transaction that has steps. */
+  /** The resource manager that takes part in each transaction with steps. */
   readonly database: ResourceManager
   readonly #log: SagaLog
   readonly #timeoutMs: number
   readonly #world: TransactionWorld
   readonly #actions = new Actions()
   readonly #known = new Map<string, AnyStep>()
-  /** Transactions whose steps are being told. */
+  /** Settlements in flight, by transaction. */
   readonly #settling = new Map<string, Promise<void>>()
-  /** By transaction. */
+  /** Errors of failed settlements, by transaction. */
   readonly #stuck = new Map<string, string>()
-  /** Why the log was not read or written. */
+  /** Error of the last access to the log, if it failed. */
   #problem: unknown
   #timer: Timer | undefined
   #polling: Promise<void> | undefined
   #isClosed = false
 
-  /** `timeoutMs`: for each step to confirm or cancel. */
+  /** `timeoutMs`: time limit of each confirm or cancel. */
   constructor(log: SagaLog, timeoutMs: number, world: TransactionWorld) {
     this.#log = log
     this.#timeoutMs = timeoutMs
@@ -73,14 +75,14 @@ export class Steps {
     traits: Pick<SagaStep, 'holdsLocks'> = {},
   ): Step<Input, Result> {
     if (typeof name !== 'string' || name === '' || this.#known.has(name))
-      throw invalidOption('step', 'name', name, 'a text that no other step has')
+      throw invalidOption('step', 'name', name, 'a non-empty name that no other step has')
     checkRecord(`step ${name}`, 'functions', functions, '{ action, cancel }, and confirm if there is any')
     checkFunction(`step ${name}`, 'action', functions.action)
     checkFunction(`step ${name}`, 'cancel', functions.cancel)
     if (functions.confirm !== undefined) checkFunction(`step ${name}`, 'confirm', functions.confirm)
     const step = { name, functions, ...traits }
     this.#known.set(name, step)
-    // Others may have left some that only this process knows.
+    // Recovery starts with the first definition.
     if (this.#known.size === 1) this.#schedulePoll()
     return step
   }
@@ -89,15 +91,15 @@ export class Steps {
     return this.#known.get(step.name) === step
   }
 
-  /** What waits and why, by what it is. */
+  /** Blocked work and its causes. */
   get problems(): ReadonlyMap<string, unknown> {
     const problems = new Map<string, unknown>()
     for (const [gid, problem] of this.#stuck) problems.set(`steps of ${gid} wait`, problem)
-    if (this.#problem !== undefined) problems.set('it is not known which steps wait', this.#problem)
+    if (this.#problem !== undefined) problems.set('the saga log is unavailable', this.#problem)
     return problems
   }
 
-  /** Resolves when this process has told all steps of a transaction, or left the rest for later. */
+  /** Resolves when this process has settled all steps of a transaction, or has postponed the rest. */
   settled(gid: string): Promise<void> | undefined {
     return this.#settling.get(gid)
   }
@@ -107,7 +109,7 @@ export class Steps {
     this.#isClosed = true
     this.#timer?.cancel()
     const ended = Promise.all([this.#polling, ...this.#settling.values()]).then(() => {})
-    // What is not told by then is left to others.
+    // Steps that are unsettled by then are left to other processes.
     await within(this.#world, CLOSE_MS, ended, () => {})
   }
 
@@ -123,7 +125,7 @@ export class Steps {
       for (const saga of await this.#log.leaseDue([...this.#known.keys()])) this.#settle(saga)
       if (this.#stuck.size === 0) return
       const waiting = new Set(await this.#log.gids())
-      // Others have ended them meanwhile.
+      // Other processes may have settled them meanwhile.
       for (const gid of this.#stuck.keys()) if (!waiting.has(gid)) this.#stuck.delete(gid)
     })
   }
@@ -160,7 +162,7 @@ export class Steps {
           void this.#write(() => this.#log.postpone(saga, left, delayMs, problem)).then(resolve)
         },
       }
-      // The call in which the transaction was run may be out of time by now; this is not.
+      // The settlement must not inherit the deadline of the RPC call in which the transaction ran.
       outsideCalls(() => settlement.begin(out))
     })
     this.#settling.set(gid, settled)
@@ -181,7 +183,7 @@ export class Steps {
     })
   }
 
-  /** If it fails, somebody goes on once the claim of this process has ended. */
+  /** After a failure, the saga is retried when the work lease of this process expires. */
   async #write(action: () => Promise<void>): Promise<void> {
     try {
       await action()

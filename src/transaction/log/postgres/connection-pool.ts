@@ -2,10 +2,12 @@ import { openPostgres, type PostgresClient, type PostgresEngine } from '../../..
 
 const CONNECTIONS_MAX = 8
 
-/** Runs statements side by side, so that their commits share a sync. There are as many connections as were busy at once. */
+/**
+ * Runs statements concurrently, so that their commits share a sync. Opens only as many connections as are busy at once.
+ */
 export class ConnectionPool {
   readonly #engines: readonly PostgresEngine[]
-  /** The one that was busy last comes first. */
+  /** The most recently used connection is reused first. */
   readonly #free: PostgresEngine[]
   #next = 0
 
@@ -14,16 +16,16 @@ export class ConnectionPool {
     this.#free = [...engines]
   }
 
-  /** A client that was handed in has one connection. */
+  /** A client that the application passed in is a single connection. */
   static async open(to: string | PostgresClient): Promise<ConnectionPool> {
     const count = typeof to === 'string' ? CONNECTIONS_MAX : 1
-    // Each connects when it is first asked.
+    // Each connects on first use.
     return new ConnectionPool(await Promise.all(Array.from({ length: count }, () => openPostgres(to))))
   }
 
   async query<Row>(text: string, values: readonly unknown[]): Promise<readonly Row[]> {
     const free = this.#free.pop()
-    // Then it waits for its turn there.
+    // All are busy: queue on one of them, round robin.
     if (free === undefined)
       return this.#engines[this.#next++ % this.#engines.length]!.query<Row>(text, values)
     try {

@@ -13,7 +13,7 @@ import { ConnectionPool } from './connection-pool.ts'
 import { type AgentLocation, locateLastAgent, PostgresLastAgent } from './last-agent.ts'
 import * as statements from './statements.ts'
 
-/** So many transactions that have ended may stay in the table of decisions. */
+/** Number of completed decisions at which they are deleted. */
 const ENDED_MAX = 200
 
 interface CoordinatorRow {
@@ -21,11 +21,11 @@ interface CoordinatorRow {
   readonly epoch: string
 }
 
-/** Decisions in two tables of a database, which its own locks and its own clock guard. */
+/** The decision log in two PostgreSQL tables. Row locks fence the writes, and the server's clock times the leases. */
 export class PostgresDecisionLog implements DecisionLog {
   readonly sagas: SagaLog
   readonly #engine: PostgresEngine
-  /** Steps do not keep decisions waiting. */
+  /** Separate connections, so that saga writes do not delay decisions. */
   readonly #sagaPool: ConnectionPool
   readonly #databases: readonly string[]
   readonly #leaseMs: number
@@ -46,7 +46,7 @@ export class PostgresDecisionLog implements DecisionLog {
     this.#leaseMs = leaseMs
   }
 
-  /** For a process that can reach the databases of these names. Makes the tables when needed. */
+  /** Opens the log for a process that has these databases. Creates the tables if needed. */
   static async open(
     to: string | PostgresClient,
     databases: readonly string[],
@@ -100,14 +100,14 @@ export class PostgresDecisionLog implements DecisionLog {
     return this.close()
   }
 
-  /** Read after the office was taken: nothing is added by who held it before. */
+  /** Reads the decisions after the lease is acquired, when the previous owner can add no more. */
   async #leaseOf({ name, epoch }: CoordinatorRow): Promise<CoordinatorLease> {
     const records = await new PostgresLogView(this.#engine).decided(name)
     return new PostgresLease(this.#engine, name, Number(epoch), records, this.#leaseMs, this.#agent)
   }
 }
 
-/** The same tables, for those who only look. */
+/** Access to the same tables without a lease. */
 export class PostgresLogView implements DecisionLogView {
   readonly sagas: SagaLog
   readonly #engine: PostgresEngine
@@ -153,7 +153,7 @@ export class PostgresLogView implements DecisionLogView {
 }
 
 async function createTables(engine: PostgresEngine): Promise<void> {
-  // An application that may not make tables finds them made.
+  // Checks first, so that a role without the right to create tables can use existing ones.
   const [found] = await selectJson<{ there: boolean }>(engine, statements.IS_THERE)
   try {
     if (!found!.there) await engine.query(statements.SCHEMA)
@@ -175,9 +175,9 @@ class PostgresLease implements CoordinatorLease {
   readonly #engine: PostgresEngine
   readonly #leaseMs: number
   readonly #epoch: number
-  /** What is not forgotten yet: that can wait, and is cheaper together. */
+  /** Completed transactions whose decisions are still in the table. They are deleted in batches. */
   #ended: TransactionId[]
-  /** A write that has failed is made again before any other. */
+  /** The last batch, to recognise a retry. A failed write is retried before any other. */
   #lastDecided: string | undefined
 
   constructor(
@@ -190,12 +190,12 @@ class PostgresLease implements CoordinatorLease {
   ) {
     this.name = name
     this.lastAgent = agent && new PostgresLastAgent(engine, agent, name, epoch)
-    // The coordinator takes the next epoch, which is this one: it was raised when the office was taken.
+    // The state machine increments the epoch, which acquiring the lease has already done.
     this.records = [
       { type: 'epoch', epoch: epoch - 1 },
       ...decided.filter(({ participants }) => participants.length > 0),
     ]
-    // Only the last agent has changed something in these.
+    // Only the last agent had changes in these transactions, so they are complete.
     this.#ended = decided
       .filter(({ participants }) => participants.length === 0)
       .map(({ transaction }) => transaction)
@@ -207,10 +207,10 @@ class PostgresLease implements CoordinatorLease {
   async write(records: readonly CoordinatorRecord[]): Promise<boolean> {
     const commits = records.filter((record) => record.type === 'commit')
     const ends = records.filter((record) => record.type === 'end')
-    // That the office is held was written when it was taken.
+    // The epoch record needs no write: acquiring the lease stored it.
     if (commits.length > 0 && (await this.#decide(commits)).length === 0) return false
     this.#ended.push(...ends.map(({ transaction }) => transaction))
-    // If it fails, it is done when the office is kept.
+    // After a failure, the next renewal retries it.
     if (this.#ended.length >= ENDED_MAX) void this.#forget().catch(() => {})
     return true
   }
@@ -224,7 +224,7 @@ class PostgresLease implements CoordinatorLease {
     return this.#engine.repeat('fenbu_decide', statements.DECIDE, values)
   }
 
-  /** If somebody else holds the office, it is for him to do. */
+  /** Deletes completed decisions. If the lease is lost, the new owner deletes them. */
   async #forget(): Promise<void> {
     const ended = this.#ended
     if (ended.length === 0) return

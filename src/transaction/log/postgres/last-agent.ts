@@ -8,29 +8,32 @@ import type { BranchChanges, BranchId, ResourceManager, Session } from '../../re
 import { withSession } from '../../resource/session.ts'
 import type { AgentOutcome, CommitRecord, LastAgent } from '../last-agent.ts'
 
-/** Where the tables of the log are: the application has a `search_path` of its own. */
+/** Location of the log's tables. The application's connections may have another `search_path`. */
 export interface AgentLocation {
   readonly database: string
-  /** Quoted where it has to be. */
+  /** Quoted if necessary. */
   readonly schema: string
 }
 
 const SCHEMA = `select relnamespace::regnamespace::text as schema from pg_class where oid = 'fenbu_decision'::regclass`
 
-/** Transaction. The server frees the lock only when others can see how the part has ended; a crash frees it, too. */
+/**
+ * Parameter: transaction. The server releases the advisory lock only once the branch's outcome is visible, or in a
+ * crash.
+ */
 const INSPECT = `select txid_current_if_assigned() is not null as "hasChanged", ${IS_BEGUN} as begun,
   pg_advisory_xact_lock(hashtextextended($1, 0))::text as locked`
 
-/** Transaction. */
+/** Parameter: transaction. */
 const HAS_ENDED = 'select pg_try_advisory_xact_lock(hashtextextended($1, 0)) as ended'
 
-/** Transaction, name, epoch. */
+/** Parameters: transaction, coordinator id, epoch. */
 const OUTCOME = `select case
   when exists (select from fenbu_decision where transaction = $1) then 'committed'
   when exists (select from fenbu_coordinator where name = $2 and epoch = $3::bigint) then 'rolled-back'
   else 'superseded' end as outcome`
 
-/** The last agent of one office. */
+/** The last agent of one coordinator lease. */
 export class PostgresLastAgent implements LastAgent {
   readonly database: string
   readonly #log: PostgresEngine
@@ -54,9 +57,12 @@ export class PostgresLastAgent implements LastAgent {
     return row!
   }
 
-  /** One message: a process that freezes never has the row of its office locked, which would keep others from taking it. */
+  /**
+   * Sent as one message, so that a frozen process never holds a lock on its coordinator row, which would block a
+   * takeover.
+   */
   async commit(session: Session, { transaction, participants }: CommitRecord): Promise<void> {
-    // Nobody has to ask for this part, nor for a receipt of it: the decision is that.
+    // The decision itself proves that this branch committed, so the branch is not listed in it.
     const others = participants.filter((name) => name !== this.database)
     const decision = insertDecisionSql(this.#schema, this.#name, this.#epoch, transaction, others)
     await session.query(`${decision}; commit`)
@@ -65,7 +71,7 @@ export class PostgresLastAgent implements LastAgent {
   async outcome(transaction: TransactionId): Promise<AgentOutcome | undefined> {
     const [lock] = await selectJson<{ ended: boolean }>(this.#log, HAS_ENDED, [transaction])
     if (!lock!.ended) return undefined
-    // A statement of its own, whose snapshot is taken after that end.
+    // A separate statement, so that its snapshot is taken after the branch has ended.
     const [row] = await this.#log.query<{ outcome: AgentOutcome }>(OUTCOME, [
       transaction,
       this.#name,
@@ -75,7 +81,7 @@ export class PostgresLastAgent implements LastAgent {
   }
 }
 
-/** Fails with `OPTION_INVALID` unless the log lies in this very database, and its connections may write decisions. */
+/** Fails with `OPTION_INVALID` unless this database holds the log and its connections may write decisions. */
 export async function locateLastAgent(
   log: PostgresEngine,
   database: ResourceManager,
@@ -99,14 +105,14 @@ export async function locateLastAgent(
 
 export function noLastAgent(
   name: unknown,
-  allowed = 'the name of the PostgreSQL database in which the log lies',
+  allowed = 'the name of the PostgreSQL database that holds the log',
 ): Error {
   return invalidOption('transaction connect', 'lastAgent', name, allowed)
 }
 
 /**
- * Without the office the coordinator is null, and the statement fails. `for key share` conflicts with a change of the epoch,
- * also one that an old snapshot does not show, and not with a renewal of the lease.
+ * If the lease is lost, the coordinator is null and the insert fails. `for key share` conflicts with a change of the
+ * epoch, even one that an old snapshot does not show, but not with a lease renewal.
  */
 function insertDecisionSql(
   schema: string,
@@ -115,8 +121,8 @@ function insertDecisionSql(
   transaction: string,
   databases: readonly string[],
 ): string {
-  // Several statements in one message take no parameters.
-  assert(!/['"\\]/.test(`${name}${transaction}${databases}`), 'names stand in statements as they are')
+  // A multi-statement message takes no parameters.
+  assert(!/['"\\]/.test(`${name}${transaction}${databases}`), 'names are safe to inline in SQL')
   return `insert into ${schema}.fenbu_decision (transaction, databases, coordinator)
 values ('${transaction}', '{${databases.map((each) => `"${each}"`)}}',
   (select name from ${schema}.fenbu_coordinator where name = '${name}' and epoch = ${epoch} for key share))

@@ -1,7 +1,7 @@
 import { POSTGRES_ON_DISK } from '../../../engines/index.ts'
 import { SAGA_COLUMNS, type SagaSql } from '../sql-saga-log.ts'
 
-/** A coordinator without `lease_ends` was left in good order. The unique index makes the epoch a key for row locks. */
+/** A null `lease_ends` means released with nothing to recover. The unique index makes the epoch a key for row locks. */
 export const SCHEMA: string = `begin;
 select pg_advisory_xact_lock(hashtext('fenbu_coordinator'));
 create table if not exists fenbu_coordinator (
@@ -22,7 +22,7 @@ create table if not exists fenbu_saga (${SAGA_COLUMNS});
 create index if not exists fenbu_saga_due on fenbu_saga (due_ms);
 commit`
 
-/** Asks for what was added to the schema last. */
+/** Checks for the latest additions to the schema. */
 export const IS_THERE = `select to_regclass('fenbu_coordinator_epoch') is not null and exists (
   select from pg_attribute where attrelid = to_regclass('fenbu_coordinator') and attname = 'lease_ms'
 ) as there`
@@ -35,8 +35,8 @@ export const SAGA_SQL: SagaSql = {
 const LEASE_ENDS = `clock_timestamp() + $2::bigint * interval '1 ms'`
 
 /**
- * Raises the epoch of offices, and with it shuts out who held them: writes that are under way have ended when this has.
- * Databases, lease in ms; only who knows all databases of an office can finish its work.
+ * Acquires leases by incrementing the epoch, which waits for the previous owner's writes in flight and fences later
+ * ones. Parameters: databases, lease in ms. Only a process that has all databases of a coordinator can recover it.
  */
 function acquireSql(which: string): string {
   return `with free as (
@@ -46,70 +46,70 @@ update fenbu_coordinator as office set epoch = epoch + 1, databases = $1, lease_
 from free where office.name = free.name returning office.name, epoch::text, ${POSTGRES_ON_DISK}`
 }
 
-/** Databases, lease in ms. */
+/** Parameters: databases, lease in ms. */
 export const ACQUIRE_ANY: string = acquireSql('(lease_ends is null or lease_ends < now()) limit 1')
 
-/** Databases, lease in ms, names of which there is something left, names that are not wanted. */
+/** Parameters: databases, lease in ms, ids that have prepared branches, ids to skip. */
 export const ACQUIRE_EXPIRED: string = acquireSql(
   '(lease_ends < now() or (lease_ends is null and name = any($3::text[]))) and name <> all($4::text[])',
 )
 
-/** Databases, lease in ms. */
+/** Parameters: databases, lease in ms. */
 export const CREATE_COORDINATOR: string = `insert into fenbu_coordinator
 values (replace(gen_random_uuid()::text, '-', ''), 1, $1, ${LEASE_ENDS}, $2::bigint) returning name, epoch::text, ${POSTGRES_ON_DISK}`
 
-/** A lease of which more is left than it is long was given before the clock was set back. */
+/** Shortens leases that end more than their duration from now: they were granted before the clock was set back. */
 export const CAP_LEASES = `update fenbu_coordinator set lease_ends = clock_timestamp() + lease_ms * interval '1 ms'
 where lease_ends > clock_timestamp() + lease_ms * interval '1 ms'`
 
-/** Names. */
+/** Parameter: coordinator ids. */
 export const KNOWN = 'select name from fenbu_coordinator where name = any($1::text[])'
 
-/** Name. */
+/** Parameter: coordinator id. */
 export const DECIDED = 'select transaction, databases from fenbu_decision where coordinator = $1'
 
-/** The lock on the row of the office makes what is written and a change of the epoch wait for each other. */
+/** The lock on the coordinator row serialises the write with a change of the epoch. */
 const WITH_LEASE = `with office as (
   select name, ${POSTGRES_ON_DISK} from fenbu_coordinator where name = $1 and epoch = $2::bigint for share
 )`
 
-/** Lists travel as one text with spaces, which costs driver and server less than arrays. */
+/** Lists are passed as one space-separated string, which costs the driver and the server less than arrays. */
 const ADD_DECISIONS = `insert into fenbu_decision (transaction, coordinator, databases)
 select unnest(string_to_array($3, ' ')), name, string_to_array(unnest(string_to_array($4, ' ')), ',') from office`
 
 /**
- * Name, epoch, transactions that commit and were surely not written before, the databases of each with commas. Gives rows
- * if the office is held.
+ * Parameters: coordinator id, epoch, transactions that were certainly not written before, the comma-separated databases
+ * of each. Returns rows if the lease is still owned.
  */
 export const DECIDE: string = `${WITH_LEASE} ${ADD_DECISIONS} returning true`
 
-/** The same for those that may have been written, which costs the server more. */
+/** The slower variant for decisions that may already be written. */
 export const DECIDE_AGAIN: string = `${WITH_LEASE}, decided as (${ADD_DECISIONS} on conflict do nothing)
 select name from office`
 
-/** Name, epoch, transactions that have ended. */
+/** Parameters: coordinator id, epoch, completed transactions. */
 export const FORGET: string = `${WITH_LEASE}, ended as (
   delete from fenbu_decision where transaction = any($3::text[]) and coordinator in (select name from office)
 )
 select name from office`
 
-/** Transactions: those of them that are committed. */
+/** Parameter: transactions. Returns those that have a commit decision. */
 export const DECIDED_OF = 'select transaction from fenbu_decision where transaction = any($1::text[])'
 
-/** Databases: offices, and which others whoever takes one must know. */
+/** Parameter: databases. Returns each coordinator with the databases that it needs beyond those. */
 export const COORDINATORS = `select name, epoch, coalesce(lease_ends > now(), false) as lives, lease_ends is null as "isFinished",
   array(select unnest(databases) except select unnest($1::text[])) as missing
 from fenbu_coordinator`
 
-/** The name of a database. */
+/** Parameter: database name. */
 export const FORGET_IDENTITY = `update fenbu_coordinator
 set databases = array(select entry from unnest(databases) as entry where strpos(entry, $1::text || '@') <> 1)
 where lease_ends is null or lease_ends <= now()`
 
-/** Name, lease in ms, epoch. */
+/** Parameters: coordinator id, lease in ms, epoch. */
 export const RENEW: string = `update fenbu_coordinator set lease_ends = ${LEASE_ENDS}
 where name = $1 and epoch = $3::bigint returning name`
 
-/** Name, epoch, whether nothing is left to do. */
+/** Parameters: coordinator id, epoch, whether nothing is left to recover. */
 export const RELEASE = `update fenbu_coordinator set lease_ends = case when $3::boolean then null else now() end
 where name = $1 and epoch = $2::bigint`

@@ -9,7 +9,7 @@ import type { CommitRecord } from '../last-agent.ts'
 import type { SagaLog } from '../saga-log.ts'
 import { SAGA_COLUMNS, SqlSagaLog } from '../sql-saga-log.ts'
 
-/** A coordinator without `lease_ends_ms` was left in good order. Lists are JSON. */
+/** A null `lease_ends_ms` means released with nothing to recover. Lists are JSON. */
 const SCHEMA = `create table if not exists fenbu_coordinator (
   name text primary key, epoch integer not null, databases text not null, lease_ends_ms integer, lease_ms integer
 );
@@ -26,8 +26,8 @@ const HAS_LEASE_MS = `select 1 from pragma_table_info('fenbu_coordinator') where
 const LEASE_ENDS = `${NOW_MS} + $2`
 
 /**
- * Raises the epoch of offices, and with it shuts out who held them. Databases, lease in ms; only who knows all databases of
- * an office can finish its work.
+ * Acquires leases by incrementing the epoch, which fences the previous owner. Parameters: databases, lease in ms. Only
+ * a process that has all databases of a coordinator can recover it.
  */
 function acquireSql(which: string, limit = -1): string {
   return `update fenbu_coordinator set epoch = epoch + 1, databases = $1, lease_ends_ms = ${LEASE_ENDS}, lease_ms = $2
@@ -38,33 +38,33 @@ where name in (
 ) returning name, epoch`
 }
 
-/** Databases, lease in ms. */
+/** Parameters: databases, lease in ms. */
 const ACQUIRE_ANY = acquireSql(`(lease_ends_ms is null or lease_ends_ms < ${NOW_MS})`, 1)
 
-/** Databases, lease in ms, names of which there is something left, names that are not wanted. */
+/** Parameters: databases, lease in ms, ids that have prepared branches, ids to skip. */
 const ACQUIRE_EXPIRED = acquireSql(`(lease_ends_ms < ${NOW_MS}
   or (lease_ends_ms is null and name in (select value from json_each($3)))) and name not in (select value from json_each($4))`)
 
-/** A lease of which more is left than it is long was given before the clock was set back. */
+/** Shortens leases that end more than their duration from now: they were granted before the clock was set back. */
 const CAP_LEASES = `update fenbu_coordinator set lease_ends_ms = ${NOW_MS} + lease_ms
 where lease_ends_ms > ${NOW_MS} + lease_ms`
 
-/** Databases, lease in ms, name. */
+/** Parameters: databases, lease in ms, coordinator id. */
 const CREATE_COORDINATOR = `insert into fenbu_coordinator (name, epoch, databases, lease_ends_ms, lease_ms)
 values ($3, 1, $1, ${LEASE_ENDS}, $2) returning name, epoch`
 
-/** Databases: offices, and which others whoever takes one must know. */
+/** Parameter: databases. Returns each coordinator with the databases that it needs beyond those. */
 const COORDINATORS = `select name, epoch, coalesce(lease_ends_ms > ${NOW_MS}, 0) as lives,
 lease_ends_ms is null as finished, (
   select json_group_array(value) from json_each(databases) where value not in (select value from json_each($1))
 ) as missing from fenbu_coordinator`
 
-/** The name of a database. */
+/** Parameter: database name. */
 const FORGET_IDENTITY = `update fenbu_coordinator
 set databases = (select json_group_array(value) from json_each(databases) where instr(value, $1 || '@') <> 1)
 where lease_ends_ms is null or lease_ends_ms <= ${NOW_MS}`
 
-/** Name. */
+/** Parameter: coordinator id. */
 const DECIDED = 'select gid, databases from fenbu_decision where coordinator = $1'
 
 interface DecisionRow {
@@ -77,7 +77,7 @@ interface CoordinatorRow {
   readonly epoch: number
 }
 
-/** Decisions in a file of their own: in one of the databases they would wait for those who write there. */
+/** The decision log in a separate SQLite file. In a participating file, decisions would wait for that file's writer. */
 export class SqliteDecisionLog implements DecisionLog, DecisionLogView {
   readonly sagas: SagaLog
   readonly #file: SqliteFile
@@ -97,7 +97,7 @@ export class SqliteDecisionLog implements DecisionLog, DecisionLogView {
     this.#leaseMs = leaseMs
   }
 
-  /** For a process that can reach the databases of these names. */
+  /** Opens the log for a process that has these databases. */
   static async open(
     log: string | SqliteFile,
     databases: readonly string[],
@@ -196,7 +196,7 @@ function recordOf({ gid, databases }: DecisionRow): CommitRecord {
   return { type: 'commit', transaction: gid, participants: JSON.parse(databases) as NodeId[] }
 }
 
-/** To a log of an earlier version, unless another process was faster. */
+/** Migrates a log of an earlier version, unless another process has done so. */
 function addLeaseMs(connection: SqliteConnection): void {
   if (connection.query(HAS_LEASE_MS).rowCount === 0)
     connection.exec('alter table fenbu_coordinator add column lease_ms integer')
@@ -217,7 +217,7 @@ class SqliteLease implements CoordinatorLease {
     leaseMs: number,
   ) {
     this.name = name
-    // The coordinator takes the next epoch, which is this one: it was raised when the office was taken.
+    // The state machine increments the epoch, which acquiring the lease has already done.
     this.records = [{ type: 'epoch', epoch: epoch - 1 }, ...decided]
     this.#file = file
     this.#epoch = epoch

@@ -21,13 +21,13 @@ import { ZooKeeperSagaLog } from './saga-log.ts'
 
 interface LeaseNode extends JsonNode<LeaseData> {
   readonly lives: boolean
-  /** Its lease begins in the future: the clock was set back. */
+  /** The lease begins in the future, so the clock was set back. */
   readonly isAhead: boolean
 }
 
 type Change = Parameters<CoordinationClient['multi']>[0][number]
 
-/** Decisions in the coordination tree, and so on a majority of the servers of fenbu or ZooKeeper (ADR 120). */
+/** The decision log in znodes, replicated to a majority of fenbu or ZooKeeper servers (ADR 120). */
 export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
   readonly sagas: SagaLog
   readonly #tree: LogTree
@@ -41,7 +41,7 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
     this.#leaseMs = leaseMs
   }
 
-  /** For a process that can reach the databases of these names. Makes the log when needed. */
+  /** Opens the log for a process that has these databases. Creates it if needed. */
   static async open(
     to: string | CoordinationClient,
     databases: readonly string[],
@@ -57,7 +57,7 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
     }
   }
 
-  /** Makes no log: a misspelled path must not look like one that knows of nothing. */
+  /** Does not create the log, so that a misspelled path does not look like an empty log. */
   static async view(to: string | CoordinationClient): Promise<DecisionLogView> {
     return new ZooKeeperDecisionLog(await LogTree.open(to), [], 0)
   }
@@ -104,7 +104,7 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
     for (const { name, value, version, lives } of await this.#leases()) {
       if (lives) continue
       const databases = value.databases.filter((each) => !each.startsWith(`${database}@`))
-      // The change would begin its lease anew.
+      // The duration becomes 0, because the write would otherwise restart the lease.
       const data = encoded({ ...value, databases, leaseMs: value.leaseMs === null ? null : 0 })
       await unless(CAS_FAILED, this.#tree.client.set(`${HOLDERS}/${name}`, data, { version }))
     }
@@ -129,7 +129,10 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
     return this.close()
   }
 
-  /** One for each office. One that changes hands meanwhile must not be left out: it would seem to be of another log. */
+  /**
+   * Reads one lease per coordinator. Retries after a concurrent takeover: a missing id would seem to belong to another
+   * log.
+   */
   #leases(): Promise<readonly LeaseNode[]> {
     return this.#tree.upToDate(async (nowMs) => {
       for (let round = 0; round < ROUNDS_MAX; round++) {
@@ -139,15 +142,15 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
       }
       throw txError(
         'TX_UNAVAILABLE',
-        'the offices in the log of decisions change hands faster than they are read',
+        'the coordinator leases in the decision log change faster than they can be read',
       )
     })
   }
 
-  /** Only who knows all databases of an office can finish its work. */
+  /** Only a process that has all databases of a coordinator can recover it. */
   async #acquirable(): Promise<readonly LeaseNode[]> {
     const coordinators = await this.#leases()
-    // Such a lease is counted from now on.
+    // Rewriting such a lease restarts it from now.
     for (const { name, value, version } of coordinators.filter(({ isAhead }) => isAhead))
       await unless(CAS_FAILED, this.#tree.client.set(`${HOLDERS}/${name}`, encoded(value), { version }))
     return coordinators.filter(
@@ -155,14 +158,14 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
     )
   }
 
-  /** Undefined if somebody else was faster, or the holder has been heard of again. */
+  /** Undefined if another process acquired the lease first, or its owner has renewed it. */
   #takeOver({ name, value, version }: LeaseNode): Promise<CoordinatorLease | undefined> {
     const deletion = { type: 'delete', path: `${HOLDERS}/${name}`, version } as const
     return unless(CAS_FAILED, this.#createLease(value.office, value.epoch + 1, deletion))
   }
 
   async #createLease(office: string, epoch: number, precondition: Change): Promise<CoordinatorLease> {
-    // Epochs and versions come a second time in a tree that was restored from a backup; this name does not.
+    // A random name, because epochs and versions repeat in a tree that was restored from a backup.
     const path = `${HOLDERS}/${randomUUID()}`
     const data = { office, epoch, databases: this.#databases, leaseMs: this.#leaseMs }
     await this.#tree.client.multi([precondition, { type: 'create', path, data: encoded(data) }])

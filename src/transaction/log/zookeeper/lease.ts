@@ -10,20 +10,20 @@ import type { CoordinatorLease } from '../decision-log.ts'
 import type { CommitRecord } from '../last-agent.ts'
 import { DECISIONS, encoded, inBatches, type LogTree, unless } from './log-tree.ts'
 
-/** What the node of a holder says. */
+/** The JSON data of a lease znode. The stored key `office` holds the coordinator id. */
 export interface LeaseData {
   readonly office: string
   readonly epoch: number
   readonly databases: readonly string[]
-  /** From the last change of the node on; null if the office was left in good order. */
+  /** Counted from the last change of the znode. Null if released with nothing to recover. */
   readonly leaseMs: number | null
 }
 
-/** So many transactions that have ended may stay in the tree. */
+/** Number of completed decisions at which they are deleted. */
 const ENDED_MAX = 100
 const ANY_VERSION = -1
 
-/** An office that is held for as long as the node of its holder is there: whoever takes it deletes that. */
+/** A coordinator lease that is owned while its znode exists. A takeover deletes the znode. */
 export class ZooKeeperLease implements CoordinatorLease {
   readonly name: string
   readonly records: readonly CoordinatorRecord[]
@@ -34,35 +34,35 @@ export class ZooKeeperLease implements CoordinatorLease {
 
   private constructor(tree: LogTree, path: string, data: LeaseData, decided: readonly CoordinatorRecord[]) {
     this.name = data.office
-    // The coordinator takes the next epoch, which is this one: it was raised when the office was taken.
+    // The state machine increments the epoch, which acquiring the lease has already done.
     this.records = [{ type: 'epoch', epoch: data.epoch - 1 }, ...decided]
     this.#tree = tree
     this.#path = path
     this.#data = data
   }
 
-  /** After the node at `holder` was made: nothing is added by who held the office before. */
+  /** Call it after creating the znode at `path`, when the previous owner can add no more decisions. */
   static async read(tree: LogTree, path: string, data: LeaseData): Promise<ZooKeeperLease> {
     return new ZooKeeperLease(tree, path, data, await decidedIn(tree, data.office))
   }
 
   async write(records: readonly CoordinatorRecord[]): Promise<boolean> {
     for (const record of records) if (record.type === 'end') this.#ended.add(record.transaction)
-    // First: once a decision is written, nothing may fail as if it were not.
+    // Cleans up first: after the decisions are written, no error may suggest that they were not.
     if (this.#ended.size >= ENDED_MAX) await this.#forget()
     const commits = records
       .filter((record) => record.type === 'commit')
       .map(({ transaction, participants }) => {
         return { type: 'create', path: decisionPath(transaction), data: encoded(participants) } as const
       })
-    // That the office is held was written when it was taken.
+    // The epoch record needs no write: acquiring the lease stored it.
     if (commits.length === 0) return true
     try {
       await this.#tree.client.multi([{ type: 'check', path: this.#path, version: ANY_VERSION }, ...commits])
       return true
     } catch (error) {
       if (isFenbuError(error, 'COORDINATION_NO_NODE')) return false
-      // An attempt whose answer was lost has written them all.
+      // An earlier attempt, whose reply was lost, has written them all.
       if (isFenbuError(error, 'COORDINATION_NODE_EXISTS')) return true
       throw error
     }
@@ -84,7 +84,7 @@ export class ZooKeeperLease implements CoordinatorLease {
     return (await unless(['COORDINATION_NO_NODE'], set)) !== undefined
   }
 
-  /** Needs no fence: that all databases have committed stays true whoever holds the office. */
+  /** Deletes completed decisions. This needs no fencing: they stay complete under any lease owner. */
   async #forget(): Promise<void> {
     await inBatches([...this.#ended], async (transaction) => {
       await this.#tree.remove(decisionPath(transaction))

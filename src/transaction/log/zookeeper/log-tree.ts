@@ -7,7 +7,7 @@ import {
 } from '../../../engines/index.ts'
 import { txError } from '../../errors.ts'
 
-/** The last part is the version of all that is below it; docs/internals/decision-log.md. */
+/** The last segment is the version of the layout; see docs/internals/decision-log.md. */
 const ROOT = '/fenbu/transactions/1'
 export const HOLDERS: string = `${ROOT}/holders`
 export const DECISIONS: string = `${ROOT}/decisions`
@@ -16,12 +16,12 @@ const CLOCK = `${ROOT}/clock`
 
 const NO_CALL = (): undefined => undefined
 export const NO_DATA: Uint8Array = new Uint8Array(0)
-/** Calls that are under way together; the client refuses more than a few thousand, and others share it. */
+/** Most concurrent calls. The client refuses more than a few thousand, and may be shared. */
 const CALLS_MAX = 100
-/** So often something is read again that others have changed meanwhile. */
+/** Most retries of a read that raced with other writers. */
 export const ROUNDS_MAX = 10
 
-/** A node of JSON as it was read. Times are those of the servers. */
+/** A znode with JSON data. Times are by the servers' clock. */
 export interface JsonNode<Value> {
   readonly name: string
   readonly value: Value
@@ -30,12 +30,12 @@ export interface JsonNode<Value> {
   readonly changedMs: number
 }
 
-/** The part of a coordination tree in which a log of decisions lies. */
+/** The subtree of a fenbu or ZooKeeper ensemble that holds a decision log. */
 export class LogTree {
   readonly client: CoordinationClient
-  /** Another one after a backup was restored; undefined where that does not show. */
+  /** Changes when a backup is restored. Undefined if the servers do not reveal that. */
   readonly identity: string | undefined
-  /** Undefined if the client was handed in. */
+  /** Undefined if the application passed in the client. */
   readonly #engine: ZooKeeperEngine | undefined
 
   private constructor(client: CoordinationClient, identity: string | undefined, engine?: ZooKeeperEngine) {
@@ -45,7 +45,7 @@ export class LogTree {
   }
 
   static async open(to: string | CoordinationClient): Promise<LogTree> {
-    // `app.coordination` gives up with the call that is being handled; the log is written for all transactions.
+    // `app.coordination` inherits the deadline of the current RPC call, but the log serves all transactions.
     if (typeof to !== 'string') return new LogTree(to.within(NO_CALL), await identityOf(to))
     const engine = await openCoordinationEngine(to)
     try {
@@ -57,21 +57,21 @@ export class LogTree {
     }
   }
 
-  /** The clock comes last: where it is, all is. */
+  /** Creates the znodes. The clock is last, so its existence implies the others. */
   async create(): Promise<void> {
     for (const path of [HOLDERS, DECISIONS, SAGAS, CLOCK]) await this.client.ensure(path)
   }
 
   /**
-   * Reads that see all that was written before, by anybody. A server may lag, those of ZooKeeper also behind a `sync`; but
-   * never behind a write of the same session. That write tells the time, too.
+   * Runs reads that see all earlier writes. A server may lag, in ZooKeeper even after a `sync`, but never behind a
+   * write of the same session. That write also returns the servers' time.
    */
   async upToDate<Result>(read: (nowMs: number) => Promise<Result>): Promise<Result> {
     await this.client.ready()
     const session = this.client.session?.id
     const clock = await unless(['COORDINATION_NO_NODE'], this.client.set(CLOCK, NO_DATA))
     if (clock === undefined)
-      throw txError('TX_LOG_LOST', `there is no log of decisions in ${this.#engine?.url ?? 'this tree'}`)
+      throw txError('TX_LOG_LOST', `there is no decision log in ${this.#engine?.url ?? 'this tree'}`)
     const [result, identity] = await Promise.all([read(clock.mtimeMs), identityOf(this.client)])
     if (identity !== this.identity)
       throw txError(
@@ -79,7 +79,7 @@ export class LogTree {
         'the log was restored from a backup while this process was connected, and may lack decisions',
       )
     if (this.client.session?.id === session) return result
-    throw txError('TX_UNAVAILABLE', 'the session was lost while the log of decisions was read')
+    throw txError('TX_UNAVAILABLE', 'the session was lost while the decision log was read')
   }
 
   async read<Value>(folder: string, name: string): Promise<JsonNode<Value> | undefined> {
@@ -90,7 +90,7 @@ export class LogTree {
     return { name, value, version, createdMs, changedMs }
   }
 
-  /** Undefined stands for one that was deleted while the others were read. */
+  /** An undefined element is a znode that was deleted during the read. */
   async readAll<Value>(folder: string): Promise<readonly (JsonNode<Value> | undefined)[]> {
     const { children } = await this.client.children(folder)
     return inBatches(children, (name) => this.read<Value>(folder, name))
@@ -105,7 +105,10 @@ export class LogTree {
   }
 }
 
-/** A restore of fenbu changes this empty node (ADR 86). An ensemble of ZooKeeper lists its servers there, which may change. */
+/**
+ * Restoring a fenbu backup changes this empty znode (ADR 86). ZooKeeper lists its servers there, so it gives no
+ * identity.
+ */
 async function identityOf(client: CoordinationClient): Promise<string | undefined> {
   const { stat } = await client.call(coordinationOperations.exists, {
     path: '/zookeeper/config',
@@ -114,7 +117,7 @@ async function identityOf(client: CoordinationClient): Promise<string | undefine
   return stat.dataLength === 0 ? `${stat.mzxid}` : undefined
 }
 
-/** How a conditional write is refused when somebody else was faster. */
+/** Error codes of a conditional write that lost a race. */
 export const CAS_FAILED: readonly string[] = ['COORDINATION_BAD_VERSION', 'COORDINATION_NO_NODE']
 
 /** Undefined if the call is refused with one of these codes. */

@@ -1,21 +1,21 @@
 import { isDue } from '../work-lease.ts'
 
-/** What a process has last read or written of a saga. Times are those of the servers. */
+/** The last known state of a saga. Times are by the servers' clock. */
 export interface SagaSummary {
   readonly seenMs: number
-  /** Undefined while it is open. */
+  /** Undefined while the saga is open. */
   readonly dueMs: number | undefined
   readonly steps: readonly string[]
 }
 
-/** Tells which nodes of sagas are worth reading. A note that is out of date costs a read or some time, and nothing else. */
+/** Selects the saga znodes that a poll has to read. A stale entry costs only an extra read or a delay. */
 export class SagaCache {
   readonly #notes = new Map<string, SagaSummary>()
   readonly #againMs: number
-  /** Those of the last look. */
+  /** The znodes of the previous poll. */
   #before: ReadonlySet<string> | undefined
 
-  /** `againMs`: after so long, one that is open or waits for other steps may have become the business of this process. */
+  /** `againMs`: interval at which a saga that is open, or has steps unknown to this process, is read again. */
   constructor(againMs: number) {
     this.#againMs = againMs
   }
@@ -32,12 +32,12 @@ export class SagaCache {
     for (const node of this.#notes.keys()) if (!nodes.has(node)) this.#notes.delete(node)
   }
 
-  /** A decision stays. */
+  /** A decision never changes, so this is never stale. */
   isDecided(node: string): boolean {
     return this.#notes.get(node)?.dueMs !== undefined
   }
 
-  /** One look: those of which too little is known. New ones are left for the next, which a healthy saga does not live to see. */
+  /** The znodes to read in this poll. New ones wait for the next poll, by which time a healthy saga is gone. */
   toRefresh(nodes: ReadonlySet<string>, steps: readonly string[], nowMs: number): readonly string[] {
     const before = this.#before ?? nodes
     this.#before = nodes
@@ -48,7 +48,7 @@ export class SagaCache {
     })
   }
 
-  /** Those that seem free for who knows these steps; first what has waited longest. */
+  /** The sagas that seem due and consist of these steps, longest waiting first. */
   free(steps: readonly string[], nowMs: number): readonly string[] {
     return [...this.#notes]
       .filter(([, note]) => isFree(note, steps, nowMs))

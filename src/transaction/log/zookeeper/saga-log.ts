@@ -14,25 +14,25 @@ import {
 } from './log-tree.ts'
 import { isFree, SagaCache, type SagaSummary } from './saga-cache.ts'
 
-/** What the node of a saga says. */
+/** The JSON data of a saga znode. */
 interface Stored {
   readonly steps: readonly SagaStep[]
   readonly attempt: number
-  /** It is open without one. */
+  /** Absent while the saga is open. */
   readonly decision?: Decision
-  /** So long after the last change of the node somebody else may go on with it. */
+  /** The work lease or retry delay, counted from the last change of the znode. */
   readonly dueInMs?: number
   readonly problem?: string
 }
 
-/** A packet holds 1 MB, and a server hangs up on more: the steps of a saga with its problem, or the names of all sagas. */
+/** A server disconnects on a packet above 1 MB. That bounds one saga's data, and the list of all saga names. */
 const STEPS_BYTES_MAX = 512 * 1024
 const PROBLEM_LENGTH_MAX = 4_000
 const SAGAS_MAX = 10_000
-/** Sagas that a process takes at a time. */
+/** Most sagas that one poll leases. */
 const LEASED_MAX = 100
 
-/** A node for each saga, changed by compare-and-set. */
+/** The saga log as one znode per saga, updated by compare-and-set. */
 export class ZooKeeperSagaLog implements SagaLog {
   readonly #tree: LogTree
   readonly #workLeaseMs: number
@@ -57,10 +57,7 @@ export class ZooKeeperSagaLog implements SagaLog {
       return (await this.#change(gid, ({ decision }) => (decision ? undefined : stored))) !== undefined
     const { client } = this.#tree
     if ((await client.get(SAGAS)).stat.childCount >= SAGAS_MAX)
-      throw txError(
-        'TX_LOG_FULL',
-        `${gid} can begin no step: those of ${SAGAS_MAX} others are not at their end`,
-      )
+      throw txError('TX_LOG_FULL', `${gid} cannot begin a step: ${SAGAS_MAX} other sagas are unfinished`)
     return (
       (await unless(['COORDINATION_NODE_EXISTS'], client.create(`${SAGAS}/${nameOf(gid)}`, data))) !==
       undefined
@@ -82,7 +79,7 @@ export class ZooKeeperSagaLog implements SagaLog {
       return nowMs
     })
     const taken: Saga[] = []
-    // In turn: together they may be more bytes than a client has under way.
+    // One at a time: together they could exceed the client's limit on bytes in flight.
     for (const name of this.#cache.free(names, nowMs)) {
       if (taken.length === LEASED_MAX) break
       const node = await this.#refresh(name, nowMs)
@@ -129,7 +126,7 @@ export class ZooKeeperSagaLog implements SagaLog {
     )
   }
 
-  /** The names are fetched only if one has come or gone. */
+  /** Fetches the names only if a child was added or removed. */
   async #list(): Promise<ReadonlySet<string>> {
     const { client } = this.#tree
     const { pzxid } = (await client.get(SAGAS)).stat
@@ -156,8 +153,8 @@ export class ZooKeeperSagaLog implements SagaLog {
   }
 
   /**
-   * Undefined if it is not there, or `next` leaves it as it is. The first read may be stale, which saves a write: that is
-   * found out if something is changed, and not believed otherwise.
+   * Updates a saga. Undefined if it is absent or `next` returns undefined. The first read may be stale, which saves a
+   * write: the version check catches that on an update, and otherwise the read is repeated.
    */
   async #change(gid: string, next: (old: Stored) => Stored | undefined): Promise<Saga | undefined> {
     for (let round = 0; round < ROUNDS_MAX; round++) {
@@ -167,10 +164,10 @@ export class ZooKeeperSagaLog implements SagaLog {
       const saga = node && value && (await this.#replace(node, value))
       if (saga) return saga
     }
-    throw txError('TX_UNAVAILABLE', `others change the steps of ${gid} faster than they are read`)
+    throw txError('TX_UNAVAILABLE', `other processes change the steps of ${gid} faster than they can be read`)
   }
 
-  /** Undefined if somebody else was faster. */
+  /** Undefined if another process changed the znode first. */
   async #replace(node: JsonNode<Stored>, value: Stored): Promise<Saga | undefined> {
     const set = this.#tree.client.set(`${SAGAS}/${node.name}`, encoded(value), { version: node.version })
     const stat = await unless(CAS_FAILED, set)

@@ -23,7 +23,7 @@ export const mysqlMarkers: MarkerSql = {
 
   async replace(session, table, row, condition) {
     await inOwnTransaction(session, `insert ignore into ${table} values ${row}`)
-    // These rows never change.
+    // Marker rows are never updated, so the condition needs no second check.
     await removeWhere(session, table, ['owner', 'low', 'high'], condition, 'true')
   },
 }

@@ -10,14 +10,14 @@ import { parseXid, type Recovered, xidOf } from './xid.ts'
 
 const NO_SUCH_TABLE = 1146
 const UNKNOWN_XID = 1397
-/** The server or the connection was ended: the statement may have been done before. */
+/** Errors of a server or connection that was shut down. The statement may have been executed. */
 const BROKEN = [1053, 1317, 1927, 3169]
 
-/** A connection before the transaction, which gets it back like that. Times are in seconds. */
+/** Session settings to restore after the branch. Times are in seconds. */
 interface Settings {
-  /** For a row. */
+  /** Row lock timeout. */
   readonly lockWait: number
-  /** For a table whose definition somebody changes. */
+  /** Metadata lock timeout. */
   readonly tableWait: number
   readonly idle: number
 }
@@ -25,9 +25,9 @@ interface Settings {
 const settingsOf = new WeakMap<Session, Settings>()
 
 /**
- * MariaDB, by `xa`. What is prepared belongs to its connection until that ends, and nobody else can end it: that of
- * a frozen process is ended by the server when it was idle for too long. `handover.ts` knows whether it has ended.
- * MySQL is told the same: it can be set up to let go sooner, and nothing here relies on that.
+ * MariaDB and MySQL, through `XA` statements. Only the connection that prepared a branch can complete it while it is
+ * open; the server closes that of a frozen process after `wait_timeout`, and `handover.ts` detects this. MySQL can be
+ * configured to detach branches sooner, but nothing here relies on that.
  */
 export const mysqlDialect: Dialect = {
   tables: mysqlTables,
@@ -45,7 +45,7 @@ export const mysqlDialect: Dialect = {
 
   identity: identityIn,
 
-  /** What MariaDB says of itself changes with the machine that it runs on. */
+  /** MariaDB's own server ids change with the machine, so the identity is stored in a table. */
   async createIdentity(session: Session): Promise<void> {
     if ((await identityIn(session)) !== undefined) return
     await session.query(
@@ -68,13 +68,13 @@ export const mysqlDialect: Dialect = {
     settingsOf.set(session, settings!)
     // Without autocommit even a read leaves a transaction open, in which XA START fails.
     if (settings!.autocommit === 0) await session.query(COMMIT)
-    // This process ends it in time; the server does, a while later, if the process is frozen.
+    // This process enforces the timeout. The server's longer one applies if the process is frozen.
     const lockWait = Math.ceil(lockTimeoutMs / 1_000)
     await session.query(set({ lockWait, tableWait: lockWait, idle: Math.ceil((2 * timeoutMs) / 1_000) }))
     await session.query(`xa start ${xidOf(branchId)}`)
   },
 
-  /** Only administrators hear from the server whether something was changed. */
+  /** Only administrators can ask the server whether a transaction has changes. */
   async inspect(): Promise<{ readonly hasChanged: boolean }> {
     return { hasChanged: true }
   },
@@ -91,7 +91,7 @@ export const mysqlDialect: Dialect = {
     try {
       await session.query(`xa ${decision} ${xidOf(branchId)}`)
     } catch (error) {
-      // It is not known once it has ended, and as long as another connection has it.
+      // The server reports an unknown XID both for a completed branch and for one that another connection owns.
       if (mysqlErrnoOf(error) !== UNKNOWN_XID || (await isPrepared(session, branchId))) throw error
       wasThere = false
     }
@@ -105,7 +105,7 @@ export const mysqlDialect: Dialect = {
     await restore(session, branchId)
   },
 
-  /** The server forgets what has ended. */
+  /** The server keeps no record of completed transactions. */
   async hasCommitted(): Promise<undefined> {},
 
   async rollBack(session: Session, branchId: BranchId): Promise<void> {
@@ -120,14 +120,14 @@ export const mysqlDialect: Dialect = {
 
   isOwn,
 
-  /** Only administrators hear that. */
+  /** Only administrators can list locks. */
   async heldLocks(): Promise<undefined> {},
 }
 
 async function identityIn(session: Session): Promise<string | undefined> {
   try {
     const [row] = await session.query<{ id: string }>('select id from fenbu_identity')
-    // Without `autocommit` that has begun a transaction, in which no part could begin.
+    // Without `autocommit` the read has begun a transaction, in which `XA START` would fail.
     await session.query(COMMIT)
     return row?.id
   } catch (error) {
@@ -181,7 +181,7 @@ function set({ lockWait, tableWait, idle }: Settings): string {
   return `set session innodb_lock_wait_timeout = ${lockWait}, lock_wait_timeout = ${tableWait}, wait_timeout = ${idle}`
 }
 
-/** A connection that does not take it is gone. */
+/** Restores the session settings. Failures are ignored: they mean that the connection is gone. */
 async function restore(session: Session, branchId: BranchId): Promise<void> {
   const settings = settingsOf.get(session)
   if (settings)

@@ -1,18 +1,20 @@
+// A prepared branch belongs to its connection until that closes. A named lock shows when another connection may
+// complete it.
 import { createHash } from 'node:crypto'
 import { nodeClock } from '../../../engines/index.ts'
 import type { BranchId, Session } from '../resource-manager.ts'
 import { xidOf } from './xid.ts'
 
 /**
- * How long a connection must have been gone, ms. For a moment after it has ended the server says that it commits what the
- * connection had prepared, and does nothing (`THD::free_connection` lets go of the name before the engine does).
+ * Wait after the branch's connection has closed, in ms. For a moment the server acknowledges `XA COMMIT` without
+ * committing, because `THD::free_connection` releases the XID before the storage engine does.
  */
 const HANDOVER_MS = 1_000
 
-/** What waits for that, and since when. */
+/** Time at which each branch's connection was first seen closed. */
 const goneSinceMs = new WeakMap<BranchId, number>()
 
-/** A lock of the server that a connection has for as long as the part is its own. */
+/** Name of the server lock that a connection holds while it owns the branch. */
 function lockOf(branchId: BranchId): string {
   return `'${createHash('sha256').update(xidOf(branchId)).digest('hex')}'`
 }
@@ -25,9 +27,9 @@ export function releaseLockSql(branchId: BranchId): string {
   return `do release_lock(${lockOf(branchId)})`
 }
 
-/** False as long as another connection has the part, or has only just ended: ask again. */
+/** False while another connection owns the branch, or has only just closed. */
 export async function isHandedOver(session: Session, branchId: BranchId): Promise<boolean> {
-  // No connection gets the lock again.
+  // No connection acquires the lock again, so one check is enough.
   if (!goneSinceMs.has(branchId)) {
     const [row] = await session.query<{ gone: number }>(`select is_free_lock(${lockOf(branchId)}) as gone`)
     if (row!.gone !== 1) return false

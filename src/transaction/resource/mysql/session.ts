@@ -30,7 +30,7 @@ const ISOLATION = 'select /*M! @@tx_isolation */ /*!80000 @@transaction_isolatio
 
 export async function mysqlSession(pool: MysqlPool): Promise<Session> {
   const connection = (await pool.getConnection()) as PoolConnection
-  // The driver may never answer what was asked of a connection that it has destroyed.
+  // The driver may never answer statements on a connection that it has destroyed.
   const unanswered = new Set<() => void>()
   const watch: Watch = (answer) =>
     new Promise((resolve, reject) => {

@@ -7,23 +7,23 @@ import { type EventRow, type EventTable, KEY_BYTES_MAX, type TableSql } from '..
 const DUPLICATE_KEY = 1062
 const NO_SUCH_TABLE = 1146
 const IN_TRANSACTION = 1568
-/** Whatever `completion_type` is. */
+/** Independent of `completion_type`. */
 export const COMMIT = 'commit and no chain no release'
 const REPEATABLE_READ = 'set transaction isolation level repeatable read'
-/** Rows that one statement removes. */
+/** Most rows that one statement deletes. */
 const REMOVED_MAX = 200
 
-/** Whatever the time zone of the connection is. */
+/** Independent of the connection's time zone. */
 const NOW_MS = `(timestampdiff(microsecond, '1970-01-01', utc_timestamp(3)) div 1000)`
-/** No collation that both MariaDB and MySQL have tells `a` from `A` and from `a ` too. */
+/** Binary, because no collation common to MariaDB and MySQL distinguishes `a` from both `A` and `a `. */
 const TYPES = { key: `varbinary(${KEY_BYTES_MAX})`, text: 'longblob' }
 /**
- * InnoDB locks every row that a change passes, and the gaps between them; a small table it likes to read whole. So rows are
- * found by a plain read, which locks nothing, and changed by their keys.
+ * InnoDB locks every row and gap that a write scans, and tends to scan small tables in full. Rows are therefore found
+ * by a non-locking read, and changed by primary key.
  */
 const BY_KEY = 'force index (primary)'
 
-/** There is no `update … returning`: `taker` says whose update has got a row. */
+/** There is no `update … returning`, so the column `taker` shows which update has leased a row. */
 const events: EventTable = {
   columns: `message_id ${TYPES.key} primary key, topic ${TYPES.text} not null, event ${TYPES.text} not null,
   due_ms bigint not null default (${NOW_MS}), taker varbinary(36)`,
@@ -58,7 +58,7 @@ const events: EventTable = {
   },
 }
 
-/** Tables of ours in MariaDB and MySQL. */
+/** SQL for fenbu's own tables in MariaDB and MySQL. */
 export const mysqlTables: TableSql = {
   nowMs: NOW_MS,
   types: TYPES,
@@ -78,7 +78,7 @@ export const mysqlTables: TableSql = {
     )
   },
 
-  /** `insert ignore` hides other errors too, and what `on duplicate key` counts depends on a flag of the connection. */
+  /** `insert ignore` hides other errors too, and the row count of `on duplicate key` depends on a connection flag. */
   async insertIfAbsent(session, table, rows) {
     const added = []
     for (const row of rows) {
@@ -106,7 +106,7 @@ async function exists(session: Session, table: string): Promise<boolean> {
   }
 }
 
-/** `still`: what must hold when a row that was found is removed. */
+/** `still`: the condition that is checked again when a row is deleted. */
 export async function removeWhere(
   session: Session,
   table: string,
@@ -124,7 +124,7 @@ export async function removeWhere(
   }
 }
 
-/** By a join: for `delete … where key in (…)` MariaDB reads the whole table in spite of the hint. */
+/** Uses a join, because for `delete … where key in (…)` MariaDB scans the whole table despite the index hint. */
 async function remove(
   session: Session,
   table: string,

@@ -2,24 +2,24 @@ import { parseTransactionId, type TransactionId } from '../../../atomic-commit/i
 import { assert } from '../../../base/index.ts'
 import type { BranchId, PreparedBranch } from '../resource-manager.ts'
 
-/** Both names stand in statements as they are: they take no parameters for them. */
+/** XA statements take no parameters, so both names must be safe to inline. */
 const NAMES = /^[\w/-]{1,64} [\w-]{1,60}$/
 
 /** A row of `xa recover`. */
 export interface Recovered {
   readonly gtrid_length: number
   readonly bqual_length: number
-  /** Both names, one after the other. */
+  /** `gtrid` followed by `bqual`. */
   readonly data: string
 }
 
-/** The name of a part in its database. */
+/** The XID of a branch, as SQL: the transaction id is the `gtrid`, and the database name the `bqual`. */
 export function xidOf({ transaction, database }: BranchId): string {
   assert(NAMES.test(`${transaction} ${database}`), `${transaction} in ${database} names a part`)
   return `'${transaction}','${database}'`
 }
 
-/** Undefined if it is not ours, or that of a database with another name. */
+/** Undefined if the XID is not fenbu's, or names another database. */
 export function parseXid(
   { data: text, gtrid_length: length }: Recovered,
   database: string,

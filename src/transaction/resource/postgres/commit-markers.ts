@@ -2,14 +2,17 @@ import type { MarkerSql } from '../commit-markers.ts'
 import { createOnce } from './create-once.ts'
 import { readCommitted, selectJson } from './queries.ts'
 
-/** Also outside of the `search_path`: whoever recovers may have another one, and must not begin a second table. */
+/**
+ * Also searches outside of the `search_path`: a recovering process may have another one, and must not create a second
+ * table.
+ */
 const FIND = `select relnamespace::regnamespace || '.fenbu_receipt' as name, has_table_privilege(oid, 'select') as readable
 from pg_class where relname = 'fenbu_receipt' and has_schema_privilege(relnamespace, 'usage')
 order by pg_table_is_visible(oid) desc, oid`
 
 /**
- * No index: every transaction would pay for it, and the table holds those of a few seconds. Without an identity nothing could
- * be deleted where all tables are published.
+ * No index, because every transaction would pay for it and the table holds only a few seconds of markers. Without a
+ * replica identity, deletes fail in a database that publishes all tables.
  */
 const CREATE = `create table fenbu_receipt (owner text not null, low text collate "C" not null, high text collate "C" not null)
   with (vacuum_truncate = false);
@@ -18,7 +21,8 @@ alter table fenbu_receipt replica identity full`
 export const postgresMarkers: MarkerSql = {
   async find(session) {
     const tables = await selectJson<{ name: string; readable: boolean }>(session, FIND)
-    // Rights that are missing on its own table must not pass for receipts that are.
+    // Keeps the first table even if it is unreadable: missing privileges must cause an error, not look like missing
+    // markers.
     return tables.filter(({ readable }, at) => readable || at === 0).map(({ name }) => name)
   },
 
@@ -27,7 +31,9 @@ export const postgresMarkers: MarkerSql = {
   has: async (session, table, condition) =>
     (await readCommitted(session).query(`select from ${table} where ${condition} limit 1`)).length > 0,
 
-  /** A serializable one would conflict with those of the application. A row that is there twice goes with the next one. */
+  /**
+   * Read committed, to avoid serialization conflicts with the application. The next compaction removes duplicate rows.
+   */
   async replace(session, table, row, condition) {
     await session.query(`begin isolation level read committed;
 insert into ${table} values ${row}; delete from ${table} where ${condition}; commit`)

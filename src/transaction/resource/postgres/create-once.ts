@@ -1,9 +1,9 @@
 import type { Session } from '../resource-manager.ts'
 
 /**
- * Runs statements of which the first creates the table, unless another process was faster. Not by `if not exists`: `create
- * index` and `alter table` lock the table before they look. They would wait for parts that the other one has prepared
- * meanwhile, and all who write to the table would wait for them.
+ * Runs statements of which the first creates the table, unless another process has created it. `if not exists` is
+ * avoided because `create index` and `alter table` lock the table before they check. They would wait for prepared
+ * branches, and block all other writers of the table meanwhile.
  */
 export async function createOnce(session: Session, table: string, statements: string): Promise<void> {
   await session.query(`do $$ begin

@@ -16,35 +16,40 @@ import { selectJson } from './queries.ts'
 import { postgresTables } from './tables.ts'
 
 interface PostgresChanges extends BranchChanges {
-  /** The number of the transaction in the database; null as long as nothing was written and no row was locked. */
+  /** The server's transaction id. Null while nothing was written and no row was locked. */
   readonly xid: string | null
   readonly server: string
 }
 
-/** There is no such prepared transaction: it was finished before, and the reply was lost. */
+/** No such prepared transaction, as after an earlier attempt whose reply was lost. */
 const UNDEFINED_OBJECT = '42704'
-/** The server knows no transaction of so high a number: it has lost it. */
+/** The transaction id is in the server's future, so the transaction was lost in a crash. */
 const INVALID_PARAMETER = '22023'
 const DIVISION_BY_ZERO = '22012'
 const NO_TRANSACTION = '25P01'
-/** Without it, a transaction in which a statement has failed would end as a rollback, and the server call that a success. */
+/** Without it, the commit of a failed transaction would roll back and still report success. */
 const UNLESS_FAILED = 'select 1; '
 /**
- * Another text once the server has recovered from a crash. It gives the numbers of transactions that were lost to new ones:
- * that such a number has committed says nothing then.
+ * Changes when the server recovers from a crash. It then reuses the ids of lost transactions, so their status proves
+ * nothing.
  */
 const SERVER = `concat(extract(epoch from pg_postmaster_start_time()), '/',
   extract(epoch from pg_stat_get_bgwriter_stat_reset_time()))`
 
-/** The same on a standby, which has the promises too; another one in what was restored from a dump, which has not. */
+/** The same on a standby, which also has the prepared transactions. Different in a restored dump, which does not. */
 export const IDENTITY = `select concat(system_identifier, '/', oid) as id
 from pg_control_system(), pg_database where datname = current_database()`
 
-/** Those of ours; a server lists the transactions of all its databases, and each must be ended in its own. */
+/**
+ * fenbu's prepared transactions in this database. The view covers the server, but each must be completed in its own
+ * database.
+ */
 const PREPARED = `select gid, extract(epoch from prepared)::float8 * 1000 as since
 from pg_prepared_xacts where database = current_database() and gid like 'fenbu:%'`
 
-/** Gid. In some versions what is prepared keeps the number that its connection had, in others it has one of its own. */
+/**
+ * Parameter: gid. Depending on the version, a prepared transaction keeps its connection's virtual id or gets its own.
+ */
 const HELD = `select owner, array(
   select distinct held.relation::regclass::text from pg_locks as itself join pg_locks as held using (virtualtransaction)
   where itself.transactionid = transaction and itself.pid is null and held.pid is null
@@ -61,7 +66,7 @@ join pg_locks as held on held.virtualtransaction = itself.virtualtransaction and
 join pg_class on pg_class.oid = held.relation and relkind in ('r', 'p') and relname !~ '^fenbu_'
 where gid = $1 and held.mode <> 'AccessShareLock' having not bool_or(pg_table_is_visible(pg_class.oid))`
 
-/** PostgreSQL, by `prepare transaction`. */
+/** PostgreSQL, through `PREPARE TRANSACTION`. */
 export const postgresDialect: Dialect = {
   tables: postgresTables,
   isBegunSql: IS_BEGUN,
@@ -164,7 +169,7 @@ ${inlined(marker)}prepare transaction '${gid}'`)
   } catch (error) {
     if (codeOf(error) === NO_TRANSACTION) return false
     if (codeOf(error) !== DIVISION_BY_ZERO) throw error
-    // If it was something of the application that has divided, the transaction is gone.
+    // If the division by zero came from the application, such as a deferred trigger, the transaction is gone.
     await session.query('rollback to savepoint fenbu').catch(() => {
       throw error
     })
@@ -172,7 +177,7 @@ ${inlined(marker)}prepare transaction '${gid}'`)
   }
 }
 
-/** Several statements in one message take no parameters. */
+/** The marker's insert with its values inlined: a multi-statement message takes no parameters. */
 function inlined(marker: MarkerInsert | undefined): string {
   return marker ? marker.text.replace(/\([^(]*\)$/, `('${marker.values.join(`', '`)}'); `) : ''
 }

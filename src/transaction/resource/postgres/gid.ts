@@ -2,17 +2,17 @@ import { parseTransactionId, type TransactionId } from '../../../atomic-commit/i
 import { assert } from '../../../base/index.ts'
 import type { BranchId, PreparedBranch } from '../resource-manager.ts'
 
-/** Stands in statements as it is: they take no parameter for it. */
+/** `PREPARE TRANSACTION` takes no parameter, so the id must be safe to inline. */
 const GID = /^fenbu:[\w/-]+:[\w-]+$/
 
-/** The name of a part in its database; two of them may lie on one server, which wants different names. */
+/** The id of a prepared branch. It includes the database name, because ids must be unique across the server. */
 export function gidOf({ transaction, database }: BranchId): string {
   const gid = `fenbu:${transaction}:${database}`
   assert(GID.test(gid), `${gid} names a transaction in a database`)
   return gid
 }
 
-/** Undefined if it is not ours, or that of a database with another name. */
+/** Undefined if the id is not fenbu's, or names another database. */
 export function parseGid(gid: string, database: string): Omit<PreparedBranch, 'sinceMs'> | undefined {
   const end = `:${database}`
   if (!GID.test(gid) || !gid.endsWith(end)) return undefined

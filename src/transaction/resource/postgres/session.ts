@@ -16,7 +16,7 @@ const AS_TEXT = { getTypeParser: () => String }
 
 /** Statements of a session return only `text` columns, or go through `selectJson`: Kysely has no way to override parsers. */
 export function postgresSession(client: PoolClient): Session {
-  // While it is lent out the pool does not listen, and an error that nobody hears ends the process.
+  // The pool does not listen to a borrowed client, and an unhandled `error` event would end the process.
   const ignore = (): void => {}
   client.on('error', ignore)
   const query = <Row>(text: string, values?: readonly unknown[]) =>
@@ -37,7 +37,7 @@ export function postgresSession(client: PoolClient): Session {
   }
 }
 
-/** Of the dialects of Kysely only that one can do both. */
+/** PostgreSQL is the only dialect of Kysely that supports both features. */
 export function isOverPostgres(kysely: KyselyInstance): boolean {
   const { adapter } = (kysely as unknown as BoundKysely).getExecutor()
   return adapter.supportsReturning && adapter.supportsTransactionalDdl
@@ -67,7 +67,7 @@ function sessionOn(bound: BoundKysely, connection: KyselyConnection, release: ()
       return kyselyProxy(bound, connection, guard)
     },
     query,
-    // It is lent to others as it is: a statement that took too long may have left its transaction open.
+    // Kysely reuses the connection as it is, and a timed-out statement may have left its transaction open.
     release: (isLost) => (isLost ? void query('rollback').then(release, release) : release()),
   }
 }

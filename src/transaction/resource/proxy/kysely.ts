@@ -26,7 +26,7 @@ export interface BoundKysely {
   withoutPlugins(): unknown
 }
 
-/** The turn in which the current code runs, such as the callback of `transaction()`. */
+/** Identifies the user of the connection that the current code belongs to, such as the callback of `transaction()`. */
 const currentOwner = new AsyncLocalStorage<object>()
 
 /**
@@ -40,12 +40,12 @@ export function kyselyProxy(
 ): unknown {
   const executor = bound.getExecutor()
   const guarded = executor.withConnectionProvider(serializing(guardedConnection(connection, guard)))
-  // The way to a Kysely with that executor; its plugins stay.
+  // The only way to obtain a Kysely with that executor. Its plugins are kept.
   executor.withoutPlugins = () => guarded
   return bound.withoutPlugins()
 }
 
-/** Serialises inner transactions and statements. Code within a turn does not wait for that turn to end. */
+/** Serialises inner transactions and statements, like a reentrant mutex. */
 function serializing(connection: KyselyConnection): ConnectionProvider {
   let last: Promise<unknown> = Promise.resolve()
   let running: object | undefined

@@ -139,7 +139,7 @@ function withCallbacks(connection: Driver, guard: StatementGuard, watch: Watch):
 const EXECUTE_NEEDS_CALLBACK =
   'execute() without a callback cannot wait for earlier statements, or follow a failed one: pass a callback, or use query()'
 
-/** Returns the command at once, as the driver does, and sends it in its turn. */
+/** Returns the command at once, as the driver does, and sends it after the earlier statements. */
 function queryWithEvents(
   connection: Driver,
   guard: StatementGuard,

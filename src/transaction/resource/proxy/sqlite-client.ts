@@ -3,7 +3,7 @@ import type { SqliteClient } from '../sqlite/sqlite-file.ts'
 import { ignoreRelease } from './callbacks.ts'
 import { StatementGuard } from './statement-guard.ts'
 
-/** The members of a session that lend an SQLite file. One transaction writes at a time, so each is serializable. */
+/** The guard and proxy of an SQLite session. One transaction writes at a time, so each is serializable. */
 export function sqliteProxy(client: SqliteClient): Pick<Session, 'guard' | 'lend'> {
   const guard = new StatementGuard({
     syntax: 'sqlite',

@@ -17,7 +17,7 @@ export interface GuardedConnection {
 
 /** Possible results of `backslashQuotes`, the default first. */
 const QUOTINGS = { postgres: ['', `'`], mysql: [`'"`, `'`, ''], sqlite: [''] } as const
-/** Takes the place of a statement that has nothing to do, so that the results of the others keep their positions. */
+/** Replaces a statement that has nothing to do, so that the results of the others keep their positions. */
 const NO_OP = { postgres: 'select where false', mysql: 'do 0', sqlite: 'select 1 where 0' }
 
 /**

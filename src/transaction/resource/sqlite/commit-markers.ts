@@ -2,7 +2,7 @@ import type { MarkerSql } from '../commit-markers.ts'
 
 const FIND = `select name from sqlite_schema where name = 'fenbu_receipt'`
 
-/** A promise remembers rows by their numbers, if they have any; one that is added meanwhile could get the same. */
+/** Without rowid, because a redo record stores rowids, and a marker inserted meanwhile could take the same one. */
 const CREATE = `create table if not exists fenbu_receipt (
   owner text, low text, high text, primary key (owner, low, high)
 ) without rowid`

@@ -24,8 +24,8 @@ interface PreparedRow {
 }
 
 /**
- * An SQLite file, which knows no promises by itself. What a transaction has changed is taken back, and kept as statements
- * that do it again; until they are carried out or thrown away nobody else writes to the file.
+ * SQLite has no prepare, so this dialect emulates it (ADR 113). Preparing undoes the branch's changes and stores them
+ * as a redo record. No other writer can change the file until the record is applied or discarded.
  */
 export class SqliteDialect implements Dialect {
   readonly tables: TableSql = TABLES
@@ -43,7 +43,7 @@ export class SqliteDialect implements Dialect {
 
   async whyCannotPrepare(): Promise<string | undefined> {
     const found = this.#file.obstacles
-    return found.length === 0 ? undefined : `it has ${found.join(', ')}, whose effects would come twice`
+    return found.length === 0 ? undefined : `it has ${found.join(', ')}, whose effects would be applied twice`
   }
 
   async identity(session: Session): Promise<string | undefined> {
@@ -82,7 +82,7 @@ export class SqliteDialect implements Dialect {
     await workOf(session).commit()
   }
 
-  /** An answer is lost only with the disk. */
+  /** The outcome of a commit is unknown only if the disk has failed. */
   async hasCommitted(): Promise<undefined> {}
 
   async rollBack(session: Session): Promise<void> {
@@ -103,13 +103,13 @@ export class SqliteDialect implements Dialect {
     const rows = await session.query<{ name: string }>(HELD, [transaction])
     return rows.length === 0
       ? undefined
-      : { owner: 'whoever may write the file', tables: rows.map(({ name }) => name) }
+      : { owner: 'any process that may write the file', tables: rows.map(({ name }) => name) }
   }
 }
 
 const TABLES = standardTables({
   nowMs: NOW_MS,
-  // There is one who writes.
+  // With a single writer there are no locked rows to skip.
   free: '',
   texts: (parameter) => `(select value from json_each(${parameter}))`,
   async createTable(session, name, columns, index) {
@@ -118,7 +118,7 @@ const TABLES = standardTables({
   },
 })
 
-/** All of them: in a file there is one who writes. */
+/** A prepared branch locks all tables of the file. */
 const HELD = `select name from sqlite_schema
 where type = 'table' and name not like 'fenbu\\_%' escape '\\' and exists (select 1 from fenbu_prepared where gid = $1)`
 

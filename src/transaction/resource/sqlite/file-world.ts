@@ -2,7 +2,7 @@ import { nodeClock, nodeTimers } from '../../../engines/index.ts'
 import type { TransactionWorld } from '../../world.ts'
 import { Wal } from './wal.ts'
 
-/** What a file takes from its surroundings; simulations give their own. Here, timers keep the process alive. */
+/** The environment of an SQLite file, which simulations replace. Its timers keep the process alive. */
 export interface FileWorld extends TransactionWorld {
   walOf(path: string): Pick<Wal, 'sync' | 'loss' | 'close'>
 }

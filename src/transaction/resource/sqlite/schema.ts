@@ -9,36 +9,40 @@ import { quoted } from './values.ts'
 export const NOW_MS: string = `cast((julianday('now') - 2440587.5) * 86400000 as integer)`
 
 /**
- * What the file has promised to a transaction over several databases. There is at most one: whoever has promised keeps
- * being the one who writes, as SQLite has only one at a time.
+ * The prepared branch of the file. There is at most one, because it counts as SQLite's single writer until it is
+ * completed.
  */
 export const PREPARED: string = `create table if not exists fenbu_prepared (
   slot integer primary key default 1 check (slot = 1),
   gid text not null, database text not null, redo text not null, since_ms integer not null default (${NOW_MS})
 )`
 
-/** What writers past `run` are told as long as there is a promise. */
+/**
+ * Error text for writers outside of `run` while a branch is prepared. Guard triggers store it, so it must not change.
+ */
 const HELD = 'fenbu: a transaction over several databases is being committed; try again, or see fenbu tx list'
 
-/** Whether the file has refused something because of its promise. */
+/** Whether a write was refused because a branch is prepared. */
 export function isHeldError(error: unknown): boolean {
   return String((error as { readonly message?: unknown } | null)?.message).includes(HELD)
 }
 
-/** The same, from us. */
+/** The same error that a guard trigger raises. */
 export function heldError(): Error {
   return new Error(HELD)
 }
 
-/** Whether the file has promised nothing. */
+/** Whether the file has no prepared branch. */
 export function isFree(connection: SqliteConnection): boolean {
   return connection.query('select 1 from fenbu_prepared', [], true).rowCount === 0
 }
 
-/** Changes of rows, which the guards see, and further tables of ours. */
+/**
+ * Statements that need no schema check: row changes, which the guard triggers see, and the creation of fenbu's tables.
+ */
 const HARMLESS = /^\s*(insert|update|delete|create (table|index) if not exists fenbu_)/i
 
-/** A statement, in a transaction. It fails if it changes the tables under a promise, which might not fit them any more. */
+/** Runs a statement in a transaction. Fails if it changes the schema while a branch is prepared. */
 export function queryUnlessSchemaLocked<Row>(
   connection: SqliteConnection,
   text: string,
@@ -51,7 +55,7 @@ export function queryUnlessSchemaLocked<Row>(
   return result
 }
 
-/** The tables of a file, for a connection that writes. */
+/** The schema of a file, as the writing connection has cached it. */
 export interface Schema {
   readonly version: number
   readonly shapes: readonly Shape[]
@@ -60,7 +64,7 @@ export interface Schema {
   /** The names of the tables that may have an AUTOINCREMENT counter. */
   readonly counted: ReadonlySet<string>
   readonly foreignKeys: readonly ForeignKey[]
-  /** What the file has that cannot be written down and done again; empty in most. */
+  /** Objects whose effects cannot be recorded and redone. Usually empty. */
   readonly obstacles: readonly string[]
   /** Whether foreign keys may be checked only at the commit. */
   readonly defersKeys: boolean
@@ -78,15 +82,15 @@ const DEFERS = `select count(*) as n from sqlite_schema where sql like '%initial
 const GUARDED = `select tbl_name as name from sqlite_schema
 where type = 'trigger' and name glob 'fenbu_guard_*' and name not glob '${TRACKER_PREFIX}*'`
 
-/** Changes with every change of a table. */
+/** Changes with every change of the schema. */
 export function versionOf(connection: SqliteConnection): number {
   return connection.query<{ schema_version: number }>('pragma schema_version', [], true).rows[0]!
     .schema_version
 }
 
 /**
- * Keeps others from writing to tables as long as the file has promised something. Such a guard is in the file, since it is
- * for everybody. To be called in a transaction.
+ * Creates the guard triggers that refuse writes while a branch is prepared. They are stored in the file, so that they
+ * apply to every connection. Must be called in a transaction.
  */
 export function guardTables(connection: SqliteConnection): void {
   const tables = namesOf(connection, TABLES).filter((name) => !/^(sqlite|fenbu)_/i.test(name))
@@ -99,7 +103,7 @@ export function guardTables(connection: SqliteConnection): void {
 when exists (select 1 from fenbu_prepared) begin select raise(abort, '${HELD}'); end`)
 }
 
-/** Lets a new connection write down what it changes, from now on. */
+/** Starts recording the changes of a new connection. */
 export function recordChanges(connection: SqliteConnection): Schema {
   const version = versionOf(connection)
   const obstacles = sqliteObstacles(connection)
@@ -113,7 +117,7 @@ export function recordChanges(connection: SqliteConnection): Schema {
     .filter(({ name }) => name.startsWith('sqlite_'))
     .map((shape) => ({ ...shape, key: shape.columns.slice(0, 1), hasHiddenKey: false }))
   record(connection, shapes)
-  // Otherwise what `or replace` removes is removed in silence. It would let triggers of the application call themselves.
+  // Needed to record the rows that `or replace` deletes. Off if the application has triggers, which would then recurse.
   connection.exec(`pragma recursive_triggers = ${obstacles.length === 0}`)
   const { n } = connection.query<{ n: number }>(DEFERS).rows[0]!
   const counted = new Set(namesOf(connection, COUNTED))

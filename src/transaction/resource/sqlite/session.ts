@@ -6,10 +6,9 @@ import { sqliteProxy } from '../proxy/sqlite-client.ts'
 import type { Session } from '../resource-manager.ts'
 import type { SqliteClient, SqliteFile } from './sqlite-file.ts'
 
-/** Longer than any process lives, and what a timer takes. */
 const FOR_EVER_MS = 2 ** 31 - 1
 
-/** What a transaction does in a file. As long as nothing was begun, each statement is for itself. */
+/** A session on an SQLite file. Before `begin`, each statement commits by itself. */
 export class SqliteWork implements SqliteClient {
   readonly #file: SqliteFile
   readonly #branch: FileBranch<string>
@@ -25,12 +24,11 @@ export class SqliteWork implements SqliteClient {
     return state === 'open' ? this.#file.writer.query(text, values) : this.#file.query(text, values)
   }
 
-  /** Fails with `TX_CONFLICT` if others keep the file for longer. */
+  /** Fails with `TX_CONFLICT` if other writers hold the file for longer than `timeoutMs`. */
   begin(timeoutMs: number): Promise<void> {
     return toPromise((waiter) => this.#branch.begin(timeoutMs, waiter))
   }
 
-  /** Whether something was changed. */
   hasChanged(): boolean {
     return this.#file.writer.hasChanged()
   }
@@ -54,7 +52,7 @@ export class SqliteWork implements SqliteClient {
 
 export function sqliteSession(file: SqliteFile): Session {
   const work = new SqliteWork(file)
-  // A file keeps no process alive, as a connection to a server does: it would end while it waits.
+  // Unlike a socket, a file does not keep the process alive, so it could exit while the session waits.
   const alive = file.world.timers.after(FOR_EVER_MS, () => {})
   return {
     handle: work,

@@ -16,11 +16,11 @@ import { redo } from './redo.ts'
 import { isHeldError, PREPARED, queryUnlessSchemaLocked } from './schema.ts'
 import { SqliteWriter } from './writer.ts'
 
-/** Statements on an SQLite file, in the manner of the package `pg`. */
+/** Runs statements on an SQLite file, with an interface like that of `pg`. */
 export interface SqliteClient {
   /**
-   * One statement; `$1` stands for the first value, `?` for the next one. `rowCount` is how many rows it gave, or how
-   * many it changed. Whole numbers come as `number` where that is exact, else as `bigint`.
+   * Runs one statement. `$1` is the first value, and `?` the next one. `rowCount` counts the rows returned or changed.
+   * Integers are returned as `number` if that is exact, and otherwise as `bigint`.
    */
   // biome-ignore lint/suspicious/noExplicitAny: rows are what the statement asks for.
   query<Row = any>(text: string, values?: readonly unknown[]): Promise<SqliteResult<Row>>
@@ -35,8 +35,8 @@ const WAIT_MS = 5_000
 const POLL_MS = 2
 
 /**
- * Opens the file of a URL such as `sqlite:data/orders.db`, or makes it. It is read and written by the driver that Node has
- * from 22.16 on, else by the package `libsql`; or give a class that works the same way: `Database` of `better-sqlite3`.
+ * Opens or creates the file of a URL such as `sqlite:data/orders.db`. It uses `node:sqlite` on Node 22.16 and later,
+ * and otherwise the package `libsql`. `driver` selects a compatible class, such as `Database` of `better-sqlite3`.
  *
  * Fails with `ENGINE_URL_INVALID`, `ENGINE_DRIVER_MISSING`, `TX_DISK_FULL` or `TX_FILE_FAILED`.
  */
@@ -55,12 +55,13 @@ export async function openSqlite(
   }
 }
 
+/** An open SQLite file. It connects the `FileParticipant` of `core/` to two connections and to the WAL file. */
 export class SqliteFile implements SqliteDatabase {
   readonly path: string
   readonly participant: FileParticipant<string>
   readonly world: FileWorld
   readonly writer: SqliteWriter
-  /** For all that is done at once, beside the transaction that is under way. */
+  /** The connection for autocommit statements. Branches use that of `writer`. */
   readonly #connection: SqliteConnection
   readonly #wal: ReturnType<FileWorld['walOf']>
 
@@ -84,7 +85,7 @@ export class SqliteFile implements SqliteDatabase {
     })
   }
 
-  /** Tables of ours, unless they are there. */
+  /** Creates fenbu's own tables if absent. */
   make(schema: string): Promise<void> {
     return this.#retryWhileBusy((connection) => connection.exec(`pragma journal_mode = wal; ${schema}`))
   }
@@ -99,25 +100,22 @@ export class SqliteFile implements SqliteDatabase {
     return toPromise((waiter) => this.participant.change(change, waiter))
   }
 
-  /** What it has that keeps it from taking part with others. */
+  /** Objects in the file that prevent two-phase commit. */
   get obstacles(): readonly string[] {
     return sqliteObstacles(this.#connection)
   }
 
-  /** Undefined unless it was removed or replaced since it was opened. */
+  /** Undefined unless the file was removed or replaced since it was opened. */
   get loss(): Error | undefined {
     return this.#wal.loss
   }
 
-  /** Resolves when all that was committed before is on disk. */
+  /** Resolves when all earlier commits are on disk. */
   sync(): Promise<void> {
     return this.#wal.sync()
   }
 
-  /**
-   * One transaction, as soon as others leave a moment for it; it is on disk after `sync`. Its foreign keys were checked by
-   * whoever wanted it first.
-   */
+  /** Runs one transaction once the file is free, without foreign key checks. It is durable after `sync`. */
   write<Result>(action: (connection: SqliteConnection) => Result): Promise<Result> {
     return this.#retryWhileBusy((connection) => withoutForeignKeys(connection, action))
   }
@@ -157,7 +155,7 @@ function withoutForeignKeys<Result>(
   }
 }
 
-/** A transaction that has nothing to wait for within. It asks for the file first: then nothing is left half done. */
+/** Runs a synchronous transaction. It takes the write lock first, so it cannot become busy halfway. */
 function inImmediateTransaction<Result>(
   connection: SqliteConnection,
   action: (connection: SqliteConnection) => Result,
@@ -183,10 +181,10 @@ function attempt<Result>(path: string, statements: () => Result): Result | Busy 
 
 function conflict(path: string, waitedMs: number, busy: Busy | undefined): Error {
   if (busy === undefined) {
-    const text = `others in this process have kept ${path} for ${waitedMs} ms`
+    const text = `other transactions of this process have locked ${path} for ${waitedMs} ms`
     return txError('TX_CONFLICT', text)
   }
   const { cause } = busy
-  const text = `others have kept ${path} for too long (within a transaction, write through what tx.use gives): ${shownError(cause)}`
+  const text = `another writer has locked ${path} for too long (within a transaction, write through the result of tx.use): ${shownError(cause)}`
   return txError('TX_CONFLICT', text, { cause })
 }

@@ -6,20 +6,20 @@ import { toPromise, toWaiter } from '../../waiters.ts'
 import { fileFailed } from './disk.ts'
 
 /**
- * The file in which SQLite writes what is committed. SQLite could wait for the disk by itself; but then the whole process
- * would stand still, each time, and every commit would wait alone.
+ * Syncs SQLite's write-ahead log asynchronously, with group commit. SQLite's own sync would block the event loop once
+ * for every commit.
  */
 export class Wal {
   readonly #database: string
   readonly #path: string
   readonly #inode: bigint | undefined
-  /** Known from the first sync on: a new database has no such file yet. */
+  /** Known after the first sync: a new database has no WAL file yet. */
   #walInode: bigint | undefined
   #file: FileHandle | undefined
   readonly #group = new GroupSync((waiter) => toWaiter(waiter, this.#sync()))
   #last: Promise<void> | undefined
 
-  /** Of a database that is open, and stays so until this is closed: otherwise the file is removed. */
+  /** The database must stay open until `close`, because SQLite deletes the WAL file with its last connection. */
   constructor(database: string) {
     this.#database = database
     // SQLite follows symbolic links, and puts the file beside their target.
@@ -27,21 +27,24 @@ export class Wal {
     this.#inode = inodeOf(database)
   }
 
-  /** Undefined while both files are where they were. SQLite goes on writing to removed ones, which nobody will read. */
+  /**
+   * Set if either file was removed or replaced. SQLite would keep writing to the unlinked file, and the data would be
+   * lost.
+   */
   get loss(): Error | undefined {
     const hasWal = this.#walInode === undefined || inodeOf(this.#path) === this.#walInode
     if (hasWal && inodeOf(this.#database) === this.#inode) return undefined
     return fileFailed(this.#database, 'it was removed or replaced')
   }
 
-  /** Resolves when all that was committed before, by anybody, is on disk. */
+  /** Resolves when all earlier commits of every process are on disk. */
   sync(): Promise<void> {
     this.#last = toPromise((waiter) => this.#group.sync(waiter))
     return this.#last
   }
 
   async close(): Promise<void> {
-    // Whoever asked for it hears of a failure.
+    // The caller of `sync` receives any failure.
     await this.#last?.catch(() => {})
     await this.#file?.close()
   }
@@ -59,7 +62,7 @@ export class Wal {
   }
 }
 
-/** Undefined if the path leads nowhere, for whatever reason. */
+/** Undefined if the file cannot be found, for any reason. */
 function inodeOf(path: string): bigint | undefined {
   try {
     return statSync(path, { bigint: true }).ino

@@ -12,8 +12,8 @@ import { SideEffects } from './side-effects.ts'
 const ANY_RECORDED = 'select 1 from fenbu_redo limit 1'
 
 /**
- * The connection with which this process writes to a file in transactions; one of them has it at a time. What a transaction
- * does is written down, so that it can be undone, promised and done again.
+ * The connection on which this process runs its branches in a file, one at a time. It records each branch's changes, so
+ * that they can be undone at the prepare and redone at the commit.
  */
 export class SqliteWriter implements FileWriter<string> {
   readonly #path: string
@@ -30,7 +30,7 @@ export class SqliteWriter implements FileWriter<string> {
     this.#connect = connect
   }
 
-  /** Fails at once if others write. */
+  /** Fails at once if another connection is writing. */
   lock(): undefined {
     this.#failure = undefined
     this.#connection ??= this.#connect()
@@ -45,7 +45,7 @@ export class SqliteWriter implements FileWriter<string> {
     const connection = this.#connection!
     try {
       if (this.#schema?.version === versionOf(connection)) {
-        // Both are gone if somebody ends the transaction within it.
+        // Both savepoints disappear if the application ends the transaction, which `hasChanged` detects.
         connection.exec('delete from fenbu_redo; savepoint fenbu_work; savepoint fenbu_look')
         this.#sideEffects = new SideEffects(connection, this.#schema)
         this.#changesBefore = this.#changes
@@ -66,7 +66,7 @@ export class SqliteWriter implements FileWriter<string> {
 
   query<Row>(text: string, values?: readonly unknown[]): SqliteResult<Row> {
     const connection = this.#connection!
-    // It would be committed at once.
+    // Outside of a transaction, the statement would commit at once.
     if (!connection.inTransaction) throw this.#whyEnded()
     try {
       return onDisk(this.#path, () => this.#sideEffects!.watch(text, () => connection.query(text, values)))
@@ -76,7 +76,7 @@ export class SqliteWriter implements FileWriter<string> {
     }
   }
 
-  /** Whether something was changed. To be called once, at the end. */
+  /** Must be called once, at the end of the branch. */
   hasChanged(): boolean {
     try {
       this.#connection!.exec('release fenbu_look')
@@ -139,7 +139,7 @@ export class SqliteWriter implements FileWriter<string> {
     return this.#failure ?? txError('TX_ENDED_WITHIN', text, { cause })
   }
 
-  /** What is written to a virtual table shows in nothing but this count. Where there can be none, it is not asked for. */
+  /** Writes to a virtual table show only in this count. It is not queried if the file cannot have one. */
   get #changes(): number {
     if (this.#schema!.obstacles.length === 0) return 0
     return this.query<{ n: number }>('select total_changes() as n').rows[0]!.n
