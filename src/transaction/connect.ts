@@ -1,5 +1,5 @@
 import { existsSync, realpathSync } from 'node:fs'
-import { invalidOption } from '../base/index.ts'
+import { invalidOption, sleep } from '../base/index.ts'
 import { sqlitePathOf } from '../engines/index.ts'
 import { checkIdentities, identitiesOf } from './coordinator/identities.ts'
 import type { CoordinatorInfo } from './log/decision-log.ts'
@@ -10,13 +10,13 @@ import {
   type TransactionsOptions,
 } from './options.ts'
 import { databasesOf } from './resource/databases.ts'
+import { checkCanPrepare, preparedIn, withSession } from './resource/operations.ts'
 import type { ResourceManager } from './resource/resource-manager.ts'
-import { checkCanPrepare, preparedIn, withSession } from './resource/session.ts'
 import { SqliteDialect } from './resource/sqlite/dialect.ts'
 import { NODE_FILE_WORLD } from './resource/sqlite/file-world.ts'
 import { groupOf, withMembers } from './run/database-group.ts'
 import { Transactions } from './transactions.ts'
-import { NODE_WORLD, pause } from './world.ts'
+import { NODE_WORLD } from './world.ts'
 
 /** Poll interval while waiting for the recovery of an SQLite file, in ms. */
 const POLL_MS = 20
@@ -84,7 +84,7 @@ async function awaitRecovery(
   const { clock } = NODE_FILE_WORLD
   const untilMs = clock.monotonicMs() + 2 * leaseMs + commitTimeoutMs
   while (clock.monotonicMs() < untilMs && (await preparedIn(file))[0]?.transaction === found.transaction)
-    await pause(NODE_FILE_WORLD, POLL_MS)
+    await sleep(NODE_FILE_WORLD.timers, POLL_MS)
 }
 
 /** SQLite has one writer per file, so writing a decision would deadlock with the branch that waits for it. */

@@ -3,6 +3,7 @@ import {
   checkKnownOptions,
   invalidOption,
   normalizeUrl,
+  TIMER_MS_MAX,
   wholeNumberOption,
   withoutCredentials,
 } from '../base/index.ts'
@@ -126,7 +127,7 @@ export function resolveTransactionsOptions(options: TransactionsOptions): Resolv
   if (!Array.isArray(topics) || topics.some((topic) => typeof topic?.publish !== 'function'))
     throw invalidOption(WHERE, 'topics', topics, 'a list of topics of fenbu/mq')
   const time = (name: keyof typeof TIMES, min: number): number =>
-    wholeNumberOption(WHERE, name, options[name], TIMES[name], min, 2 ** 31 - 1)
+    wholeNumberOption(WHERE, name, options[name], TIMES[name], min, TIMER_MS_MAX)
   return {
     log,
     databases,

@@ -1,23 +1,15 @@
-import { renewed, type TransactionEnd } from '../atomic-commit/index.ts'
+import { renewed } from '../atomic-commit/index.ts'
 import {
   type AsyncClosable,
   checkFunction,
   invalidOption,
-  isFenbuError,
   shownError,
   type Timer,
+  withTimeout,
 } from '../base/index.ts'
 import type { Client } from '../rpc/index.ts'
-import type { Begun, TransactionCoordinator } from './coordinator/coordinator.ts'
 import { RecoveryManager } from './coordinator/recovery.ts'
-import {
-  heuristicRollback,
-  isConflict,
-  isSerializationFailure,
-  TxAborted,
-  TxOutcomeUnknown,
-  txError,
-} from './errors.ts'
+import { isSerializationFailure, TxAborted, txError } from './errors.ts'
 import type { DecisionLog } from './log/decision-log.ts'
 import { checkRunOptions, type ResolvedTransactionsOptions, type RunOptions } from './options.ts'
 import { type EventTopic, Outbox } from './outbox/outbox.ts'
@@ -27,23 +19,23 @@ import { RemoteBranches, type RemoteBranchHost } from './remote/remote-branches.
 import { type ParticipatingService, RemoteService } from './remote/remote-service.ts'
 import { SubordinateTransaction } from './remote/subordinate-transaction.ts'
 import type { Branch } from './resource/branch.ts'
-import { openMarkers } from './resource/commit-markers.ts'
 import type { DatabaseHandle } from './resource/handle.ts'
+import { openMarkers } from './resource/operations.ts'
 import type { ResourceManager } from './resource/resource-manager.ts'
 import { locateTables } from './resource/table-names.ts'
 import { firstMemberOf } from './run/database-group.ts'
 import { IdempotencyKeys } from './run/idempotency-keys.ts'
-import { OpenTransaction, type Transaction } from './run/open-transaction.ts'
-import { enclose, transactionToJoin } from './run/propagation.ts'
+import { OpenTransaction } from './run/open-transaction.ts'
+import { transactionToJoin } from './run/propagation.ts'
+import { Runner, SETTLE_MS } from './run/runner.ts'
+import type { Transaction } from './run/transaction.ts'
 import { Barrier } from './saga/barrier.ts'
 import { oncePerDatabase } from './saga/guard.ts'
 import { runningStep } from './saga/running-step.ts'
 import type { Step, StepFunctions } from './saga/step.ts'
 import { Steps } from './saga/steps.ts'
-import { type TransactionWorld, within } from './world.ts'
+import type { TransactionWorld } from './world.ts'
 
-/** Longest wait of `run` for phase two, in ms. Phase two continues in the background after that. */
-export const SETTLE_MS = 2_000
 /** Poll interval for outbox events that other processes have left, in ms. */
 const POLL_MS = 1_000
 const BARRIER_ATTEMPTS_MAX = 5
@@ -62,6 +54,7 @@ export class Transactions implements AsyncClosable {
   readonly #options: ResolvedTransactionsOptions
   readonly #world: TransactionWorld
   readonly #recovery: RecoveryManager
+  readonly #runner: Runner
   readonly #steps: Steps
   readonly #keys: IdempotencyKeys | undefined
   readonly #topics: ReadonlyMap<string, EventTopic>
@@ -94,6 +87,15 @@ export class Transactions implements AsyncClosable {
     this.#outboxes = new Map(
       publishing.map((database) => [database.name, new Outbox(database, this.#topics, options.leaseMs)]),
     )
+    this.#runner = new Runner({
+      owner: this,
+      recovery: this.#recovery,
+      outboxes: this.#outboxes,
+      commitTimeoutMs: options.commitTimeoutMs,
+      timers: world.timers,
+      open: (gid, coordinator) =>
+        new OpenTransaction(gid, coordinator, databases, this.#topics, this.#steps, options),
+    })
   }
 
   /** Acquires a coordinator lease and runs the first recovery scan. `connect` calls it. */
@@ -160,7 +162,9 @@ export class Transactions implements AsyncClosable {
   }
 
   #start<Result>(work: (tx: OpenTransaction) => Promise<Result>): Promise<Result> {
-    const running = this.#run(work)
+    const running = this.#closing
+      ? Promise.reject(txError('TX_UNAVAILABLE', 'no transaction was begun: close() was called'))
+      : this.#runner.run(work)
     const number = ++this.#runs
     this.#running = renewed(this.#running, number).set(number, running)
     const done = (): void => void this.#running.delete(number)
@@ -328,7 +332,7 @@ export class Transactions implements AsyncClosable {
   async stopRecovery(): Promise<void> {
     this.#poll?.cancel()
     const running = Promise.allSettled([this.#steps.close(), ...this.#running.values()])
-    await within<unknown>(this.#world, STOP_RECOVERY_MS, running, () => {})
+    await withTimeout<unknown>(this.#world.timers, STOP_RECOVERY_MS, running, () => {})
   }
 
   /**
@@ -338,7 +342,7 @@ export class Transactions implements AsyncClosable {
   async flush(): Promise<void> {
     await Promise.allSettled(this.#running.values())
     const sent = Promise.all([...this.#outboxes.values()].map((outbox) => outbox.flush()))
-    await within<unknown>(this.#world, SETTLE_MS, sent, () => {})
+    await withTimeout<unknown>(this.#world.timers, SETTLE_MS, sent, () => {})
   }
 
   /** Waits for running transactions and releases the leases. The application's pools and files stay open. */
@@ -367,135 +371,4 @@ export class Transactions implements AsyncClosable {
     for (const outbox of this.#outboxes.values()) outbox.wake()
     this.#poll = this.#world.timers.after(POLL_MS, () => this.#pollOutboxes())
   }
-
-  async #run<Result>(work: (tx: OpenTransaction) => Promise<Result>): Promise<Result> {
-    if (this.#closing) throw txError('TX_UNAVAILABLE', 'no transaction was begun: close() was called')
-    const coordinator = this.#recovery.current ?? (await this.#recovery.own())
-    const begun = await coordinator.begin()
-    const transaction = new OpenTransaction(
-      begun.id,
-      coordinator,
-      this.#databases,
-      this.#topics,
-      this.#steps,
-      this.#options,
-    )
-    let result: Result
-    try {
-      result = await this.#work(work, transaction, coordinator, begun)
-    } catch (error) {
-      throw await this.#abandon(transaction, coordinator, error)
-    }
-    coordinator.commit(begun.id)
-    const end = await this.#endOf(begun, coordinator)
-    if (end.type !== 'committed')
-      throw (
-        (await lossOfSteps(transaction, coordinator)) ??
-        errorOf(begun, end, await Promise.all(transaction.branches.values()), coordinator)
-      )
-    await this.#settled(transaction)
-    for (const listener of transaction.commitListeners) listener()
-    for (const name of transaction.publishedIn) this.#outboxes.get(name)!.wake()
-    const loss = transaction.lossOfSteps && (await lossOfSteps(transaction, coordinator))
-    if (loss) throw loss
-    if (transaction.heuristicServices.length > 0)
-      throw heuristicRollback(begun.id, transaction.heuristicServices, '--steps-resolved')
-    const { heuristicDatabases } = transaction
-    if (heuristicDatabases.length > 0) throw heuristicRollback(begun.id, heuristicDatabases)
-    transaction.dropBranches()
-    return result
-  }
-
-  /** Waits briefly for phase two. The outcome is final, so a database that does not answer is not waited for. */
-  #settled(transaction: OpenTransaction): Promise<void> {
-    return within(this.#world, SETTLE_MS, transaction.settled(), () => {})
-  }
-
-  /** Settles with the function, or rejects when the coordinator aborts the transaction. */
-  #work<Result>(
-    work: (tx: OpenTransaction) => Promise<Result>,
-    transaction: OpenTransaction,
-    coordinator: TransactionCoordinator,
-    begun: Begun,
-  ): Promise<Result> {
-    return new Promise((resolve, reject) => {
-      let isWorking = true
-      // The error is created only if needed, because that costs more than everything else here.
-      void begun.ended.then((end) => isWorking && reject(errorOf(begun, end, [], coordinator)))
-      enclose(this, transaction, () => transaction.perform(work)).then((result) => {
-        isWorking = false
-        resolve(result)
-      }, reject)
-    })
-  }
-
-  /** Rolls back a transaction whose function failed, and returns the error for the caller. */
-  async #abandon(
-    transaction: OpenTransaction,
-    coordinator: TransactionCoordinator,
-    error: unknown,
-  ): Promise<unknown> {
-    coordinator.abort(transaction.gid)
-    // After a timeout, the function may still be running.
-    if (transaction.hasReturned) await this.#settled(transaction)
-    else transaction.revoke()
-    return (
-      (await lossOfSteps(transaction, coordinator)) ??
-      transaction.endedWithin ??
-      this.#explained(error, transaction)
-    )
-  }
-
-  /** Returns the function's error as it is, except that conflicts and disk failures become `TxAborted`. */
-  #explained(error: unknown, { gid, refusedBy }: OpenTransaction): unknown {
-    const aborted = (code: TxAborted['code'], cause: unknown): Error =>
-      new TxAborted(code, gid, `${gid} was rolled back: ${shownError(cause)}`, cause)
-    if (isFenbuError(error, 'TX_DISK_FULL') || isFenbuError(error, 'TX_FILE_FAILED'))
-      return aborted('TX_ABORTED', error)
-    if (!isConflict(error)) return error
-    // A retry would not help if an orphaned branch holds the lock.
-    const orphan = refusedBy && this.#recovery.orphanIn(refusedBy)
-    return orphan ? aborted('TX_ABORTED', orphan) : aborted('TX_CONFLICT', error)
-  }
-
-  /** Waits for the outcome: one `commitTimeoutMs` for the votes, and another for logging the decision. */
-  #endOf({ ended }: Begun, coordinator: TransactionCoordinator): Promise<TransactionEnd> {
-    return within(this.#world, 2 * this.#options.commitTimeoutMs, ended, () => {
-      const why = coordinator.problem === undefined ? 'no answer in time' : shownError(coordinator.problem)
-      return { type: 'unknown', reason: `the decision could not be written yet (${why})` }
-    })
-  }
-}
-
-/**
- * Saga steps have no commit marker. A missing step record means a loss only if this process still owns the lease: a new
- * owner deletes the records that it has completed.
- */
-async function lossOfSteps(
-  { lossOfSteps: loss }: OpenTransaction,
-  coordinator: TransactionCoordinator,
-): Promise<Error | undefined> {
-  return loss && (await coordinator.confirmLease()) ? loss : undefined
-}
-
-function errorOf(
-  { id }: Begun,
-  end: TransactionEnd,
-  branches: readonly Branch[],
-  coordinator: TransactionCoordinator,
-): Error {
-  const reason = end.type === 'committed' ? 'it has ended' : end.reason
-  const problems = branches.map(({ problem }) => problem).filter((problem) => problem !== undefined)
-  const endedWithin = problems.find((problem) => isFenbuError(problem, 'TX_ENDED_WITHIN'))
-  if (endedWithin) return endedWithin
-  const problem = problems[0] ?? coordinator.problem
-  const because = problem === undefined ? reason : `${reason}: ${shownError(problem)}`
-  if (end.type === 'unknown')
-    return new TxOutcomeUnknown(id, `whether ${id} was committed is not known: ${because}`, problem)
-  const code = isConflict(problem) ? 'TX_CONFLICT' : 'TX_ABORTED'
-  const where = branches.map(({ database }) => database).join(', ') || 'its databases'
-  const advice = coordinator.isFenced
-    ? `; the coordinator lease expired (leaseMs) and nothing was committed in ${where}: retry the transaction`
-    : ''
-  return new TxAborted(code, id, `${id} was rolled back: ${because}${advice}`, problem)
 }

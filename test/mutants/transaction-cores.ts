@@ -11,7 +11,7 @@ const TCC = { tests, title: 'steps that reserve' }
 export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   {
     id: 'simulated file promises before its sync',
-    file: `${CORE}/file-part.ts`,
+    file: `${CORE}/file-branch.ts`,
     find: 'this.#host.sync(waiter)',
     replace: 'waiter.resolve()',
     why: 'After a loss of power one file has committed, and the other knows nothing.',
@@ -19,7 +19,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated file commits alone before its sync',
-    file: `${CORE}/file-part.ts`,
+    file: `${CORE}/file-branch.ts`,
     find: 'this.#host.sync(committed)',
     replace: 'committed.resolve()',
     why: 'A message would be acknowledged whose work a loss of power takes back.',
@@ -27,7 +27,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated file is written under a promise',
-    file: `${CORE}/file-part.ts`,
+    file: `${CORE}/file-branch.ts`,
     find: 'writer.lock() ?? writer.busyIfPrepared()',
     replace: 'writer.lock()',
     why: 'The redo would put old rows over newer ones.',
@@ -35,7 +35,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated file is rolled back by who has left it',
-    file: `${CORE}/file-part.ts`,
+    file: `${CORE}/file-branch.ts`,
     find: 'if (this.#hasMutex) this.#host.writer.rollBack()',
     replace: 'this.#host.writer.rollBack()',
     why: 'The next transaction would lose its work.',
@@ -75,7 +75,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated file gives two their turn',
-    file: `${CORE}/turns.ts`,
+    file: `${CORE}/fifo-mutex.ts`,
     find: 'if (this.#isLocked) break',
     replace: '',
     why: 'Two transactions would share one connection.',

@@ -101,7 +101,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     id: 'transaction lets a nested run commit after its rollback',
     file: 'src/transaction/run/propagation.ts',
     find: 'joinable.transaction.hasSucceeded',
-    replace: 'joinable.transaction.isOver',
+    replace: 'joinable.transaction.hasReturned',
     why: 'The rest of a failed function would commit alone.',
     tests: ['test/transaction/nesting.test.ts'],
   },
@@ -201,7 +201,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction in a file begins while it keeps a promise',
-    file: `${CORE}/file-part.ts`,
+    file: `${CORE}/file-branch.ts`,
     find: 'writer.lock() ?? writer.busyIfPrepared()',
     replace: 'writer.lock()',
     why: 'Customers would be told to try again while somebody else buys.',
@@ -209,7 +209,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'turns in a file are passed on by recursion',
-    file: `${CORE}/turns.ts`,
+    file: `${CORE}/fifo-mutex.ts`,
     find: 'if (this.#isPassing) return',
     replace: '',
     why: 'Thousands of statements that wait for a transaction would overflow the stack.',
@@ -233,7 +233,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction in a file promises before it is on disk',
-    file: `${CORE}/file-part.ts`,
+    file: `${CORE}/file-branch.ts`,
     find: 'this.#host.sync(waiter)',
     replace: 'waiter.resolve()',
     why: 'After a loss of power one database has committed, and the other knows nothing.',
@@ -302,7 +302,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction in a file trusts what is not on disk',
-    file: `${CORE}/file-part.ts`,
+    file: `${CORE}/file-branch.ts`,
     find: 'this.#host.sync(committed)',
     replace: 'committed.resolve()',
     why: 'A message would be acknowledged whose work a loss of power takes back.',

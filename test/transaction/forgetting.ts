@@ -8,8 +8,10 @@ import {
 import { openDecisionLog } from '../../src/transaction/log/open.ts'
 import { resolveTransactionsOptions } from '../../src/transaction/options.ts'
 import { databasesOf } from '../../src/transaction/resource/databases.ts'
-import type { Dialect, ResourceManager, Session } from '../../src/transaction/resource/resource-manager.ts'
-import { SETTLE_MS, Transactions } from '../../src/transaction/transactions.ts'
+import type { Dialect, ResourceManager } from '../../src/transaction/resource/resource-manager.ts'
+import type { Session } from '../../src/transaction/resource/session.ts'
+import { SETTLE_MS } from '../../src/transaction/run/runner.ts'
+import { Transactions } from '../../src/transaction/transactions.ts'
 import { NODE_WORLD } from '../../src/transaction/world.ts'
 import { read } from './services-contract.ts'
 
@@ -81,7 +83,7 @@ class Teller {
     }
     return new Proxy(dialect, {
       get(_, name: keyof Dialect) {
-        const member = name === 'end' ? end : dialect[name]
+        const member = name === 'complete' ? end : dialect[name]
         return typeof member === 'function' ? member.bind(dialect) : member
       },
     })

@@ -2,8 +2,8 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect, type DatabaseHandle, openSqlite, type Transaction } from '../../src/transaction/index.ts'
-import { databaseOf } from '../../src/transaction/resource/handle.ts'
-import { withSession } from '../../src/transaction/resource/session.ts'
+import { databaseOf } from '../../src/transaction/resource/databases.ts'
+import { withSession } from '../../src/transaction/resource/operations.ts'
 import { openFileBank } from './file-bank.ts'
 
 type Open = () => Promise<readonly [url: string, database: DatabaseHandle]>

@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { connect, type DatabaseHandle } from '../../src/transaction/index.ts'
 import { workLeaseMsOf } from '../../src/transaction/log/work-lease.ts'
-import { databaseOf } from '../../src/transaction/resource/handle.ts'
+import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { mysqlDialect } from '../../src/transaction/resource/mysql/dialect.ts'
 import { inOwnTransaction } from '../../src/transaction/resource/mysql/tables.ts'
-import { withSession } from '../../src/transaction/resource/session.ts'
+import { withSession } from '../../src/transaction/resource/operations.ts'
 import { openFileBank } from './file-bank.ts'
 import { gate } from './impatient.ts'
 

@@ -8,11 +8,11 @@ import {
   type Transaction,
   type Transactions,
 } from '../../src/transaction/index.ts'
-import { databaseOf } from '../../src/transaction/resource/handle.ts'
+import { databaseOf } from '../../src/transaction/resource/databases.ts'
+import { withSession } from '../../src/transaction/resource/operations.ts'
 import { postgresMarkers } from '../../src/transaction/resource/postgres/commit-markers.ts'
 import { postgresTables } from '../../src/transaction/resource/postgres/tables.ts'
-import type { Session } from '../../src/transaction/resource/resource-manager.ts'
-import { withSession } from '../../src/transaction/resource/session.ts'
+import type { Session } from '../../src/transaction/resource/session.ts'
 import { clientOfOthers } from '../interop/clients-of-others.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { type Bank, type BankServer, endBeneath, interrupt, poolOf, startBankServer } from './bank.ts'

@@ -8,7 +8,7 @@ import {
   type SqliteClient,
   TxAborted,
 } from '../../src/transaction/index.ts'
-import { databaseOf } from '../../src/transaction/resource/handle.ts'
+import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import type { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
 import { add, type FileBank, move, openFileBank } from './file-bank.ts'
 import { itTellsLostPromisesFromKeptOnes } from './forgetting.ts'

@@ -4,7 +4,7 @@ import { onTestFinished } from 'vitest'
 import type { TransactionId } from '../../src/atomic-commit/index.ts'
 import { type SqliteConnection, sqliteOf } from '../../src/engines/index.ts'
 import { openSqlite } from '../../src/transaction/index.ts'
-import { databaseOf } from '../../src/transaction/resource/handle.ts'
+import { databaseOf } from '../../src/transaction/resource/databases.ts'
 
 export async function temporaryDirectory(): Promise<string> {
   const directory = await mkdtemp(`${tmpdir()}/fenbu-redo-`)

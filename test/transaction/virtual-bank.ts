@@ -1,10 +1,9 @@
-import { isFenbuError } from '../../src/base/index.ts'
+import { isFenbuError, sleep } from '../../src/base/index.ts'
 import { between, chance, pick, type RandomSource, seededRandom, VirtualTime } from '../../src/sim/index.ts'
 import { SqliteDecisionLog } from '../../src/transaction/log/sqlite/decision-log.ts'
 import { resolveTransactionsOptions } from '../../src/transaction/options.ts'
 import { databasesOf } from '../../src/transaction/resource/databases.ts'
 import { Transactions } from '../../src/transaction/transactions.ts'
-import { pause } from '../../src/transaction/world.ts'
 import { Disk, type FileName, FileProcess } from './virtual-machine.ts'
 
 const TIMES = { timeoutMs: 2_000, lockTimeoutMs: 300, commitTimeoutMs: 1_000, leaseMs: 1_000 }
@@ -122,10 +121,10 @@ export class VirtualBank {
     const sold = {
       name: 'sold',
       publish: async (sale: number, { messageId }: { readonly messageId: string }) => {
-        await pause(world, 1)
+        await sleep(world.timers, 1)
         if (chance(this.random, 0.1)) throw new Error('the event was lost')
         this.#enqueue(sale, messageId)
-        await pause(world, 1)
+        await sleep(world.timers, 1)
         if (chance(this.random, 0.1)) throw new Error('the answer was lost')
       },
     }
@@ -155,7 +154,7 @@ export class VirtualBank {
         if (!process.isDead && isFenbuError(error) && error.outcome === 'not-executed')
           this.answers.set(sale, 'aborted')
       }
-      await pause(world, between(this.random, 1, 300))
+      await sleep(world.timers, between(this.random, 1, 300))
     }
   }
 

@@ -12,14 +12,14 @@ import {
   twoPhaseCommit,
   type Vote,
 } from '../../atomic-commit/index.ts'
-import { assert } from '../../base/index.ts'
+import { assert, withTimeout } from '../../base/index.ts'
 import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
 import type { Waiter } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import type { CoordinatorLease } from '../log/decision-log.ts'
 import { Branch } from '../resource/branch.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import { type TransactionWorld, within } from '../world.ts'
+import type { TransactionWorld } from '../world.ts'
 import { DecisionWriter } from './decision-writer.ts'
 import { LastAgentWriter } from './last-agent-writer.ts'
 import { MarkerTracker } from './marker-tracker.ts'
@@ -205,7 +205,7 @@ export class TransactionCoordinator {
     const free = Promise.all(this.#branches().map((branch) => branch.detach())).then(() =>
       this.#compactMarkers(),
     )
-    await within(this.#world, RELEASE_MS, free, () => {})
+    await withTimeout(this.#world.timers, RELEASE_MS, free, () => {})
     if (!isFenced) await this.#lease.release(isFinished && isWritten)
   }
 

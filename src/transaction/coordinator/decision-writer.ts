@@ -1,8 +1,8 @@
 import type { CommitWrite, CoordinatorRecord, TransactionId } from '../../atomic-commit/index.ts'
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError, sleep } from '../../base/index.ts'
 import type { WriteId } from '../../consensus/index.ts'
 import type { CoordinatorLease } from '../log/decision-log.ts'
-import { pause, type TransactionWorld } from '../world.ts'
+import type { TransactionWorld } from '../world.ts'
 
 const RETRY_MS = 200
 /** Most decisions in one write: a replicated log accepts at most 1 MB at a time. */
@@ -103,7 +103,7 @@ export class DecisionWriter {
         this.problem = error
         mayBeWritten ||= !isFenbuError(error) || error.outcome !== 'not-executed'
       }
-      if (!this.#isClosed) await pause(this.#world, RETRY_MS)
+      if (!this.#isClosed) await sleep(this.#world.timers, RETRY_MS)
     } while (!this.#isClosed)
     return undefined
   }

@@ -2,8 +2,8 @@ import { txError } from '../errors.ts'
 import type { CoordinatorInfo } from '../log/decision-log.ts'
 import { identityOfLog } from '../log/open.ts'
 import type { TransactionsOptions } from '../options.ts'
+import { withSession } from '../resource/operations.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import { withSession } from '../resource/session.ts'
 
 /** Stands for the decision log among the database names. It is not a valid database name. */
 export const LOG = ':log'

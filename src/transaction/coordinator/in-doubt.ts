@@ -1,5 +1,6 @@
 // Lists in-doubt transactions and resolves them manually, for `fenbu tx` and other operators' tools.
 import { parseTransactionId, type TransactionId } from '../../atomic-commit/index.ts'
+import { sleep } from '../../base/index.ts'
 import { txError } from '../errors.ts'
 import type { CoordinatorInfo, DecisionLogView } from '../log/decision-log.ts'
 import { viewDecisionLog } from '../log/open.ts'
@@ -8,10 +9,10 @@ import type { TransactionsOptions } from '../options.ts'
 import { callerOf } from '../remote/protocol.ts'
 import { Branch } from '../resource/branch.ts'
 import { databasesOf } from '../resource/databases.ts'
+import { preparedIn, withSession } from '../resource/operations.ts'
 import type { HeldLocks, ResourceManager } from '../resource/resource-manager.ts'
-import { preparedIn, withSession } from '../resource/session.ts'
 import { withMembers } from '../run/database-group.ts'
-import { NODE_WORLD, pause } from '../world.ts'
+import { NODE_WORLD } from '../world.ts'
 import { checkIdentities, identitiesOf, LOG, missingNames } from './identities.ts'
 
 /**
@@ -285,7 +286,7 @@ async function resolveManually(
             `${gid} was rolled back in ${database.name} meanwhile: make its changes there by hand`,
           )
         if (waitedMs >= RETRY_MS_MAX) throw branch.problem
-        await pause(NODE_WORLD, RETRY_MS)
+        await sleep(NODE_WORLD.timers, RETRY_MS)
       }
     }
   return chosen.length

@@ -1,8 +1,9 @@
 import type { CoordinatorRecord, TransactionId } from '../../atomic-commit/index.ts'
+import { sleep, withTimeout } from '../../base/index.ts'
 import { txError } from '../errors.ts'
 import type { AgentOutcome, CommitRecord, LastAgent } from '../log/last-agent.ts'
 import type { Branch } from '../resource/branch.ts'
-import { pause, type TransactionWorld, within } from '../world.ts'
+import type { TransactionWorld } from '../world.ts'
 
 const RETRY_MS = 200
 
@@ -42,7 +43,7 @@ export class LastAgentWriter {
     const waiting: (() => void)[] = []
     this.#uncertain.set(transaction, waiting)
     const isCommitted = await branch.commitAsLastAgent((session) =>
-      within(this.#world, this.#timeoutMs, this.agent.commit(session, record), () => {
+      withTimeout(this.#world.timers, this.#timeoutMs, this.agent.commit(session, record), () => {
         throw txError('TX_UNAVAILABLE', `no answer from ${branch.database} within ${this.#timeoutMs} ms`)
       }),
     )
@@ -86,7 +87,7 @@ export class LastAgentWriter {
       } catch (error) {
         this.problems.set(transaction, error)
       }
-      await pause(this.#world, RETRY_MS)
+      await sleep(this.#world.timers, RETRY_MS)
     }
     return undefined
   }

@@ -1,8 +1,8 @@
 import { parseTransactionId, type TransactionId } from '../../atomic-commit/index.ts'
 import { type Position, type Span, settledSpans } from '../core/index.ts'
 import { ownerOf } from '../resource/commit-markers.ts'
+import { withSession } from '../resource/operations.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import { withSession } from '../resource/session.ts'
 
 /**
  * Tracks which branches of one coordinator were committed in one database, and compacts their commit markers so that

@@ -1,10 +1,10 @@
-import { shownError, type Timer } from '../../base/index.ts'
+import { shownError, type Timer, withTimeout } from '../../base/index.ts'
 import { heuristicRollback, txError } from '../errors.ts'
 import type { CoordinatorLease, DecisionLog } from '../log/decision-log.ts'
 import { callerOf } from '../remote/protocol.ts'
+import { preparedIn } from '../resource/operations.ts'
 import type { PreparedBranch, ResourceManager } from '../resource/resource-manager.ts'
-import { preparedIn } from '../resource/session.ts'
-import { type TransactionWorld, within } from '../world.ts'
+import type { TransactionWorld } from '../world.ts'
 import { withConnectionLimit } from './connection-limit.ts'
 import { type CoordinatorOptions, TransactionCoordinator } from './coordinator.ts'
 
@@ -209,7 +209,12 @@ export class RecoveryManager {
       const late = (): never => {
         throw txError('TX_UNAVAILABLE', 'no answer in time')
       }
-      const prepared = await within(this.#world, this.#options.commitTimeoutMs, preparedIn(database), late)
+      const prepared = await withTimeout(
+        this.#world.timers,
+        this.#options.commitTimeoutMs,
+        preparedIn(database),
+        late,
+      )
       this.#scanErrors.delete(what)
       // Remote branches are decided by their callers, in other logs.
       return prepared.filter(({ transaction }) => callerOf(transaction) === undefined)

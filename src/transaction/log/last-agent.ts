@@ -1,5 +1,7 @@
 import type { CoordinatorRecord, TransactionId } from '../../atomic-commit/index.ts'
-import type { BranchChanges, BranchId, Session } from '../resource/resource-manager.ts'
+import type { BranchId } from '../resource/branch-id.ts'
+import type { BranchChanges } from '../resource/resource-manager.ts'
+import type { Session } from '../resource/session.ts'
 
 export type CommitRecord = Extract<CoordinatorRecord, { readonly type: 'commit' }>
 

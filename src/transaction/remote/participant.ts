@@ -2,7 +2,7 @@ import type { TransactionId } from '../../atomic-commit/index.ts'
 import { checkFunction, checkRecord, invalidOption } from '../../base/index.ts'
 import { runningCall } from '../../rpc/internal.ts'
 import { txError } from '../errors.ts'
-import type { Transaction } from '../run/open-transaction.ts'
+import type { Transaction } from '../run/transaction.ts'
 import { BRANCH_KEY, callerOf, type Participant, remoteBranchName } from './protocol.ts'
 import type { RemoteBranches } from './remote-branches.ts'
 

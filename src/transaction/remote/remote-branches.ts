@@ -1,14 +1,14 @@
 import type { TransactionId } from '../../atomic-commit/index.ts'
-import { isFenbuError, type Timer } from '../../base/index.ts'
+import { isFenbuError, sleep, type Timer, withTimeout } from '../../base/index.ts'
 import { isConflict, TxAborted, txError } from '../errors.ts'
 import type { ResolvedTransactionsOptions } from '../options.ts'
 import { Branch } from '../resource/branch.ts'
 import { ExpiringTable } from '../resource/expiring-table.ts'
+import { checkCanPrepare, preparedIn } from '../resource/operations.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import { checkCanPrepare, preparedIn } from '../resource/session.ts'
 import type { OpenTransaction } from '../run/open-transaction.ts'
 import { enclose } from '../run/propagation.ts'
-import { pause, type TransactionWorld, within } from '../world.ts'
+import type { TransactionWorld } from '../world.ts'
 import { type BranchOutcome, callerOf } from './protocol.ts'
 
 /** Rows are kept for longer than a `Settlement` retries. */
@@ -140,7 +140,7 @@ export class RemoteBranches {
       signal.addEventListener('abort', () => reject(signal.reason))
       enclose(this.#host.owner, transaction, () => transaction.perform(work)).then(resolve, reject)
     })
-    return within(this.#world, timeoutMs, done, () => {
+    return withTimeout(this.#world.timers, timeoutMs, done, () => {
       const text = `the branch of ${gid} in ${this.#database.name} took more than ${timeoutMs} ms`
       throw new TxAborted('TX_ABORTED', gid, text)
     })
@@ -166,7 +166,7 @@ export class RemoteBranches {
     for (let waitedMs = 0; !(await branch[decision]()); waitedMs += RETRY_MS) {
       if (!isFenbuError(branch.problem, 'TX_UNAVAILABLE') || waitedMs >= this.#options.commitTimeoutMs)
         throw branch.problem
-      await pause(this.#world, RETRY_MS)
+      await sleep(this.#world.timers, RETRY_MS)
     }
   }
 

@@ -3,15 +3,10 @@ import { isFenbuError } from '../../base/index.ts'
 import { txError } from '../errors.ts'
 import type { LastAgent } from '../log/last-agent.ts'
 import { callerOf } from '../remote/protocol.ts'
+import type { BranchId } from './branch-id.ts'
 import type { CommitMarkers } from './commit-markers.ts'
-import type {
-  BranchChanges,
-  BranchId,
-  BranchLimits,
-  Dialect,
-  ResourceManager,
-  Session,
-} from './resource-manager.ts'
+import type { BranchChanges, BranchLimits, Dialect, ResourceManager } from './resource-manager.ts'
+import type { Session } from './session.ts'
 
 /** The application's function, which uses the connections of a transaction. */
 export interface Work {
@@ -25,7 +20,7 @@ export interface Work {
  * - `detached`: left to recovery.
  * - `heuristic`: decided to commit, but the database has neither the prepared branch nor its commit marker.
  */
-type State = 'working' | 'committing' | 'prepared' | 'left' | 'forgotten' | 'over'
+type State = 'active' | 'committing' | 'prepared' | 'detached' | 'heuristic' | 'ended'
 
 /**
  * The work of one transaction in one database: an XA branch. Its methods run one at a time, and each may be repeated.
@@ -66,7 +61,7 @@ export class Branch {
     this.#id = branchId
     this.#session = begun?.session
     this.#work = begun?.work
-    this.#state = begun ? 'working' : 'prepared'
+    this.#state = begun ? 'active' : 'prepared'
     this.ended = new Promise((resolve) => {
       this.#end = resolve
     })
@@ -104,7 +99,7 @@ export class Branch {
   }
 
   get isHeuristic(): boolean {
-    return this.#state === 'forgotten'
+    return this.#state === 'heuristic'
   }
 
   /** Runs one of fenbu's own statements in the branch. */
@@ -122,14 +117,14 @@ export class Branch {
    */
   prepare(): Promise<Vote | 'forgotten' | undefined> {
     return this.#serialized(async () => {
-      if (this.#state !== 'working') return undefined
+      if (this.#state !== 'active') return undefined
       const session = this.#session!
       try {
         if (session.guard) await session.guard.finish()
         const marker = this.#markers?.rowFor(this.#id)
         this.#state = 'prepared'
         if (await this.#dialect.prepareIfChanged?.(session, this.#id, marker)) return 'yes'
-        this.#state = 'working'
+        this.#state = 'active'
         if (!(await this.#dialect.inspect(session, this.#id)).hasChanged) {
           await this.#dialect.commitOnePhase(session, this.#id)
           this.#finish()
@@ -153,7 +148,7 @@ export class Branch {
    */
   voteAsLastAgent(agent: LastAgent): Promise<Vote | undefined> {
     return this.#serialized(async () => {
-      if (this.#changes !== undefined || this.#state !== 'working') return undefined
+      if (this.#changes !== undefined || this.#state !== 'active') return undefined
       try {
         await this.#session!.guard?.finish()
         this.#changes = await agent.inspect(this.#session!, this.#id)
@@ -172,7 +167,7 @@ export class Branch {
   /** Commits the last agent's branch. False if the database refused, undefined if it did not answer. */
   commitAsLastAgent(commit: (session: Session) => Promise<void>): Promise<boolean | undefined> {
     return this.#serialized(async () => {
-      if (this.#state !== 'working') return false
+      if (this.#state !== 'active') return false
       try {
         await commit(this.#session!)
         this.#finish()
@@ -191,7 +186,7 @@ export class Branch {
   commitOnePhase(): Promise<boolean | undefined> {
     return this.#serialized(async () => {
       if (this.#state === 'committing') return this.#queryCommitStatus()
-      if (this.#state !== 'working') return undefined
+      if (this.#state !== 'active') return undefined
       const session = this.#session!
       try {
         if (session.guard) await session.guard.finish()
@@ -221,7 +216,7 @@ export class Branch {
   abort(): Promise<boolean> {
     return this.#serialized(async () => {
       if (this.#state === 'prepared') return this.#applyDecision('rollback')
-      if (this.#state === 'working') await this.#rollBackWork()
+      if (this.#state === 'active') await this.#rollBackWork()
       return true
     })
   }
@@ -229,8 +224,8 @@ export class Branch {
   /** Releases the connection. An active branch is rolled back; a prepared one is left to recovery. */
   async detach(): Promise<void> {
     await this.#serialized(async () => {
-      if (this.#state === 'working') await this.#rollBackWork()
-      else if (this.#state === 'prepared') this.#finish(!this.#dialect.detachesPrepared, 'left')
+      if (this.#state === 'active') await this.#rollBackWork()
+      else if (this.#state === 'prepared') this.#finish(!this.#dialect.detachesPrepared, 'detached')
       else if (this.#state === 'committing') this.#finish()
     })
   }
@@ -263,9 +258,9 @@ export class Branch {
   }
 
   async #applyDecision(decision: 'commit' | 'rollback'): Promise<boolean> {
-    if (this.#state === 'left') return false
+    if (this.#state === 'detached') return false
     try {
-      if (this.#state !== 'over') {
+      if (this.#state !== 'ended') {
         const wasThere = await this.#dialect.complete(
           this.#session ?? (await this.#connect()),
           this.#id,
@@ -273,7 +268,7 @@ export class Branch {
         )
         this.wasMissing = !wasThere
         if (this.wasMissing && decision === 'commit' && !(await this.#hasCommitMarker())) {
-          this.#finish(false, 'forgotten')
+          this.#finish(false, 'heuristic')
           return false
         }
       }
@@ -330,7 +325,7 @@ export class Branch {
     this.#session = undefined
   }
 
-  #finish(isLost = false, state: State = 'over'): void {
+  #finish(isLost = false, state: State = 'ended'): void {
     this.#state = state
     this.#release(isLost)
     this.#end()

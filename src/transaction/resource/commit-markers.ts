@@ -1,9 +1,8 @@
 import { parseTransactionId } from '../../atomic-commit/index.ts'
-import { assert, isFenbuError, shownError } from '../../base/index.ts'
+import { assert } from '../../base/index.ts'
 import { type Span, spanOf } from '../core/index.ts'
-import { txError } from '../errors.ts'
-import type { BranchId, ResourceManager, Session } from './resource-manager.ts'
-import { withSession } from './session.ts'
+import type { BranchId } from './branch-id.ts'
+import type { Session } from './session.ts'
 
 /** The dialect's SQL for the marker table, `fenbu_receipt (owner, low, high)`. It runs outside of any transaction. */
 export interface MarkerSql {
@@ -94,23 +93,6 @@ export function commitMarkerOf({ transaction, database }: BranchId): CommitMarke
   const name = parseTransactionId(transaction)!
   const { low, high } = spanOf(name)
   return { owner: ownerOf(name.coordinator, database), low, high }
-}
-
-/**
- * Opens the marker tables. Fails with `TX_PREPARE_DISABLED` if one of several databases refuses to create its table.
- */
-export async function openMarkers(databases: readonly ResourceManager[]): Promise<void> {
-  for (const database of databases) {
-    try {
-      await withSession(database, async (session) => database.markers?.open(session))
-    } catch (cause) {
-      if (isFenbuError(cause) || !database.dialect.isRefusal(cause)) throw cause
-      // A single database may never need to prepare. If it does, the prepare fails because the table is missing.
-      if (databases.length === 1) return
-      const text = `${database.name} has no table fenbu_receipt: connect once with a role that may create it, and grant this one select, insert and delete on it (${shownError(cause)})`
-      throw txError('TX_PREPARE_DISABLED', text, { cause })
-    }
-  }
 }
 
 function insertInto(table: string): string {

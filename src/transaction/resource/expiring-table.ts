@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/index.ts'
 import { checkNotHeld } from '../run/propagation.ts'
+import { withSession } from './operations.ts'
 import type { ResourceManager } from './resource-manager.ts'
-import { withSession } from './session.ts'
 import { tableIn } from './table-names.ts'
 
 interface Definition {

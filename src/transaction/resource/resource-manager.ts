@@ -1,24 +1,7 @@
-import type { TransactionId } from '../../atomic-commit/index.ts'
+import type { BranchId } from './branch-id.ts'
 import type { CommitMarkers, MarkerInsert } from './commit-markers.ts'
-import type { StatementGuard } from './proxy/statement-guard.ts'
+import type { Session } from './session.ts'
 import type { TableSql } from './tables.ts'
-
-/** Returns the error for a connection that the application may no longer use, or undefined while it may. */
-export type Revocation = () => Error | undefined
-
-/** A connection that belongs to one transaction until it is released. */
-export interface Session {
-  readonly handle: unknown
-  /** Checks and orders the statements of the application; undefined for saga steps, which have none. */
-  readonly guard?: StatementGuard
-  /**
-   * Returns the application's proxy of the connection, or a promise of it. After revocation the proxy sends nothing.
-   */
-  lend(revocation: Revocation): unknown
-  query<Row>(text: string, values?: readonly unknown[]): Promise<readonly Row[]>
-  /** `isLost`: the connection is unusable and must be destroyed. */
-  release(isLost: boolean): void
-}
 
 /** A participant in two-phase commit, the resource manager of XA: a database, or the saga steps of a transaction. */
 export interface ResourceManager {
@@ -29,14 +12,6 @@ export interface ResourceManager {
   /** Undefined for saga steps, whose state is in the saga log. */
   readonly markers?: CommitMarkers
   open(): Promise<Session>
-}
-
-/** Identifies a branch by its transaction and the name of its database, like an XID. */
-export interface BranchId {
-  readonly transaction: TransactionId
-  readonly database: string
-  /** True if an operator gave its id: it is then ended without proof that it belongs to this deployment. */
-  readonly isNamed?: boolean
 }
 
 /** A prepared branch, as `Dialect.recover` lists it. */

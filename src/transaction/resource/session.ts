@@ -1,41 +1,15 @@
-import { shownError } from '../../base/index.ts'
-import { txError } from '../errors.ts'
-import type { PreparedBranch, ResourceManager, Session } from './resource-manager.ts'
+import type { Revocation, StatementGuard } from './proxy/statement-guard.ts'
 
-/** Runs `action` on a connection borrowed from the pool, outside of any transaction. */
-export async function withSession<Result>(
-  database: ResourceManager,
-  action: (session: Session) => Promise<Result>,
-): Promise<Result> {
-  const session = await opened(database)
-  try {
-    const result = await action(session)
-    session.release(false)
-    return result
-  } catch (error) {
-    const isLost = !database.dialect.isRefusal(error)
-    if (!isLost) await session.query(database.dialect.rollbackSql ?? 'rollback').catch(() => {})
-    session.release(isLost)
-    throw error
-  }
-}
-
-/** Lists the prepared branches of a database. */
-export function preparedIn(database: ResourceManager, named?: string): Promise<readonly PreparedBranch[]> {
-  return withSession(database, (session) => database.dialect.recover(session, database.name, named))
-}
-
-/** Fails with `TX_PREPARE_DISABLED` if the server cannot prepare transactions. */
-export async function checkCanPrepare(database: ResourceManager): Promise<void> {
-  const why = await withSession(database, (session) => database.dialect.whyCannotPrepare(session))
-  if (why === undefined) return
-  throw txError('TX_PREPARE_DISABLED', `${database.name} cannot take part in two-phase commit: ${why}`)
-}
-
-async function opened(database: ResourceManager): Promise<Session> {
-  try {
-    return await database.open()
-  } catch (cause) {
-    throw txError('TX_UNAVAILABLE', `${database.name} cannot be reached: ${shownError(cause)}`, { cause })
-  }
+/** A connection that belongs to one transaction until it is released. */
+export interface Session {
+  readonly handle: unknown
+  /** Checks and orders the statements of the application; undefined for saga steps, which have none. */
+  readonly guard?: StatementGuard
+  /**
+   * Returns the application's proxy of the connection, or a promise of it. After revocation the proxy sends nothing.
+   */
+  lend(revocation: Revocation): unknown
+  query<Row>(text: string, values?: readonly unknown[]): Promise<readonly Row[]>
+  /** `isLost`: the connection is unusable and must be destroyed. */
+  release(isLost: boolean): void
 }

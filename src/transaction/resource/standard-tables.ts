@@ -1,5 +1,5 @@
 import { dueSql } from '../log/work-lease.ts'
-import type { Session } from './resource-manager.ts'
+import type { Session } from './session.ts'
 import type { EventTable, TableSql } from './tables.ts'
 
 interface SqlFragments extends Pick<TableSql, 'nowMs' | 'createTable' | 'schemaOf'> {

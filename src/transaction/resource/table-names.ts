@@ -1,5 +1,5 @@
+import { withSession } from './operations.ts'
 import type { ResourceManager } from './resource-manager.ts'
-import { withSession } from './session.ts'
 
 const TABLES = ['fenbu_outbox', 'fenbu_key', 'fenbu_barrier', 'fenbu_part']
 

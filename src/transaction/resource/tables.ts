@@ -1,4 +1,4 @@
-import type { Session } from './resource-manager.ts'
+import type { Session } from './session.ts'
 
 /** Longest value of a `key` column, in bytes. Three of them fit into an index in every dialect. */
 export const KEY_BYTES_MAX = 800

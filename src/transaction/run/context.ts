@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { ambientCall } from '../../rpc/internal.ts'
-import type { RunningStep } from '../saga/running-step.ts'
-import type { OpenTransaction } from './open-transaction.ts'
+import type { RunningStep } from '../saga/step.ts'
+import type { AmbientTransaction } from './transaction.ts'
 
 /** The ambient transaction and saga step of the running code. It is preserved across `await`. */
 export interface Context {
@@ -9,9 +9,9 @@ export interface Context {
   /**
    * The transaction that `run` joins, and the `Transactions` that began it. Absent in a step, which commits at once.
    */
-  readonly joinable?: { readonly transaction: OpenTransaction; readonly owner: object }
+  readonly joinable?: { readonly transaction: AmbientTransaction; readonly owner: object }
   /** All transactions whose functions have called this code and may be waiting for it. */
-  readonly enclosing: readonly OpenTransaction[]
+  readonly enclosing: readonly AmbientTransaction[]
 }
 
 export const NO_CONTEXT: Context = { enclosing: [] }

@@ -1,18 +1,17 @@
 import { invalidOption } from '../../base/index.ts'
 import type { TransactionsOptions } from '../options.ts'
 import type { DatabaseHandle } from '../resource/handle.ts'
-import type { Transactions } from '../transactions.ts'
-import type { Transaction } from './open-transaction.ts'
+import type { Transaction } from './transaction.ts'
 
 /** The key under which the `introspection` of a Kysely instance of `fenbu/dal` holds its `DatabaseGroup`. */
 export const DATABASE_GROUP: unique symbol = Symbol.for('fenbu.databaseGroup')
 
 /** One handle that stands for several databases, such as a sharded Kysely instance. Each member is a branch of its own. */
-export interface DatabaseGroup {
+export interface DatabaseGroup<Manager = unknown> {
   /** The members with their names. A group of one may use the empty name. */
   members(): Promise<readonly (readonly [name: string, handle: DatabaseHandle])[]>
   /** Called once `connect` has succeeded. */
-  attach(transactions: Transactions): void
+  attach(transactions: Manager): void
   /** Makes the result of `tx.use`. `onCommit` registers a listener that runs before `run` resolves. */
   join(tx: Transaction, onCommit: (listener: () => void) => void): Promise<unknown>
 }

@@ -12,34 +12,12 @@ import type { Steps } from '../saga/steps.ts'
 import { groupOf } from './database-group.ts'
 import { jsonOf } from './json.ts'
 import { checkNotHeld } from './propagation.ts'
-
-/** A global transaction, as the function passed to `run` sees it. */
-export interface Transaction {
-  /** The global transaction id, as in the decision log and in the databases. */
-  readonly gid: string
-  /**
-   * Enlists a database that was passed to `connect`, and returns the connection of its branch: a client for a pool, a
-   * Kysely instance for Kysely. The connection fails with `TX_OVER` once the transaction has ended. BEGIN, COMMIT and
-   * ROLLBACK on it become savepoints; other statements that would end the transaction fail with `TX_STATEMENT_REFUSED`.
-   */
-  use<Handle extends DatabaseHandle>(database: Handle): Promise<SessionOf<Handle>>
-  /**
-   * Stores an event in the transactional outbox. It is published if and only if the transaction commits: at least once,
-   * always with the same `messageId`, and with the `gid` in the header `fenbu-gid`. The topic must have been passed to
-   * `connect`, and the event must be a JSON value.
-   */
-  publish<Event>(topic: EventTopic<Event>, event: Event): Promise<void>
-  /**
-   * Runs the action of a saga or TCC step, which commits at once, and resolves with its result. If the transaction
-   * rolls back, the step is compensated. A failed step makes the transaction roll back. The input must be a JSON value.
-   */
-  call<Input, Result>(step: Step<Input, Result>, input: Input): Promise<Result>
-}
+import type { AmbientTransaction, Transaction } from './transaction.ts'
 
 /**
  * The state of a transaction while its function runs: its branches, its events and the nested runs that have joined it.
  */
-export class OpenTransaction implements Transaction, Work {
+export class OpenTransaction implements Transaction, AmbientTransaction, Work {
   readonly gid: TransactionId
   hasReturned = false
   /** The function has returned in time, and so have all nested runs. */

@@ -2,7 +2,7 @@
 import { txError } from '../errors.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import { currentContext, inContext } from './context.ts'
-import type { OpenTransaction } from './open-transaction.ts'
+import type { AmbientTransaction } from './transaction.ts'
 
 /**
  * The transaction that a `run` of `owner` joins, or undefined if it starts a new one. Fails with `TX_NESTED` if it
@@ -12,7 +12,7 @@ export function transactionToJoin(
   owner: object,
   databases: ReadonlyMap<unknown, ResourceManager>,
   key: string | undefined,
-): OpenTransaction | undefined {
+): AmbientTransaction | undefined {
   const { joinable } = currentContext()
   // A task that outlives a successful function starts its own transaction. After a failure that would commit partial
   // work.
@@ -29,7 +29,7 @@ export function transactionToJoin(
 }
 
 /** Runs `work` with `transaction` as the ambient transaction. */
-export function enclose<Result>(owner: object, transaction: OpenTransaction, work: () => Result): Result {
+export function enclose<Result>(owner: object, transaction: AmbientTransaction, work: () => Result): Result {
   const { step, enclosing } = currentContext()
   const working = enclosing.filter(({ isWorking }) => isWorking)
   return inContext({ step, joinable: { transaction, owner }, enclosing: [...working, transaction] }, work)

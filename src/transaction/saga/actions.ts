@@ -1,4 +1,5 @@
-import { runStep, type StepCall } from './running-step.ts'
+import { runStep } from './running-step.ts'
+import type { StepCall } from './step.ts'
 
 /**
  * The actions running in this process. A compensation waits for its action, which without a barrier could take effect

@@ -7,7 +7,7 @@ import { ExpiringTable } from '../resource/expiring-table.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 import { KEY_BYTES_MAX } from '../resource/tables.ts'
 import { calledTwice, passesBarrier } from './guard.ts'
-import type { RunningStep } from './running-step.ts'
+import type { RunningStep } from './step.ts'
 
 /** The key is the transaction or message id, the step number or consumer name, and the operation. */
 const TABLE = {

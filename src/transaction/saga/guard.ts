@@ -1,7 +1,7 @@
 import { barrierOpsOf, barrierVerdict, type StepOperation } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import type { RunningStep } from './running-step.ts'
+import type { RunningStep } from './step.ts'
 
 /**
  * Whether the operation of a step must run: only once, no action after its compensation, and no empty compensation.

@@ -2,26 +2,8 @@ import { runningCall } from '../../rpc/internal.ts'
 import type { StepOperation } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import { currentContext, inContext } from '../run/context.ts'
+import { type RunningStep, STEP_KEY, type StepCall } from './step.ts'
 
-/** The operation of a step that is being executed, as the barrier records it. */
-export interface RunningStep {
-  readonly gid: string
-  readonly number: number
-  readonly operation: StepOperation
-  /** The RPC method that was called, if the step belongs to another process. */
-  readonly method?: string
-}
-
-/**
- * The second argument of a step's functions. Pass it as the options of a `fenbu/rpc` call to propagate the step:
- * `stock.with(call).take(sku)`.
- */
-export interface StepCall {
-  /** Identifies the operation. Its value also serves as an idempotency key for third-party services. */
-  readonly metadata: Readonly<Record<typeof KEY, string>>
-}
-
-const KEY = 'fenbu-step'
 const NAME = /^(action|confirm|cancel) ([1-9]\d*) (\S+)$/
 
 const stepsOfCalls = new WeakMap<object, RunningStep>()
@@ -46,7 +28,7 @@ export function currentStep(): StepCall {
 }
 
 function callOf({ gid, number, operation }: RunningStep): StepCall {
-  return { metadata: { [KEY]: `${operation} ${number} ${gid}` } }
+  return { metadata: { [STEP_KEY]: `${operation} ${number} ${gid}` } }
 }
 
 /**
@@ -65,7 +47,7 @@ export function runningStep(): RunningStep | undefined {
 
 /** Parses the step from the metadata of a call or the headers of a message. */
 export function stepIn(metadata: Readonly<Record<string, unknown>>): RunningStep | undefined {
-  const [, operation, number, gid] = NAME.exec(String(metadata[KEY])) ?? []
+  const [, operation, number, gid] = NAME.exec(String(metadata[STEP_KEY])) ?? []
   return gid === undefined
     ? undefined
     : { gid, number: Number(number), operation: operation as StepOperation }

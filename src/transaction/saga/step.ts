@@ -1,4 +1,4 @@
-import type { StepCall } from './running-step.ts'
+import type { StepOperation } from '../core/index.ts'
 
 /**
  * The functions of a saga or TCC step. The input must be a JSON value, because another process may call `confirm` or
@@ -32,3 +32,24 @@ export interface Step<Input, Result> {
 
 // biome-ignore lint/suspicious/noExplicitAny: each step has an input and a result of its own.
 export type AnyStep = Step<any, any>
+
+/** Metadata key that propagates a step. */
+export const STEP_KEY = 'fenbu-step'
+
+/**
+ * The second argument of a step's functions. Pass it as the options of a `fenbu/rpc` call to propagate the step:
+ * `stock.with(call).take(sku)`.
+ */
+export interface StepCall {
+  /** Identifies the operation. Its value also serves as an idempotency key for third-party services. */
+  readonly metadata: Readonly<Record<typeof STEP_KEY, string>>
+}
+
+/** The operation of a step that is being executed, as the barrier records it. */
+export interface RunningStep {
+  readonly gid: string
+  readonly number: number
+  readonly operation: StepOperation
+  /** The RPC method that was called, if the step belongs to another process. */
+  readonly method?: string
+}

@@ -1,5 +1,12 @@
 import { channel } from 'node:diagnostics_channel'
-import { checkFunction, checkRecord, invalidOption, shownError, type Timer } from '../../base/index.ts'
+import {
+  checkFunction,
+  checkRecord,
+  invalidOption,
+  shownError,
+  type Timer,
+  withTimeout,
+} from '../../base/index.ts'
 import { outsideCalls } from '../../rpc/internal.ts'
 import {
   type Decision,
@@ -12,7 +19,7 @@ import {
 import { txError } from '../errors.ts'
 import type { SagaLog } from '../log/saga-log.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
-import { type TransactionWorld, within } from '../world.ts'
+import type { TransactionWorld } from '../world.ts'
 import { Actions } from './actions.ts'
 import { runStep } from './running-step.ts'
 import { sagaResource } from './saga-resource.ts'
@@ -110,7 +117,7 @@ export class Steps {
     this.#timer?.cancel()
     const ended = Promise.all([this.#polling, ...this.#settling.values()]).then(() => {})
     // Steps that are unsettled by then are left to other processes.
-    await within(this.#world, CLOSE_MS, ended, () => {})
+    await withTimeout(this.#world.timers, CLOSE_MS, ended, () => {})
   }
 
   #schedulePoll(): void {
@@ -174,11 +181,11 @@ export class Steps {
     if (action === undefined) throw txError('TX_UNAVAILABLE', `this process has no ${decision} of ${name}`)
     const acting = this.#actions.endOf(gid, number)
     if (acting)
-      await within(this.#world, this.#timeoutMs, acting, () => {
+      await withTimeout(this.#world.timers, this.#timeoutMs, acting, () => {
         throw txError('TX_UNAVAILABLE', 'its action is still running')
       })
     const done = runStep({ gid, number, operation: decision }, (call) => action(JSON.parse(input), call))
-    await within(this.#world, this.#timeoutMs, done, () => {
+    await withTimeout(this.#world.timers, this.#timeoutMs, done, () => {
       throw txError('TX_UNAVAILABLE', `no answer within ${this.#timeoutMs} ms`)
     })
   }

@@ -1,11 +1,13 @@
 import type { TransactionId } from '../../../atomic-commit/index.ts'
 import { assert, invalidOption, shownError } from '../../../base/index.ts'
 import { isPostgresRefusal, POSTGRES_ON_DISK, type PostgresEngine } from '../../../engines/index.ts'
+import type { BranchId } from '../../resource/branch-id.ts'
+import { withSession } from '../../resource/operations.ts'
 import { endedWithin, IDENTITY } from '../../resource/postgres/dialect.ts'
 import { IS_BEGUN } from '../../resource/postgres/limits.ts'
 import { selectJson } from '../../resource/postgres/queries.ts'
-import type { BranchChanges, BranchId, ResourceManager, Session } from '../../resource/resource-manager.ts'
-import { withSession } from '../../resource/session.ts'
+import type { BranchChanges, ResourceManager } from '../../resource/resource-manager.ts'
+import type { Session } from '../../resource/session.ts'
 import type { AgentOutcome, CommitRecord, LastAgent } from '../last-agent.ts'
 
 /** Location of the log's tables. The application's connections may have another `search_path`. */

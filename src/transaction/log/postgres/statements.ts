@@ -42,8 +42,8 @@ function acquireSql(which: string): string {
   return `with free as (
   select name from fenbu_coordinator where databases <@ $1 and ${which} for update skip locked
 )
-update fenbu_coordinator as office set epoch = epoch + 1, databases = $1, lease_ends = ${LEASE_ENDS}, lease_ms = $2::bigint
-from free where office.name = free.name returning office.name, epoch::text, ${POSTGRES_ON_DISK}`
+update fenbu_coordinator as lease set epoch = epoch + 1, databases = $1, lease_ends = ${LEASE_ENDS}, lease_ms = $2::bigint
+from free where lease.name = free.name returning lease.name, epoch::text, ${POSTGRES_ON_DISK}`
 }
 
 /** Parameters: databases, lease in ms. */
@@ -69,13 +69,13 @@ export const KNOWN = 'select name from fenbu_coordinator where name = any($1::te
 export const DECIDED = 'select transaction, databases from fenbu_decision where coordinator = $1'
 
 /** The lock on the coordinator row serialises the write with a change of the epoch. */
-const WITH_LEASE = `with office as (
+const WITH_LEASE = `with lease as (
   select name, ${POSTGRES_ON_DISK} from fenbu_coordinator where name = $1 and epoch = $2::bigint for share
 )`
 
 /** Lists are passed as one space-separated string, which costs the driver and the server less than arrays. */
 const ADD_DECISIONS = `insert into fenbu_decision (transaction, coordinator, databases)
-select unnest(string_to_array($3, ' ')), name, string_to_array(unnest(string_to_array($4, ' ')), ',') from office`
+select unnest(string_to_array($3, ' ')), name, string_to_array(unnest(string_to_array($4, ' ')), ',') from lease`
 
 /**
  * Parameters: coordinator id, epoch, transactions that were certainly not written before, the comma-separated databases
@@ -85,13 +85,13 @@ export const DECIDE: string = `${WITH_LEASE} ${ADD_DECISIONS} returning true`
 
 /** The slower variant for decisions that may already be written. */
 export const DECIDE_AGAIN: string = `${WITH_LEASE}, decided as (${ADD_DECISIONS} on conflict do nothing)
-select name from office`
+select name from lease`
 
 /** Parameters: coordinator id, epoch, completed transactions. */
 export const FORGET: string = `${WITH_LEASE}, ended as (
-  delete from fenbu_decision where transaction = any($3::text[]) and coordinator in (select name from office)
+  delete from fenbu_decision where transaction = any($3::text[]) and coordinator in (select name from lease)
 )
-select name from office`
+select name from lease`
 
 /** Parameter: transactions. Returns those that have a commit decision. */
 export const DECIDED_OF = 'select transaction from fenbu_decision where transaction = any($1::text[])'

@@ -32,8 +32,8 @@ const LEASE_ENDS = `${NOW_MS} + $2`
 function acquireSql(which: string, limit = -1): string {
   return `update fenbu_coordinator set epoch = epoch + 1, databases = $1, lease_ends_ms = ${LEASE_ENDS}, lease_ms = $2
 where name in (
-  select name from fenbu_coordinator as office where ${which} and not exists (
-    select 1 from json_each(office.databases) where value not in (select value from json_each($1))
+  select name from fenbu_coordinator as lease where ${which} and not exists (
+    select 1 from json_each(lease.databases) where value not in (select value from json_each($1))
   ) limit ${limit}
 ) returning name, epoch`
 }

@@ -67,8 +67,8 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
       const lease = await this.#takeOver(node)
       if (lease) return lease
     }
-    const office = randomUUID().replaceAll('-', '')
-    return this.#createLease(office, 1, { type: 'create', path: `${DECISIONS}/${office}`, data: NO_DATA })
+    const id = randomUUID().replaceAll('-', '')
+    return this.#createLease(id, 1, { type: 'create', path: `${DECISIONS}/${id}`, data: NO_DATA })
   }
 
   async acquireExpired(
@@ -77,8 +77,8 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
   ): Promise<readonly CoordinatorLease[]> {
     const acquired: CoordinatorLease[] = []
     for (const node of await this.#acquirable()) {
-      const { office, leaseMs } = node.value
-      const isWanted = !own.includes(office) && (leaseMs !== null || names.includes(office))
+      const { office: id, leaseMs } = node.value
+      const isWanted = !own.includes(id) && (leaseMs !== null || names.includes(id))
       const lease = isWanted && (await this.#takeOver(node))
       if (lease) acquired.push(lease)
     }
@@ -110,8 +110,8 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
     }
   }
 
-  decided(office: string): Promise<readonly CommitRecord[]> {
-    return decidedIn(this.#tree, office)
+  decided(coordinator: string): Promise<readonly CommitRecord[]> {
+    return decidedIn(this.#tree, coordinator)
   }
 
   async committed(transactions: readonly string[]): Promise<readonly string[]> {
@@ -164,10 +164,10 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
     return unless(CAS_FAILED, this.#createLease(value.office, value.epoch + 1, deletion))
   }
 
-  async #createLease(office: string, epoch: number, precondition: Change): Promise<CoordinatorLease> {
+  async #createLease(id: string, epoch: number, precondition: Change): Promise<CoordinatorLease> {
     // A random name, because epochs and versions repeat in a tree that was restored from a backup.
     const path = `${HOLDERS}/${randomUUID()}`
-    const data = { office, epoch, databases: this.#databases, leaseMs: this.#leaseMs }
+    const data = { office: id, epoch, databases: this.#databases, leaseMs: this.#leaseMs }
     await this.#tree.client.multi([precondition, { type: 'create', path, data: encoded(data) }])
     return ZooKeeperLease.read(this.#tree, path, data)
   }

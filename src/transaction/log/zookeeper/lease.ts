@@ -93,8 +93,8 @@ export class ZooKeeperLease implements CoordinatorLease {
   }
 }
 
-export async function decidedIn(tree: LogTree, office: string): Promise<readonly CommitRecord[]> {
-  const coordinator = office as NodeId
+export async function decidedIn(tree: LogTree, id: string): Promise<readonly CommitRecord[]> {
+  const coordinator = id as NodeId
   const nodes = await tree.upToDate(() => tree.readAll<NodeId[]>(`${DECISIONS}/${coordinator}`))
   return nodes
     .filter((node) => node !== undefined)

@@ -2,7 +2,8 @@
 // complete it.
 import { createHash } from 'node:crypto'
 import { nodeClock } from '../../../engines/index.ts'
-import type { BranchId, Session } from '../resource-manager.ts'
+import type { BranchId } from '../branch-id.ts'
+import type { Session } from '../session.ts'
 import { xidOf } from './xid.ts'
 
 /**

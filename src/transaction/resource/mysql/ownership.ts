@@ -1,8 +1,9 @@
 import type { TransactionId } from '../../../atomic-commit/index.ts'
 import { mysqlErrnoOf } from '../../../engines/index.ts'
 import { callerOf } from '../../remote/protocol.ts'
+import type { BranchId } from '../branch-id.ts'
 import { commitMarkerOf } from '../commit-markers.ts'
-import type { BranchId, Session } from '../resource-manager.ts'
+import type { Session } from '../session.ts'
 import { COMMIT } from './tables.ts'
 
 // `XA RECOVER` lists the branches of the whole server, and an XID does not name its schema. But before it is prepared, every

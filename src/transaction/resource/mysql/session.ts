@@ -2,7 +2,7 @@ import { mysqlErrnoOf, mysqlRows, mysqlStatement } from '../../../engines/index.
 import type { MysqlPool } from '../handle.ts'
 import { mysqlConnectionProxy, type Watch } from '../proxy/mysql-connection.ts'
 import { StatementGuard } from '../proxy/statement-guard.ts'
-import type { Session } from '../resource-manager.ts'
+import type { Session } from '../session.ts'
 
 interface PoolConnection {
   query(statement: string | object, values: readonly []): Promise<readonly [result: unknown, fields: unknown]>

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { mysqlErrnoOf } from '../../../engines/index.ts'
 import { dueSql } from '../../log/work-lease.ts'
-import type { Session } from '../resource-manager.ts'
+import type { Session } from '../session.ts'
 import { type EventRow, type EventTable, KEY_BYTES_MAX, type TableSql } from '../tables.ts'
 
 const DUPLICATE_KEY = 1062

@@ -1,6 +1,7 @@
 import { parseTransactionId, type TransactionId } from '../../../atomic-commit/index.ts'
 import { assert } from '../../../base/index.ts'
-import type { BranchId, PreparedBranch } from '../resource-manager.ts'
+import type { BranchId } from '../branch-id.ts'
+import type { PreparedBranch } from '../resource-manager.ts'
 
 /** XA statements take no parameters, so both names must be safe to inline. */
 const NAMES = /^[\w/-]{1,64} [\w-]{1,60}$/
@@ -15,7 +16,7 @@ export interface Recovered {
 
 /** The XID of a branch, as SQL: the transaction id is the `gtrid`, and the database name the `bqual`. */
 export function xidOf({ transaction, database }: BranchId): string {
-  assert(NAMES.test(`${transaction} ${database}`), `${transaction} in ${database} names a part`)
+  assert(NAMES.test(`${transaction} ${database}`), `${transaction} in ${database} names a branch`)
   return `'${transaction}','${database}'`
 }
 

@@ -1,15 +1,9 @@
 import { isPostgresRefusal, postgresFindings, whyUnfit } from '../../../engines/index.ts'
 import { txError } from '../../errors.ts'
+import type { BranchId } from '../branch-id.ts'
 import type { MarkerInsert } from '../commit-markers.ts'
-import type {
-  BranchChanges,
-  BranchId,
-  BranchLimits,
-  Dialect,
-  HeldLocks,
-  PreparedBranch,
-  Session,
-} from '../resource-manager.ts'
+import type { BranchChanges, BranchLimits, Dialect, HeldLocks, PreparedBranch } from '../resource-manager.ts'
+import type { Session } from '../session.ts'
 import { gidOf, parseGid } from './gid.ts'
 import { IS_BEGUN, limitsSql } from './limits.ts'
 import { selectJson } from './queries.ts'

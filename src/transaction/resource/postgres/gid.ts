@@ -1,6 +1,7 @@
 import { parseTransactionId, type TransactionId } from '../../../atomic-commit/index.ts'
 import { assert } from '../../../base/index.ts'
-import type { BranchId, PreparedBranch } from '../resource-manager.ts'
+import type { BranchId } from '../branch-id.ts'
+import type { PreparedBranch } from '../resource-manager.ts'
 
 /** `PREPARE TRANSACTION` takes no parameter, so the id must be safe to inline. */
 const GID = /^fenbu:[\w/-]+:[\w-]+$/

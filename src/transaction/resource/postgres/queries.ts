@@ -1,4 +1,4 @@
-import type { Session } from '../resource-manager.ts'
+import type { Session } from '../session.ts'
 
 /** Runs one `select`. Its rows travel as JSON text, so that booleans, numbers and arrays pass no type parser. */
 export async function selectJson<Row>(

@@ -2,7 +2,7 @@ import type { KyselyInstance } from '../handle.ts'
 import { type BoundKysely, type CompiledQuery, type KyselyConnection, kyselyProxy } from '../proxy/kysely.ts'
 import { pgClientProxy } from '../proxy/pg-client.ts'
 import { StatementGuard } from '../proxy/statement-guard.ts'
-import type { Session } from '../resource-manager.ts'
+import type { Session } from '../session.ts'
 
 export interface PoolClient {
   query(config: object): Promise<{ readonly rows: readonly unknown[] }>

@@ -1,4 +1,4 @@
-import type { Session } from '../resource-manager.ts'
+import type { Session } from '../session.ts'
 import type { SqliteClient } from '../sqlite/sqlite-file.ts'
 import { ignoreRelease } from './callbacks.ts'
 import { StatementGuard } from './statement-guard.ts'

@@ -1,8 +1,10 @@
 import { shownError } from '../../../base/index.ts'
 import { isConflict, txError } from '../../errors.ts'
-import type { Revocation } from '../resource-manager.ts'
 import type { SqlSyntax } from './split-statements.ts'
 import { type Classified, type Control, classify, ISOLATION_LEVELS } from './transaction-control.ts'
+
+/** Returns the error for a connection that the application may no longer use, or undefined while it may. */
+export type Revocation = () => Error | undefined
 
 /** The connection behind a guard. Its methods are called between statements, and only when the answer matters. */
 export interface GuardedConnection {
@@ -189,7 +191,7 @@ export class StatementGuard {
         `isolation level ${isolation} was requested in a transaction that is ${this.#isolation}: make it the default of the pool's connections`,
       )
     if (isReadOnly && kind !== 'set-session' && this.#connection.syntax !== 'postgres')
-      throw refused('this database cannot make a part of a transaction READ ONLY: leave the access mode out')
+      throw refused('this database cannot make an inner transaction READ ONLY: leave the access mode out')
   }
 
   #refuseAndRollBack(reason: string): Error {

@@ -2,16 +2,10 @@ import { parseTransactionId, type TransactionId } from '../../../atomic-commit/i
 import { isFenbuError } from '../../../base/index.ts'
 import { isSqliteRefusal } from '../../../engines/index.ts'
 import { toPromise } from '../../waiters.ts'
+import type { BranchId } from '../branch-id.ts'
 import type { MarkerInsert } from '../commit-markers.ts'
-import type {
-  BranchChanges,
-  BranchId,
-  BranchLimits,
-  Dialect,
-  HeldLocks,
-  PreparedBranch,
-  Session,
-} from '../resource-manager.ts'
+import type { BranchChanges, BranchLimits, Dialect, HeldLocks, PreparedBranch } from '../resource-manager.ts'
+import type { Session } from '../session.ts'
 import { standardTables } from '../standard-tables.ts'
 import type { TableSql } from '../tables.ts'
 import { NOW_MS } from './schema.ts'

@@ -1,12 +1,11 @@
+import { TIMER_MS_MAX } from '../../../base/index.ts'
 import type { SqliteResult } from '../../../engines/index.ts'
 import { FileBranch } from '../../core/index.ts'
 import { txError } from '../../errors.ts'
 import { toPromise } from '../../waiters.ts'
 import { sqliteProxy } from '../proxy/sqlite-client.ts'
-import type { Session } from '../resource-manager.ts'
+import type { Session } from '../session.ts'
 import type { SqliteClient, SqliteFile } from './sqlite-file.ts'
-
-const FOR_EVER_MS = 2 ** 31 - 1
 
 /** A session on an SQLite file. Before `begin`, each statement commits by itself. */
 export class SqliteWork implements SqliteClient {
@@ -53,7 +52,7 @@ export class SqliteWork implements SqliteClient {
 export function sqliteSession(file: SqliteFile): Session {
   const work = new SqliteWork(file)
   // Unlike a socket, a file does not keep the process alive, so it could exit while the session waits.
-  const alive = file.world.timers.after(FOR_EVER_MS, () => {})
+  const alive = file.world.timers.after(TIMER_MS_MAX, () => {})
   return {
     handle: work,
     ...sqliteProxy(work),

@@ -1,0 +1,60 @@
+// Operations on a resource manager that run outside of any transaction.
+import { isFenbuError, shownError } from '../../base/index.ts'
+import { txError } from '../errors.ts'
+import type { PreparedBranch, ResourceManager } from './resource-manager.ts'
+import type { Session } from './session.ts'
+
+/** Runs `action` on a connection borrowed from the pool, outside of any transaction. */
+export async function withSession<Result>(
+  database: ResourceManager,
+  action: (session: Session) => Promise<Result>,
+): Promise<Result> {
+  const session = await opened(database)
+  try {
+    const result = await action(session)
+    session.release(false)
+    return result
+  } catch (error) {
+    const isLost = !database.dialect.isRefusal(error)
+    if (!isLost) await session.query(database.dialect.rollbackSql ?? 'rollback').catch(() => {})
+    session.release(isLost)
+    throw error
+  }
+}
+
+/** Lists the prepared branches of a database. */
+export function preparedIn(database: ResourceManager, named?: string): Promise<readonly PreparedBranch[]> {
+  return withSession(database, (session) => database.dialect.recover(session, database.name, named))
+}
+
+/** Fails with `TX_PREPARE_DISABLED` if the server cannot prepare transactions. */
+export async function checkCanPrepare(database: ResourceManager): Promise<void> {
+  const why = await withSession(database, (session) => database.dialect.whyCannotPrepare(session))
+  if (why === undefined) return
+  throw txError('TX_PREPARE_DISABLED', `${database.name} cannot take part in two-phase commit: ${why}`)
+}
+
+async function opened(database: ResourceManager): Promise<Session> {
+  try {
+    return await database.open()
+  } catch (cause) {
+    throw txError('TX_UNAVAILABLE', `${database.name} cannot be reached: ${shownError(cause)}`, { cause })
+  }
+}
+
+/**
+ * Opens the marker tables. Fails with `TX_PREPARE_DISABLED` if one of several databases refuses to create its table.
+ */
+export async function openMarkers(databases: readonly ResourceManager[]): Promise<void> {
+  for (const database of databases) {
+    try {
+      await withSession(database, async (session) => database.markers?.open(session))
+    } catch (cause) {
+      if (isFenbuError(cause) || !database.dialect.isRefusal(cause)) throw cause
+      // A single database may never need to prepare. If it does, the prepare fails because the table is missing.
+      if (databases.length === 1) return
+      const text = `${database.name} has no table fenbu_receipt: connect once with a role that may create it, and grant this one select, insert and delete on it (${shownError(cause)})`
+      throw txError('TX_PREPARE_DISABLED', text, { cause })
+    }
+  }
+}
