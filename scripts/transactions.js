@@ -1,5 +1,5 @@
 // `npm run transactions -- [xa] [key] [saga] [tcc] [message]`: what each kind of transaction survives, and what it does not.
-// Real SQLite files and real processes; docs/guide/transaction.md shows the output.
+// Real SQLite files and real processes; the pages in docs/guide/transaction show the output.
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,8 +1,8 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import { setTimeout as pause } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 
 export const SCENES = {
   async xa(shop) {
@@ -17,7 +17,7 @@ export const SCENES = {
     await crash(shop, 'xa', 'between the two commits', asked)
     await shop.connect()
     const numbers = await Promise.all([shop.buy('xa', asked), shop.buy('xa', asked)])
-    await show(shop, `survived: two repetitions get order ${numbers.join(' and order ')}`)
+    await show(shop, `survived: two retries get order ${numbers.join(' and order ')}`)
     const refusal = await shop.buy('xa', { ...asked, request: 'a mouse' }).catch(({ code }) => code)
     await show(shop, `another request under that key: ${refusal}`)
     const number = await shop.buy('xa', { ...asked, key: 'request-2' })
@@ -30,7 +30,7 @@ export const SCENES = {
 
   async message(shop) {
     await crash(shop, 'message', 'after the commit')
-    await show(shop, 'the broker was away, so the event has not left')
+    await show(shop, 'the broker was down, so the event is not published')
     const broker = []
     await shop.connect(async (event, context) => void broker.push([event, context]))
     const take = shop.transactions.idempotent('take', shop.stock, (_, tx) => shop.move(tx, 'free', 'sold'))
@@ -51,7 +51,7 @@ async function undone(shop, mode, meanwhile) {
   await show(shop, `not prevented: ${meanwhile}`)
   await shop.connect()
   await until(async () => (await shop.books()).free === 2)
-  await show(shop, 'survived: the next process cancels the step')
+  await show(shop, 'survived: the next process compensates the step')
 }
 
 async function crash({ folder }, mode, when, options) {
@@ -59,7 +59,7 @@ async function crash({ folder }, mode, when, options) {
     JSON.stringify({ folder, mode, options, when }),
   ])
   const [code, signal] = await once(victim, 'exit')
-  if (signal !== 'SIGKILL') throw new Error(`the buyer has ended by itself, with ${code}`)
+  if (signal !== 'SIGKILL') throw new Error(`the buyer exited by itself, with code ${code}`)
   console.log(`a process buys one of two pieces, and is killed with -9 ${when}`)
 }
 
@@ -69,9 +69,9 @@ async function show(shop, text) {
 }
 
 async function until(isSo) {
-  const endMs = performance.now() + PATIENCE_MS
+  const endMs = performance.now() + TIMEOUT_MS
   while (!(await isSo())) {
-    if (performance.now() > endMs) throw new Error(`still not so after ${PATIENCE_MS} ms: ${isSo}`)
-    await pause(20)
+    if (performance.now() > endMs) throw new Error(`condition not met after ${TIMEOUT_MS} ms: ${isSo}`)
+    await sleep(20)
   }
 }

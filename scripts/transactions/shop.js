@@ -2,7 +2,7 @@ import { connect, openSqlite } from '../../dist/transaction/index.js'
 
 /** Orders in one file, and two pieces of one item in another. */
 export class Shop {
-  /** Told how far a purchase is. */
+  /** Called at each stage of a purchase. */
   reached = () => {}
 
   static async open(folder) {
@@ -60,7 +60,7 @@ export class Shop {
     return (await (await tx.use(this.stock)).query(text)).rowCount > 0
   }
 
-  /** What plain reads see. */
+  /** The counts that plain reads see. */
   async books() {
     const orders = await this.orders.query('select count(*) as orders from orders')
     const shelf = await this.stock.query('select sold, reserved, free from shelf')

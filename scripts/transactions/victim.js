@@ -10,7 +10,7 @@ await shop.connect(async () => {
 shop.reached = (moment) => {
   if (moment === when) die()
   if (moment !== 'before the commit' || when !== 'between the two commits') return
-  // The stock does not hear the decision, and the orders do.
+  // The orders database receives the commit, and the stock database does not.
   shop.stock.participant.end = () => {}
   setInterval(async () => (await shop.books()).orders > 0 && die(), 5)
 }

@@ -10,7 +10,7 @@ const TCC = { tests, title: 'steps that reserve' }
 /** Each is caught by seeds that know nothing of it. */
 export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   {
-    id: 'simulated file promises before its sync',
+    id: 'simulated file votes before its sync',
     file: `${CORE}/file-branch.ts`,
     find: 'this.#host.sync(waiter)',
     replace: 'waiter.resolve()',
@@ -26,7 +26,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
     ...EVENTS,
   },
   {
-    id: 'simulated file is written under a promise',
+    id: 'simulated file is written while a branch is prepared',
     file: `${CORE}/file-branch.ts`,
     find: 'writer.lock() ?? writer.busyIfPrepared()',
     replace: 'writer.lock()',
@@ -34,7 +34,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
     ...FILES,
   },
   {
-    id: 'simulated file is rolled back by who has left it',
+    id: 'simulated file is rolled back by a branch that has released it',
     file: `${CORE}/file-branch.ts`,
     find: 'if (this.#hasMutex) this.#host.writer.rollBack()',
     replace: 'this.#host.writer.rollBack()',
@@ -46,7 +46,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
     file: `${CORE}/file-participant.ts`,
     find: "if (decision === 'commit') this.host.sync(waiter)\n    else ",
     replace: '',
-    why: 'A promise that a loss of power brings back would be rolled back, and the others have committed.',
+    why: 'A prepared branch that a loss of power brings back would be rolled back, and the others have committed.',
     ...FILES,
   },
   {
@@ -54,11 +54,11 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
     file: `${CORE}/file-participant.ts`,
     find: "redo !== undefined && decision === 'commit'",
     replace: 'redo !== undefined',
-    why: 'An order would stay whose customer was told that it failed.',
+    why: 'An order would stay whose customer saw it fail.',
     ...FILES,
   },
   {
-    id: 'simulated file shares a sync that is under way',
+    id: 'simulated file shares a sync that is in flight',
     file: `${CORE}/group-sync.ts`,
     find: 'resolve: () => this.#ended(group)',
     replace: 'resolve: () => this.#ended([...group, ...this.#next.splice(0)])',
@@ -74,7 +74,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
     ...FILES,
   },
   {
-    id: 'simulated file gives two their turn',
+    id: 'simulated file gives its mutex to two writers',
     file: `${CORE}/fifo-mutex.ts`,
     find: 'if (this.#isLocked) break',
     replace: '',
@@ -90,7 +90,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
     ...EVENTS,
   },
   {
-    id: 'simulated event is forgotten that the broker has not confirmed',
+    id: 'simulated event is deleted that the broker has not confirmed',
     file: `${CORE}/relay.ts`,
     find: 'host.remove(sent, removed)',
     replace: 'host.remove(events, removed)',
@@ -118,7 +118,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
     file: `${CORE}/inbox.ts`,
     find: "'do' : 'reused'",
     replace: "'do' : 'skip'",
-    why: 'It would be dropped, and nobody told.',
+    why: 'It would be dropped without any error.',
     ...EVENTS,
   },
   {
@@ -130,11 +130,11 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
     ...TCC,
   },
   {
-    id: 'simulated barrier confirms what it has forgotten',
+    id: 'simulated barrier confirms a step without its action',
     file: `${CORE}/barrier.ts`,
     find: "'skip' : 'forgotten'",
     replace: "'skip' : 'skip'",
-    why: 'A reservation would never be taken, and nobody told.',
+    why: 'A reservation would never be taken without any error.',
     ...BARRIER,
   },
   {
@@ -154,7 +154,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
     ...BARRIER,
   },
   {
-    id: 'simulated barrier calls an action done that was called off',
+    id: 'simulated barrier calls an action done that was compensated',
     file: `${CORE}/barrier.ts`,
     find: "? 'too late' :",
     replace: "? 'skip' :",
@@ -162,7 +162,7 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
     ...BARRIER,
   },
   {
-    id: 'simulated barrier marks a message by its digest alone',
+    id: 'simulated barrier records a message by its digest alone',
     file: `${CORE}/inbox.ts`,
     find: '[HANDLED, digest]',
     replace: '[digest]',

@@ -5,7 +5,7 @@ import { currentCall } from '../../src/rpc/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { currentStep, stepHandler, type Transaction } from '../../src/transaction/index.ts'
 import { add, move, openFileBank } from './file-bank.ts'
-import { gate } from './impatient.ts'
+import { gate } from './manual-timeout.ts'
 
 async function openApp() {
   const bank = await openFileBank()
@@ -25,12 +25,12 @@ describe('the transactions of an application', () => {
     const { app, url, left, right, balances } = await openApp()
     const other = await connect(url)
     onTestFinished(() => other.close())
-    const heard: unknown[] = []
+    const received: unknown[] = []
     await other
       .topic('moved')
       .subscribe(
         'audit',
-        (event, { messageId, headers }) => void heard.push([event, messageId, headers['fenbu-gid']]),
+        (event, { messageId, headers }) => void received.push([event, messageId, headers['fenbu-gid']]),
       )
     const work = async (tx: Transaction): Promise<string> => {
       await add(tx, left, -10)
@@ -44,7 +44,7 @@ describe('the transactions of an application', () => {
       app.close(),
     ])
     expect([again, await balances()]).toEqual([gid, [90, 110]])
-    await expect.poll(() => heard).toEqual([[10, `${gid}/1`, gid]])
+    await expect.poll(() => received).toEqual([[10, `${gid}/1`, gid]])
     await expect(app.transaction(work)).rejects.toMatchObject({ code: 'TX_UNAVAILABLE' })
     expect(() => other.transaction).toThrow(expect.objectContaining({ code: 'APP_NOT_CONNECTED' }))
   })
@@ -94,7 +94,7 @@ describe('the transactions of an application', () => {
     await expect(app.transaction((tx) => tx.call(step, order))).rejects.toMatchObject(refused)
   })
 
-  it('carry a step through a call, a message and another call, and so its undoing', async () => {
+  it('propagate a step and its compensation through a call, a message and another call', async () => {
     const { app, right, balances } = await openApp()
     interface Account {
       add(amount: number): Promise<void>

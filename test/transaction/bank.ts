@@ -18,16 +18,16 @@ export interface Bank<Right = pg.Pool> {
   readonly urls: { readonly left: string; readonly right: string }
   readonly left: pg.Pool
   readonly right: Right
-  /** What plain reads see now. */
+  /** The balances that plain reads see now. */
   balances(): Promise<readonly [left: number, right: number]>
-  /** Whether a transaction that nobody works on holds the account. */
+  /** Whether an orphaned transaction locks the account. */
   isLocked(side: 'left' | 'right'): Promise<boolean>
   /** Prepared transactions of both. */
   prepared(): Promise<number>
 }
 
 export async function startBankServer(): Promise<BankServer> {
-  // What nobody waits for is not written: a server that is killed loses it.
+  // Unforced writes stay in memory, so a server that is killed loses them.
   const settings = ['max_prepared_transactions=3000', 'fsync=off', 'wal_writer_delay=10s']
   const { url, restart, stop } = await startRealPostgres(settings)
   let databases = 0
@@ -85,17 +85,17 @@ export function interrupt(
   async function interrupted(ask: () => Promise<unknown>): Promise<unknown> {
     if (when === 'before') await action()
     const answer = ask()
-    // What is heard of it comes after the interruption.
-    const heard = answer.then(
+    // Its reply arrives after the interruption.
+    const received = answer.then(
       (result) => () => result,
       (error) => () => {
         throw error
       },
     )
-    if (when === 'after' || when === 'lost') await heard
+    if (when === 'after' || when === 'lost') await received
     if (when !== 'before') await action()
     if (when === 'lost') throw Object.assign(new Error('the connection was reset'), { code: 'ECONNRESET' })
-    return (await heard)()
+    return (await received)()
   }
   const spy = vi.spyOn(pg.Client.prototype, 'query').mockImplementation(function (
     this: pg.Client,

@@ -11,8 +11,8 @@ import {
   mysqlWithNestedTables,
   pgWithOwnParsers,
 } from './configured-pools.ts'
-import { insert, openItems } from './lent-contract.ts'
 import { openPgPool } from './pools.ts'
+import { insert, openItems } from './proxy-contract.ts'
 
 describe.each([
   ['pg with its own type parsers', () => pgWithOwnParsers()],

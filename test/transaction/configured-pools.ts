@@ -4,7 +4,7 @@ import { connect, listInDoubt } from '../../src/transaction/index.ts'
 import { clientOfOthers } from '../interop/clients-of-others.ts'
 import { sharedMariaDb } from '../interop/shared-engines.ts'
 import { openFileBank } from './file-bank.ts'
-import { itTellsLostPromisesFromKeptOnes } from './forgetting.ts'
+import { itDetectsHeuristicRollbacks } from './heuristic-contract.ts'
 import { openMysqlPool, openPgPool } from './pools.ts'
 import { read } from './services-contract.ts'
 
@@ -100,7 +100,7 @@ async function targetsOf({ handle, url }: Configured) {
 
 /** Two-phase commit, recovery and the listing of `fenbu tx`, on a database of `open`. */
 export function itRecoversOn(open: () => Promise<Configured>): void {
-  itTellsLostPromisesFromKeptOnes(async () => targetsOf(await open()))
+  itDetectsHeuristicRollbacks(async () => targetsOf(await open()))
 }
 
 /** A key, an event and a handled message in one transaction each; `send` runs a statement on the lent connection. */

@@ -20,7 +20,7 @@ beforeAll(async () => {
 afterAll(() => Promise.all([server?.stop(), mariadb?.stop()]))
 
 interface CrashPoint {
-  /** What has happened by then. */
+  /** The events up to that point. */
   readonly after: string
   /** The statement at which the process is killed with -9: before it is sent, at once after that, or after its answer. */
   readonly dies: string
@@ -28,15 +28,15 @@ interface CrashPoint {
   /** A statement that is never sent. */
   readonly holds?: string
   readonly lastAgent?: 'left'
-  /** Whose account is held until somebody recovers. */
+  /** The databases whose account stays locked until recovery. */
   readonly locked: readonly ('left' | 'right')[]
-  /** What plain reads see until then. */
+  /** The balances that plain reads see until then. */
   readonly seen?: readonly [left: number, right: number]
   readonly ends: 'aborted' | 'committed' | 'either'
 }
 
 const DECIDE = 'insert into fenbu_decision'
-/** What each database is told, in the words of its make. */
+/** The statements that each database receives, in its dialect. */
 const [PREPARE, COMMIT] = [
   { left: 'prepare transaction.*left', right: 'prepare transaction.*right|^xa prepare' },
   { left: '^commit prepared.*left', right: '^commit prepared.*right|^xa commit' },
@@ -47,14 +47,14 @@ const POINTS: readonly CrashPoint[] = [
   { after: 'the first write', dies: '^update account', when: 'after', locked: [], ends: 'aborted' },
   { after: 'all writes', dies: PREPARE.left, when: 'before', locked: [], ends: 'aborted' },
   {
-    after: 'one database has promised',
+    after: 'one database has prepared',
     dies: PREPARE.left,
     when: 'after',
     holds: PREPARE.right,
     locked: ['left'],
     ends: 'aborted',
   },
-  { after: 'both have promised', dies: DECIDE, when: 'before', locked: BOTH, ends: 'aborted' },
+  { after: 'both have prepared', dies: DECIDE, when: 'before', locked: BOTH, ends: 'aborted' },
   { after: 'the decision was sent', dies: DECIDE, when: 'sent', locked: BOTH, ends: 'either' },
   { after: 'the decision', dies: DECIDE, when: 'after', locked: BOTH, ends: 'committed' },
   {
@@ -67,7 +67,7 @@ const POINTS: readonly CrashPoint[] = [
     ends: 'committed',
   },
   {
-    after: 'both have committed, and nobody has noted it',
+    after: 'both have committed, and the log does not show it yet',
     dies: COMMIT.right,
     when: 'after',
     locked: [],
@@ -79,8 +79,8 @@ const POINTS: readonly CrashPoint[] = [
 const LAST = { lastAgent: 'left', dies: '^insert into public.fenbu_decision', locked: ['right'] } as const
 
 const LAST_AGENT_POINTS: readonly CrashPoint[] = [
-  { ...LAST, after: 'all but the last agent have promised', when: 'before', ends: 'aborted' },
-  { ...LAST, after: 'the last agent was told to commit', when: 'sent', seen: [90, 100], ends: 'committed' },
+  { ...LAST, after: 'all but the last agent have prepared', when: 'before', ends: 'aborted' },
+  { ...LAST, after: 'the last agent was sent the commit', when: 'sent', seen: [90, 100], ends: 'committed' },
   { ...LAST, after: 'the last agent has committed', when: 'after', seen: [90, 100], ends: 'committed' },
   {
     ...LAST,
@@ -130,7 +130,7 @@ describe.each(BANKS)('a coordinator of %s that is killed with -9', (_, open) => 
     expect((await bank.left.query('select * from fenbu_decision')).rows).toEqual([])
   })
 
-  it('is finished by the next one if who recovers is killed too', async () => {
+  it('is recovered by a third process if the recovering one is killed too', async () => {
     const bank = await open()
     await crash(bank, { dies: DECIDE, when: 'after' })
     await outliveLeases(bank)
@@ -177,9 +177,9 @@ describe.each(BANKS)('a coordinator of %s that is frozen', (_, open) => {
 
 describe.each(BANKS)('a coordinator of %s that is frozen, and whose last agent', (_, open) => {
   it.each([
-    ['is not told to commit yet', 'before', [100, 100], ['TX_ABORTED']],
-    ['was just told to commit', 'sent', [90, 110], ['committed', 'TX_OUTCOME_UNKNOWN']],
-  ] as const)('%s, keeps nobody from taking over', async (_, when, balances, answers) => {
+    ['has not been sent the commit', 'before', [100, 100], ['TX_ABORTED']],
+    ['was just sent the commit', 'sent', [90, 110], ['committed', 'TX_OUTCOME_UNKNOWN']],
+  ] as const)('%s, does not block a takeover', async (_, when, balances, answers) => {
     const bank = await open()
     const slow = start(bank, { ...LAST, when, signal: 'SIGSTOP' })
     onTestFinished(() => void slow.kill('SIGKILL'))
@@ -196,7 +196,7 @@ describe.each(BANKS)('a coordinator of %s that is frozen, and whose last agent',
 })
 
 describe.each(BANKS)('a coordinator of %s that lives', (_, open) => {
-  it('is left alone between the promises and the decision, by others who look and by a clock that jumps', async () => {
+  it('is not recovered between prepare and decision, despite recovery scans and a clock jump', async () => {
     const { urls, left, right, balances, prepared } = await open()
     const transactions = await connect({ log: urls.left, databases: { left, right } })
     onTestFinished(() => transactions.close())
@@ -204,7 +204,7 @@ describe.each(BANKS)('a coordinator of %s that lives', (_, open) => {
       expect(await prepared()).toBe(2)
       vi.setSystemTime(Date.now() + 86_400_000)
       onTestFinished(() => void vi.useRealTimers())
-      // Whoever connects has looked for what others have left.
+      // Connecting runs a recovery scan.
       for (let i = 0; i < 3; i++)
         await (await connect({ log: urls.left, databases: { left, right } })).close()
     })
@@ -229,7 +229,7 @@ describe.each(BANKS)('a process that works in the second of %s and is killed wit
   })
 })
 
-describe.each(BANKS)('a part across services in the second of %s', (_, open) => {
+describe.each(BANKS)('a remote branch in the second of %s', (_, open) => {
   itTakesPartForCallers(async () => (await open()).right)
   itTakesSeveralCalls(async () => (await open()).right)
   describe('survives kill -9 of', () => {
@@ -306,7 +306,7 @@ async function crash(bank: AnyBank, plan: Plan): Promise<void> {
   expect(signal).toBe('SIGKILL')
 }
 
-/** Nobody waits for the time after which the silence of a process counts. */
+/** Expires the coordinator leases, so that the test need not wait. */
 async function outliveLeases({ left }: AnyBank): Promise<void> {
   await left.query(
     `update fenbu_coordinator set lease_ends = now() - interval '1 s' where lease_ends is not null`,

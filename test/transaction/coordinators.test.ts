@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { forgetDatabase, openSqlite, type Transactions } from '../../src/transaction/index.ts'
 import type { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
 import { type FileBank, move, openFileBank } from './file-bank.ts'
-import { gate } from './impatient.ts'
+import { gate } from './manual-timeout.ts'
 
 const HOUR_MS = 3_600_000
 const WAIT = { timeout: 30_000 }
@@ -21,7 +21,7 @@ describe('two coordinators never have one identity: a copy of the log', () => {
   }
   const coordinatorOf = (transactions: Transactions) => transactions.run(async ({ gid }) => gid.split('/')[0])
 
-  it('is refused until somebody says that the original is gone; another path to the original is not', async () => {
+  it('is refused until an operator declares the original gone; another path to the original is not', async () => {
     const bank = await openFileBank()
     const original = await bank.start({ leaseMs: 600_000 })
     const name = await coordinatorOf(original)

@@ -13,7 +13,7 @@ it.each<[string, Model]>([
   ['a barrier lets each call through once, and none after its cancel', barrierModel],
   ['files commit all or none, and keep what was committed', sqliteModel],
   ['events of commits are handled once, and no others', outboxModel],
-])('%s, whatever befalls processes, disks and network', (_, model) => {
+])('%s, under faults of processes, disks and network', (_, model) => {
   const tally = new Tally(model)
   for (let seed = firstSeed; seed < firstSeed + SEEDS; seed++) {
     const result = new Simulation(model, randomPlan(model, 'swarm', seed)).run()

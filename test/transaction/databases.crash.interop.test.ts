@@ -71,7 +71,7 @@ const KILLS: readonly Kill[] = [
     ends: 'either',
   },
   {
-    title: 'when it has given its promise, and nobody has heard of that',
+    title: 'when it has prepared, and its reply is lost',
     statement: /prepare transaction.*right/,
     when: 'lost',
     ends: 'aborted',
@@ -83,14 +83,14 @@ const KILLS: readonly Kill[] = [
     ends: 'committed',
   },
   {
-    title: 'before it hears of the decision',
+    title: 'before it receives the decision',
     statement: /commit prepared.*right/,
     when: 'before',
     ends: 'committed',
   },
   { title: 'while it commits', statement: /commit prepared.*right/, when: 'sent', ends: 'committed' },
   {
-    title: 'when it has committed, and nobody has heard of that',
+    title: 'when it has committed, and its reply is lost',
     statement: /commit prepared.*right/,
     when: 'lost',
     ends: 'committed',
@@ -133,7 +133,7 @@ describe('a database that is killed with -9', () => {
   })
 })
 
-it('a promise that somebody has rolled back by hand is not called a success', async () => {
+it('a prepared branch that an operator has rolled back is not reported as a success', async () => {
   const { right, move } = await openAccounts()
   interrupt(/commit prepared.*right/, 'before', async () => {
     const { rows } = await right.right.query(
@@ -144,7 +144,7 @@ it('a promise that somebody has rolled back by hand is not called a success', as
   await expect(move()).rejects.toMatchObject({ code: 'TX_PART_FORGOTTEN' })
 })
 
-describe('a log of decisions that is killed with -9', () => {
+describe('a decision log that is killed with -9', () => {
   it.each(['before', 'sent', 'lost'] as const)(
     '%s a decision: the transaction ends everywhere as it says',
     async (when) => {
@@ -157,8 +157,8 @@ describe('a log of decisions that is killed with -9', () => {
   )
 })
 
-describe('a log of decisions that takes nothing', () => {
-  it('keeps nobody waiting: the outcome is unknown, others do not begin to commit, and it ends in time', async () => {
+describe('a decision log that accepts no writes', () => {
+  it('blocks no caller: the outcome is unknown, others do not begin to commit, and it ends in time', async () => {
     const accounts = await openAccounts('left', 300)
     const log = accounts.left.right
     await log.query(`create function is_full() returns trigger language plpgsql as
@@ -169,7 +169,7 @@ describe('a log of decisions that takes nothing', () => {
       message: expect.stringContaining('no space left'),
     })
     expect(accounts.transactions.problems).toEqual([expect.stringContaining('no space left')])
-    // Nobody else locks rows for a decision that could not be written.
+    // No other transaction prepares for a decision that could not be written.
     const other = accounts.transactions.run(async (tx) => {
       for (const pool of [accounts.left.left, accounts.right.right])
         await (await tx.use(pool)).query('create table other ()')

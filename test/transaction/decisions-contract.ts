@@ -33,11 +33,11 @@ export function commitOf({ name }: CoordinatorLease, number: number): Coordinato
   return { type: 'commit', transaction, participants: ['left', 'right'] as NodeId[] }
 }
 
-/** What every log of decisions does. `later` lets so much time pass for it. */
+/** The contract of every decision log. `later` advances its clock. */
 export function itIsALogOfDecisions(
   open: () => Promise<{ readonly log: Log; later(ms: number): Promise<unknown> }>,
 ): void {
-  it('gives the next holder all that was decided, and takes nothing more from the last one', async () => {
+  it('gives the next lease owner all decisions, and fences the previous one', async () => {
     const { log, later } = await open()
     const [first, next] = [await (await join(log)).acquire(), await join(log)]
     const [early, late] = [commitOf(first, 1), commitOf(first, 2)]
@@ -61,30 +61,30 @@ export function itIsALogOfDecisions(
 
   it('keeps the databases of each decision apart, however often they are written together', async () => {
     const { log } = await open()
-    const office = await (await join(log)).acquire()
+    const lease = await (await join(log)).acquire()
     const decisions = [['left', 'right'], ['right'], ['right', 'left']].map((participants, at) => ({
-      ...commitOf(office, at + 1),
+      ...commitOf(lease, at + 1),
       participants: participants as NodeId[],
     }))
     const view = await viewOf(log)
     for (const attempt of ['first', 'second']) {
-      expect(await office.write(decisions), attempt).toBe(true)
-      expect(new Set(await view.decided(office.name)), attempt).toEqual(new Set(decisions))
+      expect(await lease.write(decisions), attempt).toBe(true)
+      expect(new Set(await view.decided(lease.name)), attempt).toEqual(new Set(decisions))
     }
   })
 
-  it('leaves an office to who renews it, and then gives it to one of those who ask', async () => {
+  it('keeps a lease that is renewed, and gives an expired one to a single contender', async () => {
     const { log, later } = await open()
     const [a, b, c] = [await join(log), await join(log), await join(log)]
-    const office = await a.acquire()
+    const lease = await a.acquire()
     await later(LEASE_MS + 1)
-    expect(await office.renew()).toBe(true)
-    expect(await b.acquireExpired([office.name], [])).toEqual([])
+    expect(await lease.renew()).toBe(true)
+    expect(await b.acquireExpired([lease.name], [])).toEqual([])
     await later(LEASE_MS + 1)
-    expect(await a.acquireExpired([], [office.name])).toEqual([])
+    expect(await a.acquireExpired([], [lease.name])).toEqual([])
     expect((await Promise.all([b, c].map((each) => each.acquireExpired([], [])))).flat()).toHaveLength(1)
-    expect((await a.acquire()).name).not.toBe(office.name)
-    expect(await a.known(['stranger', office.name])).toEqual([office.name])
+    expect((await a.acquire()).name).not.toBe(lease.name)
+    expect(await a.known(['outsider', lease.name])).toEqual([lease.name])
   })
 
   it('waits no longer than a lease after its clock was set back', async () => {
@@ -97,24 +97,24 @@ export function itIsALogOfDecisions(
     expect(await decisions.acquireExpired([], [])).toHaveLength(1)
   })
 
-  it('does not grow: it forgets what has ended, and uses offices again', async () => {
+  it('does not grow: it deletes completed decisions, and reuses coordinator ids', async () => {
     const decisions = await join((await open()).log)
-    const office = await decisions.acquire()
-    const commits = Array.from({ length: 150 }, (_, at) => commitOf(office, at + 1))
-    await office.write(commits)
+    const lease = await decisions.acquire()
+    const commits = Array.from({ length: 150 }, (_, at) => commitOf(lease, at + 1))
+    await lease.write(commits)
     for (const ended of [commits.slice(1), commits.slice(0, 1)])
-      await office.write(ended.map(({ transaction }) => ({ type: 'end', transaction })))
-    await office.release(true)
+      await lease.write(ended.map(({ transaction }) => ({ type: 'end', transaction })))
+    await lease.release(true)
     expect(await decisions.acquireExpired([], [])).toEqual([])
-    const [asked] = await decisions.acquireExpired([office.name], [])
+    const [asked] = await decisions.acquireExpired([lease.name], [])
     await asked!.release(true)
     expect(await decisions.acquire()).toMatchObject({
-      name: office.name,
+      name: lease.name,
       records: [{ type: 'epoch', epoch: 2 }],
     })
   })
 
-  it('gives an office only to who has its very databases, until one is said to be replaced', async () => {
+  it('gives a lease only to a process with the same databases, until one is declared replaced', async () => {
     const { log, later } = await open()
     await (await join(log)).acquire()
     const reach = ['left', 'left@1', 'right', 'right@3']

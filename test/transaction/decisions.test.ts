@@ -33,7 +33,7 @@ describe('the log in an SQLite file', () => {
     const { start } = await openFileBank()
     await expect(start({ lastAgent: 'left' })).rejects.toMatchObject({
       code: 'OPTION_INVALID',
-      message: expect.stringMatching(/lastAgent.*PostgreSQL database in which the log lies/),
+      message: expect.stringMatching(/lastAgent.*PostgreSQL database that holds the log/),
     })
   })
 })
@@ -66,19 +66,19 @@ describe('the log in the tree of fenbu', () => {
 
   it('takes over nothing with what a new session has read from a server that lags', async () => {
     const { log, later } = openTree(server.url)
-    const office = await (await join(log)).acquire()
-    await office.write([commitOf(office, 1)])
+    const lease = await (await join(log)).acquire()
+    await lease.write([commitOf(lease, 1)])
     await later(LEASE_MS + 1)
     const { client, moveOn } = lagging(log)
     const children: CoordinationClient['children'] = (path) => {
-      if (path.endsWith(office.name)) moveOn()
+      if (path.endsWith(lease.name)) moveOn()
       return client.children(path)
     }
     const next = await join(altered(client, { children }))
     await expect(next.acquireExpired([], [])).rejects.toMatchObject({ code: 'TX_UNAVAILABLE' })
   })
 
-  it('lists an office that changes hands while it is read', async () => {
+  it('lists a coordinator whose lease is taken over during the read', async () => {
     const { log } = openTree(server.url)
     const decisions = await join(log)
     await (await decisions.acquire()).release(false)
@@ -86,7 +86,7 @@ describe('the log in the tree of fenbu', () => {
     expect(await (await viewOf(altered(log, { get }))).coordinators([])).toMatchObject([{ epoch: 2 }])
   })
 
-  it('has one holder of an office also when a backup gives the same epoch again', async () => {
+  it('has one lease owner even if a restored backup repeats the epoch', async () => {
     const { log } = openTree(server.url)
     const decisions = await join(log)
     const holder = async (): Promise<string> => `${HOLDERS}/${(await log.children(HOLDERS)).children[0]}`
@@ -107,7 +107,7 @@ describe('the log in the tree of fenbu', () => {
     await expect(decisions.acquireExpired([], [])).rejects.toMatchObject({ code: 'TX_LOG_COPIED' })
   })
 
-  it('hands on steps that were claimed before the clock was set back', async () => {
+  it('reassigns steps that were leased before the clock was set back', async () => {
     const { log, later } = openTree(server.url)
     const { sagas } = await join(log)
     await sagas.add('a/1/1', [STEP])
@@ -116,7 +116,7 @@ describe('the log in the tree of fenbu', () => {
     expect(await sagas.leaseDue([STEP.name])).toHaveLength(1)
   })
 
-  it('reads neither sagas that wait nor those that end soon, however often it looks', async () => {
+  it('reads neither sagas that wait nor those that end soon, however often it polls', async () => {
     const { log, later } = openTree(server.url)
     const [get, children] = [vi.fn(log.get), vi.fn(log.children)]
     const [{ sagas: others }, { sagas }] = [await join(log), await join(altered(log, { get, children }))]
@@ -155,7 +155,7 @@ describe('the log in the tree of fenbu', () => {
     expect(await sagas.leaseDue([STEP.name])).toHaveLength(3)
   })
 
-  it('ends nothing that was promised when it is lost, and says so', async () => {
+  it('completes no prepared branch when it is lost, and reports that', async () => {
     const [bank, { log }] = [await openFileBank(), openTree(server.url)]
     const transactions = await bank.start({ log })
     const moved = transactions.run(async (tx) => {
@@ -164,7 +164,7 @@ describe('the log in the tree of fenbu', () => {
       await removeAll(log, '/fenbu')
     })
     await expect(moved).rejects.toMatchObject({ code: 'TX_ABORTED' })
-    await expect(move(transactions, bank)).rejects.toThrow('there is no log of decisions')
+    await expect(move(transactions, bank)).rejects.toThrow('there is no decision log')
     const targets = { log, databases: { left: bank.left, right: bank.right } }
     await expect(listInDoubt(targets)).rejects.toMatchObject({ code: 'TX_LOG_LOST' })
     expect((await bank.start({ log })).problems.join()).toContain('which the log does not know')
@@ -172,13 +172,13 @@ describe('the log in the tree of fenbu', () => {
   })
 
   it('takes more decisions at a time than a packet holds', async () => {
-    const office = await (await join(openTree(server.url).log)).acquire()
+    const lease = await (await join(openTree(server.url).log)).acquire()
     const participants = Array(20).fill('d'.repeat(60))
     const answers: boolean[] = []
-    const writer = new DecisionWriter(office, NODE_WORLD, (_, isAccepted) => answers.push(isAccepted))
+    const writer = new DecisionWriter(lease, NODE_WORLD, (_, isAccepted) => answers.push(isAccepted))
     onTestFinished(async () => void (await writer.close()))
     for (let id = 1; id <= 1_000; id++)
-      writer.write({ id: id as WriteId, forced: true, records: [{ ...commitOf(office, id), participants }] })
+      writer.write({ id: id as WriteId, forced: true, records: [{ ...commitOf(lease, id), participants }] })
     await vi.waitUntil(() => answers.length === 1_000 || writer.problem, { timeout: 60_000 })
     expect(answers).toEqual(Array(1_000).fill(true))
   })

@@ -55,7 +55,7 @@ async function deploy() {
 }
 
 describe('two deployments on one MariaDB server', () => {
-  it.each(['has never heard of', 'is a copy that knows'])(
+  it.each(['does not know', 'is a copy that knows'])(
     'staging neither lists nor ends a branch of production, if its log %s the coordinator',
     async (knowledge) => {
       const [production, staging] = [await deploy(), await deploy()]

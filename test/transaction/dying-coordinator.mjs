@@ -1,6 +1,6 @@
 // Moves 10 from the left account to the right one, and is killed at a statement, or frozen if `signal` says so: `dies` says
 // which and when, `holds` one that is never sent. With `by: 'steps'` each account commits by itself, and the right one only
-// gets what was confirmed; with `by: 'nobody'` it only ends what others have left. Says how it ended, if it does.
+// gets what was confirmed; with `by: 'nobody'` it only recovers other processes' transactions. Prints the outcome, if any.
 import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { connect } from '../../dist/transaction/index.js'
@@ -8,7 +8,7 @@ import { connect } from '../../dist/transaction/index.js'
 const [leftUrl, rightUrl, plan] = process.argv.slice(2)
 const { dies, when, holds, signal = 'SIGKILL', by, lastAgent } = JSON.parse(plan)
 /** However slow the machine is and however long this stands still, no time of its own runs out. */
-const PATIENT = { timeoutMs: 600_000, commitTimeoutMs: 600_000 }
+const LONG_TIMEOUTS = { timeoutMs: 600_000, commitTimeoutMs: 600_000 }
 let isDead = false
 const kill = () => {
   isDead = true
@@ -46,7 +46,7 @@ function poolOf(url) {
 }
 
 const [left, right] = [leftUrl, rightUrl].map(poolOf)
-const transactions = await connect({ log: leftUrl, databases: { left, right }, lastAgent, ...PATIENT })
+const transactions = await connect({ log: leftUrl, databases: { left, right }, lastAgent, ...LONG_TIMEOUTS })
 const adds = (pool, amount) =>
   transactions.guarded(pool, async (tx) => {
     await (await tx.use(pool)).query('update account set balance = balance + $1', [amount])
@@ -73,5 +73,5 @@ try {
 } catch (error) {
   process.send(error.code)
 }
-// Whoever recovers, rather than moves, is killed later.
+// A process that only recovers is killed later.
 await new Promise((resolve) => setTimeout(resolve, 60_000))

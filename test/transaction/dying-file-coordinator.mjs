@@ -8,7 +8,7 @@ const { dies, holds, signal = 'SIGKILL' } = JSON.parse(plan)
 const point = new RegExp(dies, 's')
 let statements = ''
 /** However slow the machine is and however long this stands still, no time of its own runs out. */
-const PATIENT = { timeoutMs: 600_000, commitTimeoutMs: 600_000 }
+const LONG_TIMEOUTS = { timeoutMs: 600_000, commitTimeoutMs: 600_000 }
 let isDead = false
 for (const method of ['exec', 'query']) {
   const send = SqliteConnection.prototype[method]
@@ -28,7 +28,11 @@ for (const method of ['exec', 'query']) {
 const [left, right] = await Promise.all(
   ['left', 'right'].map((name) => openSqlite(`sqlite:${folder}/${name}.db`)),
 )
-const transactions = await connect({ log: `sqlite:${folder}/log.db`, databases: { left, right }, ...PATIENT })
+const transactions = await connect({
+  log: `sqlite:${folder}/log.db`,
+  databases: { left, right },
+  ...LONG_TIMEOUTS,
+})
 try {
   await transactions.run(async (tx) => {
     await (await tx.use(left)).query('update account set balance = balance - 10')
@@ -38,5 +42,5 @@ try {
 } catch (error) {
   process.send(error.code)
 }
-// Whoever recovers, rather than moves, is killed later.
+// A process that only recovers is killed later.
 await new Promise((resolve) => setTimeout(resolve, 60_000))

@@ -5,7 +5,12 @@ import { createRpcClient, createRpcServer } from '../../dist/rpc/index.js'
 import { connect, openSqlite } from '../../dist/transaction/index.js'
 
 const { log, urls, points, address } = JSON.parse(process.argv[2])
-const PATIENT = { timeoutMs: 600_000, lockTimeoutMs: 600_000, commitTimeoutMs: 600_000, leaseMs: 600_000 }
+const LONG_TIMEOUTS = {
+  timeoutMs: 600_000,
+  lockTimeoutMs: 600_000,
+  commitTimeoutMs: 600_000,
+  leaseMs: 600_000,
+}
 const OPEN = {
   sqlite: openSqlite,
   mysql: async (url) => (await import('mysql2/promise')).createPool(url),
@@ -13,7 +18,7 @@ const OPEN = {
 }
 const databases = {}
 for (const [name, url] of Object.entries(urls)) databases[name] = await OPEN[url.split(':')[0]](url)
-const transactions = await connect({ log, databases, ...PATIENT })
+const transactions = await connect({ log, databases, ...LONG_TIMEOUTS })
 const note = async (tx, database, text) =>
   (await tx.use(database)).query(`insert into effect values ('${text}')`)
 

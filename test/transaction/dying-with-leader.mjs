@@ -11,7 +11,7 @@ const [left, right] = await Promise.all(
   ['left', 'right'].map((name) => openSqlite(`sqlite:${folder}/${name}.db`)),
 )
 const log = connectTree(url, { callTimeoutMs: 60_000 })
-// The log would take a handle of its own, whose `multi` kills nobody.
+// The log would create its own handle, whose `multi` kills no process.
 log.within = () => log
 const transactions = await connect({ log, databases: { left, right }, leaseMs: 400 })
 const multi = log.multi.bind(log)

@@ -3,7 +3,12 @@
 import { connect, openSqlite } from '../../dist/transaction/index.js'
 
 const [log, url, during] = process.argv.slice(2)
-const PATIENT = { timeoutMs: 600_000, lockTimeoutMs: 600_000, commitTimeoutMs: 600_000, leaseMs: 600_000 }
+const LONG_TIMEOUTS = {
+  timeoutMs: 600_000,
+  lockTimeoutMs: 600_000,
+  commitTimeoutMs: 600_000,
+  leaseMs: 600_000,
+}
 const OPEN = {
   sqlite: () => openSqlite(url),
   mysql: async () => (await import('mysql2/promise')).createPool(url),
@@ -29,7 +34,7 @@ const transactions = await connect({
   databases: { database },
   keys: { database },
   topics: [topic],
-  ...PATIENT,
+  ...LONG_TIMEOUTS,
 })
 
 async function messages() {

@@ -20,9 +20,9 @@ export interface FileBank {
   readonly right: SqliteDatabase
   /** One more process that uses them. */
   start(options?: Partial<TransactionsOptions>): Promise<Transactions>
-  /** What plain reads see now. */
+  /** The balances that plain reads see now. */
   balances(): Promise<readonly [left: number, right: number]>
-  /** Promises of both. */
+  /** The prepared branches of both files. */
   prepared(): Promise<number>
 }
 

@@ -15,7 +15,7 @@ describe('a step in the SQLite file of another service', () => {
   })
 })
 
-it('a step may try a guarded function again, and is told that it cannot call a second one', async () => {
+it('a step may retry a guarded function, but may not call a second one', async () => {
   const { start, left, balances } = await openFileBank()
   const transactions = await start()
   const change = transactions.guarded(left, (tx, amount: number) => add(tx, left, amount))
@@ -30,7 +30,7 @@ it('a step may try a guarded function again, and is told that it cannot call a s
 })
 
 it.each(['action', 'cancel'] as const)(
-  '%s of a step that a commit within it has torn apart waits for a person',
+  '%s of a step that was partially committed waits for an operator',
   async (torn) => {
     const { start, left, balances } = await openFileBank()
     const transactions = await start()

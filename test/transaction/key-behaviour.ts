@@ -1,6 +1,6 @@
 import { expect, it, vi } from 'vitest'
 import type { Transaction, Transactions, TransactionsOptions } from '../../src/transaction/index.ts'
-import { gate } from './impatient.ts'
+import { gate } from './manual-timeout.ts'
 
 /** Two accounts of 100 in two databases, one of which has the keys. */
 export interface KeyedBank {
@@ -13,7 +13,7 @@ export interface KeyedBank {
   query(text: string): Promise<unknown>
 }
 
-/** What idempotency keys do, whatever make of database has them. */
+/** The contract of idempotency keys, for every dialect. */
 export function itKeepsKeys(open: () => Promise<KeyedBank>): void {
   it('takes effect once and gives all the first result, however many processes get it at a time', async () => {
     const { start, move, balances } = await open()
@@ -28,7 +28,7 @@ export function itKeepsKeys(open: () => Promise<KeyedBank>): void {
     expect(await balances()).toEqual([90, 110])
   })
 
-  it('is free again after a rollback, refused for another request, and forgotten after a day', async () => {
+  it('is free again after a rollback, refused for another request, and expires after a day', async () => {
     const { start, move, balances, query } = await open()
     const work = (tx: Transaction): Promise<string> => move(tx).then(() => tx.gid)
     const transactions = await start()
@@ -40,7 +40,7 @@ export function itKeepsKeys(open: () => Promise<KeyedBank>): void {
     await expect(transactions.run({ key: 'a', request: 20 }, work)).rejects.toMatchObject({
       code: 'TX_KEY_REUSED',
       outcome: 'not-executed',
-      message: expect.stringMatching(`^${gid} .* the key a in (left|right): give this one a key of its own`),
+      message: expect.stringMatching(`^${gid} .* the key a in (left|right): give this request a unique key`),
     })
     for (const key of ['A', 'a ', '😀'.repeat(200)])
       expect(await transactions.run({ key }, async () => key)).toBe(key)
@@ -68,7 +68,7 @@ export function itKeepsKeys(open: () => Promise<KeyedBank>): void {
     const second = patient.run({ key: 'a' }, async () => 'second')
     await expect(hasty.run({ key: 'a' }, async () => 'third').finally(end.open)).rejects.toMatchObject({
       code: 'TX_OUTCOME_UNKNOWN',
-      message: expect.stringContaining('run it again with the same key'),
+      message: expect.stringContaining('retry with the same key'),
     })
     expect(await Promise.all([first, second])).toEqual(['first', 'first'])
   })

@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { openSqlite, type RunOptions, type Transaction } from '../../src/transaction/index.ts'
 import { add, commitBeneath, openFileBank } from './file-bank.ts'
-import { gate } from './impatient.ts'
 import { itKeepsKeys, type KeyedBank } from './key-behaviour.ts'
+import { gate } from './manual-timeout.ts'
 
 async function openBank(): Promise<KeyedBank & { readonly log: string }> {
   const { log, left, right, start, balances } = await openFileBank()
@@ -18,7 +18,7 @@ async function openBank(): Promise<KeyedBank & { readonly log: string }> {
 describe('a key in an SQLite file', () => {
   itKeepsKeys(openBank)
 
-  it('tells how a transaction ended whose outcome was unknown', async () => {
+  it('reveals the result of a transaction whose outcome was unknown', async () => {
     const bank = await openBank()
     const log = await openSqlite(bank.log)
     onTestFinished(() => log.close())
@@ -39,7 +39,7 @@ describe('a key in an SQLite file', () => {
     await expect.poll(bank.balances).toEqual([90, 110])
   })
 
-  it('does not call done what a commit within the function has torn apart', async () => {
+  it('does not report a partially committed function as done', async () => {
     const { start, left } = await openFileBank()
     const transactions = await start({ keys: { database: left } })
     const buy = () => transactions.run({ key: 'a' }, () => commitBeneath(left))

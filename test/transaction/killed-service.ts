@@ -12,11 +12,16 @@ import { callFrom, MemoryRegistry, serve } from '../rpc/fixture.ts'
 import { openFileBank } from './file-bank.ts'
 import { execute, REGRET, read } from './services-contract.ts'
 
-/** A database for each point: a file has one promise at a time, a server may give the same database under further handles. */
+/** One database per crash point: a file has one prepared branch at a time, while a server's handles may share a database. */
 type Open = (count: number) => Promise<readonly (readonly [url: string, database: DatabaseHandle])[]>
 
 /** However slow the machine is, no transaction leaves its point because time is over. */
-const PATIENT = { timeoutMs: 600_000, lockTimeoutMs: 600_000, commitTimeoutMs: 600_000, leaseMs: 600_000 }
+const LONG_TIMEOUTS = {
+  timeoutMs: 600_000,
+  lockTimeoutMs: 600_000,
+  commitTimeoutMs: 600_000,
+  leaseMs: 600_000,
+}
 const COMMITTED = ['after-committed', 'before-committed']
 const POINTS = [
   'at-work',
@@ -29,7 +34,7 @@ const POINTS = [
 
 /** One transaction stands at each point in `dying-service.mjs` when the process is killed. */
 export function itSurvivesKilledServices(open: Open): void {
-  it('the callee, at each point: another instance ends each part as the caller has decided', async () => {
+  it('the callee, at each point: another instance completes each branch as the caller has decided', async () => {
     const { callee, halted, startCaller, left, registry, listed, targets, expectExact } = await setUp(open)
     const { transactions, services } = await startCaller()
     const runs = Promise.allSettled(
@@ -84,7 +89,7 @@ async function setUp(open: Open) {
     halted: once(callee, 'message'),
     async startCaller() {
       const client = callFrom(registry)
-      const transactions = await bank.start({ databases: { left }, ...PATIENT })
+      const transactions = await bank.start({ databases: { left }, ...LONG_TIMEOUTS })
       const services = POINTS.map((point) =>
         transactions.service(point, client.service<Participant & { work(): Promise<void> }>(point)),
       )

@@ -8,7 +8,7 @@ import { openFileBank } from './file-bank.ts'
 
 type Open = () => Promise<readonly [url: string, database: DatabaseHandle]>
 
-/** What becomes of steps, events and messages in every make of database when `dying-worker.mjs` is killed. */
+/** The contract for steps, events and messages in every dialect when `dying-worker.mjs` is killed. */
 export function itFinishesForAKilledWorker(open: Open): void {
   const all = (end: string): string[] =>
     ['after', 'before', 'within'].flatMap((point) => [`${point}: action`, `${point}: ${end}`])
@@ -40,7 +40,7 @@ export function itFinishesForAKilledWorker(open: Open): void {
   })
 }
 
-/** The next process, once all that the dead one had claimed is free. */
+/** The next process, after the work leases of the dead one have expired. */
 async function afterKill(open: Open, during: string) {
   const [[url, database], { log }] = [await open(), await openFileBank()]
   const ask = (text: string) =>

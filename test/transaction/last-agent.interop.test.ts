@@ -9,7 +9,7 @@ import {
 } from '../../src/transaction/index.ts'
 import { type Bank, type BankServer, endBeneath, interrupt, poolOf, startBankServer } from './bank.ts'
 import { openFileBank } from './file-bank.ts'
-import { gate } from './impatient.ts'
+import { gate } from './manual-timeout.ts'
 
 let server: BankServer
 /** Also under a mutant, where tests have little time. */
@@ -35,7 +35,7 @@ interface AgentBank extends Bank {
   move(text?: string): Promise<void>
   /** The balances, once nothing is prepared. */
   settled(): Promise<readonly number[]>
-  /** Another process takes the office, and finishes what it finds. */
+  /** Another process acquires the lease, and recovers its transactions. */
   takeOver(): Promise<void>
 }
 
@@ -93,7 +93,7 @@ describe('the last agent', () => {
     expect((await left.query('table fenbu_decision')).rows).toEqual([])
   })
 
-  it('is not said to have forgotten its part, nor is a database that was only read', async () => {
+  it('is not reported as a heuristic rollback, nor is a read-only database', async () => {
     const { transactions, move, takeOver, urls, left, right } = await open()
     await move()
     await transactions.run(async (tx) => {
@@ -162,7 +162,7 @@ describe('the last agent', () => {
   ] as const)(
     'is asked how it ended when its server was killed with -9 (%s): %s',
     async (when, end, balances) => {
-      // The other part loses its connection, too, and is ended when it is next looked for.
+      // The other branch loses its connection too, and is completed by the next recovery scan.
       const { move, settled } = await open({ leaseMs: 1_000 })
       const killed = interrupt(DECIDE, when, server.restart)
       expect(
@@ -175,7 +175,7 @@ describe('the last agent', () => {
     },
   )
 
-  it('is waited for while a commit without an answer is still under way', async () => {
+  it('is waited for while an unanswered commit is still in flight', async () => {
     const { move, left, transactions, settled, prepared } = await open({ commitTimeoutMs: 2_000 })
     const obstacle = await left.connect()
     onTestFinished(() => obstacle.release(true))
@@ -192,7 +192,7 @@ describe('the last agent', () => {
     expect(transactions.problems).toEqual([])
   })
 
-  it('is not said to have rolled back what another process has finished and forgotten', async () => {
+  it('is not reported as rolled back after another process has completed and deleted the decision', async () => {
     const { move, settled, takeOver } = await open()
     interrupt(DECIDE, 'lost', takeOver)
     await expect(move()).rejects.toMatchObject({ code: 'TX_OUTCOME_UNKNOWN' })
@@ -219,7 +219,7 @@ describe('the last agent', () => {
     const options = { log: urls.left, databases: { left, right }, lastAgent: 'left' }
     await expect(connect({ ...options, lastAgent: 'middle' })).rejects.toThrow('one of left, right')
     for (const log of [urls.right, (await openFileBank()).log])
-      await expect(connect({ ...options, log })).rejects.toThrow('in which the log lies')
+      await expect(connect({ ...options, log })).rejects.toThrow('that holds the log')
     const file = (await openFileBank()).left
     await expect(connect({ ...options, databases: { left: file } })).rejects.toThrow('PostgreSQL database')
     await left.query('create role clerk login')
@@ -231,7 +231,7 @@ describe('the last agent', () => {
     await (await connect(asClerk)).close()
   })
 
-  it('has its decisions forgotten without waiting for a renewal of the lease', async () => {
+  it('has its decisions deleted without waiting for a renewal of the lease', async () => {
     const { move, left } = await open()
     const COMMITS = 210
     for (let done = 0; done < COMMITS; done++) await move(GIVE)
@@ -255,7 +255,7 @@ describe('the last agent', () => {
 })
 
 describe('a key in the last agent', () => {
-  it('tells how nested work ended whose answer and office were lost', async () => {
+  it('reveals the result of nested work whose reply and lease were lost', async () => {
     const { transactions, move, settled, takeOver } = await open()
     const buy = () => transactions.run({ key: 'a' }, ({ gid }) => move().then(() => gid))
     interrupt(DECIDE, 'lost', takeOver)
@@ -263,7 +263,7 @@ describe('a key in the last agent', () => {
     expect([code, await buy(), await settled()]).toEqual(['TX_OUTCOME_UNKNOWN', gid, DONE])
   })
 
-  it('does not call done what a commit within the function has torn apart', async () => {
+  it('does not report a partially committed function as done', async () => {
     const { transactions, move, settled, left } = await open()
     const buy = () =>
       transactions.run({ key: 'a' }, async (tx) => {
@@ -303,7 +303,7 @@ describe('a key in the last agent', () => {
   })
 })
 
-it('a message whose handler has sent a commit is not taken for handled, until a person says so', async () => {
+it('a message whose handler has sent a commit is not treated as handled until an operator repairs it', async () => {
   const { transactions, left } = await open()
   let calls = 0
   const handle = transactions.idempotent('pay', left, async (_, tx) => {

@@ -11,9 +11,9 @@ import {
 import { isMySql, type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type Bank, type BankServer, interrupt, startBankServer } from './bank.ts'
 import { openFileBank } from './file-bank.ts'
-import { itTellsLostPromisesFromKeptOnes } from './forgetting.ts'
-import { connectImpatient, gate } from './impatient.ts'
+import { itDetectsHeuristicRollbacks } from './heuristic-contract.ts'
 import { itKeepsKeys } from './key-behaviour.ts'
+import { connectWithManualTimeout, gate } from './manual-timeout.ts'
 import { itDoesStepsForOthers } from './market.ts'
 import { itKeepsMessages, itPassesOpenTransactions } from './messages-contract.ts'
 import { interruptMysql, makeMysqlDatabase, openMixedBank } from './mixed-bank.ts'
@@ -64,7 +64,7 @@ async function addRight(tx: Transaction, pool: mysql.Pool, amount: number): Prom
 }
 
 describe('a transaction over PostgreSQL and MariaDB', () => {
-  it('commits in both, and both show it when it is over', async () => {
+  it('commits in both, and both show it afterwards', async () => {
     const { move, balances, prepared } = await openAccounts()
     await move()
     expect(await balances()).toEqual([90, 110])
@@ -83,7 +83,7 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
     expect([await isLocked('left'), await isLocked('right')]).toEqual([false, false])
   })
 
-  it('shows plain reads a part of itself for a moment, and never those that lock what they read', async () => {
+  it('is briefly half visible to plain reads, and never to locking reads', async () => {
     const { transactions, left, right, move, isLocked } = await openAccounts()
     const total = (lockLeft: string, lockRight: string): Promise<number> =>
       transactions.run(async (tx) => {
@@ -160,12 +160,12 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
     expect(rows).toEqual([{ seconds: 60 }])
   })
 
-  itTellsLostPromisesFromKeptOnes(async () => {
+  itDetectsHeuristicRollbacks(async () => {
     const { urls, left, right } = await openMixedBank(server, mariadb.url)
     return { log: urls.left, databases: { left, right } }
   })
 
-  it('is not called a success if somebody has rolled back its promise by hand', async () => {
+  it('is not reported as a success if an operator has rolled back its prepared branch', async () => {
     const { transactions, left, right } = await openAccounts()
     let rollBack: () => Promise<unknown>
     const acquired = []
@@ -228,10 +228,10 @@ describe('a transaction over PostgreSQL and MariaDB', () => {
     await Promise.all([left.query('select * from note'), right.query('select * from note')])
   })
 
-  it('leaves neither the pool nor its function waiting for a statement when its time is over', async () => {
+  it('leaves neither the pool nor its function waiting for a statement when it times out', async () => {
     const right = mysql.createPool({ uri: mariadb.url, connectionLimit: 1 })
     onTestFinished(() => right.end())
-    const { transactions, timeOut } = await connectImpatient({ right })
+    const { transactions, timeOut } = await connectWithManualTimeout({ right })
     let hanging: Promise<unknown> | undefined
     const run = transactions.run(async (tx) => {
       hanging = (await tx.use(right)).query('select sleep(600)')
@@ -328,10 +328,10 @@ describe('a MariaDB that is killed with -9', () => {
   it.each([
     ['before it is asked for its promise', 'aborted', /^xa end/, 'before'],
     ['while it gives its promise', 'either', /^xa prepare/, 'sent'],
-    ['when it has given its promise, and nobody has heard of that', 'aborted', /^xa prepare/, 'lost'],
-    ['before it hears of the decision', 'committed', /^xa commit/, 'before'],
+    ['when it has prepared, and its reply is lost', 'aborted', /^xa prepare/, 'lost'],
+    ['before it receives the decision', 'committed', /^xa commit/, 'before'],
     ['while it commits', 'committed', /^xa commit/, 'sent'],
-    ['when it has committed, and nobody has heard of that', 'committed', /^xa commit/, 'lost'],
+    ['when it has committed, and its reply is lost', 'committed', /^xa commit/, 'lost'],
   ] as const)('%s: %s', async (_, ends, statement, when) => {
     const { right, move, balances, prepared } = await openAccounts()
     const killed = interruptMysql(right, statement, when, () => mariadb.restart())
@@ -349,7 +349,7 @@ describe('a MariaDB that is killed with -9', () => {
   })
 })
 
-describe('a promise of MariaDB that waits for the decision', () => {
+describe('a prepared branch of MariaDB that waits for the decision', () => {
   /** With the log in a database of its own. */
   async function openApart() {
     const { left: log, urls } = await server.open()
@@ -389,9 +389,9 @@ it.each(['the last agent', 'a replicated log'])(
     const tree =
       decider === 'a replicated log' && (await startServer({ only: ['coordination'], tickMs: 2_000 }))
     if (tree) onTestFinished(() => tree.close())
-    const heard: string[] = []
-    const hear = (what: string) => async () => void heard.push(what)
-    const topic = { name: 'moved', publish: hear('event') }
+    const received: string[] = []
+    const receive = (what: string) => async () => void received.push(what)
+    const topic = { name: 'moved', publish: receive('event') }
     const transactions = await connect({
       ...(tree ? { log: tree.url } : { log: urls.left, lastAgent: 'left' }),
       databases: { right, left },
@@ -400,9 +400,9 @@ it.each(['the last agent', 'a replicated log'])(
     })
     onTestFinished(() => transactions.close())
     const pay = transactions.step('pay', {
-      action: hear('action'),
-      confirm: hear('confirm'),
-      cancel: hear('cancel'),
+      action: receive('action'),
+      confirm: receive('confirm'),
+      cancel: receive('cancel'),
     })
     const commit = interruptMysql(right, /^xa commit/, 'lost', async () => {})
     const buy = () =>
@@ -417,7 +417,7 @@ it.each(['the last agent', 'a replicated log'])(
       )
     expect(new Set(await Promise.all([buy(), buy(), buy()])).size).toBe(1)
     await expect
-      .poll(async () => [commit.hasHappened, heard.sort(), await balances(), transactions.problems])
+      .poll(async () => [commit.hasHappened, received.sort(), await balances(), transactions.problems])
       .toEqual([true, ['action', 'confirm', 'event'], [90, 110], []])
   },
 )

@@ -34,7 +34,7 @@ async function stockOf({ seller, database, add }: Market, inProcess = false): Pr
   return client.service<StockService>('stock')
 }
 
-/** What a step in the database of another service does, whatever make that is of. */
+/** The contract of steps in the database of another service, for every dialect. */
 export function itDoesStepsForOthers(open: () => Promise<Market>): void {
   it('is done with the transaction of the caller, or undone', async () => {
     const market = await open()
@@ -57,7 +57,7 @@ export function itDoesStepsForOthers(open: () => Promise<Market>): void {
     expect(await balance()).toBe(90)
   })
 
-  it('is told from other steps when the service runs in the process of its callers', async () => {
+  it('is distinguished from other steps when the service runs in the process of its callers', async () => {
     const market = await open()
     const stock = await stockOf(market, true)
     const take = market.buyer.step('take', {

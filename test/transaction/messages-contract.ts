@@ -6,7 +6,7 @@ import { mysqlDialect } from '../../src/transaction/resource/mysql/dialect.ts'
 import { inOwnTransaction } from '../../src/transaction/resource/mysql/tables.ts'
 import { withSession } from '../../src/transaction/resource/operations.ts'
 import { openFileBank } from './file-bank.ts'
-import { gate } from './impatient.ts'
+import { gate } from './manual-timeout.ts'
 
 const DAY_MS = 24 * 3_600_000
 /** Some collation or some quoting takes two of these for the same, or for the end of a text. */
@@ -55,7 +55,7 @@ async function eventsIn(database: DatabaseHandle): Promise<number> {
   return rows.length
 }
 
-/** What the outbox and the inbox do in every make of database. */
+/** The contract of the outbox and of idempotent handlers, for every dialect. */
 export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
   it('events leave as they were when the transaction has committed, and only then', async () => {
     const database = await open()
@@ -85,7 +85,7 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
     expect(second.transactions.problems).toEqual([])
   })
 
-  it('an event is taken by one of those who look at once, and by nobody who has not its topic', async () => {
+  it('an event is leased by one of several concurrent relays, and by none without its topic', async () => {
     const handle = await open()
     const { transactions, topic } = await start(handle)
     await transactions.run(async (tx) => {
@@ -115,7 +115,7 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
     expect(await takeAtOnce('other')).toEqual([{ message_id: '1', topic: 'other', event: '1' }])
   })
 
-  it('a message is handled once, and told from others by every byte of its id', async () => {
+  it('a message is handled once, and identified by every byte of its id', async () => {
     const { handle, handled } = await start(await open())
     const ids = [...TEXTS, `${'x'.repeat(799)}1`, `${'x'.repeat(799)}2`]
     for (const messageId of ids) await Promise.all([1, 2, 3].map(() => handle(messageId, { messageId })))
@@ -165,7 +165,7 @@ export function itPassesOpenTransactions(open: () => Promise<DatabaseHandle>): v
     })
     await begun.opened
     try {
-      // It finds the tables in use, and marks that are too old.
+      // It finds the tables in use, and expired barrier rows.
       const second = await start(database)
       await second.handle(1, { messageId: 'a' })
       await second.publish(TEXTS)

@@ -9,7 +9,7 @@ describe('events and handled messages in an SQLite file', () => {
   itKeepsMessages(async () => (await openFileBank()).right)
 })
 
-it('a step that is a message is done once, and not at all if its undoing has overtaken it', async () => {
+it('a step that is a message is done once, and not at all if its compensation has overtaken it', async () => {
   const { start, right, balances } = await openFileBank()
   const transactions = await start()
   const server = await startServer({ only: ['mq'] })
@@ -39,7 +39,7 @@ it('a step that is a message is done once, and not at all if its undoing has ove
   await expect(book(1, { headers: {} })).rejects.toMatchObject({ code: 'TX_NO_STEP' })
 })
 
-it('a message whose handler has sent a commit is not taken for handled, until a person says so', async () => {
+it('a message whose handler has sent a commit is not treated as handled until an operator repairs it', async () => {
   const { start, left } = await openFileBank()
   const transactions = await start()
   let calls = 0

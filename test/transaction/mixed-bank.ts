@@ -54,7 +54,7 @@ export async function leaveMysqlBranch(
   await connection.end()
 }
 
-/** Does something once before a connection of the pool sends such a statement, right after that, or instead of hearing its answer. */
+/** Runs a hook once before a connection of the pool sends such a statement, right after it, or instead of its reply. */
 export function interruptMysql(
   pool: mysql.Pool,
   statement: RegExp,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { add, move, openFileBank } from './file-bank.ts'
-import { connectImpatient, gate } from './impatient.ts'
+import { connectWithManualTimeout, gate } from './manual-timeout.ts'
 
 const refuse = (): Promise<never> => Promise.reject(new Error('sold out'))
 
@@ -17,7 +17,7 @@ describe('a run within a transaction', () => {
     expect(await bank.balances()).toEqual([91, 110])
   })
 
-  it('lets nothing commit if it fails and that is caught, or if nobody waits for it', async () => {
+  it('lets nothing commit if it fails and that is caught, or if it is not awaited', async () => {
     const { start, left, balances } = await openFileBank()
     const transactions = await start()
     const caught = transactions.run(() =>
@@ -43,7 +43,7 @@ describe('a run within a transaction', () => {
     ['has run out of time is refused', 'hangs', 'TX_OVER', [100, 100]],
   ])('that comes when the function %s', async (_, how, end, balances) => {
     const bank = await openFileBank()
-    const { transactions, timeOut } = await connectImpatient({ left: bank.left, right: bank.right })
+    const { transactions, timeOut } = await connectWithManualTimeout({ left: bank.left, right: bank.right })
     const over = gate()
     let late: Promise<string> | undefined
     const outer = transactions.run(async () => {
@@ -67,11 +67,11 @@ describe('a run within a transaction', () => {
     await outer.run(async ({ gid }) => {
       await expect(other.run((tx) => add(tx, right, 10))).rejects.toMatchObject({
         code: 'TX_NESTED',
-        message: expect.stringMatching(`over right cannot join ${gid}: .*Give all databases to one connect`),
+        message: expect.stringMatching(`over right cannot join ${gid}: .*Pass all databases to one connect`),
       })
       await expect(outer.run({ key: 'a' }, (tx) => add(tx, left, 10))).rejects.toMatchObject({
         code: 'TX_NESTED',
-        message: expect.stringContaining('Give that to the outermost run'),
+        message: expect.stringContaining('Pass that to the outermost run'),
       })
     })
     expect(await balances()).toEqual([100, 100])

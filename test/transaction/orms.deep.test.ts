@@ -3,8 +3,8 @@ import { createRequire } from 'node:module'
 import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { clientOfOthers } from '../interop/clients-of-others.ts'
-import { DECLINED, insert, NOTHING, openItems } from './lent-contract.ts'
 import { openMysqlPool, openPgPool } from './pools.ts'
+import { DECLINED, insert, NOTHING, openItems } from './proxy-contract.ts'
 
 /** A module of a package of `test/interop`, which are installed together. */
 async function load(name: string) {

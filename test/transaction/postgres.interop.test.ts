@@ -16,8 +16,8 @@ import type { Session } from '../../src/transaction/resource/session.ts'
 import { clientOfOthers } from '../interop/clients-of-others.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
 import { type Bank, type BankServer, endBeneath, interrupt, poolOf, startBankServer } from './bank.ts'
-import { itTellsLostPromisesFromKeptOnes } from './forgetting.ts'
-import { connectImpatient, gate } from './impatient.ts'
+import { itDetectsHeuristicRollbacks } from './heuristic-contract.ts'
+import { connectWithManualTimeout, gate } from './manual-timeout.ts'
 
 let server: BankServer
 beforeAll(async () => {
@@ -38,7 +38,7 @@ async function add(tx: Transaction, pool: pg.Pool, amount: number): Promise<void
 }
 
 describe('a transaction over two PostgreSQL databases', () => {
-  it('commits in both, and both show it when it is over', async () => {
+  it('commits in both, and both show it afterwards', async () => {
     const bank = await server.open()
     const transactions = await transactionsOf(bank)
     const result = await transactions.run(async (tx) => {
@@ -82,7 +82,7 @@ describe('a transaction over two PostgreSQL databases', () => {
     await vi.waitFor(async () => expect(await bank.prepared()).toBe(0), 30_000)
   })
 
-  it('changes nothing if a statement fails that nobody has waited for', async () => {
+  it('changes nothing if a statement fails that was not awaited', async () => {
     const bank = await server.open()
     const transactions = await transactionsOf(bank, { leaseMs: 600_000 })
     const lent = new Promise<pg.PoolClient>((resolve) => bank.right.once('acquire', resolve))
@@ -101,7 +101,7 @@ describe('a transaction over two PostgreSQL databases', () => {
     expect(await bank.balances()).toEqual([100, 100])
   })
 
-  it('shows plain reads a part of itself for a moment, and never those that lock what they read', async () => {
+  it('is briefly half visible to plain reads, and never to locking reads', async () => {
     const bank = await server.open()
     const transactions = await transactionsOf(bank)
     const total = (lock: string): Promise<number> =>
@@ -164,7 +164,7 @@ describe('a transaction over two PostgreSQL databases', () => {
     left.on('error', () => {})
     onTestFinished(() => left.end())
     const transactions = await transactionsOf({ ...bank, left }, { leaseMs: 600_000 })
-    // Somebody gives a connection back in a transaction that has failed.
+    // Another caller returns a connection that is in a failed transaction.
     const spoiled = await left.connect()
     await expect(spoiled.query('begin; select 1 / 0')).rejects.toMatchObject({ code: '22012' })
     await spoiled.query('')
@@ -240,7 +240,7 @@ describe('a transaction over two PostgreSQL databases', () => {
     expect(await bank.balances()).toEqual([90, 110])
   })
 
-  it('refuses what a part of its function goes on to ask after another part has failed', async () => {
+  it('refuses statements from one task of its function after another task has failed', async () => {
     const bank = await server.open()
     const transactions = await transactionsOf(bank)
     const text = 'update account set balance = balance + 1'
@@ -261,14 +261,14 @@ describe('a transaction over two PostgreSQL databases', () => {
     expect(await bank.balances()).toEqual([100, 100])
   })
 
-  it('frees two pools whose connections wait for each other, once its time is over', async () => {
+  it('frees two pools whose connections wait for each other, once it times out', async () => {
     const { urls, balances } = await server.open()
     const [left, right] = [urls.left, urls.right].map((connectionString) => {
       const pool = new pg.Pool({ connectionString, max: 1 })
       onTestFinished(() => pool.end())
       return pool
     }) as [pg.Pool, pg.Pool]
-    const { transactions, timeOut } = await connectImpatient({ left, right })
+    const { transactions, timeOut } = await connectWithManualTimeout({ left, right })
     const met = gate()
     let arrived = 0
     const waits: Promise<unknown>[] = []
@@ -288,7 +288,7 @@ describe('a transaction over two PostgreSQL databases', () => {
     await expect.poll(balances).toEqual([99, 101])
   })
 
-  it('tells a database from another one of the same server, whoever asks', async () => {
+  it('distinguishes two databases of the same server, for every role', async () => {
     const { urls, left, right } = await server.open()
     await left.query('create role clerk login')
     const start = async (stock: pg.Pool): Promise<void> =>
@@ -391,7 +391,7 @@ describe('a transaction over two PostgreSQL databases', () => {
     expect(await bank.balances()).toEqual([0, 100])
   })
 
-  itTellsLostPromisesFromKeptOnes(async () => {
+  itDetectsHeuristicRollbacks(async () => {
     const { urls, left, right } = await server.open()
     return { log: urls.left, databases: { left, right } }
   })
@@ -399,7 +399,7 @@ describe('a transaction over two PostgreSQL databases', () => {
   it.each([
     'update account set balance = 1; set local search_path = elsewhere',
     'do $$begin update account set balance = 1; end$$',
-  ])('is a success if somebody commits its promise by hand: %s', async (text) => {
+  ])('is a success if an operator commits its prepared branch: %s', async (text) => {
     const bank = await server.open()
     const transactions = await transactionsOf(bank)
     await transactions.run(async (tx) => {
@@ -419,7 +419,7 @@ describe('a transaction over two PostgreSQL databases', () => {
       (session: Session) => postgresTables.createTable(session, 'work', 'a text, b text, c text', '(a)'),
     ],
   ])(
-    'does not wait for a promise in the table %s, which another process made a moment earlier',
+    'does not wait for a prepared branch in the table %s, which another process created a moment earlier',
     async (name, make) => {
       const { right } = await server.open()
       const database = databaseOf('right', right)
@@ -436,7 +436,7 @@ describe('a transaction over two PostgreSQL databases', () => {
     },
   )
 
-  it('is not said to be lost by somebody who sees the receipts of another schema first', async () => {
+  it('is not reported as lost by a process that sees the commit markers of another schema first', async () => {
     const bank = await server.open()
     await bank.right.query('create schema shop')
     const right = poolOf(`${bank.urls.right}?options=-c%20search_path%3Dshop,public`)
@@ -453,7 +453,7 @@ describe('a transaction over two PostgreSQL databases', () => {
     expect((await bank.right.query('table shop.fenbu_receipt')).rowCount).toBe(2)
   })
 
-  it('promises nothing without a receipt, and says what it needs for one', async () => {
+  it('prepares nothing without a commit marker, and names the privileges that it needs', async () => {
     const bank = await server.open()
     await bank.right.query('create role teller login; grant all on account to teller')
     const right = poolOf(bank.urls.right.replace('postgres@', 'teller@'))
@@ -515,7 +515,7 @@ describe('a transaction over two PostgreSQL databases', () => {
   })
 })
 
-/** What is used of Kysely, which is a package of the tests alone. */
+/** The members used of Kysely, which only the tests install. */
 interface KyselyPackage {
   readonly Kysely: new (options: { readonly dialect: unknown }) => Kysely
   readonly PostgresDialect: new (options: { readonly pool: pg.Pool }) => unknown

@@ -73,7 +73,7 @@ function urlOf(path: string): string {
   return `fenbu://${cluster.places.addresses.join()}/${path}`
 }
 
-/** Both files have promised. The server stays dead until the test is over. */
+/** Both files have prepared. The server stays dead until the test is over. */
 async function crash(when: string): Promise<FileBank> {
   const bank = { ...(await openFileBank()), log: urlOf(when) }
   const leader = await cluster.leader('coordination')

@@ -7,7 +7,7 @@ const step = (number: number, name = `step ${number}`): SagaStep => {
 }
 const NAMES = ['step 1', 'step 2']
 
-/** What every log of steps does. `later` lets so much time pass for it. */
+/** The contract of every saga log. `later` advances its clock. */
 export function itIsASagaLog(
   open: () => Promise<{ readonly log: SagaLog; later(ms: number): Promise<void> }>,
 ): void {
@@ -47,8 +47,8 @@ export function itIsASagaLog(
     expect(second!.ageMs).toBeGreaterThanOrEqual(31_000)
     await log.postpone(first!, [step(1)], 0, 'too late')
     expect(await log.waiting()).toEqual([expect.objectContaining({ steps: [step(1), step(2)] })])
-    await log.postpone(second!, [step(1)], 0, 'nobody is there')
-    const waiting = { gid: 'a/1/1', decision: 'cancel', steps: [step(1)], problem: 'nobody is there' }
+    await log.postpone(second!, [step(1)], 0, 'service is down')
+    const waiting = { gid: 'a/1/1', decision: 'cancel', steps: [step(1)], problem: 'service is down' }
     expect(await log.waiting()).toEqual([expect.objectContaining(waiting)])
     expect(await log.leaseDue(['step 1'])).toEqual([
       expect.objectContaining({ steps: [step(1)], attempt: 3 }),

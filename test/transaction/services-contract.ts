@@ -23,7 +23,12 @@ export const GID = 'caller/1/1'
 export const REGRET = new Error('changed my mind')
 
 const LONG_MS = 600_000
-const PATIENT = { timeoutMs: LONG_MS, lockTimeoutMs: LONG_MS, commitTimeoutMs: LONG_MS, leaseMs: LONG_MS }
+const LONG_TIMEOUTS = {
+  timeoutMs: LONG_MS,
+  lockTimeoutMs: LONG_MS,
+  commitTimeoutMs: LONG_MS,
+  leaseMs: LONG_MS,
+}
 
 export async function execute(tx: Transaction, database: DatabaseHandle, text: string): Promise<void> {
   await ((await tx.use(database)) as { query(text: string): Promise<unknown> }).query(text)
@@ -41,7 +46,7 @@ export function read<Row>(database: DatabaseHandle, text: string): Promise<reado
 
 /** However slow the machine is, its `run` ends only when the services have answered to the decision. */
 async function startBuyer({ log, left }: FileBank): Promise<Transactions> {
-  const options = resolveTransactionsOptions({ log, databases: { left }, ...PATIENT })
+  const options = resolveTransactionsOptions({ log, databases: { left }, ...LONG_TIMEOUTS })
   const after = (ms: number, action: () => void) =>
     NODE_WORLD.timers.after(ms === SETTLE_MS ? LONG_MS : ms, action)
   const decisions = await openDecisionLog(log, ['left'], LONG_MS)
@@ -63,7 +68,7 @@ export async function openTrade(stock: DatabaseHandle, options: Partial<Transact
     beforeAnswer: async () => {},
   }
   const startSeller = async (service = 'stock') => {
-    const seller = await connect({ ...targets, ...PATIENT, ...options })
+    const seller = await connect({ ...targets, ...LONG_TIMEOUTS, ...options })
     onTestFinished(() => seller.close())
     const methods = seller.participant(stock, {
       async take(tx, amount: number) {
@@ -82,7 +87,7 @@ export async function openTrade(stock: DatabaseHandle, options: Partial<Transact
     const clientWith = (more: Pick<ServiceOptions, 'mode'>) =>
       callFrom(registry).service<typeof provided>(service, more)
     const client = clientWith({})
-    /** The calls of one part, without a transaction that keeps them in order. */
+    /** The calls of one remote branch, without a transaction that keeps them in order. */
     const part = client.with({ metadata: { 'fenbu-part': remoteBranchName(GID, 'secret') } })
     return { seller, provided, client, clientWith, part }
   }
@@ -102,7 +107,7 @@ export async function openTrade(stock: DatabaseHandle, options: Partial<Transact
         await add(tx, bank.left, 10)
         await then(tx)
       }),
-    /** What plain reads see of both, and how many parts the seller has prepared. */
+    /** The balances that plain reads see, and the number of branches that the seller has prepared. */
     books: async () => [
       (await bank.balances())[0],
       Number((await read<{ n: unknown }>(stock, 'select sum(balance) as n from account'))[0]!.n),
@@ -111,7 +116,7 @@ export async function openTrade(stock: DatabaseHandle, options: Partial<Transact
   }
 }
 
-/** What the part of a transaction does in another service, whatever make its database is of. */
+/** The contract of remote branches, for every dialect. */
 export function itTakesPartForCallers(open: () => Promise<DatabaseHandle>): void {
   it('is prepared and invisible when the call returns, and commits or rolls back with the caller', async () => {
     const { buy, books } = await openTrade(await open())
@@ -121,7 +126,7 @@ export function itTakesPartForCallers(open: () => Promise<DatabaseHandle>): void
     await expect.poll(books).toEqual([110, 90, 0])
   })
 
-  it('hears the decision on its own connection, while all others of two instances wait for its row', async () => {
+  it('receives the decision on its own connection, while all others of two instances wait for its row', async () => {
     const { buy, books, startSeller, buyer, service } = await openTrade(await open())
     await startSeller()
     await buy()
@@ -150,7 +155,7 @@ export function itTakesPartForCallers(open: () => Promise<DatabaseHandle>): void
     expect(await books()).toEqual([100, 100, 0])
   })
 
-  it('tells the caller of a promise that was not kept', async () => {
+  it('reports a heuristic rollback to the caller', async () => {
     const { buy, seller, targets, startSeller, registry } = await openTrade(await open())
     const run = buy(async () => {
       await seller.close()
@@ -162,7 +167,7 @@ export function itTakesPartForCallers(open: () => Promise<DatabaseHandle>): void
   })
 }
 
-/** Where rows are locked, and not a whole file. */
+/** For databases that lock rows rather than a whole file. */
 export function itTakesSeveralCalls(open: () => Promise<DatabaseHandle>): void {
   it('commits two calls for different rows together, and neither of two for the same row', async () => {
     const { buy, service, books } = await openTrade(await open(), { lockTimeoutMs: 200 })

@@ -19,7 +19,7 @@ async function open(options: Partial<TransactionsOptions> = {}) {
   return { ...(await openTrade(right, options)), right }
 }
 
-describe('a part in the SQLite file of another service', () => {
+describe('a remote branch in the SQLite file of another service', () => {
   itTakesPartForCallers(async () => (await openFileBank()).right)
 
   it.each([
@@ -52,7 +52,7 @@ describe('a part in the SQLite file of another service', () => {
     await expect.poll(books).toEqual(UNTOUCHED)
   })
 
-  it('is made by a service with a definition, but not begun where nobody could end it', async () => {
+  it('works with a service definition, but is not begun if it could not be completed', async () => {
     const { buyer, registry, provided, books } = await open()
     const take = { input: [z.number()], output: z.string() } as const
     const whole = defineService('whole', { methods: { ...PARTICIPANT_METHODS, take } })
@@ -69,7 +69,7 @@ describe('a part in the SQLite file of another service', () => {
     await expect.poll(books).toEqual([100, 90, 0])
   })
 
-  it('is not taken for told because something has answered', async () => {
+  it('is not treated as completed because of just any reply', async () => {
     const { buyer, clientWith, registry, provided, books } = await open()
     const careless = buyer.service('careless', clientWith({ mode: 'failsafe' }))
     await buyer.run(async (tx) => {
@@ -83,7 +83,7 @@ describe('a part in the SQLite file of another service', () => {
 
   it.each([
     ['its caller gives up', 600_000],
-    ['its time is over', 100],
+    ['it times out', 100],
   ])('gives the file free when %s, though its method hangs', async (_, timeoutMs) => {
     const { part, hooks, right, books } = await open({ timeoutMs })
     const caller = new AbortController()
@@ -113,14 +113,14 @@ describe('a part in the SQLite file of another service', () => {
     expect(await third.books()).toEqual(UNTOUCHED)
   })
 
-  it('lets no second participant of its process prepare for the same call, which nobody would end', async () => {
+  it('lets no second participant of its process prepare for the same call, which would never be completed', async () => {
     const [{ buy, hooks, books }, other] = await Promise.all([open(), open()])
     hooks.within = () => other.provided.take(1)
     await expect(buy()).rejects.toMatchObject({ code: 'TX_NESTED' })
     expect([await books(), await other.books()]).toEqual([UNTOUCHED, UNTOUCHED])
   })
 
-  it('is not prepared by a service that was put together from two participants, of which one ends parts', async () => {
+  it('is not prepared by a service that combines two participants, of which one completes branches', async () => {
     const [{ buyer, registry, seller, right, books }, other] = await Promise.all([open(), open()])
     const own = seller.participant(right, { spend: (tx) => add(tx, right, -1) })
     const both = { ...own, ...other.provided }
@@ -177,7 +177,7 @@ describe('a part in the SQLite file of another service', () => {
   it.each([
     ['commit', 'has committed.*--steps-resolved'],
     ['abort', 'was lost or rolled back.*--steps-resolved'],
-  ] as const)('is reported if somebody made it %s against the decision', async (decision, problem) => {
+  ] as const)('is reported if an operator made it %s against the decision', async (decision, problem) => {
     const { buy, buyer, targets } = await open()
     const run = buy(async () => {
       await endRemoteBranch(targets, (await listInDoubt(targets))[0]!.gid, decision)

@@ -43,7 +43,7 @@ it('cancels from the last step on, and goes no further than one that cannot be c
   ])
 })
 
-it('asks people before databases have forgotten what they did', () => {
+it('needs an operator before the barrier rows expire', () => {
   const [said, ...more] = settled({ decision: 'cancel', ageMs: 29.5 * DAY_MS })
   expect(said).toContain('later 1,2,3: it began so long ago')
   expect(more).toEqual([])

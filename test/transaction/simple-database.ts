@@ -15,8 +15,8 @@ export class SimpleDatabase implements ResourceManager {
   readonly dialect = postgresDialect
   /** What is committed, in order. */
   readonly notes: string[] = []
-  /** All statements that end or promise something, without their texts of settings. */
-  readonly heard: string[] = []
+  /** All statements that prepare or end a branch, without their settings. */
+  readonly received: string[] = []
   /** Connections that were not given back. */
   lent = 0
   readonly prepared: Map<string, readonly string[]> = new Map()
@@ -73,20 +73,20 @@ class NoteSession {
   }
 
   #answer(text: string): readonly object[] {
-    const { prepared, notes, heard, name } = this.#database
+    const { prepared, notes, received, name } = this.#database
     const [, verb = '', gid = ''] =
       /^(begin|commit prepared|rollback prepared|\w+)(?:.*'(fenbu:[^']*)')?/s.exec(text)!
     if (text.includes('pg_prepared_xacts')) return [...prepared.keys()].map((each) => ({ gid: each }))
     if (verb === 'rollback' && text.includes('savepoint')) return []
     if (text.includes('txid_current')) return [{ xid: this.#notes.length > 0 ? '7' : null, begun: true }]
-    heard.push(verb)
+    received.push(verb)
     if (verb === 'prepare') prepared.set(gid, this.#notes)
     else if (verb === 'commit') notes.push(...this.#notes)
     else if (verb.endsWith(' prepared')) {
-      const promised = prepared.get(gid)
-      if (!promised) throw Object.assign(new Error(`${name} has no ${gid}`), { code: '42704' })
+      const branch = prepared.get(gid)
+      if (!branch) throw Object.assign(new Error(`${name} has no ${gid}`), { code: '42704' })
       prepared.delete(gid)
-      if (verb.startsWith('commit')) notes.push(...promised)
+      if (verb.startsWith('commit')) notes.push(...branch)
     }
     return []
   }

@@ -3,7 +3,7 @@ import { settledSpans, spanOf } from '../../src/transaction/core/index.ts'
 
 const PLACES = [9, 10].flatMap((epoch) => [1, 9, 10].map((number) => ({ epoch, number })))
 
-it('spans include all transactions before the first open one, but none that is forgotten or yet to come', () => {
+it('spans include all transactions before the first open one, but no heuristic rollback and no future one', () => {
   for (let choice = 0; choice < 3 ** PLACES.length; choice++) {
     const having = (state: number) => PLACES.filter((_, at) => Math.floor(choice / 3 ** at) % 3 === state)
     const [open, forgotten] = [having(1), having(2)]

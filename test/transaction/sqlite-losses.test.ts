@@ -11,11 +11,11 @@ import {
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import type { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
 import { add, type FileBank, move, openFileBank } from './file-bank.ts'
-import { itTellsLostPromisesFromKeptOnes } from './forgetting.ts'
+import { itDetectsHeuristicRollbacks } from './heuristic-contract.ts'
 
 const WAIT = { timeout: 30_000 }
 /** Nothing happens by itself while a test runs. */
-const PATIENT = { leaseMs: 600_000, commitTimeoutMs: 600_000 }
+const LONG_TIMEOUTS = { leaseMs: 600_000, commitTimeoutMs: 600_000 }
 const LARGE = 'insert into note values (zeroblob(100000))'
 
 /** For this connection the file cannot grow: SQLite says and does what it would on a full disk. */
@@ -54,7 +54,7 @@ describe('a full disk', () => {
     ['at the promise', (right: SqliteClient) => right.query(LARGE).then(() => fill(right))],
   ])('%s rolls back everywhere, and names the file', async (_, overflow) => {
     const bank = await openBank()
-    const transactions = await bank.start(PATIENT)
+    const transactions = await bank.start(LONG_TIMEOUTS)
     const run = transactions.run(async (tx) => {
       await add(tx, bank.left, -10)
       await overflow(await tx.use(bank.right))
@@ -63,10 +63,10 @@ describe('a full disk', () => {
     await vi.waitFor(async () => expect(await bank.prepared()).toBe(0), WAIT)
   })
 
-  it('after the decision keeps the promise until there is room', async () => {
+  it('after the decision keeps the branch prepared until there is room', async () => {
     const bank = await openBank()
-    const transactions = await bank.start(PATIENT)
-    // These take more room than the promise gives back.
+    const transactions = await bank.start(LONG_TIMEOUTS)
+    // These take more space than deleting the redo record frees.
     for (const name of 'abcd') await bank.right.query(`create index ${name} on note (bytes)`)
     const run = transactions.run(async (tx) => {
       await add(tx, bank.left, -10)
@@ -74,23 +74,23 @@ describe('a full disk', () => {
       await (await tx.use(bank.right)).query(LARGE)
       await fill(bank.right)
     })
-    await vi.waitFor(() => expect(transactions.problems).toEqual([expect.stringContaining('no room')]), WAIT)
+    await vi.waitFor(() => expect(transactions.problems).toEqual([expect.stringContaining('is full')]), WAIT)
     await makeRoom(bank.right)
     await run
     await vi.waitFor(async () => expect(await bank.balances()).toEqual([90, 110]), WAIT)
   })
 
-  it('under the log lets nobody commit until there is room for the decision', async () => {
+  it('under the log blocks all commits until there is room for the decision', async () => {
     const bank = await openBank()
     const log = await openLog(bank)
-    const transactions = await bank.start({ ...PATIENT, log })
+    const transactions = await bank.start({ ...LONG_TIMEOUTS, log })
     await log.query('create table note (bytes blob)')
     await log.query(`create trigger large after insert on fenbu_decision begin ${LARGE}; end`)
     await fill(log)
     await expect(log.query(LARGE)).rejects.toMatchObject({ code: 'TX_DISK_FULL', outcome: 'not-executed' })
     const run = move(transactions, bank)
     await vi.waitFor(
-      () => expect(transactions.problems).toEqual([expect.stringContaining(`no room for ${log.path}`)]),
+      () => expect(transactions.problems).toEqual([expect.stringContaining(`${log.path} is full`)]),
       WAIT,
     )
     expect(await bank.balances()).toEqual([100, 100])
@@ -101,7 +101,7 @@ describe('a full disk', () => {
 
   it('that shows only at a sync ends the use of the file', async () => {
     const bank = await openBank()
-    const transactions = await bank.start(PATIENT)
+    const transactions = await bank.start(LONG_TIMEOUTS)
     const handle = await open(import.meta.filename)
     await handle.close()
     const sync = vi.spyOn(Object.getPrototypeOf(handle), 'datasync').mockRejectedValue(new Error('ENOSPC'))
@@ -118,7 +118,7 @@ describe('a full disk', () => {
 
 it('a transaction that SQLite has rolled back by itself changes nothing, whatever it still does', async () => {
   const bank = await openBank()
-  const run = (await bank.start(PATIENT)).run(async (tx) => {
+  const run = (await bank.start(LONG_TIMEOUTS)).run(async (tx) => {
     await add(tx, bank.left, -10)
     await (await tx.use(bank.right)).query('insert or rollback into account values (1, 0)').catch(() => {})
     await add(tx, bank.right, 10).catch(() => {})
@@ -130,7 +130,7 @@ it('a transaction that SQLite has rolled back by itself changes nothing, whateve
 describe('a log that is lost', () => {
   it.each(['log.db', 'log.db-wal'])('while it is open gets no more decisions: %s', async (name) => {
     const bank = await openBank()
-    const transactions = await bank.start(PATIENT)
+    const transactions = await bank.start(LONG_TIMEOUTS)
     await rm(`${bank.folder}/${name}`)
     await expectAborted(bank, move(transactions, bank), 'TX_FILE_FAILED', 'log.db')
     expect(await bank.prepared()).toBe(0)
@@ -152,7 +152,7 @@ describe('a log that is lost', () => {
   it.each([
     ['commit', commitUnknown, 120],
     ['roll back', rollBackUnknown, 110],
-  ])('leaves what was promised until somebody says to %s', async (_, resolve, balance) => {
+  ])('leaves prepared branches until an operator decides to %s', async (_, resolve, balance) => {
     const bank = await openBank()
     const { log, left, right } = bank
     const database = databaseOf('right', right)
@@ -163,22 +163,22 @@ describe('a log that is lost', () => {
     await database.dialect.prepare(session, part)
     session.release(false)
 
-    const transactions = await bank.start({ ...PATIENT, lockTimeoutMs: 1 })
+    const transactions = await bank.start({ ...LONG_TIMEOUTS, lockTimeoutMs: 1 })
     expect(transactions.problems).toEqual([expect.stringContaining(`fenbu tx show ${gid}`)])
-    await expectAborted(bank, move(transactions, bank), 'TX_LOG_LOST', `right has promised ${gid}`)
+    await expectAborted(bank, move(transactions, bank), 'TX_LOG_LOST', `right has prepared ${gid}`)
     await resolve({ log, databases: { left, right } }, gid)
     await move(transactions, bank)
     expect(await bank.balances()).toEqual([90, balance])
   })
 })
 
-describe('a promise that is gone after the decision', () => {
+describe('a prepared branch that is gone after the decision', () => {
   async function moveWith(
     bank: FileBank,
     afterDecision: (log: SqliteFile) => Promise<unknown>,
   ): Promise<void> {
     const log = await openLog(bank)
-    const transactions = await bank.start({ ...PATIENT, log })
+    const transactions = await bank.start({ ...LONG_TIMEOUTS, log })
     const sync = log.sync.bind(log)
     log.sync = async () => {
       if ((await bank.prepared()) < 2) return sync()
@@ -188,7 +188,7 @@ describe('a promise that is gone after the decision', () => {
     await move(transactions, bank)
   }
 
-  itTellsLostPromisesFromKeptOnes(async () => {
+  itDetectsHeuristicRollbacks(async () => {
     const { log, left, right } = await openBank()
     return { log, databases: { left, right } }
   })
@@ -197,7 +197,7 @@ describe('a promise that is gone after the decision', () => {
     const bank = await openBank()
     await expect(moveWith(bank, () => bank.right.query('delete from fenbu_prepared'))).rejects.toMatchObject({
       code: 'TX_PART_FORGOTTEN',
-      message: expect.stringMatching(/\w+\/1\/\d+ is committed, but its part in right was lost/),
+      message: expect.stringMatching(/\w+\/1\/\d+ is committed, but its branch in right was lost/),
     })
   })
 
@@ -211,14 +211,14 @@ describe('a promise that is gone after the decision', () => {
     await expect(moved).rejects.toMatchObject({ code: 'TX_PART_FORGOTTEN' })
   })
 
-  it('is a success if another process has taken over, kept it and merged its receipt', async () => {
+  it('is a success if another process has taken over, committed it and compacted its marker', async () => {
     const bank = await openBank()
     await moveWith(bank, async (log) => {
       await log.query('update fenbu_coordinator set lease_ends_ms = 0')
-      await bank.start({ ...PATIENT, leaseMs: 400 })
-      const receipts = async () =>
+      await bank.start({ ...LONG_TIMEOUTS, leaseMs: 400 })
+      const markers = async () =>
         (await bank.right.query('select low < high as merged from fenbu_receipt')).rows
-      await expect.poll(receipts, WAIT).toEqual([{ merged: 1 }])
+      await expect.poll(markers, WAIT).toEqual([{ merged: 1 }])
     })
     expect(await bank.balances()).toEqual([90, 110])
   })

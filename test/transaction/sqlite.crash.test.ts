@@ -10,20 +10,20 @@ import { itSurvivesKilledServices } from './killed-service.ts'
 import { itFinishesForAKilledWorker } from './killed-worker.ts'
 
 interface CrashPoint {
-  /** What has happened by then. */
+  /** The events up to that point. */
   readonly after: string
-  /** The statements that have been done by then; `promised` and `ended` stand for those of a file. */
+  /** The statements that have been done by then; `prepared` and `ended` stand for those of a file. */
   readonly dies: string
   /** A statement that always finds that others write. */
   readonly holds?: string
-  /** Files that nobody can write to until somebody recovers. */
+  /** Files that accept no writes until recovery. */
   readonly kept: readonly ('left' | 'right')[]
-  /** What plain reads see until then. */
+  /** The balances that plain reads see until then. */
   readonly seen?: readonly [left: number, right: number]
   readonly ends: 'aborted' | 'committed'
 }
 
-const promised = (side: string): string => `${side}: insert into fenbu_prepared.*${side}: commit\n`
+const prepared = (side: string): string => `${side}: insert into fenbu_prepared.*${side}: commit\n`
 const ended = (side: string): string => `${side}: delete from fenbu_prepared.*${side}: commit\n`
 const DECIDED = 'log: insert into fenbu_decision.*log: commit\n'
 const BOTH = ['left', 'right'] as const
@@ -40,12 +40,12 @@ const POINTS: readonly CrashPoint[] = [
     ends: 'aborted',
   },
   {
-    after: 'one file has promised',
-    dies: promised('left'),
+    after: 'one file has prepared',
+    dies: prepared('left'),
     kept: ['left'],
     ends: 'aborted',
   },
-  { after: 'both have promised', dies: both(promised), kept: BOTH, ends: 'aborted' },
+  { after: 'both have prepared', dies: both(prepared), kept: BOTH, ends: 'aborted' },
   { after: 'half a decision', dies: 'log: insert into fenbu_decision', kept: BOTH, ends: 'aborted' },
   { after: 'the decision', dies: DECIDED, kept: BOTH, ends: 'committed' },
   { after: 'half a commit', dies: '(left|right): delete from fenbu_prepared', kept: BOTH, ends: 'committed' },
@@ -58,7 +58,7 @@ const POINTS: readonly CrashPoint[] = [
     ends: 'committed',
   },
   {
-    after: 'both have committed, and nobody has noted it',
+    after: 'both have committed, and the log does not show it yet',
     dies: both(ended),
     kept: [],
     seen: [90, 110],
@@ -95,13 +95,13 @@ describe('a coordinator of two SQLite files that is killed with -9', () => {
     onTestFinished(() => log.close())
     await log.query('update fenbu_coordinator set lease_ends_ms = lease_ends_ms + 600000, lease_ms = 600000')
     const seen = bank.start({ leaseMs: 400, commitTimeoutMs: 600_000 }).then(bank.balances)
-    // It has founded an office of its own, since the lease of the dead one lasts.
+    // It has created a new coordinator id, since the lease of the dead process has not expired.
     await expect.poll(async () => (await log.query('select * from fenbu_coordinator')).rowCount).toBe(2)
     await outliveLeases(bank)
     expect(await seen).toEqual([90, 110])
   })
 
-  it('is finished without one of its files once somebody says that this is gone for good', async () => {
+  it('is recovered without one of its files once an operator declares that file gone', async () => {
     const bank = await openFileBank()
     await crash(bank, { dies: DECIDED })
     await outliveLeases(bank)
@@ -112,7 +112,7 @@ describe('a coordinator of two SQLite files that is killed with -9', () => {
     expect(await bank.balances()).toEqual([90, 100])
   })
 
-  it('is finished if who recovers is killed too, by several at the same time', async () => {
+  it('is recovered by several processes at once if the recovering one is killed too', async () => {
     const bank = await openFileBank()
     await crash(bank, { dies: DECIDED })
     await outliveLeases(bank)
@@ -127,7 +127,7 @@ describe('a coordinator of two SQLite files that is frozen', () => {
   it('decides nothing when it wakes up, once another has taken over', async () => {
     const bank = await openFileBank()
     const slow = start(bank, {
-      dies: both(promised),
+      dies: both(prepared),
       signal: 'SIGSTOP',
     })
     onTestFinished(() => void slow.kill('SIGKILL'))
@@ -142,7 +142,7 @@ describe('a coordinator of two SQLite files that is frozen', () => {
 })
 
 describe('a coordinator of two SQLite files that lives', () => {
-  it('is left alone between the promises and the decision, by others who look and by a clock that jumps', async () => {
+  it('is not recovered between prepare and decision, despite recovery scans and a clock jump', async () => {
     const bank = await openFileBank()
     const transactions = await bank.start({ leaseMs: 600_000, commitTimeoutMs: 600_000 })
     const databases = await openFiles(bank.folder)
@@ -151,7 +151,7 @@ describe('a coordinator of two SQLite files that lives', () => {
       await expect.poll(bank.prepared).toBe(2)
       vi.setSystemTime(Date.now() + 86_400_000)
       onTestFinished(() => void vi.useRealTimers())
-      // It looks again and again while it waits for the files.
+      // It scans repeatedly while it waits for the files.
       await (await bank.start({ databases, leaseMs: 100, commitTimeoutMs: 200 })).close()
       expect(await bank.prepared()).toBe(2)
       await right.sync()
@@ -191,7 +191,7 @@ async function crash(bank: FileBank, { dies, holds }: Plan): Promise<void> {
   expect(signal).toBe('SIGKILL')
 }
 
-/** Those that refuse whoever writes to them without a transaction of ours. */
+/** The files that refuse writes from outside of fenbu's transactions. */
 async function keptFiles({ left, right }: FileBank): Promise<readonly string[]> {
   const kept = []
   for (const [side, file] of Object.entries({ left, right })) {
@@ -209,7 +209,7 @@ async function keptFiles({ left, right }: FileBank): Promise<readonly string[]> 
   return kept
 }
 
-/** Nobody waits for the time after which the silence of a process counts. */
+/** Expires the coordinator leases, so that the test need not wait. */
 async function outliveLeases({ log }: FileBank): Promise<void> {
   const file = await openSqlite(log)
   await file.query('update fenbu_coordinator set lease_ends_ms = 0 where lease_ends_ms is not null')

@@ -2,7 +2,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import type { EventTopic } from '../../src/transaction/index.ts'
 import { NODE_FILE_WORLD } from '../../src/transaction/resource/sqlite/file-world.ts'
 import { add, move, openFileBank, openFiles } from './file-bank.ts'
-import { connectImpatient, gate } from './impatient.ts'
+import { connectWithManualTimeout, gate } from './manual-timeout.ts'
 
 const WAIT = { timeout: 30_000 }
 
@@ -10,7 +10,7 @@ const WAIT = { timeout: 30_000 }
 const IN_LINE = { lockTimeoutMs: 60_000, timeoutMs: 60_000, leaseMs: 60_000 }
 
 describe('a transaction over two SQLite files', () => {
-  it('commits in both, and both show it when it is over', async () => {
+  it('commits in both, and both show it afterwards', async () => {
     const bank = await openFileBank()
     const transactions = await bank.start()
     const result = await transactions.run(async (tx) => {
@@ -52,7 +52,7 @@ describe('a transaction over two SQLite files', () => {
     expect(await bank.balances()).toEqual([90, 110])
   })
 
-  it('shows nobody what is not committed, and lets nobody else write meanwhile', async () => {
+  it('hides uncommitted changes, and blocks other writers meanwhile', async () => {
     const bank = await openFileBank()
     const transactions = await bank.start()
     let late: Promise<unknown> | undefined
@@ -77,7 +77,7 @@ describe('a transaction over two SQLite files', () => {
     expect(await bank.balances()).toEqual([80, 120])
   })
 
-  it('shows plain reads a part of itself for a moment, and never other transactions', async () => {
+  it('is briefly half visible to plain reads, and never to other transactions', async () => {
     const bank = await openFileBank()
     const transactions = await bank.start(IN_LINE)
     const seen = new Set<number>()
@@ -142,7 +142,7 @@ describe('a transaction over two SQLite files', () => {
 
   it('keeps nothing for a function that hangs, and begins no step for it', async () => {
     const { left } = await openFileBank()
-    const { transactions, timeOut } = await connectImpatient({ left })
+    const { transactions, timeOut } = await connectWithManualTimeout({ left })
     // Those of files keep the process alive.
     const timers = new Set<object>()
     const world = vi.spyOn(NODE_FILE_WORLD, 'timers', 'get').mockReturnValue({

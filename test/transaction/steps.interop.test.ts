@@ -42,11 +42,11 @@ describe('a step in the PostgreSQL database of another service', () => {
 })
 
 interface CrashPoint {
-  /** What has happened by then. */
+  /** The events up to that point. */
   readonly after: string
   readonly dies: string
   readonly when: 'before' | 'sent' | 'after'
-  /** What everybody sees until somebody goes on. */
+  /** The state that is visible until recovery. */
   readonly seen: readonly [left: number, right: number]
   readonly ends: readonly (readonly [left: number, right: number])[]
 }
@@ -95,7 +95,7 @@ async function crash(bank: Bank, plan: object): Promise<void> {
   expect(signal).toBe('SIGKILL')
 }
 
-/** Nobody waits for the time after which the silence of a process counts. */
+/** Expires the leases, so that the test need not wait. */
 async function outliveClaims({ left }: Bank): Promise<void> {
   await left.query(
     `update fenbu_coordinator set lease_ends = now() - interval '1 s' where lease_ends is not null`,

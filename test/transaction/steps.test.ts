@@ -5,12 +5,12 @@ import { STUCK_CHANNEL, type Step } from '../../src/transaction/index.ts'
 import { Transactions } from '../../src/transaction/transactions.ts'
 import { NODE_WORLD, type TransactionWorld } from '../../src/transaction/world.ts'
 import { MemoryRegistry, serve } from '../rpc/fixture.ts'
-import { gate } from './impatient.ts'
+import { gate } from './manual-timeout.ts'
 import { SimpleDatabase } from './simple-database.ts'
 import { SimpleDecisions } from './simple-decisions.ts'
 
 const WAIT = { timeout: 30_000 }
-/** Nobody waits for seconds here. */
+/** Shortens all delays. */
 const QUICK: TransactionWorld = {
   ...NODE_WORLD,
   timers: { after: (ms, action) => NODE_WORLD.timers.after(ms / 50, action) },
@@ -23,7 +23,7 @@ interface Line {
 /** One process of a shop, and its steps. */
 interface Process {
   readonly transactions: Transactions
-  /** Reserves, and hears later what for. */
+  /** A TCC step: reserves first, and is confirmed or cancelled later. */
   readonly reserve: Step<Line, string>
   /** Is done at once. */
   readonly charge: Step<Line, string>
@@ -156,33 +156,33 @@ describe('steps of a transaction', () => {
     expect(shop.done).toEqual([])
   })
 
-  it('are told how it ended until they have heard it, and the way there is told to whoever listens', async () => {
+  it('are retried until they succeed, and each failure is published', async () => {
     const shop = new Shop()
     const { transactions, reserve } = await shop.start()
-    const told: unknown[] = []
-    const listener = (message: unknown): void => void told.push(message)
+    const published: unknown[] = []
+    const listener = (message: unknown): void => void published.push(message)
     subscribe(STUCK_CHANNEL, listener)
     onTestFinished(() => void unsubscribe(STUCK_CHANNEL, listener))
     let isAway = true
     shop.onCall = (call) => {
-      if (call === 'hand out tea' && isAway) throw new Error('nobody is there')
+      if (call === 'hand out tea' && isAway) throw new Error('service is down')
     }
     const gid = await transactions.run(async (tx) => {
       await tx.call(reserve, { sku: 'tea' })
       return tx.gid
     })
-    const problem = 'confirm of reserve: Error: nobody is there'
+    const problem = 'confirm of reserve: Error: service is down'
     expect(transactions.problems).toEqual([`steps of ${gid} wait: ${problem}`])
-    expect(told).toEqual([{ gid, step: 'reserve', decision: 'confirm', attempt: 1, problem }])
+    expect(published).toEqual([{ gid, step: 'reserve', decision: 'confirm', attempt: 1, problem }])
     shop.decisions.sagas.nowMs += 60_000
-    await vi.waitFor(() => expect(told).toHaveLength(2), WAIT)
+    await vi.waitFor(() => expect(published).toHaveLength(2), WAIT)
     isAway = false
     shop.decisions.sagas.nowMs += 60_000
     await vi.waitFor(() => expect(shop.done).toEqual(['reserve tea', 'hand out tea']), WAIT)
     expect(transactions.problems).toEqual([])
   })
 
-  it('are told how it ended outside of the call that they were done for, whose time may be over', async () => {
+  it('are settled outside of the RPC call that ran them, whose deadline may have passed', async () => {
     const shop = new Shop()
     const { transactions, charge } = await shop.start()
     const calls: string[] = []
@@ -230,7 +230,7 @@ describe('steps of a transaction', () => {
     expect(shop.done).toEqual(['reserve tea', 'put back tea'])
   })
 
-  it('are not committed once another process has decided to undo them, whoever has heard of that', async () => {
+  it('are not committed once another process has decided to compensate them', async () => {
     const shop = new Shop()
     const { transactions, charge } = await shop.start()
     const run = transactions.run(async (tx) => {
@@ -260,14 +260,14 @@ describe('steps of a transaction', () => {
     })
   })
 
-  it('are not taken for lost if a successor has told them', async () => {
+  it('are not reported as lost if a successor has settled them', async () => {
     const shop = new Shop()
     const { transactions, reserve } = await shop.start()
     const run = transactions.run(async (tx) => {
       ;(await tx.use(shop.orders.handle)).note('tea')
       await tx.call(reserve, { sku: 'tea' })
       shop.decisions.sagas.onWrite = () => {
-        shop.decisions.offices.get('c1')!.epoch++
+        shop.decisions.leases.get('c1')!.epoch++
         return shop.decisions.sagas.forget(tx.gid)
       }
     })

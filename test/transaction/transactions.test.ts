@@ -48,27 +48,27 @@ describe('transactions over several databases', () => {
     const shop = openShop()
     const notes: string[] = []
     shop.decisions.onWrite = (records, when) => {
-      if (isCommit(records)) notes.push(when, ...shop.orders.heard, ...shop.stock.heard)
+      if (isCommit(records)) notes.push(when, ...shop.orders.received, ...shop.stock.received)
     }
     await buy(await shop.start(), shop, 'tea')
-    const promised = ['begin', 'prepare', 'begin', 'prepare']
-    expect(notes).toEqual(['before', ...promised, 'after', ...promised])
-    expect(shop.orders.heard).toEqual(['begin', 'prepare', 'commit prepared'])
+    const prepared = ['begin', 'prepare', 'begin', 'prepare']
+    expect(notes).toEqual(['before', ...prepared, 'after', ...prepared])
+    expect(shop.orders.received).toEqual(['begin', 'prepare', 'commit prepared'])
     expect([shop.orders.notes, shop.stock.notes]).toEqual([['tea'], ['tea']])
   })
 
-  it('need no promise and no decision for a single database, nor for one that was only read', async () => {
+  it('need no prepare and no decision for a single database, nor for one that was only read', async () => {
     const shop = openShop()
     const transactions = await shop.start()
     const written: (readonly CoordinatorRecord[])[] = []
     shop.decisions.onWrite = (records) => void written.push(records)
     await transactions.run(async (tx) => (await tx.use(shop.orders.handle)).note('tea'))
-    expect(shop.orders.heard).toEqual(['begin', 'commit'])
+    expect(shop.orders.received).toEqual(['begin', 'commit'])
     await transactions.run(async (tx) => {
       await tx.use(shop.orders.handle)
       await tx.use(shop.stock.handle)
     })
-    expect(shop.stock.heard).toEqual(['begin', 'commit'])
+    expect(shop.stock.received).toEqual(['begin', 'commit'])
     expect(written.filter(isCommit)).toEqual([])
   })
 
@@ -83,11 +83,11 @@ describe('transactions over several databases', () => {
     }
     await buy(transactions, shop, 'tea')
     await vi.waitFor(() => expect(shop.stock.notes).toEqual(['tea']), WAIT)
-    await vi.waitFor(() => expect([...shop.decisions.offices.values()][0]!.commits.size).toBe(0), WAIT)
+    await vi.waitFor(() => expect([...shop.decisions.leases.values()][0]!.commits.size).toBe(0), WAIT)
     expect(transactions.problems).toEqual([])
   })
 
-  it('do not end early or late because somebody sets the clock of the machine', async () => {
+  it('do not end early or late when the clock of the machine is set', async () => {
     const shop = openShop()
     let offMs = 0
     const clock = { ...NODE_WORLD.clock, wallMs: () => Date.now() + offMs }
@@ -104,9 +104,9 @@ describe('transactions over several databases', () => {
     ])
   })
 
-  it('are rolled back where a promise was given but not heard of', async () => {
+  it('are rolled back if a branch was prepared but its vote was lost', async () => {
     const shop = openShop()
-    // Nobody looks for what is left.
+    // No recovery scan runs.
     const transactions = await shop.start(60_000_000)
     shop.stock.onStatement = (statement, when) => {
       if (statement.startsWith('prepare') && when === 'after')
@@ -148,7 +148,7 @@ describe('transactions over several databases', () => {
       code: 'TX_ABORTED',
       outcome: 'not-executed',
       message: expect.stringMatching(
-        /\/1 .*another coordinator has taken over.* in orders, stock: run it again/,
+        /\/1 .*another coordinator has taken over.* in orders, stock: retry the transaction/,
       ),
     })
     await vi.waitFor(
@@ -175,10 +175,10 @@ describe('transactions over several databases', () => {
     const shop = openShop()
     const slow = await shop.start(60_000)
     let goOn = (): void => {}
-    const isOver = new Promise<void>((resolve) => {
+    const isDone = new Promise<void>((resolve) => {
       goOn = resolve
     })
-    shop.decisions.onWrite = (records) => (isCommit(records) ? isOver : undefined)
+    shop.decisions.onWrite = (records) => (isCommit(records) ? isDone : undefined)
     const buying = Array.from({ length: 20 }, (_, i) => buy(slow, shop, `tea ${i}`).catch(({ code }) => code))
     await vi.waitFor(() => expect(shop.stock.prepared.size).toBe(20), WAIT)
     let [now, most] = [0, 0]
@@ -200,19 +200,20 @@ describe('transactions over several databases', () => {
     ['the next attempt to write it is refused', 60_000],
     ['the lease cannot be kept', 100],
   ])(
-    'are not called aborted if the office was lost after they may have been decided: %s',
+    'are not reported as aborted if the lease was lost after they may have been decided: %s',
     async (_, leaseMs) => {
       const shop = openShop()
       const slow = await shop.start(leaseMs)
       let goOn = (): void => {}
-      const isTold = new Promise<void>((resolve) => {
+      const commitSent = new Promise<void>((resolve) => {
         goOn = resolve
       })
-      shop.stock.onStatement = (statement) => (statement.startsWith('commit prepared') ? isTold : undefined)
+      shop.stock.onStatement = (statement) =>
+        statement.startsWith('commit prepared') ? commitSent : undefined
       shop.decisions.onWrite = async (records, when) => {
         if (!isCommit(records) || when === 'before') return
         // The decision is written, its answer is lost, and another process begins to carry it out.
-        shop.decisions.onWrite = (again) => (isCommit(again) && leaseMs === 100 ? isTold : undefined)
+        shop.decisions.onWrite = (again) => (isCommit(again) && leaseMs === 100 ? commitSent : undefined)
         shop.decisions.abandon()
         await shop.start()
         throw new Error('the log did not answer')

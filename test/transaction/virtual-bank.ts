@@ -16,7 +16,7 @@ interface Teller {
 }
 
 /**
- * Two processes write each sale into both files and publish it; whoever gets the event writes a delivery. The broker loses
+ * Two processes write each sale into both files and publish it; the consumer of the event writes a delivery. The broker loses
  * requests and answers, and brings each event until one of its copies was handled.
  */
 export class VirtualBank {
@@ -67,14 +67,14 @@ export class VirtualBank {
         teller.process.kill()
       })
     }
-    let isOver = false
+    let isDone = false
     this.time.after(ms, () => {
-      isOver = true
+      isDone = true
     })
     await this.time.run(
       () => new Promise(setImmediate),
       Number.POSITIVE_INFINITY,
-      () => isOver,
+      () => isDone,
     )
   }
 
@@ -85,7 +85,7 @@ export class VirtualBank {
     return rows.map(({ id }) => id)
   }
 
-  /** Nothing is promised, decided, to be sent or to be handled. */
+  /** No branch, decision, event or message is pending. */
   get isAtRest(): boolean {
     const tables = [
       ['left', 'prepared'],
@@ -175,7 +175,7 @@ export class VirtualBank {
     this.time.after(between(this.random, 1, 300), deliver)
   }
 
-  /** Nobody hears what a dead process says. No file of these ever forgets, and no id is used twice. */
+  /** Output of a dead process is ignored. These files never lose a prepared branch, and no id is used twice. */
   #note({ process }: Teller, error: unknown): void {
     const expected = /^TX_(ABORTED|CONFLICT|OUTCOME_UNKNOWN|UNAVAILABLE|DISK_FULL)$/
     if (!process.isDead && !(isFenbuError(error) && expected.test(error.code))) this.surprises.push(error)

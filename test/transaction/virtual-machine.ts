@@ -59,7 +59,7 @@ export class FileProcess {
   readonly #time: VirtualTime
   readonly #random: RandomSource
   readonly #closings = new Set<() => void>()
-  #offices = 0
+  #leases = 0
 
   constructor(name: string, time: VirtualTime, random: RandomSource) {
     this.#name = name
@@ -93,7 +93,7 @@ export class FileProcess {
       if (this.frozenUntilMs <= this.#time.nowMs) action()
       else timer = this.#time.after(this.frozenUntilMs - this.#time.nowMs, fire)
     }
-    // Who looks again and again for a file that others have does so less often: that would be most of a run.
+    // Polling for a busy file is slowed down, because it would otherwise be most of a run.
     let timer = this.#time.after(delayMs + between(this.#random, 0, 20), fire)
     return { cancel: () => timer.cancel() }
   }
@@ -111,8 +111,8 @@ export class FileProcess {
       run: (text, values) => real.run(this.#admitted(text, real), values),
       query: (text, values = []) => {
         // The one thing that is drawn outside of the seed.
-        const isFounding = text.startsWith('insert into fenbu_coordinator')
-        const given = isFounding ? [values[0], values[1], `${this.#name}_${++this.#offices}`] : values
+        const isCreation = text.startsWith('insert into fenbu_coordinator')
+        const given = isCreation ? [values[0], values[1], `${this.#name}_${++this.#leases}`] : values
         return real.query(this.#admitted(text, real), given)
       },
       close,

@@ -23,9 +23,9 @@ const LONG_MS = 600_000
 /** A process that changes the accounts in `left` and `right`. What it asks again, it asks when the test says so. */
 class Teller {
   transactions!: Transactions
-  /** How the next part in `right` ends, whatever was decided; the answer is lost. */
+  /** The end of the next branch in `right`, regardless of the decision. The reply is lost. */
   next: 'commit' | 'rollback' | undefined
-  /** Whether `right` can be asked about that part afterwards. */
+  /** Whether `right` is unreachable for that branch afterwards. */
   isCutOff = false
   gid = ''
   #cutOffFrom = ''
@@ -43,7 +43,7 @@ class Teller {
     const options = resolveTransactionsOptions({ ...targets, timeoutMs: LONG_MS, commitTimeoutMs: LONG_MS })
     const decisions = await openDecisionLog(targets.log, ['left', 'right'], LONG_MS)
     const clock = { ...NODE_WORLD.clock, monotonicMs: () => teller.#nowMs }
-    // It waits for a part for as long as that can be asked.
+    // `run` waits for phase two as long as the database is reachable.
     const after = (ms: number, action: () => void) =>
       NODE_WORLD.timers.after(ms === SETTLE_MS ? (teller.isCutOff ? 0 : LONG_MS) : ms, action)
     teller.transactions = new Transactions(decisions, databases, options, { clock, timers: { after } })
@@ -66,7 +66,7 @@ class Teller {
     return this
   }
 
-  async receipts(): Promise<number> {
+  async markers(): Promise<number> {
     return (await read(this.#targets.databases['right']!, 'select * from fenbu_receipt')).length
   }
 
@@ -90,12 +90,12 @@ class Teller {
   }
 }
 
-/** What every make of database does, as `right`, about promises that are gone. */
-export function itTellsLostPromisesFromKeptOnes(open: () => Promise<Targets>): void {
+/** The contract of every dialect, as `right`, for prepared branches that have disappeared. */
+export function itDetectsHeuristicRollbacks(open: () => Promise<Targets>): void {
   const errorFor = (gid: string): unknown =>
-    expect.stringMatching(`${gid} is committed, but its part in right .*fenbu tx resolve --repaired ${gid}`)
+    expect.stringMatching(`${gid} is committed, but its branch in right .*fenbu tx resolve --repaired ${gid}`)
 
-  it('tells a kept promise from a lost one when the answer to the commit is lost', async () => {
+  it('distinguishes a committed branch from a lost one when the reply to the commit is lost', async () => {
     const targets = await open()
     const teller = await Teller.start(targets)
     teller.next = 'commit'
@@ -105,19 +105,19 @@ export function itTellsLostPromisesFromKeptOnes(open: () => Promise<Targets>): v
     const { gid } = teller
     expect(error).toMatchObject({ code: 'TX_PART_FORGOTTEN', message: errorFor(gid) })
 
-    // One receipt is left for all before it, and one for all after it.
+    // One marker remains for all transactions before it, and one for all after it.
     for (let moves = 0; moves < 10; moves++) await teller.move()
-    await expect.poll(() => teller.later().receipts(), WAIT).toBeLessThan(3)
+    await expect.poll(() => teller.later().markers(), WAIT).toBeLessThan(3)
     expect(teller.transactions.problems).toEqual([errorFor(gid)])
     expect(await listInDoubt(targets)).toMatchObject([{ gid, state: 'committed', forgotten: ['right'] }])
 
     expect([await markRepaired(targets, teller.gid), await markRepaired(targets, gid)]).toEqual([false, true])
     expect(await listInDoubt(targets)).toEqual([])
     await expect.poll(() => teller.later().transactions.problems, WAIT).toEqual([])
-    await expect.poll(() => teller.later().receipts(), WAIT).toBe(1)
+    await expect.poll(() => teller.later().markers(), WAIT).toBe(1)
   })
 
-  it('tells them apart in each process that recovers, and without any', async () => {
+  it('distinguishes them in each recovering process, and without any', async () => {
     const targets = await open()
     const gids: string[] = []
     for (const end of ['commit', 'rollback'] as const) {

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/transaction/index.ts'
 import { openFileBank } from './file-bank.ts'
-import { gate } from './impatient.ts'
+import { gate } from './manual-timeout.ts'
 
 export const REFUSED = { code: 'TX_STATEMENT_REFUSED', outcome: 'not-executed' }
 export const DECLINED = new Error('card declined')

@@ -7,8 +7,8 @@ import { SimpleDecisions } from './simple-decisions.ts'
 
 const TIMES = { timeoutMs: 600_000, lockTimeoutMs: 600_000, commitTimeoutMs: 600_000, leaseMs: 60_000_000 }
 
-/** Transactions whose time is over when the test says so. */
-export async function connectImpatient(
+/** Transactions that time out when the test triggers it. */
+export async function connectWithManualTimeout(
   databases: TransactionsOptions['databases'],
 ): Promise<{ readonly transactions: Transactions; timeOut(): void }> {
   let nowMs = 0
@@ -24,7 +24,7 @@ export async function connectImpatient(
   }
 }
 
-/** Something that one part of a test waits for, and another one lets happen. */
+/** A latch: one task of a test waits for it, and another releases it. */
 export function gate(): { readonly opened: Promise<void>; open(): void } {
   let open = (): void => {}
   const opened = new Promise<void>((resolve) => {

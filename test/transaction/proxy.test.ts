@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { openFileBank } from './file-bank.ts'
-import { insert, itNestsInnerTransactions, NOTHING, openItems, sendAll } from './lent-contract.ts'
+import { insert, itNestsInnerTransactions, NOTHING, openItems, sendAll } from './proxy-contract.ts'
 
 describe('a lent SQLite file', () => {
   const open = async () => (await openFileBank()).right

@@ -3,6 +3,7 @@ import { promisify } from 'node:util'
 import pg from 'pg'
 import { describe, expect, it } from 'vitest'
 import { clientOfOthers } from '../interop/clients-of-others.ts'
+import { openMysqlPool, openPgPool } from './pools.ts'
 import {
   DECLINED,
   insert,
@@ -12,8 +13,7 @@ import {
   openItems,
   REFUSED,
   sendAll,
-} from './lent-contract.ts'
-import { openMysqlPool, openPgPool } from './pools.ts'
+} from './proxy-contract.ts'
 
 /** Each way commits one inner transaction and rolls one back; nothing is committed until the outer transaction is. */
 async function checkWaysOfSending(database, ways) {

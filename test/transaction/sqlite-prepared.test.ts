@@ -10,7 +10,7 @@ async function settled(): Promise<void> {
   for (let turns = 0; turns < 20; turns++) await new Promise(setImmediate)
 }
 
-it('a file that has promised refuses whoever writes past its transactions, and lets the others wait', async () => {
+it('a file with a prepared branch refuses outside writers, and makes transactions wait', async () => {
   const { left } = await openFileBank()
   const { dialect, open } = databaseOf('left', left)
   const session = await open()
@@ -20,14 +20,14 @@ it('a file that has promised refuses whoever writes past its transactions, and l
   await dialect.inspect(session, part)
   await dialect.prepare(session, part)
 
-  const stranger = (await sqliteOf(`sqlite:${left.path}`)).connect()
-  onTestFinished(() => stranger.close())
+  const outsider = (await sqliteOf(`sqlite:${left.path}`)).connect()
+  onTestFinished(() => outsider.close())
   for (const change of [
     'update account set balance = 0',
     'delete from account',
     'insert into account values (2, 0)',
   ])
-    expect(() => stranger.exec(change)).toThrow(
+    expect(() => outsider.exec(change)).toThrow(
       'a transaction over several databases is being committed; try again',
     )
   const waiting = left.query('update account set balance = balance + 1')
@@ -37,10 +37,10 @@ it('a file that has promised refuses whoever writes past its transactions, and l
   session.release(false)
   await Promise.all([waiting, migrating])
   expect((await left.query('select balance from account')).rows).toEqual([{ balance: 91 }])
-  stranger.exec('delete from account')
+  outsider.exec('delete from account')
 })
 
-it('nobody hears of anything that is not on disk yet', async () => {
+it('nothing is acknowledged before it is on disk', async () => {
   const bank = await openFileBank()
   const transactions = await bank.start({ leaseMs: 60_000 })
   const said: string[] = []
@@ -73,12 +73,12 @@ it('nobody hears of anything that is not on disk yet', async () => {
     await add(tx, bank.left, -10)
     await add(tx, bank.right, 10)
   })
-  const promised = ['insert into fenbu_prepared', 'insert into fenbu_prepared']
-  await vi.waitFor(() => expect(said).toEqual(promised))
+  const prepared = ['insert into fenbu_prepared', 'insert into fenbu_prepared']
+  await vi.waitFor(() => expect(said).toEqual(prepared))
   await settled()
-  expect(said).toEqual(promised)
+  expect(said).toEqual(prepared)
   write()
-  const decided = [...promised, 'insert into fenbu_decision']
+  const decided = [...prepared, 'insert into fenbu_decision']
   await vi.waitFor(() => expect(said).toEqual(decided))
   await settled()
   expect(said).toEqual(decided)
