@@ -25,7 +25,7 @@ test('a burst is bought directly and through the queue, and both are measured an
     expect(storeConcurrency).toBeLessThanOrEqual(16)
     expect(drainMs).toBeGreaterThan((60 / 16) * 100)
   }
-  expect(ended.stdout).toMatch(/through the queue: bought +│.*█│ [\d.]+ s/)
+  expect(ended.stdout).toMatch(/through the queue: settled +│.*█│ [\d.]+ s/)
   expect((await readFile(join(folder.path, summary.plot), 'utf8')).match(/<polyline/g)).toHaveLength(3)
 
   const { code, stdout, stderr } = await audit(folder.path)

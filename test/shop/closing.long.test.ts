@@ -57,7 +57,7 @@ describe('closing the shop', { timeout: 180_000 }, () => {
 
   test('Ctrl-C in a terminal, which reaches every process of the group, is one orderly end', async () => {
     const shop = runShop(folder.path, ...NEVER_DONE, { ownGroup: true })
-    await shop.printed(/✓ the books/)
+    await shop.printed(/✓ orders and stock/)
     const { code, stdout } = await shop.interruptGroup()
     expect(code).toBe(130)
     expect(stdout).not.toContain('ended with')
@@ -136,7 +136,7 @@ describe('closing the shop', { timeout: 180_000 }, () => {
   test('a coordinator that does not answer is named, with the way out', async () => {
     const { code, stdout } = await runShop(folder.path, '--engines', 'zookeeper://127.0.0.1:1').ended
     expect(code).toBe(1)
-    expect(stdout).toMatch(/an engine does not answer: .*zookeeper:\/\/127\.0\.0\.1:1[\s\S]*--engines/)
+    expect(stdout).toMatch(/cannot connect to an engine: .*zookeeper:\/\/127\.0\.0\.1:1[\s\S]*--engines/)
     expect(stdout).toContain('ECONNREFUSED')
   })
 })

@@ -39,7 +39,7 @@ describe('the shop with its orders in PostgreSQL and its stock in MariaDB', () =
     await books.stock.store.query('delete from shop_taken limit 1').finally(() => books.close())
     expect(await audit(folder.path)).toMatchObject({
       code: 1,
-      stderr: expect.stringContaining('was never taken'),
+      stderr: expect.stringContaining('has no stock deduction'),
     })
   })
 })

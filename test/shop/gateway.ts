@@ -178,7 +178,7 @@ export function describeGateway(shop: () => OpenShop): void {
   test('shows the journey of a call: look-up, chosen instance, attempts, result, slowest hop', () => {
     const { stdout } = shop().program
     expect(stdout).toMatch(/gateway calls order\.buy/)
-    expect(stdout).toMatch(/look-up +2 instances of order, live list, [\d.]+ ms/)
+    expect(stdout).toMatch(/lookup +2 instances of order, live list, [\d.]+ ms/)
     expect(stdout).toMatch(/chosen +order-[12]\/\d+ at 127\.0\.0\.1:\d+/)
     expect(stdout).toMatch(/attempt 1 +ok after/)
     expect(stdout).toMatch(/order-[12] calls stock\.take[\s\S]+chosen +stock-[12]\/\d+ at/)

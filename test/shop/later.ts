@@ -30,7 +30,7 @@ export function describeLater(opened: () => OpenShop): void {
       quantity: 2,
       stages: ['accepted', 'confirmed', 'shipped', 'notified'],
     })
-    expect(await letters()).toContain('Order later is on its way: 2 x 人体工学鼠标\n')
+    expect(await letters()).toContain('Order later has shipped: 2 x 人体工学鼠标\n')
     await watched
   })
 

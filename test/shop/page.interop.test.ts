@@ -51,10 +51,10 @@ describe('the page of the shop in Chromium', () => {
 
   test('accepts an order to be bought later, and shows how far it comes', async () => {
     await visit({ locale: 'en-US' }, async (page) => {
-      await page.getByRole('button', { name: 'Buy later' }).click()
+      await page.getByRole('button', { name: 'Buy async' }).click()
       await page
         .locator('#said')
-        .getByText(/^accepted, to be bought later: \S+$/)
+        .getByText(/^accepted into the queue: \S+$/)
         .waitFor()
       const order = page.locator('.order', { hasText: 'accepted → confirmed → shipped → notified' })
       await order.and(page.locator('[data-result="ok"]')).waitFor()
@@ -68,7 +68,7 @@ describe('the page of the shop in Chromium', () => {
       await victim.and(page.locator('[data-state="down"]')).waitFor()
       await victim.getByText(/^back in \d+ s$/).waitFor()
       await page
-        .getByText(/^order-1 is gone/)
+        .getByText(/^order-1 exited/)
         .first()
         .waitFor()
       await page.getByRole('button', { name: 'Buy', exact: true }).click()
@@ -134,12 +134,12 @@ describe('the page of the shop in Chromium', () => {
           .nth(1)
           .waitFor()
       const limits = page.locator('#limits tr')
-      await limits.getByText(/^rate limit: \d+ let through, 0 refused$/).waitFor()
-      const provided = limits.filter({ hasText: /under way/ }).filter({ hasText: /(order.buy|stock.take)/ })
+      await limits.getByText(/^rate limit: \d+ admitted, 0 refused$/).waitFor()
+      const provided = limits.filter({ hasText: /in flight/ }).filter({ hasText: /(order.buy|stock.take)/ })
       await expect.poll(() => provided.count()).toBe(4)
       for (const text of await provided.allTextContents())
         expect(text).toMatch(
-          /^(order|stock)-[12] (order.buy|stock.take)\d+ of at most \d+ under way · 0 refused · 0 shed$/,
+          /^(order|stock)-[12] (order.buy|stock.take)\d+ of at most \d+ in flight · 0 refused · 0 shed$/,
         )
     })
   })
@@ -160,7 +160,7 @@ describe('the page of the shop in Chromium', () => {
       await books.stock.store.query('alter table shop_shelf rename to shop_shelf_away')
       const open = breakers
         .locator('[data-breaker="open"]')
-        .getByText(/^\d+ of \d+ failed · tried again in \d+ s$/)
+        .getByText(/^\d+ of \d+ failed · next trial in \d+ s$/)
       // They open again, for longer, as long as somebody looks.
       const looksUntilOpen = async (): Promise<number> => {
         await Promise.all(Array.from({ length: 10 }, look))
@@ -231,7 +231,7 @@ describe('the page of the shop in Chromium', () => {
 
   test('speaks Chinese to a Chinese browser, switches at a click and remembers it', async () => {
     await visit({ locale: 'zh-CN' }, async (page) => {
-      expect(await page.title()).toBe('小店 · fenbu')
+      expect(await page.title()).toBe('示例商店 · fenbu')
       await page.getByRole('button', { name: '冻结 order-1' }).waitFor()
       await page.getByRole('button', { name: 'English' }).click()
       await expect.poll(() => page.locator('html').getAttribute('lang')).toBe('en')
@@ -268,7 +268,7 @@ describe('the page of the shop in Chromium', () => {
         .getByText(/^confirmed by/)
         .waitFor()
       await page.keyboard.press('Tab')
-      await expect.poll(focused).toBe('Buy later')
+      await expect.poll(focused).toBe('Buy async')
       await page.locator('[data-name="stock-1"] [data-action="restart"]').focus()
       await page.getByRole('button', { name: 'Buy', exact: true }).dispatchEvent('click')
       await page

@@ -33,18 +33,18 @@ test.each([
   [
     'beside a transaction in doubt',
     { ...books('sold-out', 'notified'), inDoubt: ['t'] },
-    ['stuck: t is in doubt; the shop ends it when the run is opened again'],
+    ['stuck: t is in doubt; reopen the run to recover it'],
   ],
   ['never shipped', books('confirmed', 'notified'), ['missing: a is confirmed and was not delivered']],
   [
     'never told of',
     books('confirmed', 'shipped'),
-    ['missing: a was accepted and its customer was not told what became of it'],
+    ['missing: a was accepted and its customer was not notified'],
   ],
   [
     'another one than its request id bought before, which nobody said',
     withOther(books('sold-out', 'notified')),
-    ['missing: a was accepted and its customer was not told what became of it'],
+    ['missing: a was accepted and its customer was not notified'],
   ],
   [
     'shipped though sold out',

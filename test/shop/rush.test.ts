@@ -39,7 +39,7 @@ describe('orders placed while their providers are killed', () => {
     for (const pid of killed)
       expect(ended.stdout).toMatch(new RegExp(`order-\\d \\(pid ${pid}\\) (was killed|killed itself)`))
     expect(ended.stdout).toContain('was killed with kill -9')
-    expect(ended.stdout).toMatch(/order load-\S+ is settled and nobody was told/)
+    expect(ended.stdout).toMatch(/injected crash: order load-\S+, before the reply/)
     expect(lastLine(ended).retried).toBeGreaterThan(0)
   })
 

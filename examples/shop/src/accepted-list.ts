@@ -3,9 +3,9 @@ import { type FileHandle, open, readFile } from 'node:fs/promises'
 import type { Order, Progress } from './services.ts'
 
 /**
- * A list of orders that were promised, one per line of JSON. The client has one of its own, apart from the books, so that
- * the audit can hold one against the other: a line is on disk before the order counts as accepted. A gateway has one of
- * what it accepted without asking the books.
+ * An append-only file of accepted orders, one JSON line each. The client keeps one outside the databases, so that the
+ * audit can compare the two; an order counts as accepted once its line is on disk. The gateway keeps another for
+ * asynchronous orders.
  */
 export class AcceptedList {
   readonly #file: FileHandle
@@ -23,7 +23,7 @@ export class AcceptedList {
     return new AcceptedList(file)
   }
 
-  /** Resolves when the line is on disk. Lines that arrive during a write share the next one. */
+  /** Resolves when the line is on disk. Lines added during a write are batched into the next write. */
   add(order: Order | Progress): Promise<void> {
     if (!this.#waiting) {
       const lines: string[] = []
@@ -46,7 +46,7 @@ export class AcceptedList {
   }
 }
 
-/** The orders on the list; a run that accepted nothing has none. A line that was cut short was never accepted. */
+/** Reads the list; a missing file is an empty list. A truncated line was never accepted, and is skipped. */
 export async function readAcceptedList(path: string): Promise<readonly (Order | Progress)[]> {
   const text = await readFile(path, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT') return ''

@@ -9,17 +9,17 @@ import { isAlive, listRuns, RunFolder, type RunRecord } from './run-folder.ts'
 import { leftoversFinished } from './settling.ts'
 import { escapeControls } from './terminal.ts'
 
-const HELP = `Recounts a run of the shop from its databases alone, and holds them against the client's list of accepted orders.
+const HELP = `Audits a run of the shop: checks its databases against each other and against the client's list of accepted orders.
 
   npm run shop:audit -- --json
 
 Options
   --run NAME      the run (default: the latest one)
-  --engines URL   where its databases are, if no longer where the run left them
+  --engines URL   the URLs of its databases, if they have moved
   --json          one line of JSON on standard output; findings go to standard error
-  --help          this text
+  --help          show this help
 
-Exit code: 0 all is right, 1 something is not, 2 wrong command line.
+Exit code: 0 passed, 1 failed, 2 invalid command line.
 `
 
 process.exitCode = await main()
@@ -67,7 +67,7 @@ async function audit(options: AuditOptions): Promise<number> {
   if (options.json) process.stdout.write(`${JSON.stringify(result)}\n`)
   else
     process.stdout.write(
-      `Run ${record.run}: ${right ? 'the books are right' : 'THE BOOKS ARE WRONG'}\n` +
+      `Run ${record.run}: ${right ? 'audit passed' : 'AUDIT FAILED'}\n` +
         Object.entries(result)
           .map(([name, value]) => `  ${name.padEnd(24)} ${value}\n`)
           .join(''),
@@ -82,7 +82,7 @@ async function findRun(name: string | undefined): Promise<RunRecord> {
   const known = runs.map(({ run }) => run).join(', ') || 'none'
   throw new Error(
     `there is no ${name === undefined ? 'run' : `run ${JSON.stringify(name)}`} in .fenbu/shop (known: ${known}); ` +
-      'npm start -- --orders 200 --exit makes one',
+      'create one with npm start -- --orders 200 --exit',
   )
 }
 
@@ -90,7 +90,7 @@ async function readBooks(record: RunRecord, engines: string | undefined): Promis
   const named = engines === undefined ? undefined : readEngines(engines)
   const books = await Books.open({ ...record.databases, ...named?.databases }, record.run)
   try {
-    // A shop that is open may be about to deliver.
+    // A running shop may still have deliveries in flight.
     if (isAlive(record.pid)) await leftoversFinished(books)
     return await books.ledger()
   } finally {

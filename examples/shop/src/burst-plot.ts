@@ -1,13 +1,13 @@
 import { writeFile } from 'node:fs/promises'
 
-/** How a burst went: when, counted from its start, each order was answered, and when it was bought; both in order. */
+/** The times at which the orders of a burst were answered and settled, in ms since its start, ascending. */
 export interface Course {
   readonly name: string
   readonly answeredMs: readonly number[]
   readonly settledMs: readonly number[]
 }
 
-/** One line of a plot: how many there were by then. */
+/** One cumulative curve of the plot. */
 interface Curve {
   readonly label: string
   readonly timesMs: readonly number[]
@@ -16,7 +16,7 @@ interface Curve {
 const COLUMNS = 48
 const BLOCKS = ' ▁▂▃▄▅▆▇█'
 
-/** For the terminal: the share of the orders that was reached by each moment. */
+/** Renders the cumulative share of orders over time as terminal lines. */
 export function drawCourses(courses: readonly Course[]): readonly string[] {
   const curves = courses.flatMap(curvesOf)
   const endMs = endOf(curves)
@@ -30,7 +30,7 @@ export function drawCourses(courses: readonly Course[]): readonly string[] {
   })
 }
 
-/** The same as a picture. */
+/** Writes the same curves as an SVG file. */
 export async function writePlot(path: string, courses: readonly Course[]): Promise<void> {
   const curves = courses.flatMap(curvesOf)
   const endMs = endOf(curves)
@@ -65,12 +65,12 @@ ${lines.join('\n')}
 const [LEFT, TOP, WIDTH, HEIGHT, STEPS] = [60, 44, 680, 310, 170]
 const COLOURS = ['#c2331a', '#0f6b64', '#1f63ae']
 
-/** Who buys before the answer has one curve. */
+/** Synchronous orders are settled when they are answered, so they have one curve. */
 function curvesOf({ name, answeredMs, settledMs }: Course): readonly Curve[] {
-  if (answeredMs === settledMs) return [{ label: `${name}: bought, answered`, timesMs: answeredMs }]
+  if (answeredMs === settledMs) return [{ label: `${name}: settled, answered`, timesMs: answeredMs }]
   return [
     { label: `${name}: answered`, timesMs: answeredMs },
-    { label: `${name}: bought`, timesMs: settledMs },
+    { label: `${name}: settled`, timesMs: settledMs },
   ]
 }
 

@@ -9,16 +9,16 @@ import type { OpenShop } from './shop.ts'
 import type { Terminal } from './terminal.ts'
 import { Topics } from './topics.ts'
 
-/** A course with what came of it. */
+/** A timeline with its statistics. */
 interface Measured extends Course {
   readonly p50Ms: number
   readonly p99Ms: number
   readonly failed: number
-  /** The most orders that the order providers worked on at once. */
+  /** Peak number of orders in flight in the order providers. */
   readonly storeConcurrency: number
 }
 
-/** The same burst of orders twice: bought before the answer, and accepted into the queue. The last line is JSON. */
+/** Places the same burst of orders twice: synchronously, then through the queue. The last line of output is JSON. */
 export async function burst(
   options: ShopOptions & { readonly orders: number },
   shop: OpenShop,
@@ -30,10 +30,10 @@ export async function burst(
   const accepted = await AcceptedList.open(folder.accepted)
   const load = { ...options, gateway: shop.gatewayUrl, accepted, signal, starting: () => undefined }
   terminal.heading(`A burst of ${orders} orders by ${concurrency} customers, seed ${seed}`)
-  // The first orders of a process are slow, whichever way they take.
+  // Warm-up: the first orders of a process are slow on either path.
   await placeOrders({ ...load, prefix: 'first', orders: concurrency, ended: () => undefined })
 
-  // All of the shop shares the processors of this machine: who works for nobody who waits gives way to the others.
+  // All processes share this machine's CPUs, so the background consumers run at a lower priority.
   for (const { pid } of shop.workers) setPriority(pid, constants.priority.PRIORITY_BELOW_NORMAL)
   const direct = await measure('directly', { ...load, prefix: 'direct' }, shop, terminal)
   terminal.done(inWords(direct))
@@ -45,14 +45,14 @@ export async function burst(
   await accepted.close()
   const { ids } = news
   await allNotified(shop.books, ids, signal, (told) =>
-    terminal.progress(`${told} of ${ids.length} customers were told what became of their order`),
+    terminal.progress(`${told} of ${ids.length} customers notified`),
   )
-  terminal.done('all that were accepted are settled, and their customers told')
+  terminal.done('all accepted orders are settled and their customers notified')
 
-  terminal.heading('Orders answered and bought, over the same time')
+  terminal.heading('Orders answered and settled over time')
   for (const line of drawCourses([direct, queued])) terminal.line(`  ${line}`)
   await writePlot(folder.plot, [direct, queued])
-  terminal.done(`drawn in ${folder.plot}`)
+  terminal.done(`plot written to ${folder.plot}`)
   const lastLine = JSON.stringify({
     burst: orders,
     concurrency,
@@ -67,7 +67,7 @@ export async function burst(
   return { exitCode: direct.failed + queued.failed === 0 ? 0 : 1, lastLine }
 }
 
-/** Without `news` an order is bought when it is answered. */
+/** Measures one burst. Without `settlements`, an order is settled when it is answered. */
 async function measure(
   name: string,
   load: Omit<LoadOptions, 'ended'>,
@@ -86,7 +86,7 @@ async function measure(
     },
   })
   const settled = await news?.wait(total.accepted, load.signal, (count) =>
-    terminal.progress(`${name}: ${count} of ${total.accepted} bought`),
+    terminal.progress(`${name}: ${count} of ${total.accepted} settled`),
   )
   return {
     name,
@@ -99,13 +99,13 @@ async function measure(
   }
 }
 
-/** Since the last time that this was asked, over all order providers. */
+/** Sums the peak concurrency of the order providers since the previous call. */
 async function busiest({ app }: OpenShop): Promise<number> {
   const answers = await app.broadcast('order', 'busiest')
   return answers.reduce((sum, answer) => sum + (answer.status === 'fulfilled' ? Number(answer.value) : 0), 0)
 }
 
-/** When each order of the queue was settled: one more subscriber, of whom the others know nothing. */
+/** Records when each queued order was settled, as an additional subscriber of `order.settled`. */
 class SettledNews {
   readonly #shop: OpenShop
   readonly #run: string
@@ -128,7 +128,7 @@ class SettledNews {
     return [...this.#atMs.keys()]
   }
 
-  /** Resolves with the times of so many orders, the earliest first. */
+  /** Waits until `orders` orders are settled, and returns their times in ascending order. */
   async wait(orders: number, signal: AbortSignal, told: (count: number) => void): Promise<readonly number[]> {
     await untilAll(orders, async () => this.#atMs.size, signal, told)
     return [...this.#atMs.values()]
@@ -147,7 +147,7 @@ function figuresOf(course: Measured): object {
 function inWords(course: Measured): string {
   const { name, p50Ms, p99Ms, storeConcurrency } = course
   return (
-    `${name}: answered after ${p50Ms} ms (p50), ${p99Ms} ms (p99); at most ${storeConcurrency} orders at the store ` +
-    `at once; all bought after ${drainMsOf(course)} ms`
+    `${name}: latency ${p50Ms} ms (p50), ${p99Ms} ms (p99); peak store concurrency ${storeConcurrency}; ` +
+    `all settled after ${drainMsOf(course)} ms`
   )
 }

@@ -2,10 +2,10 @@ import { mkdirSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
 import { draw } from './draw.ts'
 
-/** How far an order has come: its goods are seen to and it is not written, or all is on disk and nobody was told. */
-export type Milestone = 'half done' | 'settled'
+/** A crash point: after the stock step and before the order is written, or after the commit and before the reply. */
+export type Milestone = 'before the write' | 'before the reply'
 
-/** Told of every milestone of an order. */
+/** Fault injection hook, called at each crash point of an order. */
 export interface Chaos {
   reached(milestone: Milestone, requestId: string): void
 }
@@ -13,9 +13,8 @@ export interface Chaos {
 export const NO_CHAOS: Chaos = { reached: () => undefined }
 
 /**
- * Kills this very process, as `kill -9` would, in a share of the orders (0 to 1) that the seed chooses: in half of
- * them between the last durable write and the reply, in the others half way. It leaves a mark in the folder, so that a
- * retry with the same request id comes through.
+ * Kills this process with SIGKILL in a seeded share (0 to 1) of the orders, at either crash point with equal
+ * probability. A marker in `folder` lets the retry of the same request id succeed.
  */
 export function dieAtRandom(seed: number, share: number, folder: string): Chaos {
   return {
@@ -23,12 +22,12 @@ export function dieAtRandom(seed: number, share: number, folder: string): Chaos 
       if (draw(seed, `dies ${requestId}`) >= share || milestoneOf(seed, requestId) !== milestone) return
       const isFirst = mkdirSync(join(folder, requestId), { recursive: true }) !== undefined
       if (!isFirst) return
-      writeSync(2, `dies now: order ${requestId} is ${milestone} and nobody was told\n`)
+      writeSync(2, `injected crash: order ${requestId}, ${milestone}\n`)
       process.kill(process.pid, 'SIGKILL')
     },
   }
 }
 
 function milestoneOf(seed: number, requestId: string): Milestone {
-  return draw(seed, `milestone ${requestId}`) < 0.5 ? 'settled' : 'half done'
+  return draw(seed, `milestone ${requestId}`) < 0.5 ? 'before the reply' : 'before the write'
 }

@@ -3,7 +3,7 @@ import { HELP, readShopOptions, type ShopOptions } from './options.ts'
 import { runShop } from './run-shop.ts'
 import { createTerminal, escapeLines } from './terminal.ts'
 
-/** The words before the flags: in a clone, or with the installed package. */
+/** The command that precedes the flags, in a clone or with the installed package. */
 type Launcher = 'npm start --' | 'npx fenbu demo'
 
 /** Runs the shop. Exit code: 0 success, 1 failure, 2 wrong command line, 130 interrupted. */

@@ -9,10 +9,10 @@ import type { Order } from './services.ts'
 import type { OpenShop } from './shop.ts'
 import type { Terminal } from './terminal.ts'
 
-/** The first order of a process is slow: on a busy machine slower than the gateway waits. */
+/** The first order of a process is slow, and can exceed the gateway's timeout on a busy machine. */
 const TRIES_MAX = 5
 
-/** Places an order for each item and shows the way that the last one took. */
+/** Places one order for each item and prints the call trace of the last. */
 export async function demonstrate(options: ShopOptions, shop: OpenShop, terminal: Terminal): Promise<void> {
   terminal.heading('The first orders')
   const accepted = await AcceptedList.open(new RunFolder(options.run).accepted)
@@ -27,7 +27,7 @@ export async function demonstrate(options: ShopOptions, shop: OpenShop, terminal
   }
   await accepted.close()
 
-  terminal.heading('The journey of the last one')
+  terminal.heading('Call trace of the last order')
   const askers = [...new Set([shop.gateway, ...shop.orderProviders])]
   const journeys = (await Promise.all(askers.map((process) => process.journeys(requestId)))).flat()
   journeys.sort((a, b) => Number(b.method === 'buy') - Number(a.method === 'buy'))

@@ -2,11 +2,11 @@ import type { ConnectTargets } from 'fenbu'
 
 /** The engines that a shop runs on. */
 export interface Engines {
-  /** Keeps the registry, the locks and the worker numbers of ids. */
+  /** Backend of the registry, the locks and the snowflake worker ids. */
   readonly coordination: string | undefined
-  /** Carries the messages. Undefined: the same one, if it can. */
+  /** The message broker. If undefined, the coordinator serves as one when it is a fenbu server. */
   readonly mq: string | undefined
-  /** Keep the books. Undefined: two SQLite files of the run do. */
+  /** If undefined, the run uses two SQLite files of its own. */
   readonly databases?: Databases
 }
 
@@ -55,7 +55,9 @@ export function withoutSecrets(text: string): string {
     .join(',')
 }
 
-/** Undefined if these cannot keep the books. Beside the orders lie the decisions, which MariaDB does not keep. */
+/**
+ * Returns undefined for an unusable combination. The orders database also holds the decision log, which MariaDB cannot.
+ */
 function databasesOf([orders, stock = orders, ...more]: readonly string[]): Databases | undefined {
   if (orders === undefined || stock === undefined || more.length > 0 || isMariaDb(orders)) return undefined
   return orders === stock && orders.startsWith('sqlite:') ? undefined : { orders, stock }
@@ -69,20 +71,20 @@ export function engineText({ coordination, mq, databases }: Engines): string {
   return [coordination, mq, databases?.orders, databases?.stock].filter((url) => url !== undefined).join(',')
 }
 
-/** What `connect` takes. */
+/** Converts the engines to the first argument of `connect`. */
 export function targetsOf({ coordination, mq }: Engines): string | ConnectTargets {
   if (mq === undefined) return coordination ?? ''
   return { ...(coordination !== undefined && { coordination }), mq }
 }
 
-/** Whether registry and messages both have a place. A fenbu server is broker and coordinator in one. */
+/** True if there is both a coordinator and a broker. A fenbu server is both. */
 export function areComplete({ coordination, mq }: Engines): boolean {
   return coordination !== undefined && (mq !== undefined || coordination.startsWith('fenbu:'))
 }
 
-/** With the URL of a fenbu server for what is missing. */
+/** Fills in the missing engine with the URL of a fenbu server. */
 export function completed(engines: Engines, server: string): Engines {
   if (engines.coordination === undefined) return { ...engines, coordination: server }
-  // Its port knows each protocol.
+  // A fenbu server speaks all protocols on one port.
   return { ...engines, mq: engines.mq ?? server.replace(/^fenbu:/, 'amqp:') }
 }

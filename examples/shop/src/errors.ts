@@ -9,7 +9,7 @@ export type ShopErrorCode =
   | 'SHOP_SOLD_OUT'
   | 'SHOP_UNSETTLED'
 
-/** What a caller is told, in whatever process it is: by default that nothing was done. */
+/** Creates an error whose outcome reaches remote callers. The default outcome is `not-executed`. */
 export function shopError(
   code: ShopErrorCode,
   message: string,
@@ -19,13 +19,13 @@ export function shopError(
   return declareOutcome(new FenbuError(code, outcome, message, { cause: details.cause }), outcome)
 }
 
-/** What an order is about. */
+/** The content of an order. */
 type Wanted = Pick<AcceptedOrder, 'item' | 'quantity'>
 
 export function requestIdReused(stored: Wanted & { readonly id: string }, wanted: Wanted): Error {
   return shopError(
     'SHOP_REQUEST_ID_REUSED',
     `request ${stored.id} ordered ${stored.quantity} x ${stored.item} before and cannot order ` +
-      `${wanted.quantity} x ${wanted.item}; give each order a request id of its own`,
+      `${wanted.quantity} x ${wanted.item}; use a new request id for each order`,
   )
 }

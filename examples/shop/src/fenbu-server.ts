@@ -2,7 +2,7 @@ import { play } from './role.ts'
 import { readRoleOptions } from './role-options.ts'
 import { serve } from './roles/server.ts'
 
-/** A fenbu server as a process of its own, which ends with its supervisor. */
+/** Entry point of a fenbu server process, which exits with its supervisor. */
 await play(async () => {
   const server = await serve(readRoleOptions('server', 'data', 'server-port', 'cluster'))
   return { ready: { url: server.url }, journeys: () => [], drain: () => server.close() }

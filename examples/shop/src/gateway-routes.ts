@@ -10,17 +10,17 @@ import type { AcceptedOrder, Order, Progress, StockService } from './services.ts
 /** The services as the gateway sees them. */
 export interface Backend {
   buy(requestId: string, item: string, quantity: number): Promise<Bought>
-  /** Accepts an order that is bought later. Resolves when it cannot get lost any more. */
+  /** Accepts an asynchronous order. Resolves when the order is durable. */
   accept(order: AcceptedOrder): Promise<Progress>
   find(requestId: string): Promise<Order | Progress | null>
   readonly stock: Pick<StockService, 'look' | 'price'>
-  /** How the registry is, for people who ask for the shop's health. */
+  /** Registry status, for `GET /health`. */
   health(): Readonly<Record<string, unknown>>
-  /** What the gateway measures, for Prometheus. */
+  /** The gateway's metrics in the Prometheus text format. */
   metrics(): string
 }
 
-/** An order, who answered the call, and how many attempts that took. */
+/** An order, the instance that served it, and the number of attempts. */
 export interface Bought {
   readonly order: Order
   readonly instance: string
@@ -83,7 +83,7 @@ async function placeOrder(backend: Backend, request: IncomingMessage, url: URL):
   }
 }
 
-/** An order with more than this is no order. */
+/** Largest request body. */
 const BODY_BYTES_MAX = 4_096
 
 function wantedOrder(
@@ -91,14 +91,18 @@ function wantedOrder(
   header: string | string[] | undefined,
 ): { readonly requestId: string; readonly item: string; readonly quantity: number } {
   if (typeof body !== 'object' || body === null || Array.isArray(body))
-    throw new HttpError(400, 'SHOP_INVALID', 'the body is no object; an order is {"item":"HHKB键盘"}')
+    throw new HttpError(
+      400,
+      'SHOP_INVALID',
+      'the body is not a JSON object; send an order such as {"item":"HHKB键盘"}',
+    )
   const { item, quantity = 1, requestId, ...unknown } = body as Record<string, unknown>
   const [surplus] = Object.keys(unknown)
   if (surplus !== undefined)
     throw new HttpError(
       400,
       'SHOP_INVALID',
-      `an order has no ${JSON.stringify(surplus.slice(0, 80))}; it has item, quantity and requestId`,
+      `unknown field ${JSON.stringify(surplus.slice(0, 80))}; an order has item, quantity and requestId`,
     )
   if (requestId !== undefined && header !== undefined && requestId !== header)
     throw new HttpError(
@@ -121,7 +125,7 @@ async function found(what: string, name: string, lookUp: Promise<object | null>)
 
 async function only(method: string, request: IncomingMessage, answer: () => Promise<Reply>): Promise<Reply> {
   if (request.method === method) return await answer()
-  throw new HttpError(405, 'HTTP_WRONG_METHOD', `${request.method} is not possible here; use ${method}`, {
+  throw new HttpError(405, 'HTTP_WRONG_METHOD', `method ${request.method} is not allowed; use ${method}`, {
     headers: { allow: method },
   })
 }
@@ -130,11 +134,11 @@ function decodeSegment(segment: string): string {
   try {
     return decodeURIComponent(segment)
   } catch {
-    throw new HttpError(400, 'HTTP_BAD_URL', 'the path is not UTF-8 in percent encoding')
+    throw new HttpError(400, 'HTTP_BAD_URL', 'the path is not percent-encoded UTF-8')
   }
 }
 
-/** What the shop refused keeps its reason; what the services could not answer becomes 503 or 504. */
+/** Maps errors to HTTP statuses: a rejection gets its 4xx status, and a service failure 503 or 504. */
 async function calling<Value>(
   call: PromiseLike<Value>,
   headers: Readonly<Record<string, string>> = {},

@@ -1,6 +1,6 @@
 import type { App } from 'fenbu'
 
-/** What governs the calls of one process now: those that it makes and those that it takes. */
+/** The governance statistics of one process, for its outgoing and incoming calls. */
 export interface Guards {
   /** Name of the process. */
   readonly name: string
@@ -17,7 +17,7 @@ export interface CalledGuard {
   readonly breakers: readonly BreakerView[]
 }
 
-/** Calls that came to a rate limit, and those that it refused. */
+/** Calls that reached a rate limiter, and those that it rejected. */
 export interface LimitCount {
   readonly asked: number
   readonly refused: number
@@ -27,10 +27,10 @@ export interface BreakerView {
   /** Name and process id. */
   readonly instance: string
   readonly state: 'closed' | 'half-open' | 'open'
-  /** Calls of the last seconds, and those that failed. */
+  /** Calls and failures in the breaker's window. */
   readonly calls: number
   readonly failures: number
-  /** Wall clock, ms, at which it lets a call through; only while it does not. */
+  /** Wall-clock time, in ms, of the next trial call. Present only while the breaker rejects calls. */
   readonly backMs?: number
 }
 
@@ -38,12 +38,12 @@ export interface BreakerView {
 export interface ProvidedGuard {
   /** `service.method`. */
   readonly method: string
-  /** Calls under way, and as many as go well. */
+  /** Calls in flight, and the adaptive concurrency limit. */
   readonly running: number
   readonly most: number
-  /** Refused by a limit, a bulkhead, or because more were under way than go well. */
+  /** Calls rejected by a rate limit, a bulkhead or the concurrency limit. */
   readonly refused: number
-  /** Refused because the process is late. */
+  /** Calls dropped by load shedding. */
   readonly shed: number
 }
 
@@ -76,7 +76,7 @@ export function guardsOf(
   }
 }
 
-/** To the half second: what has not changed looks the same each time. */
+/** Rounds to half a second, so that an unchanged state serializes identically. */
 function wallClockMs(afterMs: number): number {
   return Math.round((Date.now() + afterMs) / 500) * 500
 }

@@ -1,22 +1,22 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 
-/** What a route answers. */
+/** The response of a route. */
 export interface Reply {
   readonly status: number
   /** Sent as it is if it is bytes, as JSON otherwise. */
   readonly body: unknown
   readonly headers?: Readonly<Record<string, string>>
-  /** Goes on with the answer after its head instead of sending a body; `drain` waits until it ends. */
+  /** Streams the response instead of sending `body`. `drain` waits until the stream ends. */
   readonly stream?: (response: ServerResponse) => void
-  /** Called when the answer is on its way: what may end this very process. */
+  /** Called after the response is sent, for actions that may kill this process. */
   readonly afterwards?: () => void
 }
 
-/** Decides the answer to a request. */
+/** Maps a request to its response. */
 export type Router = (request: IncomingMessage, url: URL) => Promise<Reply>
 
-/** An answer that ends the work on a request from anywhere in a route. */
+/** An error response that a route can throw. */
 export class HttpError extends Error {
   readonly reply: Reply
 
@@ -34,7 +34,7 @@ export class HttpError extends Error {
   }
 }
 
-/** An HTTP server on loopback with limits: on the body, on the time of a request, on silence. */
+/** An HTTP server on loopback, with limits on header size, request time, idle time and connections. */
 export class HttpDoor {
   readonly #server: Server
   readonly #router: Router
@@ -46,7 +46,7 @@ export class HttpDoor {
       { requestTimeout: 10_000, headersTimeout: 5_000, keepAliveTimeout: 5_000, maxHeaderSize: 16_384 },
       (request, response) =>
         void this.#answer(request, response).catch((error: unknown) => {
-          // Such as a header that HTTP has no letters for.
+          // For example, a header value with characters that HTTP forbids.
           console.error(error)
           response.destroy()
         }),
@@ -54,7 +54,7 @@ export class HttpDoor {
     this.#server.maxConnections = 1_000
   }
 
-  /** Takes the wanted port, or any free one when another process has it. Resolves with the port. */
+  /** Listens on `port`, or on a free port if that is in use. Resolves with the actual port. */
   async listen(port: number): Promise<number> {
     try {
       return await this.#listen(port)
@@ -64,7 +64,7 @@ export class HttpDoor {
     }
   }
 
-  /** Takes no new connection and resolves when every request has its answer. */
+  /** Stops accepting connections, and resolves when all requests are answered. */
   async drain(): Promise<void> {
     this.#draining = true
     const closed = new Promise((resolve) => this.#server.close(resolve))
@@ -89,7 +89,7 @@ export class HttpDoor {
       'content-type': 'application/json; charset=utf-8',
       ...(!stream && { 'content-length': bytes.length }),
       'cache-control': 'no-store',
-      // A body that was refused is still under way: the connection cannot be used again.
+      // The rest of a rejected body is still arriving, so the connection cannot be reused.
       ...((this.#draining || !request.complete) && { connection: 'close' }),
       ...headers,
     })
@@ -100,18 +100,18 @@ export class HttpDoor {
   async #decide(request: IncomingMessage): Promise<Reply> {
     try {
       const url = URL.canParse(request.url ?? '', 'http://shop') && new URL(request.url ?? '', 'http://shop')
-      if (!url) throw new HttpError(400, 'HTTP_BAD_URL', 'the address of the request is no URL')
+      if (!url) throw new HttpError(400, 'HTTP_BAD_URL', 'the request target is not a valid URL')
       return await this.#router(request, url)
     } catch (error) {
       if (error instanceof HttpError) return error.reply
       if (request.destroyed && !request.complete) return GONE
       console.error(error)
-      return new HttpError(500, 'HTTP_INTERNAL', 'the gateway failed; its log says why').reply
+      return new HttpError(500, 'HTTP_INTERNAL', 'internal error; see the log of the gateway').reply
     }
   }
 }
 
-/** The client left before its request was complete; nobody reads this. */
+/** Placeholder response for a client that disconnected during its request. */
 const GONE: Reply = { status: 400, body: {} }
 
 /** The body as JSON, at most `bytesMax` long. */
@@ -127,7 +127,7 @@ export async function readJson(request: IncomingMessage, bytesMax: number): Prom
   }
   const chunks: Buffer[] = []
   let bytes = 0
-  // Leaving the loop early must not destroy the connection: the refusal still has to go out on it.
+  // Leaving the loop early must not destroy the connection, which still has to carry the error response.
   for await (const chunk of request.iterator({ destroyOnReturn: false }) as AsyncIterable<Buffer>) {
     bytes += chunk.length
     if (bytes > bytesMax)
@@ -140,7 +140,7 @@ export async function readJson(request: IncomingMessage, bytesMax: number): Prom
     throw new HttpError(
       400,
       'HTTP_NOT_JSON',
-      'the body is not JSON in UTF-8; an order is {"item":"HHKB键盘"}',
+      'the body is not JSON in UTF-8; send an order such as {"item":"HHKB键盘"}',
     )
   }
 }

@@ -1,10 +1,10 @@
-/** Ctrl-C and SIGTERM: the first one asks to stop, the next one insists. */
+/** Ctrl-C, SIGTERM and SIGHUP. The first signal requests a graceful shutdown, and the second forces one. */
 export interface Interrupts {
-  /** Aborted by the first one. */
+  /** Aborted by the first signal. */
   readonly signal: AbortSignal
-  /** Resolves at the first one. */
+  /** Resolves at the first signal. */
   readonly requested: Promise<void>
-  /** Rejects at the first one; the work goes on by itself. */
+  /** Rejects at the first signal, without cancelling `work`. */
   race<Value>(work: Promise<Value>): Promise<Value>
   stop(): void
 }
@@ -29,7 +29,7 @@ export function listenForInterrupts(insisted: () => void): Interrupts {
       controller.abort()
     } else if (performance.now() - askedMs > SAME_REQUEST_MS) insisted()
   }
-  // Whoever read the output is gone, as in `npm start | head`: nobody could see the shop, or close it.
+  // The reader of the output is gone, as in `npm start | head`, so shut down.
   const unread = (): void => controller.abort()
   for (const name of NAMES) process.on(name, listen)
   process.stdout.on('error', unread)

@@ -4,14 +4,14 @@ import { readEngines, targetsOf } from './engines.ts'
 import type { RoleOptions } from './role-options.ts'
 
 /**
- * Further options of every process that joins: `--engines URL` with the chroot of the run, `--run NAME`, `--cache FOLDER`,
- * and for providers `--advertise PORT`.
+ * Connection options of every process: `--engines URL` with the chroot of the run, `--run NAME`, `--cache FOLDER`, and
+ * for providers `--advertise PORT`.
  */
 export const JOIN_OPTIONS = ['engines', 'run', 'cache', 'advertise'] as const
 
 /**
- * The shortest session that a ZooKeeper with default settings grants: the registration and the locks of a provider that was
- * killed are gone by then, and meanwhile its callers find out by themselves.
+ * Session timeout: the shortest that ZooKeeper grants by default. A killed provider's registration and locks expire
+ * after it; until then its callers detect the failure themselves.
  */
 export const SESSION_MS = 4_000
 

@@ -4,7 +4,7 @@ import { JOURNEY_CHANNEL, type Journey as RpcJourney } from 'fenbu/rpc'
 import type { Journey } from './journey.ts'
 import { remember } from './remember.ts'
 
-/** The latest calls that this process made for requests, with the names of the instances that it called. */
+/** Keeps the latest call traces of this process by request id, with instance ids resolved to names. */
 export class JourneyLog {
   readonly #caller: string
   readonly #registry: Registry
@@ -20,7 +20,7 @@ export class JourneyLog {
     subscribe(JOURNEY_CHANNEL, (message) => this.#add(message as RpcJourney))
   }
 
-  /** Learns the names of the instances of these services. */
+  /** Watches these services to learn the names of their instances. */
   follow(...services: readonly string[]): void {
     for (const service of services) {
       this.#registry.watch(service).subscribe(({ instances }) => {
@@ -86,5 +86,5 @@ function nameIn({ id, metadata: { name = id, pid = '' } }: Instance): string {
   return `${name}/${pid}`
 }
 
-/** What is kept of requests and of instances. */
+/** Limit on the requests, and on the instance names, that are kept. */
 const ENTRIES_MAX = 1_000

@@ -1,20 +1,20 @@
-/** One call between processes, as its caller saw it. */
+/** The trace of one RPC call, as the terminal and the page show it. */
 export interface Journey {
-  /** Who called, such as `gateway`. */
+  /** Name of the calling process, such as `gateway`. */
   readonly caller: string
   /** The request that it belongs to; empty if it belongs to none. */
   readonly requestId: string
-  /** Wall clock of the call, ms. */
+  /** Wall-clock start time, in ms. */
   readonly startedMs: number
   readonly service: string
   readonly method: string
-  /** What the registry knew: how many instances, and whether it said so now or before an outage. */
+  /** The registry lookup: the number of instances, and whether the list was live or cached. */
   readonly instances: number
   readonly source: string
-  /** How long the call waited for that list. */
+  /** Duration of the lookup. */
   readonly lookUpMs: number
   readonly attempts: readonly Attempt[]
-  /** What the caller got instead of a failure. */
+  /** The fallback that replaced a failure, if any. */
   readonly degraded: string | undefined
   /** `ok`, or the code of the error. */
   readonly result: string
@@ -27,32 +27,32 @@ export interface Attempt {
   readonly address: string
   /** Counted from the start of the call. */
   readonly startedAfterMs: number
-  /** Began while another one was under way. */
+  /** True for a hedged attempt, which started while another was in flight. */
   readonly beside: boolean
-  /** Who was passed over for it, and why. */
+  /** The instances that the load balancer skipped, and why. */
   readonly skipped: readonly { readonly instance: string; readonly reason: string }[]
   readonly result: string
   readonly totalMs: number
-  /** Of `totalMs`, what the provider's handler took, as the provider says. */
+  /** Time spent in the handler, as reported by the provider. */
   readonly handlerMs: number
 }
 
-/** A part of the way of an order. */
+/** A segment of an order's latency. */
 interface Hop {
   readonly name: string
   readonly ms: number
 }
 
-/** The call for an order, and then those that its provider made, step by step. */
+/** Formats the call for an order, followed by the nested calls of its provider. */
 export function* describeJourneys(journeys: readonly Journey[]): Generator<string> {
   for (const [at, journey] of journeys.entries()) {
     const indent = at === 0 ? '' : '   '
     const { caller, service, method, instances, source, lookUpMs, attempts } = journey
     yield `${indent}${caller} calls ${service}.${method}`
-    yield `${indent}   look-up    ${instances} instances of ${service}, ${source} list, ${shown(lookUpMs)}`
+    yield `${indent}   lookup     ${instances} instances of ${service}, ${source} list, ${shown(lookUpMs)}`
     for (const [n, attempt] of attempts.entries()) {
       for (const { instance, reason } of attempt.skipped)
-        yield `${indent}   passed     ${instance}, ${reason}`
+        yield `${indent}   skipped    ${instance}, ${reason}`
       yield `${indent}   chosen     ${attempt.instance} at ${attempt.address}`
       yield `${indent}   attempt ${n + 1}  ${attempt.result} after ${shown(attempt.totalMs)}, ${shown(attempt.handlerMs)} of it in the handler`
     }
@@ -62,15 +62,18 @@ export function* describeJourneys(journeys: readonly Journey[]): Generator<strin
   if (slowest) yield `The slowest hop: ${slowest.name}, ${shown(slowest.ms)}`
 }
 
-/** Splits the time of nested calls into the ways between the processes and the work in each of them. */
+/** Splits the time of nested calls into round trips and handler time. */
 function hops(journeys: readonly Journey[]): readonly Hop[] {
   return journeys.flatMap(({ caller, service, method, totalMs, attempts }, at) => {
     const last = attempts.at(-1)
     if (!last) return [{ name: `${caller} waits for an instance of ${service}`, ms: totalMs }]
     const inner = at === 0 ? journeys.slice(1).reduce((sum, one) => sum + one.totalMs, 0) : 0
     return [
-      { name: `the way from ${caller} to ${last.instance} and back`, ms: totalMs - last.handlerMs },
-      { name: `${service}.${method} in ${last.instance}, with the books`, ms: last.handlerMs - inner },
+      { name: `round trip from ${caller} to ${last.instance}`, ms: totalMs - last.handlerMs },
+      {
+        name: `${service}.${method} in ${last.instance}, including the database`,
+        ms: last.handlerMs - inner,
+      },
     ]
   })
 }

@@ -2,11 +2,11 @@ import { setTimeout as pause } from 'node:timers/promises'
 import { drawBelow } from './draw.ts'
 import type { SupervisedProcess } from './supervised-process.ts'
 
-/** One planned `kill -9`, or one planned standstill: when the nth order starts, and a moment later. */
+/** A planned kill or freeze, `delayMs` after order number `order` starts. */
 export interface PlannedKill {
   readonly order: number
   readonly delayMs: number
-  /** Which of the victims. */
+  /** Index into the list of victims. */
   readonly victim: number
 }
 
@@ -19,7 +19,7 @@ export function planKills(seed: number, orders: number, victims: number): readon
   }))
 }
 
-/** One kill for each victim, at some order of its own, in an order of its own. */
+/** One kill for each victim, evenly spaced over the orders. The seed chooses the first victim. */
 export function planRound(seed: number, orders: number, victims: number): readonly PlannedKill[] {
   const first = drawBelow(seed, 'first of the round', Math.max(1, victims))
   return Array.from({ length: victims }, (_, n) => ({
@@ -30,8 +30,8 @@ export function planRound(seed: number, orders: number, victims: number): readon
 }
 
 /**
- * Kills by plan, or with `freezeMs` stops for so long. Each kill waits until its victim is up, so that it hits a process at
- * work; and with `oneAtATime` until all others are up, too.
+ * Carries out a plan of kills, or of freezes if `freezeMs` is set. Each waits until its victim is up, and with
+ * `oneAtATime` until all other victims are up too.
  */
 export class Killer {
   readonly #plan: readonly PlannedKill[]

@@ -1,12 +1,12 @@
 import { CATALOGUE } from './catalogue.ts'
 import type { Price, StockLevel } from './services.ts'
 
-/** What the gateway can say of the stock by itself, while no provider of it can be asked. */
+/** The gateway's fallback for stock levels and prices while no stock provider is available. */
 export class LastSeen {
   /** At most one for each item of the catalogue. */
   readonly #levels = new Map<string, StockLevel>()
 
-  /** Remembers what the warehouse itself said. */
+  /** Caches a level that came from a provider. */
   saw(level: StockLevel | null): StockLevel | null {
     if (level !== null && level.degraded !== true) this.#levels.set(level.item, level)
     return level

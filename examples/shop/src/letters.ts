@@ -2,23 +2,23 @@ import { open } from 'node:fs/promises'
 import type { RunFolder } from './run-folder.ts'
 import type { OrderNews } from './topics.ts'
 
-/** What a customer is told. */
+/** A notification to a customer. */
 export interface Letter {
-  /** The same whenever the same thing is told again. */
+  /** Stable across redeliveries of the same event. */
   readonly id: string
   readonly subject: string
   readonly text: string
 }
 
-/** Where letters to customers go. */
+/** A channel for notifications: a log file or a mail server. */
 export interface LetterBox {
-  /** Resolves when somebody else is responsible for the letter. */
+  /** Resolves when the channel has accepted the notification. */
   send(letter: Letter): Promise<void>
   close(): Promise<void>
 }
 
 export function letterAbout({ id, item, quantity, stage, reason }: OrderNews): Letter {
-  const subject = stage === 'shipped' ? `Order ${id} is on its way` : `Order ${id} was rejected`
+  const subject = stage === 'shipped' ? `Order ${id} has shipped` : `Order ${id} was rejected`
   const what = `${quantity} x ${item}`
   return { id: `${id}.${reason ?? stage}`, subject, text: stage === 'shipped' ? what : `${what}: ${reason}` }
 }

@@ -7,28 +7,28 @@ import type { Order, Progress } from './services.ts'
 export interface LoadOptions {
   /** Base URL of the gateway. */
   readonly gateway: string
-  /** Where the nth order is placed: bought before the answer, or only accepted. Default `/orders`. */
+  /** The route of the nth order, synchronous or asynchronous. Default `/orders`. */
   readonly path?: (n: number) => '/orders' | '/orders?async'
-  /** What the request ids begin with. Default `load`. */
+  /** Prefix of the request ids. Default `load`. */
   readonly prefix?: string
   readonly orders: number
-  /** Orders under way at once. */
+  /** Number of orders in flight. */
   readonly concurrency: number
   readonly seed: number
   readonly accepted: AcceptedList
   readonly signal: AbortSignal
-  /** Told before the nth order (from 0) is sent for the first time, which waits for it. */
+  /** Called and awaited before the first attempt of the nth order, counted from 0. */
   readonly starting: (n: number) => Promise<void> | void
-  /** Told when an order has ended, one way or another. */
+  /** Called when an order has finished, with any result. */
   readonly ended: (total: LoadTotal) => void
 }
 
-/** What has come of the orders so far. */
+/** Running totals of a load run. */
 export interface LoadTotal {
   readonly orders: number
   accepted: number
   soldOut: number
-  /** Given up after `TRIES_MAX`; the client does not know what became of them. */
+  /** Orders abandoned after `TRIES_MAX` attempts, with an unknown outcome. */
   failed: number
   /** Orders that took more than one try, over HTTP or between gateway and provider. */
   retried: number
@@ -38,7 +38,7 @@ export interface LoadTotal {
   readonly latenciesMs: number[]
 }
 
-/** Places the orders like a careful client: each one with a request id of its own, and the same id on every retry. */
+/** Places the orders. Each has its own request id, which every retry reuses. */
 export async function placeOrders(options: LoadOptions): Promise<LoadTotal> {
   const total: LoadTotal = {
     orders: options.orders,
@@ -62,7 +62,7 @@ export async function placeOrders(options: LoadOptions): Promise<LoadTotal> {
   return total
 }
 
-/** How one order ended. */
+/** The result of one order. */
 interface Ending {
   readonly result: 'accepted' | 'sold-out' | 'failed'
   readonly retried: boolean
@@ -96,7 +96,10 @@ async function placeOne(options: LoadOptions, n: number): Promise<Ending> {
   return { result: 'failed', retried: true, instance: '', latencyMs: 0 }
 }
 
-/** Of one order: three minutes or more. Under chaos it may wait for server, providers and gateway to start one after the other. */
+/**
+ * Attempts per order, lasting three minutes or more. Under chaos the server, the providers and the gateway may restart
+ * one after another.
+ */
 const TRIES_MAX = 1_000
 const TRY_MS_MAX = 10_000
 const PAUSE_MS = 25
@@ -109,7 +112,7 @@ interface HttpReply {
   readonly attempts: number
 }
 
-/** Undefined when there was no answer: whether the order was placed is not known. */
+/** Posts JSON. Returns undefined if there was no response, in which case the outcome is unknown. */
 export async function post(url: string, body: object): Promise<HttpReply | undefined> {
   try {
     const response = await fetch(url, {
@@ -135,7 +138,7 @@ function count(total: LoadTotal, { result, retried, instance, latencyMs }: Endin
   if (result === 'sold-out') total.soldOut++
   if (result !== 'accepted') return
   total.accepted++
-  // Nobody has bought yet what was only accepted.
+  // An asynchronous order has no serving instance yet.
   if (instance !== '') total.byInstance[instance] = (total.byInstance[instance] ?? 0) + 1
   total.latenciesMs.push(latencyMs)
 }

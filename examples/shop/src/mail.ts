@@ -2,8 +2,8 @@ import { createTransport } from 'nodemailer'
 import type { LetterBox } from './letters.ts'
 
 /**
- * Letters as mail through the server of the URL. The shop knows no addresses of customers: all mail goes to the one in the
- * path of the URL. A letter that is sent again has the same `Message-ID`, so that mail programs can show it once.
+ * Sends notifications through the SMTP server of the URL. The shop has no customer addresses, so all mail goes to the
+ * address in the URL's path. A resent notification keeps its `Message-ID`, which lets mail clients deduplicate it.
  */
 export function openMail({ protocol, hostname, port, username, password, pathname }: URL): LetterBox {
   const to = decodeURIComponent(pathname.slice(1))

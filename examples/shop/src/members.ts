@@ -1,6 +1,6 @@
 import { createServer } from 'node:net'
 
-/** `host:port` for so many servers that have to know each other before any of them starts. */
+/** Chooses free `host:port` addresses for servers, which need the member list before they start. */
 export async function chooseMembers(count: number): Promise<readonly string[]> {
   const addresses = new Set<string>()
   while (addresses.size < count) {
@@ -10,7 +10,7 @@ export async function chooseMembers(count: number): Promise<readonly string[]> {
   return [...addresses]
 }
 
-/** Below the ports that systems give to outgoing connections: a server that was killed finds its own free again. */
+/** Below the ephemeral port range, so that a killed server finds its port free when it restarts. */
 const PORT_MIN = 10_000
 const PORTS = 20_000
 
@@ -25,7 +25,7 @@ export function portOf(address: string): string {
   return address.slice(address.lastIndexOf(':') + 1)
 }
 
-/** With which clients go to any of them. */
+/** The client URL of the cluster. */
 export function urlOfMembers(addresses: readonly string[]): string {
   return `fenbu://${addresses.join()}`
 }

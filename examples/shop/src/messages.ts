@@ -1,4 +1,4 @@
-/** What went wrong, for people: the message, and the one at the bottom of it all where that says something else. */
+/** Formats an error: its message, followed by that of its root cause if that adds information. */
 export function messages(error: unknown): string {
   let root = error
   while (root instanceof Error && root.cause instanceof Error) root = root.cause

@@ -4,11 +4,11 @@ import { MODE_NAMES, type ModeName } from './modes/mode.ts'
 
 const SHAPES = ['services', 'monolith'] as const
 
-/** What the command line of `npm start` asks for. */
+/** The parsed command line of `npm start`. */
 export interface ShopOptions {
-  /** What is used instead of a fenbu server and SQLite files of its own. */
+  /** External engines that replace the run's own fenbu server and SQLite files. */
   readonly engines: Engines
-  /** How an order and its goods are written together. */
+  /** The transaction mode. */
   readonly mode: ModeName
   /** Each order holds the lock of its item. */
   readonly lock: boolean
@@ -16,71 +16,70 @@ export interface ShopOptions {
   readonly shards: number
   /** A process for each role, or one for all. */
   readonly shape: (typeof SHAPES)[number]
-  /** So many fenbu servers of its own keep the registry together. Undefined: one does, or that of an earlier run. */
+  /** Number of fenbu servers in the coordination cluster. If undefined: one, or as many as the reopened run had. */
   readonly cluster: number | undefined
   /** The gateway's port; another one is taken when it is in use. */
   readonly port: number
   /** Orders to place under chaos; undefined: stay open for customers. */
   readonly orders: number | undefined
-  /** Orders of a burst that comes directly, and again through the queue. */
+  /** Size of a burst, which is placed directly and then through the queue. */
   readonly burst: number | undefined
-  /** Every process is killed in turn while orders are placed, and some are frozen; half of the orders are for later. */
+  /** Kills every process in turn, freezes some, and makes half of the orders asynchronous. */
   readonly chaos: boolean
   readonly exit: boolean
-  /** Of every choice of the chaos. */
+  /** Seed of the fault injection. */
   readonly seed: number
-  /** Orders under way at once. */
+  /** Number of orders in flight. */
   readonly concurrency: number
-  /** Of each item, when the shop opens. */
+  /** Initial stock of each item. */
   readonly stock: number
-  /** Name of the run: its books and its list of accepted orders. */
+  /** Name of the run, which identifies its databases and files. */
   readonly run: string
-  /** Where letters to customers go: `log`, or the URL of a mail server. */
+  /** Destination of notifications: `log`, or the URL of a mail server. */
   readonly mail: string
 }
 
-export const HELP = `The shop: two providers of StockService, two of OrderService, an HTTP gateway, and three processes that buy,
-ship and tell customers what was ordered to be bought later.
+export const HELP = `The example shop: two StockService providers, two OrderService providers, an HTTP gateway, and three queue
+consumers that place, ship and notify asynchronous orders.
 
-  npm start                                        open the shop; Ctrl-C closes it
-  npm start -- --orders 200 --exit                 place 200 orders while providers are killed, then close
-  npm start -- --orders 1000 --exit --chaos        the same while every process is killed in turn, and some are frozen
-  npm start -- --cluster 3 --orders 200 --exit     the same on three servers, each of which is killed, too
-  npm start -- --burst 5000                        the same burst directly and through the queue, with a plot
-  npm start -- --mode tcc                          another kind of transaction over orders and stock
-  npm start -- --shape monolith                    the same code as one process
-  npm start -- --engines zookeeper://HOST,amqp://HOST,postgres://HOST/shop    on ZooKeeper, RabbitMQ and PostgreSQL
-  npm run shop:audit -- --json                     recount the last run from its books
+  npm start                                        run the shop until Ctrl-C
+  npm start -- --orders 200 --exit                 place 200 orders while providers are killed, then exit
+  npm start -- --orders 1000 --exit --chaos        the same while every process is killed in turn and some are frozen
+  npm start -- --cluster 3 --orders 200 --exit     the same on three servers, each of which is killed too
+  npm start -- --burst 5000                        peak shaving: one burst directly and one through the queue, with a plot
+  npm start -- --mode tcc                          use another transaction mode
+  npm start -- --shape monolith                    run the same code as one process
+  npm start -- --engines zookeeper://HOST,amqp://HOST,postgres://HOST/shop    run on ZooKeeper, RabbitMQ and PostgreSQL
+  npm run shop:audit -- --json                     audit the databases of the latest run
 
 Options
-  --engines URL,URL  coordinator (fenbu://… or zookeeper://…) and message broker (amqp://… or amqps://…) to use; a fenbu
-                     server of its own does what is not named. Orders and stock are in two SQLite files of the run, or in
-                     the two databases that are named (postgres://…, sqlite://FILE; the second, for the stock, may be
-                     MariaDB: mysql://…), or in two schemas of a single postgres://…
-  --mode MODE        how an order and its goods are written together: xa, tcc, saga or message (saga)
-  --lock             each order holds the lock of its item, and the books check its fencing token
-  --shards N         keep the orders through fenbu/dal in N databases (2 to 8) with two tables each: SQLite files, or
-                     schemas of the postgres://… for the orders
-  --shape SHAPE      services: a process for each role (default); monolith: one for all of them and the server
-  --cluster N        keep registry and locks on N fenbu servers, 3 or 5, which outlive the loss of 1 or 2; one more does
-                     the messages
-  --port N           port of the gateway on 127.0.0.1 (8080; a free one if it is taken)
-  --orders N         orders to place through the gateway while order providers are killed with SIGKILL
-  --chaos            with --orders: kill every process in turn, freeze some for a while, and let half of the orders be bought
-                     later
-  --burst N          orders that come at once: first directly, then through the queue, to the same providers, which work
-                     on a few at a time; closes the shop and ends with one line of JSON
-  --exit             close when the orders are placed, and end with one line of JSON
-  --concurrency N    orders under way at once (8; of a burst 200)
-  --mail URL         how customers are told: smtp://user:password@host:port/to@address; default: a file of the run
-  --seed N           of the choices whom to kill and when (random; printed)
-  --stock N          pieces of each item when the shop opens (1000000)
-  --run NAME         name of the run (from the time); its books and list are in .fenbu/shop/NAME, or, with
-                     --engines, in the schemas orders_NAME and stock_NAME. An earlier name opens its books again
-  --help             this text
+  --engines URL,URL  external coordinator (fenbu://… or zookeeper://…), message broker (amqp://… or amqps://…) and
+                     databases. A built-in fenbu server and two SQLite files replace those not given. Name two databases,
+                     orders first (postgres://… or sqlite://FILE; stock may also be in MariaDB: mysql://…), or one
+                     postgres://… to hold both in two schemas
+  --mode MODE        transaction mode for an order and its stock: xa, tcc, saga or message (default: saga)
+  --lock             lock the item of each order, and check the fencing token in the database
+  --shards N         shard the orders with fenbu/dal over N databases (2 to 8) of two tables each: SQLite files, or
+                     schemas of the orders' postgres://…
+  --shape SHAPE      services: one process for each role (default); monolith: one process for all roles and the server
+  --cluster N        run the registry and locks on N fenbu servers (3 or 5, tolerating 1 or 2 failures); one more server
+                     is the broker
+  --port N           port of the gateway on 127.0.0.1 (default: 8080; a free port if it is in use)
+  --orders N         place N orders through the gateway while order providers are killed with SIGKILL
+  --chaos            with --orders: kill every process in turn, freeze some, and make half of the orders asynchronous
+  --burst N          place N orders directly, then N through the queue, with providers of limited concurrency; then
+                     print one line of JSON and exit
+  --exit             exit after the orders are placed; the last line of output is JSON
+  --concurrency N    number of orders in flight (default: 8, or 200 with --burst)
+  --mail URL         send notifications through smtp://user:password@host:port/to@address (default: to a log file)
+  --seed N           seed of the fault injection (default: random, and printed)
+  --stock N          initial stock of each item (default: 1000000)
+  --run NAME         name of the run (default: a timestamp). Its data is in .fenbu/shop/NAME or, on a database server, in
+                     the schemas orders_NAME and stock_NAME. An existing name reopens that run
+  --help             show this help
 
-SHOP_ENGINES and SHOP_MAIL are the defaults of --engines and --mail. Use them for URLs with passwords: every user of a
-machine can read a command line.
+SHOP_ENGINES and SHOP_MAIL set the defaults of --engines and --mail. Use them for URLs with passwords, because every user
+of a machine can read a command line.
 `
 
 /** Reads the command line; throws with a message for the user. */
@@ -111,8 +110,8 @@ export function readShopOptions(args: readonly string[], now: Date): ShopOptions
   const orders = values.orders === undefined ? undefined : whole('--orders', values.orders, 1, 1_000_000)
   const burst = values.burst === undefined ? undefined : whole('--burst', values.burst, 1, 100_000)
   if (orders !== undefined && burst !== undefined)
-    throw new Error('--orders and --burst are two runs; give one of them')
-  if (values.chaos && orders === undefined) throw new Error('--chaos is for --orders; give a number of them')
+    throw new Error('--orders and --burst cannot be combined; leave one of them out')
+  if (values.chaos && orders === undefined) throw new Error('--chaos requires --orders; add --orders N')
   const { SHOP_ENGINES, SHOP_MAIL } = process.env
   const urls = values.engines ?? (SHOP_ENGINES || undefined)
   const engines = urls === undefined ? { coordination: undefined, mq: undefined } : readEngines(urls)
@@ -157,7 +156,7 @@ export function oneOf<Word extends string>(name: string, text: string, words: re
   return word
 }
 
-/** An even number outlives no more than the odd one below it. */
+/** Odd sizes only: an even size tolerates no more failures than the odd size below it. */
 function clusterSize(text: string): number {
   if (!['3', '5'].includes(text)) throw new Error(`--cluster is ${JSON.stringify(text)}; allowed: 3 or 5`)
   return Number(text)
@@ -167,12 +166,12 @@ function mailUrl(given: string): string {
   const text = given.trim()
   if (text !== 'log' && !(/^smtps?:\/\/[^/?#]+\/[^/]+@[^/]+$/i.test(text) && URL.canParse(text)))
     throw new Error(
-      '--mail is no URL of a mail server with an address; allowed: smtp://user:password@host:port/to@address, with the password percent-encoded',
+      '--mail is not an SMTP URL with a recipient; allowed: smtp://user:password@host:port/to@address, with the password percent-encoded',
     )
   return text
 }
 
-/** It names a folder, a node, and schemas, for which PostgreSQL has 63 bytes. */
+/** The name becomes a folder, a znode and part of schema names, which PostgreSQL limits to 63 bytes. */
 function runName(name: string): string {
   if (!/^[A-Za-z0-9][A-Za-z0-9_-]{0,55}$/.test(name))
     throw new Error(`--run is ${JSON.stringify(name)}; allowed: 1 to 56 of A-Z a-z 0-9 _ -`)

@@ -18,22 +18,25 @@ export interface OrdersParts {
   readonly selling: Selling
   readonly created: Topic<Order>
   readonly numbers: { take(): Promise<string> }
-  /** Only where each item is to be sold to one customer at a time. */
+  /** Acquires the lock of an item. Set only with `--lock`. */
   readonly lock: ((item: string, signal: AbortSignal) => Promise<FencedLease>) | undefined
   readonly chaos: Chaos
-  /** What each order takes longer, for a slow store. */
+  /** Extra delay per order, in ms, which simulates a slow database. */
   readonly eachMs: number
 }
 
 type Wanted = Omit<Order, 'number' | 'status'>
 
-/** Of the transaction of one call; after that it is the caller's turn to ask again. */
+/** Transaction attempts per call. After that the caller has to retry. */
 const ATTEMPTS_MAX = 3
 
-/** Between two looks at an order that somebody else settles. */
+/** Poll interval for an order that another process settles, in ms. */
 const LOOK_EVERY_MS = 20
 
-/** An order, its goods and the event `order.created`: all three or none, whoever is killed at whatever instant. */
+/**
+ * The order service. It commits an order, its stock deduction and the `order.created` event atomically, whichever
+ * process crashes.
+ */
 export class Orders implements OrderService {
   readonly #parts: OrdersParts
   #underWay = 0
@@ -55,7 +58,7 @@ export class Orders implements OrderService {
         throw unsettled(id, cause)
       })
       if (order.item !== item || order.quantity !== quantity) throw requestIdReused(order, wanted)
-      this.#parts.chaos.reached('settled', id)
+      this.#parts.chaos.reached('before the reply', id)
       return order
     } finally {
       this.#underWay--
@@ -64,7 +67,7 @@ export class Orders implements OrderService {
 
   async find(requestId: string): Promise<Order | Progress | null> {
     const { book } = this.#parts
-    // In this order: whatever was done, was done for an order that is settled.
+    // Steps first: if a step is done, the order read afterwards is settled.
     const done = await book.done(requestId)
     const order = await book.find(requestId)
     return order ? seenFromOutside(order, done) : null
@@ -76,7 +79,10 @@ export class Orders implements OrderService {
     return most
   }
 
-  /** The order of a request id, placed now or before. To try again is safe whatever failed: the books take only one. */
+  /**
+   * Finds or places the order of a request id, and waits until it is settled. Retrying is always safe, because the
+   * request id is the primary key.
+   */
   async #settled(wanted: Wanted, signal: AbortSignal): Promise<Order> {
     for (let failures = 0; ; ) {
       try {
@@ -97,7 +103,7 @@ export class Orders implements OrderService {
       return await this.#write(order, lease, (tx) => selling.take(tx, order))
     } catch (error) {
       if (!isFenbuError(error, 'SHOP_SOLD_OUT')) throw error
-      // A refusal is written down too: who asks again gets the same answer.
+      // A rejection is stored too, so that a retry gets the same answer.
       return await this.#write(order, lease, async () => 'sold-out')
     } finally {
       await lease?.close()
@@ -112,20 +118,21 @@ export class Orders implements OrderService {
     const { book, selling, created, chaos } = this.#parts
     return selling.transactions.run(async (tx) => {
       const order = { ...pending, status: await take(tx) }
-      chaos.reached('half done', order.id)
+      chaos.reached('before the write', order.id)
       if (lease) await book.fence(tx, order.item, lease.token)
-      if (!(await book.add(tx, order))) throw new Error('another call with this request id was faster')
+      if (!(await book.add(tx, order)))
+        throw new Error('a concurrent call with this request id committed first')
       if (order.status === 'confirmed') await tx.publish(created, order)
       return order
     })
   }
 }
 
-/** Whatever failed, this call or another one with the request id may yet succeed: the caller must not take it for undone. */
+/** The outcome is unknown: this call, or another with the same request id, may still commit. */
 function unsettled(id: string, cause: unknown): Error {
   return shopError(
     'SHOP_UNSETTLED',
-    `order ${id} is not settled yet; ask again with the same request id (${messages(cause)})`,
+    `order ${id} is not settled yet; retry with the same request id (${messages(cause)})`,
     { outcome: 'unknown', cause },
   )
 }

@@ -4,8 +4,8 @@ import { remember } from './remember.ts'
 import type { AcceptedOrder, Progress } from './services.ts'
 
 /**
- * The orders that this gateway accepted. It answers for those that nobody has begun to buy, without asking the books; and
- * after a restart, too, for the list is on its own disk.
+ * The asynchronous orders that this gateway accepted, kept on its own disk. They let it report orders that are still
+ * queued and therefore not in the database, also after a restart.
  */
 export class Promises {
   readonly #list: AcceptedList
@@ -40,5 +40,5 @@ export class Promises {
   }
 }
 
-/** More than wait in the queue at a time; whatever was bought is in the books. */
+/** More than the queue holds at a time. Processed orders are found in the database. */
 const LATEST_MAX = 100_000

@@ -4,26 +4,29 @@ import type { Order, Progress } from './services.ts'
 
 /** The result of an audit, as it is printed. */
 export interface Recount {
-  /** Orders that the client holds a promise for: that they were bought, or that they will be looked at. */
+  /** Orders that the client saw confirmed, or accepted for asynchronous processing. */
   readonly accepted: number
-  /** Confirmed orders in the books; more than `accepted` if others bought too. */
+  /** Confirmed orders in the database. Exceeds `accepted` if other clients ordered too. */
   readonly stored: number
   /**
-   * Requests of which a part is lost: accepted or taken without a confirmed order, confirmed without being taken or
-   * delivered, or accepted for later and not settled or without word to the customer.
+   * Requests with a lost step: accepted or deducted without a confirmed order, confirmed without a deduction or
+   * delivery, or asynchronous and not settled or not notified.
    */
   readonly missing: number
-  /** Requests with more than one order, taking or delivery, or whose promise, order and taking differ. */
+  /** Requests with more than one order, deduction or delivery, or whose response, order and deduction disagree. */
   readonly duplicates: number
-  /** Over all items, how far sold + left is from what was there at first. */
+  /** Sold plus remaining minus initial stock, over all items. */
   readonly soldPlusLeftMinusInitial: number
-  /** Deliveries in the books: one for each confirmed order. */
+  /** Stored deliveries. There should be one for each confirmed order. */
   readonly delivered: number
   /** Transactions that are in doubt, and orders that are pending. */
   readonly stuck: number
 }
 
-/** Compares the books with what the client was promised, and with themselves. `problems` says each finding in words. */
+/**
+ * Checks the stored rows against the client's accepted orders and against each other. `problems` describes each
+ * finding.
+ */
 export function recount(
   accepted: readonly (Order | Progress)[],
   { orders, deliveries, notes, taken, stock, inDoubt }: Ledger,
@@ -31,10 +34,10 @@ export function recount(
   const missing = new Findings('missing')
   const duplicates = new Findings('duplicate')
   const stored = unique(orders, (order) => order.id, duplicates, 'has more than one order')
-  const takings = unique(taken, (line) => line.requestId, duplicates, 'was taken more than once')
+  const takings = unique(taken, (line) => line.requestId, duplicates, 'has more than one stock deduction')
   const delivered = unique(deliveries, (id) => id, duplicates, 'was delivered more than once')
   const stuck = new Findings('stuck')
-  for (const gid of inDoubt) stuck.add(gid, 'is in doubt; the shop ends it when the run is opened again')
+  for (const gid of inDoubt) stuck.add(gid, 'is in doubt; reopen the run to recover it')
 
   for (const promise of accepted) {
     const order = stored.get(promise.id)
@@ -44,23 +47,24 @@ export function recount(
     } else if (order?.status !== 'confirmed')
       missing.add(promise.id, 'was accepted and has no confirmed order')
     else if (!same(promise, order))
-      duplicates.add(promise.id, 'was promised another order than the stored one')
+      duplicates.add(promise.id, 'was confirmed to the client with a different order than the stored one')
   }
   for (const id of delivered.keys()) {
     if (stored.get(id)?.status !== 'confirmed') duplicates.add(id, 'was delivered and is not confirmed')
   }
   for (const order of stored.values()) {
     const line = takings.get(order.id)
-    if (order.status === 'confirmed' && !line) missing.add(order.id, 'is confirmed and was never taken')
+    if (order.status === 'confirmed' && !line)
+      missing.add(order.id, 'is confirmed and has no stock deduction')
     if (order.status === 'confirmed' && !delivered.has(order.id))
       missing.add(order.id, 'is confirmed and was not delivered')
     if (order.status === 'pending') stuck.add(order.id, 'is pending')
-    if (order.status === 'sold-out' && line) duplicates.add(order.id, 'was refused and taken all the same')
+    if (order.status === 'sold-out' && line) duplicates.add(order.id, 'is sold out and has a stock deduction')
     if (line && (line.item !== order.item || line.quantity !== order.quantity))
-      duplicates.add(order.id, 'took something else than was ordered')
+      duplicates.add(order.id, 'has a stock deduction that differs from the order')
   }
   for (const requestId of takings.keys()) {
-    if (!stored.has(requestId)) missing.add(requestId, 'was taken and has no order')
+    if (!stored.has(requestId)) missing.add(requestId, 'has a stock deduction and no order')
   }
 
   const imbalances = stock.map(({ item, initial, left }) => {
@@ -91,16 +95,14 @@ export function isRight({ missing, duplicates, soldPlusLeftMinusInitial, stuck }
   return missing === 0 && duplicates === 0 && soldPlusLeftMinusInitial === 0 && stuck === 0
 }
 
-/** What is missing of an order that was accepted to be bought later; each note is there once or not at all. */
+/** Returns the missing step of an asynchronous order, if any. */
 function notDone(promise: Progress, order: Order | undefined, notes: readonly string[]): string | undefined {
   if (order === undefined || order.status === 'pending') return 'is not settled'
   const isOther = promise.item !== order.item || promise.quantity !== order.quantity
-  return notes.includes(isOther ? 'refused' : 'notified')
-    ? undefined
-    : 'its customer was not told what became of it'
+  return notes.includes(isOther ? 'refused' : 'notified') ? undefined : 'its customer was not notified'
 }
 
-/** Requests that something is wrong with, each counted once, and what. */
+/** The findings of one kind, at most one for each request. */
 class Findings {
   readonly #kind: string
   readonly #reasons = new Map<string, string>()

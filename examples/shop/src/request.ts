@@ -4,20 +4,20 @@ import { CATALOGUE, QUANTITY_MAX, REQUEST_ID } from './catalogue.ts'
 import { shopError } from './errors.ts'
 
 /**
- * The request id of the call that is being handled: its caller gave it as the idempotency key. Who gives none gets one,
- * and asks for something new with every call.
+ * The request id of the current call, which is its idempotency key. A call without a key gets a fresh id, and so places
+ * a new order.
  */
 export function currentRequestId(): string {
   return checkRequestId(currentCall().idempotencyKey ?? randomUUID())
 }
 
-/** When the order of the call that is being handled was accepted, if that was before. */
+/** The acceptance time of the current call's order, if it is asynchronous. */
 export function acceptance(): { readonly acceptedAtMs?: number } {
   const text = currentCall().metadata[ACCEPTED_AT]
   return text !== undefined && /^\d{1,15}$/.test(text) ? { acceptedAtMs: Number(text) } : {}
 }
 
-/** Not an argument: the same order may come from a customer who waits, and again from one who does not. */
+/** Metadata key. It is not an argument, because the same order may arrive both synchronously and asynchronously. */
 export const ACCEPTED_AT = 'accepted-at'
 
 export function checkRequestId(id: unknown): string {

@@ -1,7 +1,7 @@
 import { type ParseArgsConfig, parseArgs } from 'node:util'
 import { oneOf, whole } from './options.ts'
 
-/** What every process of the shop is told on its command line. */
+/** The command line of a child process. */
 export interface RoleOptions {
   /** Its name in the shop, such as `order-1`. */
   readonly name: string

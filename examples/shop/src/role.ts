@@ -3,7 +3,7 @@ import type { Guards } from './guards.ts'
 import type { Journey } from './journey.ts'
 import type { Command, Happening, ProcessView } from './page/state.ts'
 
-/** What a process of the shop says when it is up: where it can be reached. */
+/** The address that a child process reports when it is ready. */
 export interface Ready {
   readonly url: string
 }
@@ -11,13 +11,13 @@ export interface Ready {
 export type FromRole =
   | { readonly type: 'ready'; readonly ready: Ready }
   | { readonly type: 'journeys'; readonly requestId: string; readonly journeys: readonly Journey[] }
-  /** A call that just ended, while somebody watches. */
+  /** A finished call, sent while the page has viewers. */
   | { readonly type: 'journey'; readonly journey: Journey }
-  /** What governs its calls, when that has changed, while somebody watches. */
+  /** Changed governance statistics, sent while the page has viewers. */
   | { readonly type: 'guards'; readonly guards: Guards }
-  /** From the gateway: whether somebody watches. */
+  /** From the gateway: whether the page has viewers. */
   | { readonly type: 'watched'; readonly watched: boolean }
-  /** From the gateway: what somebody wants done to a process. */
+  /** From the gateway: a command of the page. */
   | ({ readonly type: 'command' } & Command)
 
 export type ToRole =
@@ -26,7 +26,7 @@ export type ToRole =
   | { readonly type: 'watched'; readonly watched: boolean }
   /** To the gateway: a call of another process. */
   | { readonly type: 'journey'; readonly journey: Journey }
-  /** To the gateway: what governs the calls of another process. */
+  /** To the gateway: the governance statistics of another process. */
   | { readonly type: 'guards'; readonly guards: Guards }
   /** To the gateway: all processes as they are now. */
   | {
@@ -36,18 +36,18 @@ export type ToRole =
       readonly happenings: readonly Happening[]
     }
 
-/** One process of the shop at work. */
+/** A started child process, as `runRole` controls it. */
 export interface Role {
   readonly ready: Ready
   /** Calls that this process made for a request, newest last. */
   journeys(requestId: string): readonly Journey[]
-  /** Finishes what was begun, then lets everything go. */
+  /** Finishes the work in flight, then releases all resources. */
   drain(): Promise<void>
 }
 
 /**
- * Runs a role until it is told to drain: by the supervisor if there is one, otherwise by Ctrl-C or SIGTERM. When the
- * supervisor dies the channel to it closes and the process ends at once; nothing of the shop outlives its supervisor.
+ * Runs a role until the supervisor, Ctrl-C or SIGTERM requests a drain. If the supervisor dies, the IPC channel closes
+ * and the process exits at once, so that no child outlives it.
  */
 export async function play(start: () => Promise<Role>): Promise<void> {
   const supervised = process.send !== undefined
@@ -77,15 +77,15 @@ export async function play(start: () => Promise<Role>): Promise<void> {
   process.exit(0)
 }
 
-/** The supervisor is gone: nobody to report to, nothing to finish for. */
+/** Exit code after the supervisor has died. */
 const DISCONNECTED = 1
 
-/** Tells the supervisor, if there is one. */
+/** Sends a message to the supervisor, if there is one. */
 export function tell(message: FromRole): void {
   process.send?.(message, undefined, undefined, () => undefined)
 }
 
-/** Where a provided service can be reached, as the registry tells its callers. */
+/** The registered address of a provided service. */
 export function urlOf({ registration }: Provision): string {
   return registration ? `rpc://${registration.instance.host}:${registration.instance.port}` : 'rpc://'
 }

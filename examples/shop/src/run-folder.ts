@@ -3,15 +3,14 @@ import { join } from 'node:path'
 import type { Databases } from './engines.ts'
 import type { ModeName } from './modes/mode.ts'
 
-/** What a run leaves for the audit and for tests: `.fenbu/shop/<run>/run.json`. */
+/** The record of a run, for the audit and for reopening: `.fenbu/shop/<run>/run.json`. */
 export interface RunRecord {
   readonly run: string
-  /** Where the books are. */
   readonly databases: Databases
   readonly mode: ModeName
-  /** `host:port` of each, if several fenbu servers of the run keep the registry, on `data-1` and so on. */
+  /** `host:port` of each cluster member, with `--cluster`. Their data is in `data-1`, `data-2` and so on. */
   readonly members?: readonly string[]
-  /** Of the supervisor. */
+  /** Process id of the supervisor. */
   readonly pid: number
   readonly startedMs: number
 }
@@ -29,7 +28,7 @@ export class RunFolder {
     this.path = join(HOME, run)
   }
 
-  /** The books, unless other databases are named. */
+  /** The default SQLite databases. */
   get databases(): Databases {
     return {
       orders: `sqlite://${join(this.path, 'orders.db')}`,
@@ -37,7 +36,7 @@ export class RunFolder {
     }
   }
 
-  /** A mark for each order of which a provider has died on purpose. */
+  /** Folder with a marker for each order that has had an injected crash. */
   get deaths(): string {
     return join(this.path, 'deaths')
   }
@@ -47,7 +46,7 @@ export class RunFolder {
     return join(this.path, 'data')
   }
 
-  /** That of a server of a cluster, counted from 1. */
+  /** The data of a cluster member, counted from 1. */
   dataOf(member: number): string {
     return join(this.path, `data-${member}`)
   }
@@ -62,17 +61,17 @@ export class RunFolder {
     return join(this.path, 'accepted.jsonl')
   }
 
-  /** The gateway's list of orders that it accepted to be bought later. */
+  /** The gateway's list of accepted asynchronous orders. */
   get promised(): string {
     return join(this.path, 'promised.jsonl')
   }
 
-  /** What customers were told, unless it went by mail. */
+  /** The notification log, used without `--mail`. */
   get letters(): string {
     return join(this.path, 'letters.log')
   }
 
-  /** The picture that a burst leaves. */
+  /** The plot of a burst. */
   get plot(): string {
     return join(this.path, 'burst.svg')
   }

@@ -24,7 +24,7 @@ import { leftoversFinished } from './settling.ts'
 import { type OpenShop, Shop } from './shop.ts'
 import type { Terminal } from './terminal.ts'
 
-/** How a run ended; the last line is for programs. */
+/** The result of a run. `lastLine` is its JSON summary. */
 interface Ending {
   readonly exitCode: number
   readonly lastLine?: string
@@ -47,7 +47,7 @@ export async function runShop(options: ShopOptions, terminal: Terminal): Promise
       const left = opened.shop ? await leftoversFinished(opened.shop.books, told) : 0
       if (left > 0)
         throw new Error(
-          `${left} orders or transactions are not finished; --run ${options.run} goes on with them`,
+          `${left} orders or transactions are not finished; resume them with --run ${options.run}`,
         )
     })
   } catch (error) {
@@ -62,7 +62,7 @@ export async function runShop(options: ShopOptions, terminal: Terminal): Promise
 
 const INTERRUPTED = 130
 
-/** How far the opening has come. */
+/** The resources opened so far. */
 interface Opened {
   books?: Books
   app?: App<Lease>
@@ -80,7 +80,7 @@ async function openAndWork(
     terminal.heading(`Opening the shop, run ${options.run}`)
     const chosen = await interrupts.race(openEngines(options, shop))
     const start = () => interrupts.race(shop.open(engineText(chosen)))
-    // Its server cannot be reached before it runs.
+    // The monolith contains the server, so it must start before the supervisor connects.
     const monolith = options.shape === 'monolith' ? await start() : undefined
     opened.books = await Books.open(chosen.databases, options.run)
     opened.app = await reach(chosen, interrupts.signal)
@@ -89,7 +89,7 @@ async function openAndWork(
     terminal.done(
       `the registry is at ${withoutSecrets(chosen.coordination ?? '')}, server version ${engines.coordination}`,
     )
-    terminal.done(`the books are in two databases, ${engines.databases}; mode ${options.mode}`)
+    terminal.done(`orders and stock are in two databases, ${engines.databases}; mode ${options.mode}`)
     terminal.done(`messages go through ${app.mq.status.url}, ${engines.mq}`)
     opened.shop = { ...(monolith ?? (await start())), app, books, engines }
     if (options.port !== 0 && !opened.shop.gatewayUrl.endsWith(`:${options.port}`))
@@ -128,7 +128,7 @@ async function work(
   return ending
 }
 
-/** A fenbu server of the run's own, or several, and two SQLite files do what no engine was named for. */
+/** Prepares the databases, and starts fenbu servers for whatever `--engines` does not name. */
 async function openEngines(
   options: ShopOptions,
   shop: Shop,
@@ -138,23 +138,23 @@ async function openEngines(
   await forgetOldRuns()
   await folder.create()
   const before = await folder.read()
-  // Only the same mode finishes what it has left.
+  // Only the original mode can recover the unfinished transactions of a run.
   if (before && before.mode !== mode)
-    throw new Error(`the run ${run} was begun with --mode ${before.mode}; give that to open it again`)
+    throw new Error(`the run ${run} was created with --mode ${before.mode}; reopen it with the same mode`)
   const shards = before?.databases.shards ?? 0
   if (before && shards !== options.shards)
     throw new Error(
-      `the run ${run} was begun ${shards ? `with --shards ${shards}` : 'without --shards'}; open it in the same way`,
+      `the run ${run} was created ${shards ? `with --shards ${shards}` : 'without --shards'}; reopen it in the same way`,
     )
   const databases = { ...(engines.databases ?? folder.databases), shards: options.shards || undefined }
   await Books.prepare(databases, run, options.stock).catch((error: unknown) => {
-    throw new Error(`the books cannot be opened: ${messages(error)}`)
+    throw new Error(`cannot open the databases: ${messages(error)}`)
   })
   const members = engines.coordination === undefined ? await membersOf(options, before) : undefined
   const named = members
     ? { ...engines, coordination: await shop.openCluster(members) }
     : { ...engines, coordination: engines.coordination && urlOfRun(engines.coordination, run) }
-  // Servers of a cluster are no message brokers.
+  // The members of the coordination cluster do not serve messages.
   const lacks = members ? named.mq === undefined : !areComplete(named)
   const chosen = lacks ? completed(named, await shop.openServer()) : named
   await folder.write({
@@ -168,7 +168,7 @@ async function openEngines(
   return { ...chosen, databases }
 }
 
-/** The servers of an earlier run know each other by their addresses. */
+/** A reopened run must reuse the addresses of its cluster members. */
 async function membersOf(
   { cluster, run }: ShopOptions,
   before: RunRecord | undefined,
@@ -188,8 +188,8 @@ async function reach(engines: Engines, signal: AbortSignal): Promise<App<Lease>>
     return await connect(targetsOf(engines), { signal, timeoutMs: ANSWER_MS_MAX })
   } catch (error) {
     throw new Error(
-      `an engine does not answer: ${messages(error)}\n` +
-        '    Start it, correct --engines, or leave --engines out to have a fenbu server of its own.',
+      `cannot connect to an engine: ${messages(error)}\n` +
+        '    Start it, correct --engines, or omit --engines to use a built-in fenbu server.',
     )
   }
 }
@@ -209,7 +209,7 @@ async function namesOf(
 
 const ANSWER_MS_MAX = 5_000
 
-/** What a visitor may try, as lines to be copied. */
+/** Commands for the user to try, each with its caption. */
 function invitations(
   run: string,
   { gatewayUrl, orderProviders }: OpenShop,
@@ -221,20 +221,20 @@ function invitations(
   const note = shown === engines ? '' : '  # add the credentials and parameters of the URLs'
   const statistics = fileURLToPath(new URL('statistics.js', import.meta.url))
   return [
-    ['Watch it, break it and buy, in a browser:', gatewayUrl],
+    ['Place orders and inject faults in a browser:', gatewayUrl],
     [
       'Order:',
       `curl -s -X POST ${gatewayUrl}/orders -H 'content-type: application/json' -d '{"item":"HHKB键盘"}'`,
     ],
     [
-      'Order without waiting for it, and ask how far it has come:',
+      'Order asynchronously, then query the status:',
       `curl -s -X POST '${gatewayUrl}/orders?async' -H 'content-type: application/json' -d '{"item":"HHKB键盘","requestId":"later-1"}'; curl -s ${gatewayUrl}/orders/later-1`,
     ],
     [
-      'Let somebody else listen to what is sold that way; nobody has to be told:',
+      'Add a subscriber that counts asynchronous sales:',
       `node ${relative('', statistics)} --engines '${shown}' --run ${run}${note}`,
     ],
     [`Kill ${first?.name} and order again:`, `kill -9 ${first?.pid}`],
-    ['See who is registered:', `npx fenbu services --registry ${withoutSecrets(coordination ?? '')}`],
+    ['List the registered services:', `npx fenbu services --registry ${withoutSecrets(coordination ?? '')}`],
   ]
 }

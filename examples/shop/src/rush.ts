@@ -8,12 +8,12 @@ import { allNotified } from './settling.ts'
 import type { OpenShop } from './shop.ts'
 import type { Terminal } from './terminal.ts'
 
-/** Longer than a session lasts: others have taken over when it wakes up. */
+/** Longer than the session timeout, so that other processes take over during a freeze. */
 const FROZEN_MS = 5_000
 
 /**
- * Places many orders while order providers are killed, and each server of a cluster in its turn; with `chaos` every process,
- * of which some are also frozen. The last line is one line of JSON for programs.
+ * Places orders while order providers and cluster members are killed. With `chaos`, every process is killed and some
+ * are frozen. The last line of output is JSON.
  */
 export async function rush(
   options: ShopOptions & { readonly orders: number },
@@ -56,7 +56,7 @@ export async function rush(
     path: (n) => (chaos && n % 2 === 1 ? '/orders?async' : '/orders'),
     starting: (n) => {
       kills.push(killer.orderStarts(n), freezer.orderStarts(n))
-      // So that there are orders while each of them is away.
+      // Awaited, so that orders are still being placed while each victim is down.
       return turns.orderStarts(n)
     },
     ended: (so) => terminal.progress(`${so.accepted} of ${orders} accepted, ${killed.length} kills`),
@@ -65,15 +65,13 @@ export async function rush(
   await accepted.close()
   const later = (await readAcceptedList(list)).filter(isProgress).map(({ id }) => id)
   await allNotified(shop.books, later, signal, (told) =>
-    terminal.progress(`${told} of ${later.length} customers who did not wait were told`),
+    terminal.progress(`${told} of ${later.length} asynchronous orders notified`),
   )
 
-  terminal.done(
-    `${total.accepted} of ${orders} orders accepted; ${total.retried} orders took more than one try`,
-  )
+  terminal.done(`${total.accepted} of ${orders} orders accepted; ${total.retried} were retried`)
   if (chaos) terminal.done(`frozen for ${FROZEN_MS} ms each: ${frozen.map(({ name }) => name).join(', ')}`)
   terminal.done(
-    `killed: ${killed.map(({ name, pid }) => `${name} pid ${pid}`).join(', ') || 'nobody'}; seed ${seed}`,
+    `killed: ${killed.map(({ name, pid }) => `${name} pid ${pid}`).join(', ') || 'none'}; seed ${seed}`,
   )
   const lastLine = summary(total, killed, frozen, options, shop.engines)
   return { exitCode: total.failed === 0 ? 0 : 1, lastLine }

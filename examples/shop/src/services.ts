@@ -1,37 +1,37 @@
-/** What the services of the shop promise. Providers implement these interfaces, callers import nothing else. */
+/** The service interfaces. Providers implement them, and callers import nothing else. */
 
-/** Orders. The client's request id is the idempotency key of `buy`: same key, same order; no key, another one each time. */
+/** Orders. The client's request id is the idempotency key of `buy`; a call without a key always places a new order. */
 export interface OrderService {
   /**
-   * Buys an item, once for each request id; the answer is settled: `confirmed` or `sold-out`. For an order that was
-   * accepted before, the metadata `accepted-at` says when, in ms.
+   * Places an order, once for each request id, and returns it as `confirmed` or `sold-out`. For an asynchronous order,
+   * the metadata `accepted-at` gives its acceptance time in ms.
    */
   buy(item: string, quantity?: number): Promise<Order>
   /** The order of a request id, in whatever state it is, or null. */
   find(requestId: string): Promise<Order | Progress | null>
-  /** The most orders that this provider has worked on at a time, since it was asked last. */
+  /** Peak number of orders in flight in this provider since the previous call. */
   busiest(): Promise<number>
 }
 
-/** The warehouse. What changes it is a step of a transaction, and is offered only in the mode that it belongs to. */
+/** Stock. The methods that write are transaction steps, and are provided only in their own mode. */
 export interface StockService {
-  /** Saga: takes the goods off the shelf, or fails with `SHOP_SOLD_OUT`. */
+  /** Saga action: deducts the stock, or fails with `SHOP_SOLD_OUT`. */
   take(line: Line): Promise<void>
-  /** Saga: undoes `take`. */
+  /** Saga compensation for `take`. */
   putBack(line: Line): Promise<void>
-  /** TCC: sets the goods aside, or fails with `SHOP_SOLD_OUT`. */
+  /** TCC try: reserves the stock, or fails with `SHOP_SOLD_OUT`. */
   reserve(line: Line): Promise<void>
-  /** TCC: what was set aside is sold. */
+  /** TCC confirm: sells the reserved stock. */
   confirm(line: Line): Promise<void>
-  /** TCC: what was set aside is for sale again. */
+  /** TCC cancel: releases the reserved stock. */
   release(line: Line): Promise<void>
-  /** How many are left, or null if the shop does not sell it. Reads the books. */
+  /** Reads the stock level from the database. Returns null for an unknown item. */
   look(item: string): Promise<StockLevel | null>
-  /** The price, from the catalogue in memory: answers also while the books cannot be reached. */
+  /** Returns the price from the in-memory catalogue, so it also works while the database is down. */
   price(item: string): Promise<Price | null>
 }
 
-/** `pending`: written down, and the warehouse has not answered its message yet. */
+/** `pending`: stored, and waiting for the stock service's reply message. */
 export type OrderStatus = 'pending' | 'confirmed' | 'sold-out'
 
 export interface Order {
@@ -44,11 +44,11 @@ export interface Order {
   readonly status: OrderStatus
   /** Wall clock of the provider that wrote it, ms. */
   readonly placedAtMs: number
-  /** Only if it was accepted first and bought later. */
+  /** Present only for an asynchronous order. */
   readonly acceptedAtMs?: number
 }
 
-/** An order that was accepted and is bought later, as it lies in the queue. */
+/** An asynchronous order, as it is queued. */
 export interface AcceptedOrder {
   readonly id: string
   readonly item: string
@@ -57,25 +57,25 @@ export interface AcceptedOrder {
   readonly acceptedAtMs: number
 }
 
-/** What an accepted order goes through: confirmed and shipped, or rejected; and its customer is told in the end. */
+/** The stages of an asynchronous order: accepted, then confirmed and shipped or else rejected, then notified. */
 export type Stage = 'accepted' | 'confirmed' | 'rejected' | 'shipped' | 'notified'
 
-/** How far an accepted order has come. */
+/** The status of an asynchronous order. */
 export interface Progress extends AcceptedOrder {
   /** The last of the stages. */
   readonly status: Stage
   readonly stages: readonly Stage[]
 }
 
-/** What the warehouse needs to know of an order. */
+/** The fields of an order that the stock service needs. */
 export type Line = Pick<Order, 'id' | 'number' | 'item' | 'quantity'>
 
 export interface StockLevel {
   readonly item: string
-  /** When the shop opened. */
+  /** The stock when the run was created. */
   readonly initial: number
   readonly left: number
-  /** Given by the gateway while the warehouse cannot be asked: what it said last, or nothing if it said nothing yet. */
+  /** True for the gateway's fallback: the last known level, or zero if there is none. */
   readonly degraded?: boolean
 }
 
@@ -83,6 +83,6 @@ export interface Price {
   readonly item: string
   /** In fen (1/100 yuan). */
   readonly priceFen: number
-  /** Given by the gateway, from its own catalogue. */
+  /** True for the gateway's fallback, which reads its own catalogue. */
   readonly degraded?: boolean
 }

@@ -1,7 +1,7 @@
 import { setTimeout as pause } from 'node:timers/promises'
 import type { Books } from './books/books.ts'
 
-/** Waits until the customer of each order was told: the last step of all. */
+/** Waits until the customer of each order is notified, which is an order's last step. */
 export async function allNotified(
   { orders }: Books,
   ids: readonly string[],
@@ -18,8 +18,8 @@ export async function allNotified(
 }
 
 /**
- * Waits until the processes of the shop have ended every transaction and delivered every order, as long as they get on with
- * it. Resolves with how many are left.
+ * Waits until all transactions are finished and all orders delivered, or until progress stalls. Resolves with the
+ * number left.
  */
 export async function leftoversFinished(books: Books, told?: (left: number) => void): Promise<number> {
   let [fewest, sinceMs] = [Number.POSITIVE_INFINITY, 0]
@@ -32,7 +32,7 @@ export async function leftoversFinished(books: Books, told?: (left: number) => v
   }
 }
 
-/** Waits until so many are counted; gives up when the count stands still. */
+/** Polls `count` until it reaches `wanted`. Throws if it stalls. */
 export async function untilAll(
   wanted: number,
   count: () => Promise<number>,
@@ -44,7 +44,7 @@ export async function untilAll(
     if (now !== before) [before, sinceMs] = [now, performance.now()]
     else if (performance.now() - sinceMs > STILL_MS_MAX)
       throw new Error(
-        `${wanted - now} of ${wanted} accepted orders do not get on; the lines above may say why`,
+        `${wanted - now} of ${wanted} accepted orders are making no progress; see the output above`,
       )
     told(now)
     await pause(LOOK_EVERY_MS)

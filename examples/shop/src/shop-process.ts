@@ -11,7 +11,7 @@ import { RunFolder } from './run-folder.ts'
 import { leftoversFinished } from './settling.ts'
 import { Topics } from './topics.ts'
 
-/** From the back to the front. A process loads only those that it has. */
+/** The roles in start order, dependencies first. A process loads only its own. */
 const ROLES = {
   stock: async () => (await import('./roles/stock-provider.ts')).provideStock,
   shipper: async () => (await import('./roles/shipper.ts')).ship,
@@ -28,7 +28,9 @@ const OPTIONS = [
   ...['chaos-seed', 'chaos-share', 'store-at-once', 'each-ms', 'buyer-at-once'],
 ]
 
-/** A process of the shop with one `--role`, or with `all`; with `--data FOLDER` it is the fenbu server as well. */
+/**
+ * Entry point of a child process with one `--role`, or with `all`. With `--data FOLDER` it also runs the fenbu server.
+ */
 await play(async () => {
   const options = readRoleOptions('shop', ...OPTIONS, ...JOIN_OPTIONS)
   const all = Object.keys(ROLES) as RoleName[]
@@ -50,7 +52,7 @@ await play(async () => {
     guards: () => guardsOf(options.name, app, (id) => journeys.nameOf(id)),
     books: () => (books ??= openBooks(options)),
   }
-  // The gateway has the page, and the others tell it.
+  // The gateway serves the page, and the other processes report to it.
   if (!roles.includes('gateway')) {
     journeys.listen(relayJourneys())
     relayGuards(workplace.guards)
@@ -78,7 +80,7 @@ await play(async () => {
 
 async function openBooks(options: RoleOptions): Promise<Books> {
   const { databases } = readEngines(options.text('engines'))
-  if (databases === undefined) throw new Error('--engines names no databases for the books')
+  if (databases === undefined) throw new Error('--engines names no databases for orders and stock')
   const { Books } = await import('./books/books.ts')
   return await Books.open({ ...databases, shards: options.number('shards', 0) }, options.text('run'))
 }

@@ -16,24 +16,24 @@ export interface OpenShop {
   readonly gatewayUrl: string
   readonly gateway: SupervisedProcess
   readonly orderProviders: readonly SupervisedProcess[]
-  /** They do what no customer waits for. */
+  /** The background consumers. */
   readonly workers: readonly SupervisedProcess[]
-  /** The servers of its own cluster; none if it has none. */
+  /** The cluster members; empty without `--cluster`. */
   readonly members: readonly SupervisedProcess[]
-  /** All of them, from the back to the front. */
+  /** All processes, in start order. */
   readonly everybody: readonly SupervisedProcess[]
-  /** What the supervisor itself is connected with. */
+  /** The supervisor's own connection. */
   readonly app: App<Lease>
   readonly books: Books
-  /** As they call themselves. */
+  /** Product names and versions. */
   readonly engines: { readonly coordination: string; readonly mq: string; readonly databases: string }
-  /** Told of every process that ended without being asked to. */
+  /** Sets the listener for unexpected process exits. */
   onDeath(listener: (death: Death) => void): void
 }
 
 type Staff = Pick<OpenShop, 'gateway' | 'orderProviders' | 'workers'>
 
-/** The processes of the shop, started from the back to the front and drained from the front to the back. */
+/** The supervisor. It starts the processes in dependency order and drains them in reverse. */
 export class Shop {
   readonly #options: ShopOptions
   readonly #folder: RunFolder
@@ -42,7 +42,7 @@ export class Shop {
   #members: readonly SupervisedProcess[] = []
   readonly #switchboard: Switchboard
   #tellDeath: (death: Death) => void
-  /** What makes the monolith its own server. */
+  /** The arguments that make the monolith run the fenbu server. */
   #serving: readonly string[] = []
   #isClosing = false
 
@@ -52,10 +52,10 @@ export class Shop {
     this.#terminal = terminal
     this.#switchboard = new Switchboard(options.run, this.#processes, terminal)
     this.#tellDeath = ({ name, pid, signal, exitCode }) =>
-      terminal.warn(`${name} (pid ${pid}) ended with ${signal ?? exitCode} and is started again`)
+      terminal.warn(`${name} (pid ${pid}) ended with ${signal ?? exitCode}; restarting it`)
   }
 
-  /** Starts several fenbu servers that keep the same registry; resolves with the URL of them all. */
+  /** Starts the coordination cluster, and resolves with its URL. */
   async openCluster(addresses: readonly string[]): Promise<string> {
     this.#members = addresses.map((address, at) =>
       this.#supervise(`server-${at + 1}`, 'fenbu-server.js', () => [
@@ -67,7 +67,7 @@ export class Shop {
     return urlOfMembers(addresses)
   }
 
-  /** Starts the fenbu server of this run that stands alone, unless it starts with the monolith; resolves with its URL. */
+  /** Starts the standalone fenbu server, unless the monolith will run it, and resolves with its URL. */
   async openServer(): Promise<string> {
     if (this.#options.shape === 'monolith') {
       const addresses = await chooseMembers(1)
@@ -97,8 +97,8 @@ export class Shop {
   }
 
   /**
-   * Drains every process, so that each one can finish what it has with those behind it. When gateway and buyer are gone,
-   * the others go on until `finished` resolves.
+   * Drains the processes, callers before providers. After the gateway and the buyer, the others keep running until
+   * `finished` resolves.
    */
   async close(finished: () => Promise<void>): Promise<void> {
     this.#isClosing = true
@@ -110,7 +110,7 @@ export class Shop {
     }
   }
 
-  /** For the impatient: nothing is finished, nothing stays behind. */
+  /** Forced shutdown: kills all processes without draining. */
   killAll(): void {
     for (const process of this.#processes) process.kill('SIGKILL')
   }
@@ -121,8 +121,8 @@ export class Shop {
   }
 
   /**
-   * Starts the providers and those who listen to news; when they are up, the gateway and the buyer: what is told before
-   * anybody has subscribed is heard by nobody.
+   * Starts the providers and subscribers, then the gateway and the buyer. Subscribers come first because an event
+   * published before they subscribe does not reach them.
    */
   async #openServices(engines: string): Promise<Staff> {
     const one = (role: RoleName): SupervisedProcess => this.#employ(role, role, engines)
@@ -134,7 +134,7 @@ export class Shop {
     return { gateway: one('gateway'), orderProviders, workers: [one('buyer'), ...listeners] }
   }
 
-  /** All are told the same, and each role reads what is its own. */
+  /** Starts a process for a role. All roles get the same flags, and each reads those that it needs. */
   #employ(name: string, role: RoleName | 'all', engines: string): SupervisedProcess {
     const { run, mode, shards, lock, mail, port, orders, burst, seed } = this.#options
     const told = {
@@ -194,14 +194,14 @@ export class Shop {
   }
 }
 
-/** The share of the orders at which an order provider kills itself while orders are placed under chaos. */
+/** Share of the orders in which an order provider crashes itself, with `--orders`. */
 const DYING_SHARE = 0.04
 
 /**
- * What the store bears during a burst, like a database elsewhere: orders of one provider at a time, and how long each
- * takes. The buyer asks for less than two providers may give.
+ * Simulates a remote database during a burst: concurrency per provider, and delay per order. The buyer's concurrency
+ * stays below the capacity of two providers.
  */
 const STORE = { 'store-at-once': 8, 'each-ms': 100, 'buyer-at-once': 12 }
 
-/** What a process may take to finish what it has, before it is killed. */
+/** Drain timeout, in ms, after which a process is killed. */
 const DRAIN_MS_MAX = 10_000

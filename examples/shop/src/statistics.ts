@@ -5,15 +5,15 @@ import { play } from './role.ts'
 import { readRoleOptions } from './role-options.ts'
 import { Topics } from './topics.ts'
 
-/** Orders that it would know again. */
+/** Number of order ids kept for deduplication. */
 const COUNTED_MAX = 100_000
 
-/** How long its copies wait for it when it is gone. */
+/** Time for which its queue outlives it, in ms. */
 const KEPT_MS = 600_000
 
 /**
- * A subscriber that nobody planned for: started while the shop is open, it counts what is sold from then on. Those who
- * publish do not learn of it.
+ * Entry point of an additional subscriber, started while the shop runs, which counts sales from then on. The publishers
+ * need no change.
  */
 await play(async () => {
   const options = readRoleOptions('statistics', ...JOIN_OPTIONS)
@@ -24,7 +24,7 @@ await play(async () => {
   const { queue } = await settled.subscribe(
     'statistics',
     ({ id, item, quantity, stage }) => {
-      // News may come twice.
+      // Events are delivered at least once.
       if (counted.has(id)) return
       remember(counted, id, true, COUNTED_MAX)
       if (stage === 'confirmed') {

@@ -8,20 +8,20 @@ import type { FromRole, Ready, ToRole } from './role.ts'
 export interface SupervisedOptions {
   /** Shown before each of its lines. */
   readonly name: string
-  /** File name of the program, beside this one. */
+  /** Path of the program, relative to `src/programs/`. */
   readonly program: string
-  /** Of the next start; what it said when it was up before lets a server keep its port. */
+  /** Returns the arguments of the next start. `before` is the previous address, so that a server can keep its port. */
   readonly args: (before: Ready | undefined) => readonly string[]
   /** Further environment variables. Secrets go here: every user of the machine can read a process's arguments. */
   readonly env?: Readonly<Record<string, string>>
   readonly log: (name: string, line: string) => void
-  /** Told each time it is up. */
+  /** Called each time the process becomes ready. */
   readonly came: (name: string, pid: number, ready: Ready) => void
-  /** Told when it ended without being asked to, before it is started again. */
+  /** Called after an unexpected exit, before the restart. */
   readonly died: (death: Death) => void
-  /** Told of every change of its state. */
+  /** Called on every state change. */
   readonly changed: () => void
-  /** Told of everything it says beside that it is up. */
+  /** Called for every IPC message other than `ready`. */
   readonly said: (message: FromRole) => void
 }
 
@@ -36,8 +36,8 @@ export interface Death {
 export type ProcessState = 'starting' | 'up' | 'frozen' | 'draining' | 'down'
 
 /**
- * A program that is started again whenever it dies, until it is drained or cannot be started at all. It never
- * outlives this process: its IPC channel closes with us, and it ends with the channel (see role.ts).
+ * A child process that is restarted whenever it exits, until it is drained or fails to start at all. It never outlives
+ * this process, because it exits when its IPC channel closes (see role.ts).
  */
 export class SupervisedProcess {
   /** Resolves when it is up for the first time; rejects when it cannot be started. */
@@ -49,9 +49,9 @@ export class SupervisedProcess {
   #before: Ready | undefined
   #closing = false
   #failedStarts = 0
-  /** How long it stays down when it dies next. */
+  /** Restart delay after the next exit, in ms. */
   #downMs = 0
-  /** Until it starts again or thaws. */
+  /** Timer of the pending restart or thaw. */
   #timer: NodeJS.Timeout | undefined
   #backMs: number | undefined
   #resolveUp: (ready: Ready) => void = () => undefined
@@ -84,7 +84,7 @@ export class SupervisedProcess {
     return this.#backMs
   }
 
-  /** What it said when it came up; undefined while it is down. */
+  /** The address that it reported; undefined while it is down. */
   get ready(): Ready | undefined {
     return this.#ready
   }
@@ -95,7 +95,7 @@ export class SupervisedProcess {
     this.#child.kill(signal)
   }
 
-  /** Stops it in the middle of whatever it does (SIGSTOP): its connections stay open and nobody answers. */
+  /** Suspends the process with SIGSTOP. Its connections stay open but unresponsive. */
   freeze(forMs: number): void {
     if (this.#state !== 'up') return
     this.#child.kill('SIGSTOP')
@@ -114,7 +114,7 @@ export class SupervisedProcess {
     else if (this.#state === 'up' || this.#state === 'frozen') await this.#end(timeoutMs)
   }
 
-  /** Lets it finish what it has; kills it if that takes longer than `timeoutMs`. */
+  /** Drains the process for good, and kills it after `timeoutMs`. */
   async drain(timeoutMs: number): Promise<void> {
     this.#closing = true
     clearTimeout(this.#timer)
@@ -157,7 +157,7 @@ export class SupervisedProcess {
     const child = spawn(
       process.execPath,
       [path, '--name', name, ...args(this.#before)],
-      // Out of reach of the terminal's Ctrl-C, which would end those that are still starting; but for a moment.
+      // Its own process group shields it from the terminal's Ctrl-C, except for a moment during the spawn.
       {
         stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
         detached: true,
@@ -192,9 +192,9 @@ export class SupervisedProcess {
   #went(death: Death): void {
     const wasUp = this.#ready !== undefined
     const asked = this.#state === 'draining'
-    // Ctrl-C reached it on its way out of the terminal's group, before it was a program of its own.
+    // Ctrl-C arrived during the spawn, before the child left the terminal's process group.
     const interrupted = !wasUp && death.signal === 'SIGINT'
-    // It has worked, so it will again: whatever it needs to start is away.
+    // It has run before, so a dependency is probably down: keep retrying.
     const waits = !wasUp && this.#before !== undefined
     const downMs = asked || this.#closing ? 0 : waits ? AGAIN_MS : this.#downMs
     this.#ready = undefined
@@ -205,11 +205,11 @@ export class SupervisedProcess {
     if (!asked && !interrupted) this.#options.died(death)
     if (this.#failedStarts >= FAILED_STARTS_MAX) {
       this.#closing = true
-      this.#rejectUp(new Error(`${death.name} could not be started; its last lines above say why`))
+      this.#rejectUp(new Error(`${death.name} could not be started; see its output above`))
     } else if (downMs === 0) this.#startAgain()
   }
 
-  /** With `forMs` the state ends by itself, unless another one came before. */
+  /** Sets the state. With `forMs`, calls `end` after that time unless the state changes first. */
   #become(state: ProcessState, forMs: number = 0, end: () => void = () => undefined): void {
     clearTimeout(this.#timer)
     this.#state = state
@@ -219,11 +219,11 @@ export class SupervisedProcess {
   }
 }
 
-/** In a row; a program that was up once is always started again. */
+/** Limit on consecutive failed starts. A program that was ready once is always restarted. */
 const FAILED_STARTS_MAX = 3
 
-/** Before such a program is started again that could not start. */
+/** Delay before such a program is restarted after a failed start, in ms. */
 const AGAIN_MS = 500
 
-/** Of a process that was asked for its journeys; a frozen one has none to tell. */
+/** Timeout for a call trace query, which a frozen process does not answer. */
 const ANSWER_MS_MAX = 1_000

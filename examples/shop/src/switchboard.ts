@@ -3,13 +3,16 @@ import type { FromRole } from './role.ts'
 import type { SupervisedProcess } from './supervised-process.ts'
 import type { Terminal } from './terminal.ts'
 
-/** In the supervisor: connects the page, which the gateway serves, with the other processes. */
+/**
+ * Runs in the supervisor, and relays commands, states and call traces between the gateway's page and the other
+ * processes.
+ */
 export class Switchboard {
   readonly #run: string
   readonly #processes: readonly SupervisedProcess[]
   readonly #terminal: Terminal
   readonly #happenings: Happening[] = []
-  /** What each process was seen in last. */
+  /** The last seen state of each process. */
   readonly #states = new Map<string, string>()
   #watched = false
 
@@ -19,7 +22,7 @@ export class Switchboard {
     this.#terminal = terminal
   }
 
-  /** Some process changed its state. */
+  /** Records the state changes of the processes, and sends them to the gateway. */
   changed(): void {
     for (const { name, pid, state } of this.#processes) {
       if (this.#states.get(name) === state) continue
@@ -31,7 +34,7 @@ export class Switchboard {
     this.#tellGateway()
   }
 
-  /** A process is up again and knows nothing of what it was told before. */
+  /** Sends the current state to a process that has just started. */
   came(process: SupervisedProcess): void {
     process.send({ type: 'watched', watched: this.#watched })
     this.#tellGateway()
@@ -49,7 +52,7 @@ export class Switchboard {
   #carryOut({ action, name }: Command): void {
     const process = this.#processes.find((one) => one.name === name)
     if (!process || objection({ action, name }, process) !== undefined) return
-    this.#terminal.warn(`the page: ${action} ${name} (pid ${process.pid})`)
+    this.#terminal.warn(`from the web page: ${action} ${name} (pid ${process.pid})`)
     if (action === 'kill') process.kill('SIGKILL', isGateway(name) ? 0 : AWAY_MS)
     if (action === 'freeze') process.freeze(AWAY_MS)
     if (action === 'thaw') process.thaw()
@@ -71,11 +74,11 @@ export class Switchboard {
   }
 }
 
-/** Shown on the page. */
+/** Number of process events that the page shows. */
 const HAPPENINGS_MAX = 30
 
-/** How long a process stays killed or frozen, when the page asked for it: longer than its session. */
+/** Time for which the page keeps a process killed or frozen, in ms. It exceeds the session timeout. */
 const AWAY_MS = 10_000
 
-/** What a process may take to finish what it has before it is started again. */
+/** Drain timeout of a restart, in ms. */
 const DRAIN_MS_MAX = 10_000

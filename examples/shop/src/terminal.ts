@@ -1,4 +1,4 @@
-// As a whole: where a name is missing, an old Node would say that instead of how old it is.
+// A namespace import: on an old Node, a missing named export would hide the error about the Node version.
 import * as util from 'node:util'
 
 type Format = Parameters<typeof util.styleText>[0]
@@ -11,7 +11,7 @@ export interface Terminal {
   /** A step that is done. */
   done(text: string): void
   warn(text: string): void
-  /** Something that another process said. */
+  /** A line of output from a child process. */
   from(source: string, text: string): void
   /** Replaces itself on a terminal; prints nothing in a pipe. */
   progress(text: string): void

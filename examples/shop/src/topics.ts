@@ -2,35 +2,32 @@ import type { App } from 'fenbu'
 import type { Queue, Topic } from 'fenbu/mq'
 import type { AcceptedOrder, Order, Stage } from './services.ts'
 
-/** Something that happened to an accepted order. Whoever tells it does not know who listens. */
+/** An event of an asynchronous order. */
 export interface OrderNews {
   readonly id: string
   readonly item: string
   readonly quantity: number
   readonly stage: Stage
-  /** It was also ordered without the queue, and bought that way: `order.created` did not say that a letter is due. */
+  /** The same order was first placed synchronously, so its `order.created` did not trigger a notification. */
   readonly boughtDirectly?: boolean
   /** Why it was rejected. */
   readonly reason?: 'sold-out' | 'request-id-reused'
 }
 
-/**
- * What the processes of the shop send each other as messages. The names begin with that of the run, so that the runs on
- * one broker do not see each other.
- */
+/** The queues and topics of the shop. Their names begin with the run's name, which isolates runs on a shared broker. */
 export class Topics {
-  /** Orders that wait to be bought: point to point. */
+  /** The point-to-point queue of asynchronous orders. */
   readonly accepted: Queue<AcceptedOrder>
   /** Every confirmed order, published in the transaction that confirms it. */
   readonly created: Topic<Order>
   /** An accepted order is confirmed or rejected. */
   readonly settled: Topic<OrderNews>
   readonly shipped: Topic<OrderNews>
-  /** The end of it. Nobody needs to listen, so nobody who does not is missed. */
+  /** The final event. It needs no subscriber, so it is not published reliably. */
   readonly notified: Topic<OrderNews>
   /** These four topics, for subscribers. */
   readonly all: Topic<Order | OrderNews>
-  /** In the mode `message`: a pending order on its way to the warehouse, and back with its status. */
+  /** In mode `message`: the stock request for a pending order, and the reply with its status. */
   readonly wanted: Topic<Order>
   readonly answered: Topic<Order>
 
@@ -46,10 +43,7 @@ export class Topics {
   }
 }
 
-/**
- * Pauses between the attempts of a step, ms. What a step needs may be away for ten minutes before its message is given up
- * and lies among the dead letters.
- */
+/** Retry delays of a consumer, in ms. A dependency may be down for ten minutes before a message is dead-lettered. */
 const PATIENCE: readonly number[] = [
   200,
   1_000,
@@ -57,7 +51,7 @@ const PATIENCE: readonly number[] = [
   ...Array<number>(10).fill(60_000),
 ]
 
-/** How the shop works off its messages. */
+/** Options of all consumers. */
 export const CONSUMING: { readonly concurrency: number; readonly retryDelaysMs: readonly number[] } = {
   concurrency: 8,
   retryDelaysMs: PATIENCE,

@@ -9,12 +9,12 @@ import { logOf, makeSchema, openStore } from './store.ts'
 type Side = 'orders' | 'stock'
 
 /**
- * After how long a silence others finish what a killed process has left. Short, since an SQLite file that has promised to
- * commit lets nobody write until then; a process that was only slow runs its transactions again.
+ * Coordinator lease, in ms: after it, other processes recover the transactions of a killed one. It is short because a
+ * prepared SQLite branch blocks all writers of its file. A process that was only slow retries its transactions.
  */
 const LEASE_MS = 1_000
 
-/** The books of a run: the orders in one database, the stock in another. */
+/** The two stores of a run: orders in one database, stock in another. */
 export class Books {
   readonly orders: OrderBook
   readonly stock: StockBook
@@ -27,7 +27,9 @@ export class Books {
     this.#log = log
   }
 
-  /** Before the processes of a run start: makes its tables, and puts so many of each item on shelves that are new. */
+  /**
+   * Creates the tables of a run and gives each new item `pieces` units of stock. Call it before the processes start.
+   */
   static async prepare(databases: Databases, run: string, pieces: number): Promise<void> {
     for (const side of ['orders', 'stock'] as const) await makeSchema(databases[side], schemaOf(side, run))
     for (const schema of shardSchemas(databases, run).slice(1)) await makeSchema(databases.orders, schema)
@@ -35,7 +37,7 @@ export class Books {
     try {
       await books.orders.prepare()
       await books.stock.prepare([...CATALOGUE.keys()], pieces)
-      // That makes the log.
+      // Connecting creates the decision log.
       await books.connect(['orders'])
     } finally {
       await books.close()
@@ -54,10 +56,10 @@ export class Books {
     return new Books(orders, stock, logOf(databases.orders, schemaOf('orders', run)))
   }
 
-  /** Transactions over these databases, which may publish to these topics. They are closed with the books. */
+  /** Connects a transaction coordinator for these databases and outbox topics. `close` closes it too. */
   async connect(sides: readonly Side[], topics: readonly EventTopic[] = []): Promise<Transactions> {
     const databases = Object.fromEntries(sides.map((side) => [side, this[side].store.handle]))
-    // Who commits in one database and publishes nothing leaves nothing that others wait for.
+    // A local transaction without events leaves nothing for others to recover, so it keeps the default lease.
     const isSharded = sides.includes('orders') && 'selectFrom' in this.orders.store.handle
     const lease = (sides.length > 1 || isSharded || topics.length > 0) && { leaseMs: LEASE_MS }
     const transactions = await connect({ log: this.#log, databases, topics, ...lease })
@@ -65,18 +67,18 @@ export class Books {
     return transactions
   }
 
-  /** As the databases call themselves. */
+  /** Product names and versions of the databases. */
   async version(): Promise<string> {
     return [...new Set([await this.orders.store.version(), await this.stock.store.version()])].join(', ')
   }
 
-  /** How many transactions and orders the processes of the shop have yet to finish. */
+  /** Counts in-doubt transactions and orders that are pending or undelivered. */
   async unfinished(): Promise<number> {
-    // In this order: a transaction that ends leaves an order to deliver.
+    // Transactions first: one that commits in between leaves an order to deliver.
     return (await this.#inDoubt()).length + (await this.orders.unfinished())
   }
 
-  /** Everything, line by line; it repairs nothing. Call it when nobody buys. */
+  /** Reads every row for the audit, and repairs nothing. Call it while no orders are in flight. */
   async ledger(): Promise<Ledger> {
     return { inDoubt: await this.#inDoubt(), ...(await this.orders.lines()), ...(await this.stock.lines()) }
   }

@@ -1,21 +1,21 @@
 import type { Order, StockLevel } from '../services.ts'
 
-/** What one request took from one shelf. */
+/** A stock deduction made for one request. */
 export interface TakenLine {
   readonly requestId: string
   readonly item: string
   readonly quantity: number
 }
 
-/** All the books at one time, line by line. Nothing is merged: whoever recounts must see what is there twice. */
+/** All rows of both stores. Rows are not merged, so that the audit sees duplicates. */
 export interface Ledger {
   readonly orders: readonly Order[]
-  /** The request id of each. */
+  /** The request id of each delivery. */
   readonly deliveries: readonly string[]
-  /** What was noted of each order, by its request id. */
+  /** The notification records of each order, by request id. */
   readonly notes: ReadonlyMap<string, readonly string[]>
   readonly taken: readonly TakenLine[]
   readonly stock: readonly StockLevel[]
-  /** Transactions of whose end a database or a step has not heard. */
+  /** Global ids of the in-doubt transactions. */
   readonly inDoubt: readonly string[]
 }

@@ -5,7 +5,7 @@ import type { Ledger } from './ledger.ts'
 import { TABLES } from './schema.ts'
 import type { Store } from './store.ts'
 
-/** That the customer was told of an order; `refused`: of another one under its request id, which was not taken. */
+/** Records a sent notification. `refused`: the notification rejected a different order that reused the request id. */
 type Note = 'notified' | 'refused'
 
 export interface OrderRow {
@@ -19,10 +19,10 @@ export interface OrderRow {
   readonly accepted_at_ms: string | null
 }
 
-/** The files of `openSqlite` take statements as PostgreSQL does. */
+/** Databases from `openSqlite` accept PostgreSQL's placeholders. */
 const FENCE = new SqlFence({ dialect: 'postgres' })
 
-/** The orders and their deliveries. The request id is the key of an order, so the books are the deduplication too. */
+/** Stores orders and deliveries. The request id is the primary key of an order, which deduplicates requests. */
 export class OrderBook {
   readonly store: Store
 
@@ -36,7 +36,7 @@ export class OrderBook {
     for (const text of [...TABLES.orders, createTable]) await this.store.query(text)
   }
 
-  /** False if its request id has an order already. */
+  /** Inserts the order. Returns false if its request id already has one. */
   async add(tx: Transaction, order: Order): Promise<boolean> {
     const { id, number, item, quantity, status, placedAtMs, acceptedAtMs } = order
     const orders = await this.store.within(tx)
@@ -47,13 +47,15 @@ export class OrderBook {
     return rowCount === 1
   }
 
-  /** Gives a pending order the status that it keeps. */
+  /** Sets the final status of a pending order. */
   async settle(tx: Transaction, { id, status }: Order): Promise<void> {
     const orders = await this.store.within(tx)
     await orders.query('update shop_order set status = $2 where id = $1', [id, status])
   }
 
-  /** Fails with `LOCK_FENCED_OFF` if somebody has ordered the item who got its lock later. */
+  /**
+   * Checks the fencing token. Fails with `LOCK_FENCED_OFF` if a later holder of the item's lock has already written.
+   */
   async fence(tx: Transaction, item: string, token: FencingToken): Promise<void> {
     const orders = await this.store.within(tx)
     await FENCE.check(async (text, values) => (await orders.query(text, values)).rowCount, item, token)
@@ -73,7 +75,7 @@ export class OrderBook {
     await this.store.query('insert into shop_note values ($1, $2) on conflict do nothing', [id, done])
   }
 
-  /** What was done for an order after it was settled. */
+  /** Returns the steps completed for an order after it was settled. */
   async done(id: string): Promise<ReadonlySet<Note | 'shipped'>> {
     const { rows } = await this.store.query<{ done: Note | 'shipped' }>(
       `select done from shop_note where id = $1 union select 'shipped' from shop_delivery where id = $1`,
@@ -82,7 +84,7 @@ export class OrderBook {
     return new Set(rows.map(({ done }) => done))
   }
 
-  /** How many wait to be settled or delivered. */
+  /** Counts the orders that are pending or undelivered. */
   async unfinished(): Promise<number> {
     const { rows } = await this.store.query<{ orders: string }>(
       `select count(*) as orders from shop_order

@@ -1,6 +1,6 @@
 /**
- * The tables of one run, in each of its databases. No key keeps a request from taking twice, or an order from being delivered
- * twice: that is the work of the transactions, and the audit has to see it if they fail.
+ * The tables of a run, by database. No unique key prevents a double deduction or delivery: the transactions must
+ * prevent them, and the audit must see it if they fail to.
  */
 export const TABLES = {
   orders: [

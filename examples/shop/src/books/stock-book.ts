@@ -7,7 +7,9 @@ import type { Store } from './store.ts'
 
 const LEVELS = 'select item, initial, remaining as "left" from shop_shelf'
 
-/** The stock of each item, and who took what. Every call changes it: that each is made once is up to the transactions. */
+/**
+ * Stores stock levels and deductions. The methods are not idempotent: the transaction mode ensures that each runs once.
+ */
 export class StockBook {
   readonly store: Store
 
@@ -15,7 +17,7 @@ export class StockBook {
     this.store = store
   }
 
-  /** Puts the items on the shelf, unless they are there from before. */
+  /** Creates the tables, and inserts the items that do not exist yet. */
   async prepare(items: readonly string[], pieces: number): Promise<void> {
     for (const text of TABLES.stock) await this.store.query(text)
     for (const item of items) {
@@ -24,7 +26,7 @@ export class StockBook {
     }
   }
 
-  /** Fails with `SHOP_SOLD_OUT`, and has changed nothing then. */
+  /** Deducts stock, or fails with `SHOP_SOLD_OUT` and changes nothing. */
   async take(tx: Transaction, line: Line): Promise<void> {
     await this.#move(tx, line.item, { remaining: -line.quantity })
     await this.#writeDown(tx, line)
@@ -36,7 +38,7 @@ export class StockBook {
     await stock.query('delete from shop_taken where number = $1', [number])
   }
 
-  /** Sets pieces aside: they are neither sold nor for sale. Fails as `take` does. */
+  /** Reserves stock, which is then neither sold nor available. Fails like `take`. */
   reserve(tx: Transaction, { item, quantity }: Line): Promise<void> {
     return this.#move(tx, item, { remaining: -quantity, reserved: quantity })
   }

@@ -10,27 +10,27 @@ export interface Statements {
   ): Promise<{ readonly rows: readonly Row[]; readonly rowCount: number }>
 }
 
-/** A database with a part of the books. What is said to it is the same for every make. */
+/** One database behind a dialect-independent interface. */
 export interface Store extends Statements {
-  /** By which transactions know it. */
+  /** The handle by which `fenbu/transaction` identifies it. */
   readonly handle: DatabaseHandle
-  /** The same database as a part of that transaction. */
+  /** Returns its branch in the transaction. */
   within(tx: Transaction): Promise<Statements>
-  /** As it calls itself. */
+  /** Product name and version. */
   version(): Promise<string>
   close(): Promise<void>
 }
 
-/** Connections to each database that one process of the shop needs at most. */
+/** Pool size per database and process. */
 const CONNECTIONS_MAX = 8
 
-/** An SQLite file has the books of one run; on a server they have a schema of their own. */
+/** Opens a database. A run has its own SQLite files, or its own schemas on a server. */
 export function openStore(url: string, schema: string): Promise<Store> {
   if (isFile(url)) return openFile(url)
   return isMariaDb(url) ? openMariaDb(url, schema) : openPostgres(url, schema)
 }
 
-/** Before the store is opened for the first time. */
+/** Creates the schema. Call it before the database is first opened. */
 export async function makeSchema(url: string, schema: string): Promise<void> {
   if (isFile(url)) return
   const [server, text] = isMariaDb(url)
@@ -39,7 +39,7 @@ export async function makeSchema(url: string, schema: string): Promise<void> {
   await server.query(text).finally(() => server.close())
 }
 
-/** Where it is kept which transactions were decided: with the orders, unless those are in a file. */
+/** URL of the decision log: the orders database, or a file beside it for SQLite. */
 export function logOf(orders: string, schema: string): string {
   return isFile(orders) ? `${orders}-decisions` : withSearchPath(orders, schema)
 }
@@ -62,7 +62,7 @@ async function openFile(url: string): Promise<Store> {
 async function openPostgres(url: string, schema: string): Promise<Store> {
   const { default: pg } = await import('pg')
   const pool = new pg.Pool({ connectionString: withSearchPath(url, schema), max: CONNECTIONS_MAX })
-  // A connection that is lost while nobody uses it is made anew.
+  // The pool replaces an idle connection that fails.
   pool.on('error', () => undefined)
   const statements = pool as Statements
   return {
@@ -94,7 +94,7 @@ async function openMariaDb(url: string, schema: string): Promise<Store> {
   }
 }
 
-/** MariaDB has `?` for each value in its turn. */
+/** Translates `$n` placeholders to MariaDB's positional `?`. */
 function numbered(connection: Pick<Connection, 'query'>): Statements {
   return {
     async query<Row>(text: string, values: readonly unknown[] = []) {

@@ -5,8 +5,8 @@ import { CONSUMING } from '../topics.ts'
 import type { Mode } from './mode.ts'
 
 /**
- * Three transactions, each in one database and with the event that starts the next: the order is written as pending, the
- * stock service takes the goods or cannot, the order is settled. Nothing is ever undone.
+ * Transactional messages: three local transactions, linked by outbox events. The order is written as pending, the stock
+ * service deducts the stock or rejects, and the order is settled. No compensation is needed.
  */
 export const message: Mode = {
   async sell(books, { wanted, answered, created }) {

@@ -8,20 +8,20 @@ export const MODE_NAMES = ['xa', 'tcc', 'saga', 'message'] as const
 
 export type ModeName = (typeof MODE_NAMES)[number]
 
-/** A way to have both an order and its goods, or neither. It has a half in each of the two services. */
+/** A transaction mode, which makes an order and its stock deduction atomic. Each of the two services runs one half. */
 export interface Mode {
-  /** In an order provider. */
+  /** Sets up the half in an order provider. */
   sell(books: Books, topics: Topics, stock: Client<StockService>): Promise<Selling>
-  /** In a stock provider: what it offers beside `look` and `price`. */
+  /** Sets up the half in a stock provider, and returns its methods other than `look` and `price`. */
   supply(books: Books, topics: Topics): Promise<Partial<StockService>>
 }
 
 export interface Selling {
-  /** They can write orders and publish `order.created`. */
+  /** A coordinator that can write orders and publish `order.created`. */
   readonly transactions: Transactions
   /**
-   * Sees to the goods, in the transaction that writes the order next. Resolves with the status to write; whoever says
-   * `pending` settles the order later. May fail with `SHOP_SOLD_OUT`.
+   * Deducts or requests the stock, in the transaction that then writes the order. Resolves with the status to write; a
+   * mode that returns `pending` settles the order later. May fail with `SHOP_SOLD_OUT`.
    */
   take(tx: Transaction, order: Order): Promise<'confirmed' | 'pending'>
 }

@@ -1,7 +1,7 @@
 import type { Line } from '../services.ts'
 import type { Mode } from './mode.ts'
 
-/** The stock service takes the goods at once, and puts them back if the order is not written. */
+/** Saga: the stock service deducts the stock at once, and compensates if the order is not written. */
 export const saga: Mode = {
   async sell(books, { created }, stock) {
     const transactions = await books.connect(['orders', 'stock'], [created])

@@ -1,7 +1,10 @@
 import type { Line } from '../services.ts'
 import type { Mode } from './mode.ts'
 
-/** The stock service only reserves the goods: they are sold once the order is written, and released if it is not. */
+/**
+ * TCC: the stock service reserves the stock (try), sells it if the order commits (confirm), and otherwise releases it
+ * (cancel).
+ */
 export const tcc: Mode = {
   async sell(books, { created }, stock) {
     const transactions = await books.connect(['orders', 'stock'], [created])

@@ -1,6 +1,6 @@
 import type { Mode } from './mode.ts'
 
-/** The order provider writes to both databases itself, and they commit in two phases. */
+/** XA: the order provider writes to both databases, with two-phase commit. */
 export const xa: Mode = {
   async sell(books, { created }) {
     return {

@@ -3,7 +3,7 @@ import type { AcceptedOrder, Progress, Stage } from '../services.ts'
 import { Decisions } from './decisions.ts'
 import type { CallCount, OrderView } from './state.ts'
 
-/** The latest requests of customers and the calls that were made for them. */
+/** The latest orders and their call traces, as the page shows them. */
 export class Board {
   readonly decisions: Decisions = new Decisions()
   /** The oldest first. */
@@ -20,7 +20,7 @@ export class Board {
     return this.#calls
   }
 
-  /** Shows a request while it is worked on, and what came of it. */
+  /** Shows a request as pending until `work` settles, then with its result. */
   async show<Result extends { readonly status: string }>(
     wanted: Pick<OrderView, 'requestId' | 'item' | 'quantity'>,
     work: Promise<Result>,
@@ -42,15 +42,15 @@ export class Board {
     }
   }
 
-  /** Shows an order that is accepted now and bought later. */
+  /** Shows an asynchronous order. */
   async accept({ id, item, quantity }: AcceptedOrder, work: Promise<Progress>): Promise<Progress> {
     const progress = await this.show({ requestId: id, item, quantity }, work)
-    // Who buys it may have been faster than the answer.
+    // The buyer's event may have arrived before this point.
     this.reached(id, 'accepted')
     return progress
   }
 
-  /** An accepted order has come that far. News may come twice, and in another order. */
+  /** Records a stage of an asynchronous order. Events may be duplicated or reordered. */
   reached(requestId: string, stage: Stage): void {
     const order = this.#orders.findLast((one) => one.requestId === requestId)
     if (!order) return
@@ -71,7 +71,9 @@ export class Board {
     this.#change(order.number, { journeys })
   }
 
-  /** The oldest one that went well at once; what went wrong is seen for longer, up to a bound. */
+  /**
+   * Index of the order to evict: the oldest uneventful one. Up to `ABNORMAL_MAX` failed or retried orders stay longer.
+   */
   #leastWorthSeeing(): number {
     const odd = this.#orders.filter(isOdd)
     const leaving =
@@ -91,19 +93,19 @@ export class Board {
   }
 }
 
-/** In their order. */
+/** The stages in chronological order. */
 const STAGES: readonly Stage[] = ['accepted', 'confirmed', 'rejected', 'shipped', 'notified']
 
-/** Result of an attempt when another one beside it was faster. */
+/** Result of an attempt that lost to a hedged attempt. */
 const WITHDRAWN = 'withdrawn'
 
-/** Requests shown; older ones are in the books. */
+/** Limit on the orders shown. */
 const ORDERS_MAX = 12
 
-/** Of these, requests that did not go well at once. */
+/** Limit on the failed or retried orders among them. */
 const ODD_MAX = 6
 
-/** Calls shown of one request. */
+/** Limit on the call traces of one order. */
 const JOURNEYS_MAX = 12
 
 function isOdd({ result, journeys }: OrderView): boolean {
@@ -111,7 +113,7 @@ function isOdd({ result, journeys }: OrderView): boolean {
   return journeys.some((journey) => journey.result !== 'ok' || journey.attempts.length > 1)
 }
 
-/** Of `order-1/4711`: a process keeps its name when it is started again. */
+/** Strips the pid from `order-1/4711`: a process keeps its name across restarts. */
 function nameOf(instance: string): string {
   return instance.split('/')[0] ?? instance
 }

@@ -1,7 +1,7 @@
 import type { Journey } from '../journey.ts'
 import type { AvoidedView, GovernanceView } from './state.ts'
 
-/** What governance decided about calls, read from their journeys. */
+/** Derives governance decisions (skipped instances, retries, rate limiting, fallbacks) from call traces. */
 export class Decisions {
   readonly #avoided = new Map<string, AvoidedView>()
   #retried = 0
@@ -30,7 +30,7 @@ export class Decisions {
   }
 
   #avoid(avoided: AvoidedView): void {
-    // A second attempt of a call passes over the first one's instance: that says nothing of the next call.
+    // A retry skips the instance of the first attempt, which implies nothing about later calls.
     if (avoided.reason === 'tried') return
     const key = `${avoided.caller} ${avoided.instance}`
     this.#avoided.delete(key)
@@ -40,7 +40,7 @@ export class Decisions {
   }
 }
 
-/** How long a decision is shown after the last call that it was made for. */
+/** Time for which a skipped instance stays listed, in ms. */
 const AVOIDED_MS = 5_000
 
 const AVOIDED_MAX = 32

@@ -10,7 +10,7 @@ export class Feed {
   #sent = ''
   #silentTurns = 0
 
-  /** `watched` is told when the first viewer comes and when the last one is gone. */
+  /** `watched` is called when the first viewer connects and when the last one disconnects. */
   constructor(read: () => unknown, watched: (watched: boolean) => void) {
     this.#read = read
     this.#watched = watched
@@ -18,12 +18,16 @@ export class Feed {
 
   get reply(): Reply {
     if (this.#viewers.size >= VIEWERS_MAX)
-      throw new HttpError(503, 'HTTP_TOO_MANY', `${VIEWERS_MAX} pages watch already; close one`)
+      throw new HttpError(
+        503,
+        'HTTP_TOO_MANY',
+        `the limit of ${VIEWERS_MAX} event streams is reached; close another page of the shop`,
+      )
     const headers = { 'content-type': 'text/event-stream; charset=utf-8', 'x-accel-buffering': 'no' }
     return { status: 200, headers, body: undefined, stream: (response) => this.#join(response) }
   }
 
-  /** Sends everybody home. */
+  /** Ends all streams. */
   close(): void {
     for (const viewer of this.#viewers) viewer.end()
   }
@@ -52,10 +56,10 @@ export class Feed {
     this.#silentTurns = changed ? 0 : this.#silentTurns + 1
     this.#sent = state
     if (changed) this.#send(event(state))
-    else if (this.#silentTurns % SIGN_OF_LIFE_TURNS === 0) this.#send(': nothing new\n\n')
+    else if (this.#silentTurns % SIGN_OF_LIFE_TURNS === 0) this.#send(': heartbeat\n\n')
   }
 
-  /** A state goes to whoever reads; who does not keep up gets a later one. */
+  /** Writes to each viewer. A slow viewer skips states, and gets the newest when its buffer drains. */
   #send(text: string): void {
     for (const viewer of this.#viewers) {
       if (!viewer.writableNeedDrain) viewer.write(text)
@@ -69,13 +73,13 @@ function event(json: string): string {
   return `data: ${json}\n\n`
 }
 
-/** Between two looks for changes, while anybody watches. */
+/** Poll interval for state changes while there are viewers, in ms. */
 const TURN_MS = 150
 
-/** So that a viewer who left without a word is found. */
+/** Idle polls between heartbeats, which detect dead connections. */
 const SIGN_OF_LIFE_TURNS = 100
 
-/** After which a page asks again when the gateway was gone. */
+/** Reconnect delay of the browser, in ms. */
 const RETRY_MS = 500
 
 const VIEWERS_MAX = 16

@@ -12,7 +12,7 @@ const TYPES: Readonly<Record<string, string>> = {
   '.svg': 'image/svg+xml',
 }
 
-/** The page needs nothing but itself. */
+/** The page loads nothing from other origins. */
 const HEADERS = {
   'content-security-policy':
     "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
@@ -51,7 +51,7 @@ export class PageFiles {
   }
 }
 
-/** The one of the page's languages that comes first in an `Accept-Language`; quality before order. */
+/** Chooses the page's language from `Accept-Language`, by quality and then by order. */
 function languageOf(acceptLanguage: string = ''): 'en' | 'zh-CN' {
   const wishes = acceptLanguage
     .slice(0, 500)

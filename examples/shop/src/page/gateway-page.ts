@@ -15,7 +15,7 @@ import { routePage } from './routes.ts'
 import type { Command, ServiceView, ShopState } from './state.ts'
 import { Supervisor } from './supervisor.ts'
 
-/** The page of the shop, in the gateway: what is known here, and what the supervisor tells. */
+/** Serves the web page from the gateway, combining the gateway's own state with the supervisor's. */
 export class GatewayPage {
   readonly board: Board = new Board()
   readonly #app: Pick<App, 'status'>
@@ -26,7 +26,7 @@ export class GatewayPage {
   readonly #supervisor: Supervisor
   readonly #feed: Feed
 
-  /** `guards`: what governs the calls of this process. */
+  /** `guards` returns the governance statistics of this process. */
   constructor(app: Pick<App, 'status' | 'registry'>, services: readonly string[], guards: () => Guards) {
     this.#app = app
     this.#guards = guards
@@ -38,7 +38,7 @@ export class GatewayPage {
     )
   }
 
-  /** Hears of accepted orders as anybody can who subscribes; from the time when there is a broker to hear it from. */
+  /** Subscribes to the events of asynchronous orders, as soon as the broker is reachable. */
   async follow(topics: Topics): Promise<void> {
     const hear = (news: Order | OrderNews): void => {
       if ('stage' in news) this.board.reached(news.id, news.stage)
@@ -46,11 +46,11 @@ export class GatewayPage {
     try {
       await topics.all.subscribe('page', hear, { prefetch: 100, expiresMs: 60_000, timeoutMs: 2 ** 31 - 1 })
     } catch (error) {
-      console.error(`accepted orders are not followed: ${messages(error)}`)
+      console.error(`cannot subscribe to order events: ${messages(error)}`)
     }
   }
 
-  /** Undefined if the address is not the page's. */
+  /** Returns undefined if the URL is not a route of the page. */
   route(request: IncomingMessage, url: URL): Reply | undefined {
     const door = {
       files: this.#files,
@@ -83,7 +83,7 @@ export class GatewayPage {
     }
   }
 
-  /** Ends what is open for viewers, who would keep the gateway from draining. */
+  /** Ends the event streams, which would keep the gateway from draining. */
   close(): void {
     this.#feed.close()
   }

@@ -5,7 +5,7 @@ import type { PageFiles } from './files.ts'
 import { checkOwnPage, checkToken } from './guard.ts'
 import { type Action, type Command, objection, POSSIBLE, type ShopState } from './state.ts'
 
-/** What the page stands on. */
+/** The dependencies of the page's routes. */
 export interface PageDoor {
   readonly files: PageFiles
   readonly feed: Feed
@@ -14,8 +14,8 @@ export interface PageDoor {
 }
 
 /**
- * Answers `GET /`, `/page/:file`, `/state`, `/events` and `POST /processes/:name/:action`; undefined for what is not
- * the page's.
+ * Serves `GET /`, `/page/:file`, `/state`, `/events` and `POST /processes/:name/:action`. Returns undefined for other
+ * URLs.
  */
 export function routePage(door: PageDoor, request: IncomingMessage, url: URL): Reply | undefined {
   const [folder = '', name = '', action = '', ...rest] = url.pathname.slice(1).split('/')
@@ -42,7 +42,7 @@ function own(request: IncomingMessage, answer: () => Reply): Reply {
   return answer()
 }
 
-/** Accepted is not done: what comes of it is in the next state. */
+/** Accepts a command with 202. Its effect appears in a later state. */
 function carryOut(
   door: PageDoor,
   request: IncomingMessage,
@@ -54,7 +54,7 @@ function carryOut(
     throw new HttpError(
       503,
       'SHOP_UNSUPERVISED',
-      'nobody supervises this gateway; start the shop with npm start',
+      'this gateway has no supervisor; start the shop with npm start',
     )
   const process = processes.find((one) => one.name === name)
   if (!process || !isAction(action))
@@ -71,7 +71,7 @@ function isAction(action: string): action is Action {
 
 function only(method: string, request: IncomingMessage): undefined {
   if (request.method === method) return undefined
-  throw new HttpError(405, 'HTTP_WRONG_METHOD', `${request.method} is not possible here; use ${method}`, {
+  throw new HttpError(405, 'HTTP_WRONG_METHOD', `method ${request.method} is not allowed; use ${method}`, {
     headers: { allow: method },
   })
 }

@@ -3,13 +3,13 @@ import type { Journey } from '../journey.ts'
 import type { Stage } from '../services.ts'
 import type { ProcessState } from '../supervised-process.ts'
 
-/** All that the page shows, as `GET /state` answers it and `GET /events` tells it again after every change. */
+/** The state of the page: the body of `GET /state`, and of each event of `GET /events`. */
 export interface ShopState {
   readonly run: string
-  /** Who wants something done to a process sends it in the header `x-shop-token`. Of this life of the gateway. */
+  /** CSRF token, sent with commands in the header `x-shop-token`. It changes when the gateway restarts. */
   readonly token: string
   readonly catalogue: readonly Ware[]
-  /** Empty if nobody supervises the gateway. */
+  /** Empty if the gateway has no supervisor. */
   readonly processes: readonly ProcessView[]
   /** The newest first. */
   readonly happenings: readonly Happening[]
@@ -17,9 +17,9 @@ export interface ShopState {
   /** The newest first. */
   readonly orders: readonly OrderView[]
   readonly governance: GovernanceView
-  /** What governs the calls of each process; of others than the gateway while somebody watches. */
+  /** Governance statistics by process. Processes other than the gateway report only while there are viewers. */
   readonly guards: readonly Guards[]
-  /** Attempts that each process has been called with, by its name. */
+  /** Attempts received, by process name. */
   readonly calls: Readonly<Record<string, CallCount>>
 }
 
@@ -49,7 +49,7 @@ export interface Happening {
 export interface RegistryView {
   readonly url: string
   readonly state: string
-  /** What is not as it should be, for people. */
+  /** Warnings about the registry, for display. */
   readonly notes: readonly string[]
   readonly services: readonly ServiceView[]
 }
@@ -81,13 +81,13 @@ export interface OrderView {
   readonly quantity: number
   /** Wall clock, ms. */
   readonly startedMs: number
-  /** Undefined while it is under way. */
+  /** Undefined while the request is in flight. */
   readonly totalMs?: number
   /** `pending`, the status of the order, or the code of the error. */
   readonly result: string
-  /** What an order went through that was accepted and bought later. */
+  /** The stages that an asynchronous order has reached. */
   readonly stages?: readonly Stage[]
-  /** Outermost first, as far as they have ended. */
+  /** Traces of the finished calls, outermost first. */
   readonly journeys: readonly Journey[]
 }
 
@@ -96,23 +96,23 @@ export interface CallCount {
   readonly failed: number
 }
 
-/** What governance decided, since this life of the gateway began; of other processes while somebody watches. */
+/** Governance decisions since the gateway started. Those of other processes count only while there are viewers. */
 export interface GovernanceView {
   readonly avoided: readonly AvoidedView[]
   /** Attempts after the first one of a call. */
   readonly retried: number
   /** Calls that a rate limit refused. */
   readonly limited: number
-  /** Calls that got something else instead of a failure. */
+  /** Calls answered by a fallback. */
   readonly degraded: number
 }
 
-/** An instance that a caller's last calls passed over. */
+/** An instance that a caller's recent calls skipped. */
 export interface AvoidedView {
   readonly caller: string
   /** Name and process id. */
   readonly instance: string
-  /** `suspected` by its connection, `ejected` by its answers, `breaker-open`. */
+  /** `suspected` (connection failure), `ejected` (outlier detection) or `breaker-open`. */
   readonly reason: string
   /** Wall clock of the last such call, ms. */
   readonly atMs: number
@@ -120,13 +120,13 @@ export interface AvoidedView {
 
 export type Action = 'kill' | 'freeze' | 'thaw' | 'restart'
 
-/** What somebody wants done to a process. */
+/** A command from the page for one process. */
 export interface Command {
   readonly action: Action
   readonly name: string
 }
 
-/** The states in which each action makes sense. */
+/** The process states in which each action is allowed. */
 export const POSSIBLE: Readonly<Record<Action, readonly ProcessState[]>> = {
   kill: ['up', 'frozen'],
   freeze: ['up'],
@@ -134,15 +134,15 @@ export const POSSIBLE: Readonly<Record<Action, readonly ProcessState[]>> = {
   restart: ['up', 'frozen', 'down'],
 }
 
-/** Why a command cannot be carried out now, or undefined. */
+/** Returns the reason why a command is not allowed now, or undefined. */
 export function objection(
   { action, name }: Command,
   { state }: Pick<ProcessView, 'state'>,
 ): string | undefined {
   if (action === 'freeze' && isGateway(name))
-    return 'a frozen gateway could not be asked to thaw; kill it instead'
+    return 'the gateway cannot be frozen, because it serves this page; kill it instead'
   if (!POSSIBLE[action].includes(state))
-    return `${name} is ${state}; ${action} needs it ${POSSIBLE[action].join(' or ')}`
+    return `${name} is ${state}; ${action} requires it to be ${POSSIBLE[action].join(' or ')}`
   return undefined
 }
 

@@ -3,14 +3,14 @@ import type { Journey } from '../journey.ts'
 import { type ToRole, tell } from '../role.ts'
 import type { Command, Happening, ProcessView } from './state.ts'
 
-/** What the gateway hears from its supervisor; without one it stays empty. */
+/** The gateway's IPC client of the supervisor. Its state stays empty if there is no supervisor. */
 export class Supervisor {
   run = ''
   processes: readonly ProcessView[] = []
   happenings: readonly Happening[] = []
   readonly #guards = new Map<string, Guards>()
 
-  /** The listener is told of every call of another process. */
+  /** `listener` receives the call traces of the other processes. */
   constructor(listener: (journey: Journey) => void) {
     process.on('message', (message: ToRole) => {
       if (message.type === 'journey') listener(message.journey)
@@ -22,13 +22,13 @@ export class Supervisor {
     })
   }
 
-  /** What governs the calls of the other processes that run. */
+  /** Governance statistics of the other running processes. */
   get guards(): readonly Guards[] {
     const running = this.processes.filter(({ state }) => state !== 'down' && state !== 'starting')
     return running.flatMap(({ name }) => this.#guards.get(name) ?? [])
   }
 
-  /** While somebody watches, the other processes tell of their calls. */
+  /** Turns the reporting of the other processes on or off. */
   watched(watched: boolean): void {
     tell({ type: 'watched', watched })
   }
@@ -38,7 +38,7 @@ export class Supervisor {
   }
 }
 
-/** For the processes behind the gateway: passes calls on while somebody watches. */
+/** Returns a listener that forwards call traces to the gateway while the page has viewers. */
 export function relayJourneys(): (journey: Journey) => void {
   let watched = false
   process.on('message', (message: ToRole) => {
@@ -49,7 +49,7 @@ export function relayJourneys(): (journey: Journey) => void {
   }
 }
 
-/** For the same processes: tells what governs their calls, again after every change, while somebody watches. */
+/** Forwards changed governance statistics to the gateway while the page has viewers. */
 export function relayGuards(read: () => Guards): void {
   let timer: NodeJS.Timeout | undefined
   let told = ''
@@ -67,5 +67,5 @@ export function relayGuards(read: () => Guards): void {
   }
 }
 
-/** Between two looks at what governs calls. */
+/** Poll interval for governance statistics, in ms. */
 const LOOK_MS = 300

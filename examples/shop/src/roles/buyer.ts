@@ -4,12 +4,12 @@ import type { AcceptedOrder, OrderService } from '../services.ts'
 import { CONSUMING, type OrderNews } from '../topics.ts'
 import type { Work, Workplace } from './workplace.ts'
 
-/** Orders under way at a time, however many wait; `--buyer-at-once` says otherwise. */
+/** Default number of orders in flight; `--buyer-at-once` overrides it. */
 const AT_ONCE = 4
 
 /**
- * Buys what was accepted, at the pace that it chooses itself. Its message comes again if it dies before it
- * has told the result: then the order is there already, for the books know its request id.
+ * Consumes the queue of asynchronous orders at its own pace, and places each one. If it dies before publishing the
+ * result, the message is redelivered and the request id deduplicates the order.
  */
 export async function buyAccepted({ options, app, topics, journeys }: Workplace): Promise<Work> {
   journeys.follow('order')

@@ -7,10 +7,10 @@ import { Promises } from '../promises.ts'
 import type { AcceptedOrder, OrderService, Progress, StockService } from '../services.ts'
 import type { Work, Workplace } from './workplace.ts'
 
-/** How long a customer waits until the queue has an order. */
+/** Timeout for the broker to confirm an asynchronous order, in ms. */
 const SAFE_MS_MAX = 3_000
 
-/** What customers talk to: HTTP in front, typed calls behind. */
+/** Starts the HTTP gateway, which turns customers' requests into RPC calls and messages. */
 export async function openGateway({
   options,
   folder,
@@ -40,7 +40,7 @@ export async function openGateway({
   void page.follow(topics)
   const providers = ['order', 'stock'].map((service) => app.registry.watch(service))
 
-  /** Accepted is what the queue keeps. */
+  /** An order is accepted once the broker has confirmed it. */
   const send = async (order: AcceptedOrder): Promise<Progress> => {
     await topics.accepted.send(order, { timeoutMs: SAFE_MS_MAX })
     return await promises.add(order)

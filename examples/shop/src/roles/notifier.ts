@@ -3,8 +3,8 @@ import { CONSUMING, type OrderNews } from '../topics.ts'
 import type { Work, Workplace } from './workplace.ts'
 
 /**
- * Tells customers what became of their orders: that one was shipped, or why it was rejected. Who dies between the letter
- * and its note tells it again; the letter has the same id then.
+ * Notifies customers that an order was shipped or rejected. A crash between sending and recording a notification
+ * repeats it, with the same id.
  */
 export async function notifyCustomers(workplace: Workplace): Promise<Work> {
   const { settled, shipped, notified } = workplace.topics

@@ -8,11 +8,14 @@ import { urlOf } from '../role.ts'
 import type { OrderService, StockService } from '../services.ts'
 import type { Work, Workplace } from './workplace.ts'
 
-/** Orders that wait for their turn where only so many are worked on at once, and how long. */
+/** Queue length and wait limit of the bulkhead. */
 const WAITING_MAX = 1_000
 const WAIT_MS_MAX = 3_000
 
-/** So long orders get numbers without the coordinator; and so long a killed provider keeps one of 1 024 worker numbers. */
+/**
+ * Duration of the worker id reservation, in ms. Order numbers survive a coordinator outage this long, and a killed
+ * provider occupies one of the 1,024 worker ids this long.
+ */
 const RESERVE_MS = 300_000
 
 /** Provides `OrderService`. */
@@ -22,7 +25,7 @@ export async function provideOrders(workplace: Workplace): Promise<Work> {
   const atOnce = options.number('store-at-once', 0)
   const books = await workplace.books()
   journeys.follow('stock')
-  // They are guarded: a second call for the same step changes nothing.
+  // These methods run behind the sub-transaction barrier, which makes them idempotent.
   const stock = app.service<StockService>('stock', {
     idempotent: ['take', 'putBack', 'reserve', 'confirm', 'release'],
   })
@@ -41,7 +44,7 @@ export async function provideOrders(workplace: Workplace): Promise<Work> {
     version: '1.0.0',
     methods: ['buy', 'find', 'busiest'],
     metadata: { name: options.name, pid: String(process.pid) },
-    // The books know what was done under a request id, and whoever asks again after a failure is to get further.
+    // The database deduplicates by request id, and a retry after a failure must run the handler again.
     deduplicate: false,
     ...(atOnce > 0 && {
       bulkhead: { maxConcurrent: atOnce, maxQueued: WAITING_MAX, maxWaitMs: WAIT_MS_MAX },

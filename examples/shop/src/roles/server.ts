@@ -1,7 +1,10 @@
 import { type FenbuServer, startServer } from 'fenbu/server'
 import type { RoleOptions } from '../role-options.ts'
 
-/** What `fenbu server --data FOLDER` runs, alone or with `--cluster ADDRESSES` as one of several. The process dies with it. */
+/**
+ * Starts the equivalent of `fenbu server --data FOLDER`, as a cluster member if `--cluster ADDRESSES` is given. The
+ * process exits if the server fails.
+ */
 export async function serve(options: RoleOptions): Promise<FenbuServer> {
   const members = options.text('cluster', '')
   const server = await startServer({

@@ -2,7 +2,7 @@ import type { Order } from '../services.ts'
 import { CONSUMING } from '../topics.ts'
 import type { Work, Workplace } from './workplace.ts'
 
-/** Writes one delivery for each order, however often it hears of it. */
+/** Writes exactly one delivery for each order, however often its event is delivered. */
 export async function ship(workplace: Workplace): Promise<Work> {
   const { created, settled, shipped } = workplace.topics
   const books = await workplace.books()
@@ -15,7 +15,7 @@ export async function ship(workplace: Workplace): Promise<Work> {
     async (order, context) => {
       await deliver(order, context)
       const { id, item, quantity, acceptedAtMs } = order
-      // Also when it was delivered before: whoever did it may have died before telling.
+      // Also for a duplicate: the first handler may have died before publishing.
       if (acceptedAtMs !== undefined) await shipped.publish({ id, item, quantity, stage: 'shipped' })
     },
     CONSUMING,

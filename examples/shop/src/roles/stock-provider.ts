@@ -7,7 +7,7 @@ import type { Work, Workplace } from './workplace.ts'
 
 type Enquiries = Pick<StockService, 'look' | 'price'>
 
-/** Provides `StockService`: its shelves are in the books, its prices in the catalogue. */
+/** Provides `StockService`, with stock levels from the database and prices from the catalogue. */
 export async function provideStock(workplace: Workplace): Promise<Work> {
   const { options, app, topics } = workplace
   const books = await workplace.books()
@@ -22,7 +22,7 @@ export async function provideStock(workplace: Workplace): Promise<Work> {
   const provided = await app.provide<Enquiries>('stock', stock, {
     version: '1.0.0',
     metadata: { name: options.name, pid: String(process.pid) },
-    // As for orders: the books know it.
+    // The barrier in the database deduplicates calls.
     deduplicate: false,
   })
   return { url: urlOf(provided) }

@@ -7,25 +7,25 @@ import type { RoleOptions } from '../role-options.ts'
 import type { RunFolder } from '../run-folder.ts'
 import type { Topics } from '../topics.ts'
 
-/** What a process gives to its roles. None of them knows whether it has the process for itself. */
+/** The resources that a process shares among its roles. A role does not know whether it runs alone. */
 export interface Workplace {
   readonly options: RoleOptions
   readonly folder: RunFolder
   readonly app: App<Lease>
   readonly topics: Topics
   readonly journeys: JourneyLog
-  /** What governs the calls of the process now. */
+  /** Returns the current governance statistics of the process. */
   guards(): Guards
-  /** Opened for the first who asks, and closed with the process. */
+  /** Opens the stores on first use. The process closes them. */
   books(): Promise<Books>
 }
 
-/** A role at work. */
+/** A started role. */
 export interface Work {
-  /** Where it can be reached. */
+  /** Its address or queue name. */
   readonly url: string
-  /** Finishes what needs `app`, before that is closed. */
+  /** Finishes the work that needs `app`, before `app` is closed. */
   drain?(): Promise<void>
-  /** After `app` was closed. */
+  /** Releases resources after `app` is closed. */
   close?(): Promise<void>
 }
