@@ -48,7 +48,7 @@ describe('a coordinator', () => {
     ])
   })
 
-  test('names no transaction before its office is on disk: after a crash the next would give the name again', () => {
+  test('issues no transaction id before its epoch is durable, since a successor could reuse it', () => {
     core = twoPhaseCommit.coordinator({ id: 'c' as NodeId, records: [] })
     expect(out.of(core, { type: 'begin', request, nowMs: 0 })).toEqual(['write epoch'])
     expect(out.of(core.clone(), { type: 'refused', id: 1 as WriteId })).toEqual([
@@ -86,13 +86,13 @@ describe('a coordinator', () => {
     expect(out.of(core, { type: 'abort', transaction })).toEqual(['dropped: abort after the decision'])
   })
 
-  test('commits at once what nobody takes part in, and nothing in which somebody does twice', () => {
+  test('commits an empty transaction at once, and aborts one that lists a participant twice', () => {
     expect(commit()).toEqual(['c/1/1 committed'])
     start()
     expect(commit(A, A)).toEqual(['c/1/1 aborted: a participant is named twice'])
   })
 
-  test('counts no votes of strangers, and none twice', () => {
+  test('ignores duplicate votes and those of non-participants', () => {
     commit(A, B)
     expect(hear('x' as NodeId, yes)).toEqual(['dropped: unexpected vote'])
     expect(hear(A, yes)).toEqual([])

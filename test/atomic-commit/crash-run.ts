@@ -9,13 +9,13 @@ export interface Crash {
   /** Just before one of its outputs, or between two steps; counted from its start. */
   readonly before: 'output' | 'step'
   readonly count: number
-  /** Of the writes under way then, so many are on disk. */
+  /** Number of pending writes that survive the crash. */
   readonly kept: number
-  /** `soon`: at once. `late`: when nobody else can go on without it. */
+  /** `soon`: at once. `late`: once the others cannot progress without it. */
   readonly back: 'soon' | 'late'
 }
 
-/** A time step is shorter than anybody waits for an answer; all of them are longer than anybody's patience. */
+/** A step is shorter than any timeout; all steps together exceed every timeout. */
 const STEP_MS = 3_000
 const STEPS_MAX = 50
 /** Longer than three participants take to go on without a coordinator. */
@@ -24,23 +24,23 @@ const STEPS_ALONE = 30
 const CANNOT = -INITIAL_COUNT - 1
 
 /**
- * Transactions of all participants with the same data, one after another, while processes end as planned. In every other
- * one, but never in the last, somebody cannot commit.
+ * Runs conflicting transactions in sequence while processes crash as planned. In every second one, except the last, a
+ * participant votes no.
  */
 export class CrashRun {
   readonly crashes: readonly Crash[]
   /** What must never be; empty if all went well. */
   readonly violations: string[] = []
-  /** Where somebody ended: a process may never come to its output. */
+  /** The crashes that happened; a process may never reach the planned output. */
   readonly windows: string[] = []
-  /** Somebody was in doubt, and nobody there could help: he had to wait for those who were down. */
+  /** True if an in-doubt participant had to wait for a crashed node. */
   isBlocked = false
   readonly #nodes: readonly NodeId[]
   readonly #participants: readonly NodeId[]
   readonly #world: CommitWorld
   readonly #ends = new Map<RequestId, TransactionEnd>()
   readonly #planned: Crash[]
-  /** Only three-phase commit among survivors lets nobody fall behind. */
+  /** Only 3PC among survivors guarantees T11. */
   readonly #isPhased: boolean
   readonly #down = new Set<NodeId>()
 
@@ -81,7 +81,7 @@ export class CrashRun {
     this.#checkEnd(transactions)
   }
 
-  /** Until nobody has anything to do. */
+  /** Runs until no event is left. */
   #goOn(): void {
     this.#notice()
     for (let event = this.#world.events[0]; event; event = this.#world.events[0]) {
@@ -91,7 +91,7 @@ export class CrashRun {
     }
   }
 
-  /** Until everybody is done, or will never be. */
+  /** Runs until all transactions have finished or are blocked. */
   #wait(steps: number): void {
     for (let step = 0; step < steps; step++) {
       if (this.#nodes.every((node) => this.#world.unfinished(node)?.length === 0)) return
@@ -123,17 +123,17 @@ export class CrashRun {
     else if (next) this.#world.process(node).crashAfterStep(next.count, next.kept)
   }
 
-  /** Everything that was moved arrived, nobody waits, and applications were told what is true. */
+  /** Checks that the stock is preserved, no transaction is blocked, and the reported outcomes are true. */
   #checkEnd(transactions: number): void {
     const told = (type: string): number => [...this.#ends.values()].filter((end) => end.type === type).length
     const gained = this.#participants.map((node) => this.#world.gained(node))
     const moved = -gained[1]!
     for (const node of this.#nodes)
       if (this.#world.unfinished(node)?.length !== 0)
-        this.violations.push(`T9 nobody waits for ever: ${node}`)
+        this.violations.push(`T9 every transaction terminates: ${node}`)
     if (gained.reduce((sum, each) => sum + each) !== 0 || gained.slice(1).some((each) => each !== -moved))
       this.violations.push(`nothing appears and nothing is lost: ${gained}`)
     if (moved < told('committed') || moved > transactions - told('aborted'))
-      this.violations.push(`applications are told the truth: ${moved} moved, ${[...this.#ends.values()]}`)
+      this.violations.push(`reported outcomes are true: ${moved} moved, ${[...this.#ends.values()]}`)
   }
 }

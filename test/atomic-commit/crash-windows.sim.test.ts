@@ -6,7 +6,7 @@ import { COORDINATOR } from './commit-world.ts'
 import { type Crash, CrashRun } from './crash-run.ts'
 
 const [A, B, D] = ['a', 'b', 'd'] as readonly string[] as readonly [NodeId, NodeId, NodeId]
-/** More writes than are ever under way. */
+/** More writes than are ever pending. */
 const ALL = 9
 
 const PROTOCOLS = {
@@ -17,7 +17,7 @@ const PROTOCOLS = {
 type Name = keyof typeof PROTOCOLS
 const names = Object.keys(PROTOCOLS) as readonly Name[]
 
-/** Every place at which somebody can end once; he comes back soon or late, with and without what he was writing. */
+/** Every single crash point, with an early or late restart, and with or without the pending writes. */
 function* singles(name: Name, participants: readonly NodeId[], transactions: number): Generator<CrashRun> {
   const run = (crash: Crash): CrashRun => new CrashRun(PROTOCOLS[name], participants, transactions, [crash])
   for (const node of [COORDINATOR, ...participants])
@@ -53,7 +53,7 @@ function judged(runs: Iterable<CrashRun>): { readonly failure: string | undefine
   return { failure: undefined, count }
 }
 
-describe.each(names)('%s, whoever ends between any two of his outputs', (name) => {
+describe.each(names)('%s, with a crash between any two outputs of any node', (name) => {
   test.each([
     ['two', 3, [A, B]],
     ['three', 2, [A, B, D]],
@@ -63,7 +63,7 @@ describe.each(names)('%s, whoever ends between any two of his outputs', (name) =
     expect(count).toBeGreaterThan(200)
   })
 
-  test('keeps them when it happens again, to him or to somebody else', () => {
+  test('keeps them with a second crash of any node', () => {
     expect(judged(pairs(name)).failure).toBeUndefined()
   })
 })
@@ -74,7 +74,7 @@ describe('who waits for a coordinator that is gone', () => {
     return [...new Set(runs.flatMap(({ windows }) => windows))]
   }
 
-  test('in two phases: everybody, if it ends between its questions and the first word of the commit', () => {
+  test('in 2PC: all participants, if it crashes between PREPARE and the first COMMIT', () => {
     expect(blocked('two-phase commit', [A, B])).toEqual([
       'c ends before it writes commit c/1/1',
       'c ends before it lets commit to a wait for the disk, still writing',
@@ -84,12 +84,12 @@ describe('who waits for a coordinator that is gone', () => {
     ])
   })
 
-  test('in three phases: nobody', () => {
+  test('in 3PC: no participant', () => {
     expect(blocked('three-phase commit among survivors', [A, B])).toEqual([])
     expect(blocked('three-phase commit by quorum', [A, B, D])).toEqual([])
   })
 
-  test('in three phases with nothing but time-outs: nobody, but they do not agree', () => {
+  test('in 3PC with timeouts only: no participant, but they disagree', () => {
     const protocol = threePhaseCommit('time-out')
     const windows: string[] = []
     for (let count = 0; ; count++) {

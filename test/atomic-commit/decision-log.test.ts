@@ -118,7 +118,7 @@ function replace(log: SharedLog, started: (next: Host) => void): void {
   })
 }
 
-/** `log.commit()` brings it into office. */
+/** `log.commit()` makes its epoch durable. */
 function replaced(log: SharedLog): Host {
   const hosts: Host[] = []
   replace(log, (next) => void hosts.push(next))
@@ -129,7 +129,7 @@ function replaced(log: SharedLog): Host {
 const yes = { type: 'yes', transaction: T1, claim: 'durable' } as const
 
 describe('coordinators that share a replicated log', () => {
-  test('another takes the place of one that is gone, and tells what it had decided', () => {
+  test('a successor replaces a crashed coordinator and delivers its decisions', () => {
     const log = new SharedLog()
     const first = new Host(log)
     first.begin()
@@ -141,7 +141,7 @@ describe('coordinators that share a replicated log', () => {
     expect(second.lines).toEqual(['c/1/1 committed', 'commit to a', 'commit to b'])
   })
 
-  test('another knows also what was decided while it was on its way into office', () => {
+  test('a successor also recovers decisions made while it was taking over', () => {
     const log = new SharedLog()
     const last = new Host(log)
     last.begin()
@@ -151,7 +151,7 @@ describe('coordinators that share a replicated log', () => {
     expect(next.lines).toEqual(['c/1/1 committed', 'commit to a', 'commit to b'])
   })
 
-  test('nobody takes an office that was not vacated: he would take for aborted what the last one still commits', () => {
+  test('no successor starts without fencing, since it would presume aborted what its predecessor still commits', () => {
     const log = new SharedLog()
     const last = new Host(log)
     last.begin()
@@ -162,7 +162,7 @@ describe('coordinators that share a replicated log', () => {
     expect(last.lines).toContain('c/1/1 committed')
   })
 
-  test('one that starts too late, when another is in office, calls nothing aborted', () => {
+  test('a successor that lost the race to another presumes no abort', () => {
     const log = new SharedLog()
     const inOffice = new Host(log)
     inOffice.begin()
@@ -201,7 +201,7 @@ describe('coordinators that share a replicated log', () => {
     ])
   })
 
-  test('whoever replaces whom, and whenever: nobody hears that a transaction was committed, and another that it was not', () => {
+  test('under any sequence of takeovers, all nodes learn the same outcome', () => {
     const ends = { commit: 0, abort: 0 }
     for (let seed = firstSeed; seed < firstSeed + 300; seed++) {
       const random = seededRandom(`${seed}`)
@@ -230,7 +230,7 @@ describe('coordinators that share a replicated log', () => {
     expect(Math.min(ends.commit, ends.abort), 'of each kind there are some').toBeGreaterThan(10)
   })
 
-  test('nothing is begun before the office is taken, for another may take it first', () => {
+  test('no transaction begins before the epoch is durable, since another successor may win', () => {
     const log = new SharedLog()
     const [one, other] = [new Host(log), new Host(log)]
     other.core.step({ type: 'begin', request: 1 as RequestId, nowMs: 0 }, other)

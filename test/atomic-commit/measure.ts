@@ -12,7 +12,7 @@ export interface Cost {
   readonly messages: number
   /** Messages one after another before the application knows. */
   readonly delays: number
-  /** Writes that somebody waits for. */
+  /** Forced writes. */
   readonly coordinatorWrites: number
   readonly participantWrites: number
 }
@@ -20,7 +20,7 @@ export interface Cost {
 /** In how many of all cases something happened. */
 export interface Share {
   readonly cases: number
-  /** Participants in doubt wait for as long as the trouble lasts. */
+  /** Cases in which in-doubt participants block while the fault lasts. */
   readonly waiting: number
   /** Some commit and others abort. */
   readonly disagreeing: number
@@ -69,7 +69,7 @@ export function withoutCoordinator(protocol: AtomicCommit<AnyMessage>): Share {
   }
 }
 
-/** The network parts after each event, in each way in which it can, for longer than anybody's patience. */
+/** Partitions the network after each event, in every possible way, for longer than any timeout. */
 export function inPartedNetwork(protocol: AtomicCommit<AnyMessage>): Share {
   const share = { cases: 0, waiting: 0, disagreeing: 0 }
   for (let events = 0; ; events++)
@@ -119,7 +119,7 @@ function add(
   if (violations.some((violation) => violation.startsWith('T1'))) share.disagreeing++
 }
 
-/** Disks and hosts do their work; returns the messages that are under way then. */
+/** Completes all writes and work, and returns the messages then in flight. */
 function settleHosts(world: CommitWorld): readonly HandEvent<AnyMessage>[] {
   for (;;) {
     const done = world.events.find(({ type }) => type === 'done')

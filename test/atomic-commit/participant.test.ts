@@ -61,14 +61,14 @@ describe('a participant', () => {
       ])
   })
 
-  test('does no work for what its coordinator has closed, also of an earlier office', () => {
+  test('does no work for a transaction that its coordinator has closed, also in an earlier epoch', () => {
     expect(prepare(id(5), 4)).toEqual(['vote on c/1/5'])
     expect(prepare(id(3))).toEqual(['dropped: duplicate PREPARE'])
     expect(prepare(id(1, 2))).toEqual(['vote on c/2/1'])
     expect(prepare(id(6))).toEqual(['dropped: duplicate PREPARE'])
   })
 
-  test('believes no commit that cannot be, and no abort of strangers', () => {
+  test('ignores an impossible COMMIT, and an ABORT from an unrelated node', () => {
     const commit = { type: 'commit', transaction: id(1), claim: 'durable' } as const
     const abort = { type: 'abort', transaction: id(1) } as const
     prepare(id(1))
@@ -120,7 +120,7 @@ describe('a participant', () => {
     expect(out.of(core, { type: 'written', id: 1 as WriteId })).toEqual(['commit c/1/2'])
   })
 
-  test('has a bounded memory for what is over: the oldest half then counts as late', () => {
+  test('bounds its tombstones: the older half then counts as late', () => {
     const count = 100_001
     for (let number = 1; number <= count; number++) hear(C, { type: 'abort', transaction: id(number) })
     expect(prepare(id(count))).toEqual(['no to c'])

@@ -6,7 +6,7 @@ import { effort } from '../effort.ts'
 const SEEDS = Math.ceil(300 * effort)
 
 describe.each([twoPhaseCommitModel, threePhaseCommitModel])('$about', (model) => {
-  test('keeps its invariants, and ends what was begun, whatever befalls nodes, disks and network', () => {
+  test('keeps its invariants and terminates under node, disk and network faults', () => {
     const tally = new Tally(model)
     for (let seed = 0; seed < SEEDS; seed++)
       tally.add(seed, new Simulation(model, randomPlan(model, 'swarm', seed)).run())

@@ -5,11 +5,11 @@ import type { HandEvent, World } from './world.ts'
 /** What a scenario is about: who takes part, and the commands that are its own. */
 export interface Cast<M extends Shown> {
   readonly world: World<M>
-  /** Time goes by in steps that are shorter than anybody's patience. */
+  /** Time step, shorter than any timeout. */
   readonly stepMs: number
   /** Its own commands. */
   command(name: string, args: readonly string[]): void
-  /** What `show` says of everybody. */
+  /** The lines that `show` prints. */
   readonly state: readonly string[]
   shown(message: M): string
 }
@@ -23,11 +23,11 @@ export type Casting<M extends Shown> = (args: readonly string[], trace: (line: s
  *
  *     run [until <end of a line>]    everything goes on, until nothing is left to do
  *     wait 5000                      the same, while so many ms go by
- *     hold a>b [commit] | b disk     keeps back messages, writes, or work (`b work`); `a>*` is to everybody
+ *     hold a>b [commit] | b disk     keeps back messages, writes, or work (`b work`); `a>*` matches all receivers
  *     release [a>b [commit]]         no more
- *     lose a>b [commit]              what is under way
+ *     lose a>b [commit]              drops messages in flight
  *     part a b | d, heal             the network
- *     crash a [keeping 1]            with so many of its writes under way
+ *     crash a [keeping 1]            with so many of its pending writes
  *     start a [without disk]
  *     show
  */
@@ -48,14 +48,14 @@ export function playScenario<M extends Shown>(
     .concat('\n')
 }
 
-/** More than any scenario needs in which nobody answers for ever. */
+/** More events than any terminating scenario needs. */
 const EVENTS_MAX = 1_000
 
 class Play<M extends Shown> {
   readonly #castings: Readonly<Record<string, Casting<M>>>
   #cast: Cast<M> | undefined
   #lines: string[] = []
-  /** What stays under way, as it is shown. */
+  /** Patterns of the events that are held back. */
   #held: readonly string[] = []
   /** Who is on one side of a partition; empty: there is none. */
   #side: readonly string[] = []
@@ -71,7 +71,7 @@ class Play<M extends Shown> {
     this.#lines = []
     if (casting) {
       this.#cast = casting(args, (line) => void this.#lines.push(line))
-      // How everybody starts is the same everywhere.
+      // Omit the startup, which is the same in every scenario.
       this.#cast.world.pass(0)
       this.#goOn()
       this.#lines = []

@@ -34,7 +34,7 @@ export interface Environment<M> {
   trace(node: NodeId, event: string): void
 }
 
-/** A write under way. */
+/** A pending write. */
 interface Pending<M, W> {
   readonly write: W
   readonly counts: readonly number[]
@@ -75,7 +75,7 @@ export class Process<M extends Shown, W extends { readonly id: WriteId }> {
     this.driver = this.#role.run(this)
   }
 
-  /** The first `kept` writes under way survive. */
+  /** The first `kept` pending writes survive. */
   crash(kept: number): void {
     for (const pending of this.#pending.splice(0).slice(0, kept)) this.#store(pending)
     this.driver = undefined
@@ -88,7 +88,7 @@ export class Process<M extends Shown, W extends { readonly id: WriteId }> {
     this.writes = []
   }
 
-  /** Ends just before the output after the next `outputs`. `kept` writes that are under way then survive. */
+  /** Crashes after `outputs` more outputs; `kept` pending writes survive. */
   crashBeforeOutput(outputs: number, kept: number): void {
     this.#outputsLeft = outputs
     this.#kept = kept
@@ -105,7 +105,7 @@ export class Process<M extends Shown, W extends { readonly id: WriteId }> {
     if (this.driver && this.#stepsLeft-- === 0) this.#end('ends between two steps')
   }
 
-  /** The oldest write under way is durable. */
+  /** Makes the oldest pending write durable. */
   completeWrite(): void {
     const pending = this.#pending.shift()!
     this.#store(pending)

@@ -8,14 +8,14 @@ export type HandEvent<M> =
   | { readonly type: 'done'; readonly node: NodeId; readonly incarnation: number; readonly what: string }
 
 export interface Watcher {
-  /** What somebody did, in words. */
+  /** Adds a line to the trace. */
   told(node: NodeId, event: string): void
   answered?(request: RequestId, end: unknown): void
 }
 
 /**
- * A few processes to whom nothing happens by itself. Whoever plays picks the next event, loses messages, ends processes
- * at any of their outputs: for golden tests, and for trying every crash there is.
+ * A few manually driven processes. The test picks each event, drops messages and crashes processes at any output. Used
+ * for golden traces and for trying every crash point.
  */
 export class World<M extends Shown> implements Environment<M> {
   readonly #watcher: Watcher
@@ -58,7 +58,7 @@ export class World<M extends Shown> implements Environment<M> {
     this.events = this.events.filter((other) => other !== event)
   }
 
-  /** Time goes by for everybody who is there. */
+  /** Advances time on all running processes. */
   pass(ms: number): void {
     this.nowMs += ms
     for (const process of this.#processes.values()) {

@@ -72,7 +72,7 @@ describe('the lab in Chromium', () => {
     })
   })
 
-  test('the address is the run: whoever opens it sees the same, actions included', async () => {
+  test('the URL reproduces the run, including user actions', async () => {
     let address = ''
     let seen: string | null = ''
     await visit('raft/7/500000', async (page) => {
@@ -152,7 +152,7 @@ describe('the lab in Chromium', () => {
     })
   })
 
-  /** Opens an address of the lab in a browser that nobody used before; nothing may fail or come from elsewhere. */
+  /** Opens the lab in a fresh browser context, and checks that there are no errors or external requests. */
   async function visit(
     address: string,
     view: (page: Page) => Promise<void>,

@@ -31,7 +31,7 @@ function difference(one: readonly UserAction[], other: readonly UserAction[], to
   return Array.from({ length: last + 1 }, (_, number) => told(a, number) === told(b, number)).indexOf(false)
 }
 
-describe('a run that somebody plays with', () => {
+describe('a run with user actions', () => {
   test.each(ACTIONS.map((action, i) => ({ name: action.action, actions: ACTIONS.slice(0, i + 1) })))(
     'stays the same up to a action ($name), and is another one after it',
     ({ actions }) => {

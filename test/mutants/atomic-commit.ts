@@ -15,7 +15,7 @@ const PARTICIPANT = 'src/atomic-commit/participant'
 
 export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
   {
-    id: '2pc: commit told before its record',
+    id: '2pc: COMMIT sent before its record is durable',
     file: `${COORDINATOR}/committed-transactions.ts`,
     find: 'for (const node of to) out.sendAfter(write, node,',
     replace: 'for (const node of to) out.sendAfter(RECOVERED, node,',
@@ -23,7 +23,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     ...CRASHES,
   },
   {
-    id: '2pc: yes said before its record',
+    id: '2pc: yes vote sent before its record is durable',
     file: `${PARTICIPANT}/branches.ts`,
     find: "else out.sendAfter(write, coordinator, { type, transaction: prepared.transaction, claim: 'durable' })",
     replace:
@@ -68,7 +68,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     file: `${COORDINATOR}/committed-transactions.ts`,
     find: 'else if (unacknowledged.length > 0)',
     replace: 'else if (unacknowledged.length > 1)',
-    why: 'The one that comes back later would be told that it was aborted.',
+    why: 'A participant that returns later would get ABORT.',
     ...CRASHES,
   },
   {
@@ -80,7 +80,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     ...played('2pc-late-request'),
   },
   {
-    id: '2pc: commit told twice is carried out twice',
+    id: '2pc: duplicate COMMIT applied twice',
     file: `${PARTICIPANT}/participant-base.ts`,
     find: "else if (isConcerned) this.branches.decide(branch, 'committed', out)",
     replace: "else if (branch.phase !== 'aborted') this.branches.decide(branch, 'committed', out)",
@@ -88,19 +88,19 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     ...CRASHES,
   },
   {
-    id: '2pc: commit told twice is not acknowledged twice',
+    id: '2pc: duplicate COMMIT not acknowledged',
     file: `${PARTICIPANT}/pending-votes.ts`,
     find: "else out.sendAfter(RECOVERED, name.coordinator, { type: 'acknowledge', transaction, claim: 'durable' })",
     replace: '',
-    why: 'The coordinator would tell it for ever, and never forget.',
+    why: 'The coordinator would keep and resend the decision forever.',
     ...CRASHES,
   },
   {
-    id: '2pc: a presumed abort contradicts a commit that is over',
+    id: '2pc: a presumed abort contradicts a finished commit',
     file: `${PARTICIPANT}/pending-votes.ts`,
     find: "add(name, 'abort-only')",
     replace: "add(name, 'aborted')",
-    why: 'A coordinator that has lost the record of its end would tell it for ever.',
+    why: 'A coordinator that has lost its end record would resend COMMIT forever.',
     tests: ['test/atomic-commit/participant.test.ts'],
     title: 'acknowledges a commit from before its crash',
   },
@@ -113,12 +113,12 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     ...played('2pc-forgotten-work'),
   },
   {
-    id: '2pc: promise to another participant forgotten',
+    id: '2pc: unilateral abort forgotten',
     file: `${PARTICIPANT}/pending-votes.ts`,
     find: "isAborted || vote === 'no' ? 'aborted' : vote",
     replace: "vote === 'no' ? 'aborted' : vote",
-    why: 'Asked again it would let the coordinator commit what another has aborted on its word.',
-    ...played('2pc-keeps-its-promise'),
+    why: 'A repeated PREPARE could commit a transaction that another participant has aborted.',
+    ...played('2pc-unilateral-abort'),
   },
   {
     id: '2pc: locks released before the end is on record',
@@ -133,7 +133,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     file: `${PARTICIPANT}/branches.ts`,
     find: 'if (!isInDoubt(branch)) this.#apply(branch, out)',
     replace: 'if (!isInDoubt(branch)) continue',
-    why: 'The record says committed, the data say nothing, and the locks stay for ever.',
+    why: 'The commit would be logged but never applied, and its locks would be held forever.',
     ...CRASHES,
   },
   {
@@ -141,11 +141,11 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     file: `${COORDINATOR}/coordinator-epoch.ts`,
     find: 'return new CoordinatorEpoch(id, 1 + epochs',
     replace: 'return new CoordinatorEpoch(id, Math.max(1, 0 * epochs.length) + 0 * epochs',
-    why: 'Two transactions would have the same name, and the tombstone of one would befall the other.',
+    why: 'Two transactions would share an id, and so a tombstone.',
     ...CRASHES,
   },
   {
-    id: '2pc: two coordinators in one office',
+    id: '2pc: two coordinators in one epoch',
     file: `${COORDINATOR}/decision-log.ts`,
     find: 'startsEpoch ? epoch <= state.epoch',
     replace: 'startsEpoch ? epoch < state.epoch',
@@ -161,7 +161,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     ...DECISIONS,
   },
   {
-    id: '2pc: office taken without what the last one decided meanwhile',
+    id: '2pc: takeover misses the last decisions of its predecessor',
     file: `${COORDINATOR}/decision-log.ts`,
     find: 'if (!isFenced && startsEpoch !== state.isFenced) return false',
     replace: 'if (state.isFenced && !isFenced && !startsEpoch) return false',
@@ -169,7 +169,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     ...DECISIONS,
   },
   {
-    id: '2pc: commit after the office was fenced',
+    id: '2pc: commit after the coordinator was fenced',
     file: `${COORDINATOR}/decision-log.ts`,
     find: '{ ...state, epoch, isFenced }',
     replace: '{ ...state, epoch: isFenced ? state.epoch : epoch, isFenced: false }',
@@ -177,15 +177,15 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     ...DECISIONS,
   },
   {
-    id: '2pc: aborts told before the coordinator is in office',
+    id: '2pc: abort presumed before the epoch is durable',
     file: `${COORDINATOR}/coordinator-base.ts`,
     find: 'out.sendAfter(EPOCH_WRITE, from,',
     replace: 'out.sendNow(from,',
-    why: 'Another may be in office, and commit what this one takes for aborted.',
+    why: 'Another coordinator could still commit what this one presumes aborted.',
     ...DECISIONS,
   },
   {
-    id: '2pc: transaction begun before the coordinator is in office',
+    id: '2pc: transaction begun before the epoch is durable',
     file: `${COORDINATOR}/undecided-transactions.ts`,
     find: 'if (!this.#epoch.isDurable) {\n      this.#early',
     replace: 'if (!this.#epoch.isStarted) {\n      this.#early',
@@ -197,15 +197,15 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     file: 'src/atomic-commit/three-phase/coordinator.ts',
     find: 'if (ready.size >= needed)',
     replace: 'if (ready.size > 0)',
-    why: 'Who was not told would take it for aborted if the coordinator fails.',
+    why: 'A participant without PRECOMMIT would abort if the coordinator fails.',
     ...played('3pc-parted-network'),
   },
   {
-    id: '3pc: survivors abort what somebody may have committed',
+    id: '3pc: survivors abort a transaction that may have committed',
     file: 'src/atomic-commit/three-phase/termination.ts',
     find: "if (counted.every(({ state }) => state === 'prepared')) return 'abort'",
     replace: "if (counted.some(({ state }) => state === 'prepared')) return 'abort'",
-    why: 'The coordinator may have committed as soon as one was told.',
+    why: 'The coordinator may have committed once any participant is precommitted.',
     ...played('3pc-survivors-agree'),
   },
   {
@@ -225,7 +225,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     ...played('3pc-quorum'),
   },
   {
-    id: '2pc: decision that was rolled back is still told',
+    id: '2pc: a rolled-back decision is still sent',
     file: 'src/atomic-commit/coordinator/committed-transactions.ts',
     find: 'this.forget(transaction)',
     replace: '',

@@ -8,7 +8,7 @@ const PAXOS = 'src/consensus/paxos'
 
 export const PAXOS_MUTANTS: readonly Mutant[] = [
   {
-    id: 'paxos: promise said before it is on disk',
+    id: 'paxos: Promise sent before it is durable',
     file: `${PAXOS}/paxos.ts`,
     find: "out.sendAfter(write, from, { type: 'promise', ballot, accepted, claim: 'durable' })",
     replace: "out.sendAfter(0 as WriteId, from, { type: 'promise', ballot, accepted, claim: 'durable' })",
@@ -64,7 +64,7 @@ export const PAXOS_MUTANTS: readonly Mutant[] = [
     ...played('minority-down'),
   },
   {
-    id: 'paxos: everybody is needed',
+    id: 'paxos: a quorum needs all acceptors',
     file: `${PAXOS}/proposer.ts`,
     find: 'return 2 * count > acceptors',
     replace: 'return count === acceptors',

@@ -181,7 +181,7 @@ test('a folder is claimed by one process at a time, and a dead one gives it back
   await run((files) => files.lock('log'))
 })
 
-test('missing and present names are told apart by their codes', async () => {
+test('missing and existing names have different error codes', async () => {
   const { run } = setUp(5)
   await expect(run((files) => files.open('a', 'write'))).rejects.toMatchObject({ code: 'FILE_NOT_FOUND' })
   await expect(run((files) => files.remove('a'))).rejects.toMatchObject({ code: 'FILE_NOT_FOUND' })

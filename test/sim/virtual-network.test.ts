@@ -95,7 +95,7 @@ test('an end comes behind the last byte, and both ends close when both have ende
   ])
 })
 
-test('who closes with bytes unread resets, and both are told of a reset', async () => {
+test('closing with unread bytes resets the connection, and a reset reaches both ends', async () => {
   const { time, client, server } = await connected(3)
   server.stream.pause()
   client.stream.write(new Uint8Array(50), () => {})
@@ -112,7 +112,7 @@ test('who closes with bytes unread resets, and both are told of a reset', async 
   ])
 })
 
-test('a way that is swallowed tells nobody, and what was on it comes when it is resumed', async () => {
+test('a blocked link notifies neither end, and delivers its data when resumed', async () => {
   const { time, link, client, server } = await connected(5)
   link.swallow()
   client.stream.write(new Uint8Array(10), () => {})

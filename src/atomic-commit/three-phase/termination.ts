@@ -48,7 +48,7 @@ function bySurvivors(reports: readonly StateReport[], participants: number): Ste
 
 /**
  * A participant goes from prepared to precommitted or to preaborted, and never from one of them to the other. So at most
- * one of the two can ever hold a majority, whoever leads and whatever is lost.
+ * one of the two can ever hold a majority, under any coordinator and any message loss.
  */
 function byQuorum(reports: readonly StateReport[], participants: number): Step {
   const quorum = quorumOf(participants)

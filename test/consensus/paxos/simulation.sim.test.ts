@@ -12,7 +12,7 @@ import { effort } from '../../effort.ts'
 
 const SEEDS = Math.ceil(300 * effort)
 
-test('one value is chosen in each decision, whatever befalls nodes, disks and network', () => {
+test('one value is chosen in each decision under node, disk and network faults', () => {
   const tally = new Tally(paxosModel)
   for (let seed = 0; seed < SEEDS; seed++)
     tally.add(seed, new Simulation(paxosModel, randomPlan(paxosModel, 'swarm', seed)).run())

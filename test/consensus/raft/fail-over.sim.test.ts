@@ -77,7 +77,7 @@ describe('with the default options', () => {
     expect(longest).toBeLessThan(2_000)
   })
 
-  test('nodes that stop for 200 ms all the time cost nobody its office', () => {
+  test('repeated stalls of 200 ms depose no leader', () => {
     const random = seededRandom('stalls')
     const lastsMs = 600_000 * effort
     const faults = Array.from({ length: lastsMs / STALL_EVERY_MS }, (_, at): Fault => {

@@ -34,7 +34,7 @@ describe('the way from some members to others', () => {
     )
   })
 
-  test('gives nobody a vote who has not caught up', () => {
+  test('makes no member a voter before it has caught up', () => {
     fc.assert(
       fc.property(groups, groups, some(0), (from, to, slow) => {
         let members: Members = { ...from, outgoing: [] }

@@ -27,6 +27,6 @@ test('two groups have reached only what both majorities have', () => {
   )
 })
 
-test('where nobody decides nothing is reached', () => {
+test('a group without voters reaches nothing', () => {
   expect(reachedByQuorum([[]], itself)).toBe(Number.NEGATIVE_INFINITY)
 })

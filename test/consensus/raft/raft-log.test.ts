@@ -12,7 +12,7 @@ class Expected {
   entries: Entry[] = []
   disk: Entry[] = []
   base = 0
-  /** What each write under way leaves on the disk. */
+  /** The disk contents after each pending write. */
   writes: Entry[][] = []
 
   epochAt(index: number): number | undefined {
@@ -20,7 +20,7 @@ class Expected {
     return index < this.base ? undefined : this.entries[index - 1]?.epoch
   }
 
-  /** How much of the log is on disk as it is here, whatever writes do that are under way. */
+  /** Length of the prefix that is durable regardless of the pending writes. */
   get durableIndex(): number {
     const ahead = [this.disk, ...this.writes]
     const same = (index: number): boolean => ahead.every((disk) => disk[index] === this.entries[index])
@@ -40,7 +40,7 @@ const operations = fc.array(
 )
 
 describe('the log of a node', () => {
-  test('knows every epoch, what is on disk, and what is in memory, whatever is appended, cut off and let go', () => {
+  test('tracks terms, the durable index and the entries in memory through appends, truncations and compactions', () => {
     fc.assert(
       fc.property(operations, (steps) => {
         const log = new RaftLog(NOTHING_RECOVERED, 500)

@@ -22,7 +22,7 @@ export function runScenario(text: string): string {
     .concat('\n')
 }
 
-interface Letter {
+interface Envelope {
   readonly from: NodeId
   readonly to: NodeId
   readonly text: string
@@ -39,9 +39,9 @@ class Scenario {
   readonly #cuts = new Set<string>()
   #lost: string | undefined
   #options: RaftOptions = {}
-  /** Those that heard of a leader since the last `timeout`, or may have before they crashed. */
-  readonly #loyal = new Set<NodeId>()
-  #letters: Letter[] = []
+  /** Nodes that have had contact with a leader since the last `timeout`, or may have had before a crash. */
+  readonly #inLease = new Set<NodeId>()
+  #envelopes: Envelope[] = []
   #lines: string[] = []
   #requests = 0
 
@@ -65,7 +65,7 @@ class Scenario {
     },
     /** A node that is not a member of anything yet. */
     join: ([id]) => this.#add(id!, []),
-    /** The node wins an election; its first words are on their way. Tells only that. */
+    /** Elects the node, leaving its first AppendEntries in flight. Traces only the election result. */
     elect: ([id]) => {
       const before = this.#lines.length
       const isLeader = (): boolean => this.#node(id!).raft!.status().role === 'leader'
@@ -73,19 +73,19 @@ class Scenario {
         this.#commands['timeout']!([id!])
         this.#settle(isLeader)
       }
-      this.#tellOnly(before, /becomes leader/)
+      this.#traceOnly(before, /becomes leader/)
     },
-    /** The same, and everybody has heard. */
+    /** The same, with all messages delivered. */
     leader: ([id]) => {
       this.#commands['elect']!([id!])
       const before = this.#lines.length
       this.#settle()
-      this.#tellOnly(before, /becomes leader/)
+      this.#traceOnly(before, /becomes leader/)
     },
-    /** Nobody hears of the leader for so long that this node wants to be it. */
+    /** Advances time until the node's election timer expires. */
     timeout: ([id]) => {
-      for (const other of this.#loyal) if (other !== id) this.#pass(other, ELECTION_TIMEOUT_MS)
-      this.#loyal.clear()
+      for (const other of this.#inLease) if (other !== id) this.#pass(other, ELECTION_TIMEOUT_MS)
+      this.#inLease.clear()
       const before = this.#lines.length
       for (let i = 0; i < 100 && this.#lines.length === before; i++) this.#pass(id!, TICK_MS)
       this.#write()
@@ -94,7 +94,7 @@ class Scenario {
     tick: ([id, ms]) => this.#pass(id!, Number(ms)),
     /** The node is stopped for so long. It finds out with whatever comes next. */
     stall: ([id, ms]) => void this.#clocks.set(id!, this.#clocks.get(id!)! + Number(ms)),
-    /** `live 1000`: time passes for all, and everything that can move does; tells only what is not said by messages. */
+    /** `live 1000`: advances time on all nodes and delivers everything. Traces no messages. */
     live: ([ms]) => {
       const before = this.#lines.length
       for (let passed = 0; passed < Number(ms); passed += TICK_MS) {
@@ -104,22 +104,22 @@ class Scenario {
         }
         this.#settle()
       }
-      this.#tellOnly(before, /^ +n\d+ (?!writes|ignores)/)
+      this.#traceOnly(before, /^ +n\d+ (?!writes|ignores)/)
     },
     /** Everything on its way arrives, disks write, until nothing moves. `deliver n1 n2`: what is on that way now. */
     deliver: ([from, to]) => {
       if (from === undefined) this.#settle()
-      else for (const letter of this.#take(from, to)) this.#deliver(letter)
+      else for (const envelope of this.#take(from, to)) this.#deliver(envelope)
     },
     drop: ([from, to]) => {
-      for (const letter of this.#take(from!, to))
-        this.#lines.push(`${letter.from} -x ${letter.to} ${letter.text}`)
+      for (const envelope of this.#take(from!, to))
+        this.#lines.push(`${envelope.from} -x ${envelope.to} ${envelope.text}`)
     },
     /** `repeat n1 n2`: the messages on that way arrive, and will again. */
     repeat: ([from, to]) => {
-      const letters = this.#take(from!, to)
-      this.#letters.push(...letters)
-      for (const letter of letters) this.#deliver(letter)
+      const envelopes = this.#take(from!, to)
+      this.#envelopes.push(...envelopes)
+      for (const envelope of envelopes) this.#deliver(envelope)
     },
     /** `cut n1 n2`: nothing gets from one to the other; `cut n1`: nothing to or from it. */
     cut: ([from, to]) => {
@@ -151,11 +151,11 @@ class Scenario {
     },
     crash: ([id]) => {
       this.#node(id!).crash()
-      this.#letters = this.#letters.filter(({ from }) => from !== id)
+      this.#envelopes = this.#envelopes.filter(({ from }) => from !== id)
     },
     start: ([id]) => {
       this.#node(id!).start()
-      this.#loyal.add(id!)
+      this.#inLease.add(id!)
       this.#pass(id!, TICK_MS)
     },
     propose: ([id, ...texts]) => {
@@ -191,7 +191,7 @@ class Scenario {
       }
       this.#surroundings.send(from!, to!, message as unknown as RaftMessage)
     },
-    /** The node takes a snapshot of what it has applied, and lets go of the log before it. */
+    /** Takes a snapshot of the applied entries and compacts the log. */
     snapshot: ([id]) => this.#node(id!).compact(),
     /** `status n1 n2`, or of all. */
     status: (ids) => {
@@ -224,15 +224,15 @@ class Scenario {
       this.#post(from, to, `snapshot to ${transfer.snapshot.index}`, () =>
         this.#transfer(from, to, transfer),
       ),
-    ended: (node, id, end) => this.#tell(node, shownEnd(id, end)),
+    ended: (node, id, end) => this.#trace(node, shownEnd(id, end)),
     readable: (node, id, index) => {
-      if (index !== undefined) this.#tell(node, `serves read ${id} from ${index}`)
+      if (index !== undefined) this.#trace(node, `serves read ${id} from ${index}`)
     },
-    tell: (node, event) => this.#tell(node, event),
+    trace: (node, event) => this.#trace(node, event),
   }
 
   #post(from: NodeId, to: NodeId, text: string, open: () => void): void {
-    this.#letters.push({ from, to, text, open })
+    this.#envelopes.push({ from, to, text, open })
   }
 
   #receive(from: NodeId, to: NodeId, message: RaftMessage): void {
@@ -246,10 +246,10 @@ class Scenario {
 
   #settle(isEnough = () => false): void {
     this.#write()
-    while (this.#letters.length > 0 && !isEnough()) this.#deliver(this.#letters.shift()!)
+    while (this.#envelopes.length > 0 && !isEnough()) this.#deliver(this.#envelopes.shift()!)
   }
 
-  #tellOnly(from: number, what: RegExp): void {
+  #traceOnly(from: number, what: RegExp): void {
     const told = this.#lines.splice(from).filter((line) => what.test(line))
     this.#lines.push(...told.map((line) => line.trim()))
   }
@@ -260,25 +260,25 @@ class Scenario {
       while (node.chores.length > 0 && !this.#slowDisks.has(id)) node.work()
   }
 
-  #deliver({ from, to, text, open }: Letter): void {
+  #deliver({ from, to, text, open }: Envelope): void {
     const isWordLost = this.#lost !== undefined && text.includes(this.#lost)
     const isLost = isWordLost || this.#cuts.has(`${from} ${to}`) || !this.#nodes.get(to)?.raft
     this.#lines.push(`${from} ${isLost ? '-x' : '->'} ${to} ${text}`)
     if (isLost) {
-      // Whoever sends a snapshot notices that it did not get there.
+      // The sender of a snapshot notices a failed transfer.
       if (text.startsWith('snapshot')) this.#node(from).step({ type: 'snapshot-sent', to })
       return
     }
-    if (text.startsWith('AppendEntries t')) this.#loyal.add(to)
+    if (text.startsWith('AppendEntries t')) this.#inLease.add(to)
     open()
     this.#write()
   }
 
-  #take(from: NodeId, to: NodeId | undefined): Letter[] {
-    const isMeant = (letter: Letter): boolean =>
-      letter.from === from && (to === undefined || letter.to === to)
-    const taken = this.#letters.filter(isMeant)
-    this.#letters = this.#letters.filter((letter) => !isMeant(letter))
+  #take(from: NodeId, to: NodeId | undefined): Envelope[] {
+    const isMeant = (envelope: Envelope): boolean =>
+      envelope.from === from && (to === undefined || envelope.to === to)
+    const taken = this.#envelopes.filter(isMeant)
+    this.#envelopes = this.#envelopes.filter((envelope) => !isMeant(envelope))
     return taken
   }
 
@@ -289,7 +289,7 @@ class Scenario {
     }
   }
 
-  #tell(id: NodeId, event: string): void {
+  #trace(id: NodeId, event: string): void {
     this.#lines.push(`  ${id} ${event}`)
   }
 

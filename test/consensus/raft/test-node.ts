@@ -35,13 +35,13 @@ export interface Transfer {
   readonly state: readonly string[]
 }
 
-/** Where a node's doings go: the network of the test, and whoever listens. */
+/** Receives a node's outputs: the test's network and trace. */
 export interface Surroundings {
   send(from: NodeId, to: NodeId, message: RaftMessage): void
   sendSnapshot(from: NodeId, to: NodeId, transfer: Transfer): void
   ended(node: NodeId, id: RequestId, end: ProposalEnd): void
   readable(node: NodeId, id: RequestId, index: number | undefined): void
-  tell(node: NodeId, event: string): void
+  trace(node: NodeId, event: string): void
 }
 
 const NO_SNAPSHOT = { index: 0, epoch: 0, leaseMs: 0 } as unknown as SnapshotPosition
@@ -143,7 +143,7 @@ export class TestNode {
   readonly #out: LogOutput<RaftMessage> = {
     persist: (write) => {
       this.chores.push({ type: 'write', write })
-      this.#surroundings.tell(this.id, shownWrite(write))
+      this.#surroundings.trace(this.id, shownWrite(write))
     },
     sendNow: (to, message) => this.#surroundings.send(this.id, to, message),
     sendAfter: (write, to, claim) => {
@@ -152,17 +152,17 @@ export class TestNode {
     },
     committed: (entries) => {
       this.#apply(entries)
-      this.#surroundings.tell(this.id, `commits ${entries.map(shownEntry).join(' ')}`)
+      this.#surroundings.trace(this.id, `commits ${entries.map(shownEntry).join(' ')}`)
     },
     proposalEnded: (id, end) => this.#surroundings.ended(this.id, id, end),
     answerRead: (id, index) => this.#surroundings.readable(this.id, id, index),
     readRejected: (id, reason) => {
-      this.#surroundings.tell(this.id, `refuses read ${id}: ${reason}`)
+      this.#surroundings.trace(this.id, `refuses read ${id}: ${reason}`)
       this.#surroundings.readable(this.id, id, undefined)
     },
     readLog: (from, to) => {
       this.chores.push({ type: 'read', from, to })
-      this.#surroundings.tell(this.id, `reads ${from} to ${to} back`)
+      this.#surroundings.trace(this.id, `reads ${from} to ${to} back`)
     },
     sendSnapshot: (to, offer) => {
       const transfer = { offer, snapshot: this.disk.snapshot, state: this.disk.snapshotState }
@@ -170,11 +170,11 @@ export class TestNode {
     },
     installSnapshot: (snapshot) => {
       this.chores.push({ type: 'install', snapshot })
-      this.#surroundings.tell(this.id, `installs snapshot ${snapshot.index}@${snapshot.epoch}`)
+      this.#surroundings.trace(this.id, `installs snapshot ${snapshot.index}@${snapshot.epoch}`)
     },
-    membersChanged: (members) => this.#surroundings.tell(this.id, `members ${shownMembers(members)}`),
-    dropped: (reason) => this.#surroundings.tell(this.id, `ignores it: ${reason}`),
-    trace: (event) => this.#surroundings.tell(this.id, event),
+    membersChanged: (members) => this.#surroundings.trace(this.id, `members ${shownMembers(members)}`),
+    dropped: (reason) => this.#surroundings.trace(this.id, `ignores it: ${reason}`),
+    trace: (event) => this.#surroundings.trace(this.id, event),
   }
 }
 

@@ -33,7 +33,7 @@ describe('the example', () => {
     expect(explored(registerModel(bug)).explorer.violation?.reason).toBe(reason)
   })
 
-  test('tells how: who did what, and what came of it', () => {
+  test('describes each action of a counterexample with its outputs', () => {
     const { system, explorer } = explored(registerModel('claims early'))
     expect(describePath(system, explorer.violation!.path)).toMatchInlineSnapshot(`
       "1. client 0 asks node 0
@@ -68,13 +68,13 @@ describe('what can happen', () => {
     expect(seen({ breaks: 1 }, { transport: 'connections' })).toEqual(['broken'])
   })
 
-  test('a crash leaves the first of the writes under way, however many', () => {
+  test('a crash keeps any prefix of the pending writes', () => {
     const writes = ['restarted with 0 writes', 'restarted with 1 writes', 'restarted with 2 writes']
     expect(seen({ crashes: 1 })).toEqual(['out of order', ...writes])
   })
 })
 
-test('states are told apart by everything in which they differ', () => {
+test('fingerprints distinguish all distinct states', () => {
   const { system, explorer } = explored(courier({ crashes: 1, copies: 1 }))
   const seen = new Set<string>()
   for (const left = [...system.starts]; left.length > 0; ) {
@@ -121,7 +121,7 @@ test('interchangeable nodes need fewer states to show the same', () => {
     explored(courier({}, { exploration: { ...exploration, nodes: 3, interchangeable } })).explorer
   const [told, alike] = [of(false), of(true)]
   expect(alike.unseen).toEqual(told.unseen)
-  // Whoever was asked, the other two are alike until one of them gets a letter or dies.
+  // The other two nodes are symmetric until one of them receives a message or crashes.
   expect(alike.states).toBeGreaterThan(told.states / 6)
   expect(alike.states).toBeLessThan(told.states / 4)
 })

@@ -25,7 +25,7 @@ test('npm run explore ends with one line of JSON', () => {
   expect(status).toBe(0)
 })
 
-test('it tells how the model came to see something', () => {
+test('it prints a path to a coverage goal', () => {
   const { lines } = explore('--protocol', 'register', '--find', 'primary restarted')
   expect(lines.slice(1, 3)).toEqual([
     '"primary restarted" is reached after:',

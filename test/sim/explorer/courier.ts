@@ -11,9 +11,9 @@ import type {
   Run,
 } from '../../../src/sim/index.ts'
 
-/** Nodes that write down two letters for each question and send both to all others. */
+/** Nodes that persist two messages per request and send both to all others. */
 interface Courier extends ModelTypes {
-  message: { readonly type: 'letter'; readonly number: number }
+  message: { readonly type: 'envelope'; readonly number: number }
   unit: number
   disk: CourierDisk
   operation: 'ask'
@@ -81,9 +81,9 @@ class CourierDisk implements ExploredDisk<number> {
 class CourierNode implements ModelNode<Courier> {
   readonly host: Host<Courier>
   readonly #run: Run<Courier>
-  /** The letters that came, by sender. */
+  /** Received messages, by sender. */
   readonly came: readonly number[][]
-  /** Writes under way, in the order in which they must become durable. */
+  /** Pending writes, in the order in which they must become durable. */
   readonly asked: number[]
 
   constructor(
@@ -102,7 +102,7 @@ class CourierNode implements ModelNode<Courier> {
     return new CourierNode(
       this.host,
       this.#run,
-      this.came.map((letters) => [...letters]),
+      this.came.map((envelopes) => [...envelopes]),
       this.asked,
     )
   }
@@ -110,10 +110,10 @@ class CourierNode implements ModelNode<Courier> {
   tick(): void {}
 
   receive(from: number, { number }: Courier['message']): void {
-    const letters = this.came[from]!
-    if (letters.includes(number)) this.#run.saw('twice')
-    else if (letters.some((other) => other > number)) this.#run.saw('out of order')
-    letters.push(number)
+    const envelopes = this.came[from]!
+    if (envelopes.includes(number)) this.#run.saw('twice')
+    else if (envelopes.some((other) => other > number)) this.#run.saw('out of order')
+    envelopes.push(number)
   }
 
   written(number: number): void {
@@ -129,7 +129,7 @@ class CourierNode implements ModelNode<Courier> {
       this.asked.push(number)
       this.host.persist(number, number)
       for (let to = 0; to < this.#run.nodes; to++)
-        if (to !== this.host.node) this.host.send(to, { type: 'letter', number })
+        if (to !== this.host.node) this.host.send(to, { type: 'envelope', number })
     }
   }
 }
@@ -164,7 +164,7 @@ class CourierCluster implements ExploredCluster<Courier> {
   }
 
   fingerprintNode(node: number, into: Fingerprint, renaming: Renaming): void {
-    const bySender = this.#nodes[node]!.came.map((letters, from) => `${renaming[from]}: ${letters}`)
+    const bySender = this.#nodes[node]!.came.map((envelopes, from) => `${renaming[from]}: ${envelopes}`)
     into.value(bySender.sort())
   }
 

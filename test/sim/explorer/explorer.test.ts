@@ -42,7 +42,7 @@ describe('textbook two-phase commit', () => {
 
 describe('a violation', () => {
   const right = twoPhaseCommit(3)
-  /** The coordinator commits without waiting for anybody. */
+  /** The coordinator commits without waiting for votes. */
   const hasty: typeof right = {
     ...right,
     actions: (state) => [
@@ -93,20 +93,20 @@ describe('a violation', () => {
     const system: typeof right = {
       ...right,
       actions: (state) => right.actions(state).filter(({ type }) => type !== 'abort'),
-      endViolation: ({ coordinator }) => (coordinator === 'init' ? 'nobody decides' : undefined),
+      endViolation: ({ coordinator }) => (coordinator === 'init' ? 'no decision' : undefined),
     }
     const { violation } = explored(system)
-    expect(violation?.reason).toBe('nobody decides')
+    expect(violation?.reason).toBe('no decision')
     expect(system.actions(violation!.path.steps.at(-1)!.after!)).toEqual([])
   })
 })
 
-test('a sight is shown with a shortest way to it, and one that nobody saw is named', () => {
+test('a goal is reported with a shortest path, and an unreached one by name', () => {
   const system = { ...twoPhaseCommit(2), ...{ goals: { ...twoPhaseCommit(2).goals, never: () => false } } }
   const explorer = explored(system)
   expect(explorer.unseen).toEqual(['never'])
   expect(explorer.pathTo('never')).toBeUndefined()
-  expect(explorer.pathTo('everybody commits')?.steps).toHaveLength(7)
+  expect(explorer.pathTo('all commit')?.steps).toHaveLength(7)
 })
 
 test('an exploration goes on where it stopped, and ends at the depth that it was given', () => {

@@ -40,7 +40,7 @@ test('two hundred thousand states that hardly differ share no fingerprint, and f
         halves[1].add(fingerprint.high)
       }
   expect(whole.size).toBe(side ** 3)
-  // n² / 2³³ are expected to meet by chance.
+  // n² / 2³³ collisions are expected.
   const shared = (side ** 3) ** 2 / 2 ** 33
   for (const half of halves) expect(side ** 3 - half.size).toBeLessThan(3 * shared)
 })

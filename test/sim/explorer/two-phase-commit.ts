@@ -70,8 +70,8 @@ export function twoPhaseCommit(managers: number, symmetric = false): ExploredSys
         ? 'one manager committed, another aborted'
         : undefined,
     goals: {
-      'everybody commits': (state) => state.managers.every((manager) => manager === 'committed'),
-      'everybody aborts': (state) => state.managers.every((manager) => manager === 'aborted'),
+      'all commit': (state) => state.managers.every((manager) => manager === 'committed'),
+      'all abort': (state) => state.managers.every((manager) => manager === 'aborted'),
     },
     describe: ({ action: { type, manager } }) =>
       type === 'commit' || type === 'abort' ? `the coordinator decides: ${type}` : `${type}: ${manager}`,

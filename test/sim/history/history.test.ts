@@ -42,7 +42,7 @@ test('a history names for each event who, what, when and with which result', () 
   `)
 })
 
-test('operations that surely did not happen are left out, and those whose end nobody knows stay open', () => {
+test('failed operations are omitted, and indeterminate ones stay open', () => {
   const operations = operationsOf(recorded().events)
   expect(operations.map(({ f, argument, result, returnedAt }) => [f, argument, result, returnedAt])).toEqual([
     ['write', 1, null, 2],

@@ -6,8 +6,8 @@ import {
 } from '../../../src/sim/index.ts'
 
 /**
- * Tries every order of a few operations on one key, each lingering one anywhere or not at all. Shares nothing with the
- * search that it judges but the object.
+ * Tries every order of a few operations on one key, with each indeterminate one at any position or omitted. It shares
+ * only the object with the search that it checks.
  */
 export function isLinearizable<State>(
   events: readonly HistoryEvent[],

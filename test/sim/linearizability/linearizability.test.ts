@@ -7,7 +7,7 @@ import {
   seededRandom,
 } from '../../../src/sim/index.ts'
 import { effort } from '../../effort.ts'
-import { drawnHistory } from './random-history.ts'
+import { drawnHistory } from './history-diagram.ts'
 import { legalHistory } from './random-operations.ts'
 import { SAMPLES } from './samples.ts'
 

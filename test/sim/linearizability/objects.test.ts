@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability, fencedLock, fifoQueue, mapEntry } from '../../../src/sim/index.ts'
-import { drawnHistory } from './random-history.ts'
+import { drawnHistory } from './history-diagram.ts'
 
 describe('a key of a map', () => {
   test.each([
@@ -13,7 +13,7 @@ describe('a key of a map', () => {
     ['swaps the version that is there', '[put "a" = 1] [cas 1 "b" = 2] [get = "b" 2]'],
     ['swaps nothing for version 0', '[cas 0 "a" = 1] [cas 0 "b" = null]'],
     [
-      'has a version that nobody was told',
+      'has an unknown version after an indeterminate write',
       `
 [put "a"
          [get = null] [get = "a" 5] [cas 5 "b" = 6]`,
@@ -51,7 +51,7 @@ describe('a lock', () => {
               [expire 1`,
     ],
     [
-      'runs out also if nobody was told its token',
+      'expires also if its token is unknown',
       `
 [acquire
           [acquire = null]         [acquire = 7]
@@ -85,7 +85,7 @@ describe('a queue', () => {
 [enqueue 2]`,
     ],
     [
-      'may have lost what somebody took without hearing of it',
+      'may have lost a value to an indeterminate dequeue',
       `
 [enqueue 1] [enqueue 2]          [dequeue = 2]
                         [dequeue`,

@@ -19,7 +19,7 @@ export interface Sample<State = unknown> {
 export interface HistoryShape {
   readonly processes: number
   readonly operations: number
-  /** Share of the operations whose end nobody hears; half of them never happen. */
+  /** Share of indeterminate operations; half of them never happen. */
   readonly lost: number
   readonly key?: string | null
 }

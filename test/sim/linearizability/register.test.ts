@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest'
 import { checkLinearizability, register } from '../../../src/sim/index.ts'
-import { drawnHistory } from './random-history.ts'
+import { drawnHistory } from './history-diagram.ts'
 
 describe('a register can give', () => {
   test.each([
     ['nothing at all', ''],
-    ['null before anybody wrote', '[read = null]'],
+    ['null before any write', '[read = null]'],
     ['what was written last', '[write 1] [write 2] [read = 2]'],
     [
-      'either value to whoever reads while it is written',
+      'either value to a read that is concurrent with a write',
       `
 [write 1] [write 2           ]
             [read = 1] [read = 2]`,
@@ -27,13 +27,13 @@ describe('a register can give', () => {
              [read = 1]`,
     ],
     [
-      'what was written by one who never heard of it',
+      'the value of an indeterminate write',
       `
 [write 1
              [read = null] [read = 1]`,
     ],
     [
-      'nothing of one who never heard of it',
+      'no effect of an indeterminate write',
       `
 [write 1
              [read = null] [read = null]`,
@@ -45,7 +45,7 @@ describe('a register can give', () => {
          [write 2] [read = 2] [write 3] [read = 1]`,
     ],
     [
-      'the same value of two who never heard of it, each where only he can have written it',
+      'the same value from two indeterminate writes, each needed at a different point',
       `
 [write 1]                    [read = 2] [write 3] [read = 2]
           [write 2
@@ -67,13 +67,13 @@ describe('a register can give', () => {
     [write 1        ] [read = 1]`,
     ],
     [
-      'a swap whose end nobody knows',
+      'an indeterminate swap',
       `
 [write 1] [cas 1 2
                      [read = 1] [read = 2]`,
     ],
     [
-      'three writes in an order that only the reads tell',
+      'three writes in an order that only the reads reveal',
       `
 [write 1                                 ]
 [write 2                                 ]
@@ -87,7 +87,7 @@ describe('a register can give', () => {
 
 describe('a register cannot give', () => {
   test.each([
-    ['what nobody wrote', '[write 1] [read = 2]'],
+    ['a value that was never written', '[write 1] [read = 2]'],
     ['an old value', '[write 1] [write 2] [read = 1]'],
     ['null after a write', '[write 1] [read = null]'],
     ['a value before it is written', '[read = 1] [write 1]'],
@@ -136,7 +136,7 @@ describe('a register cannot give', () => {
     ],
     ['the old value after a swap', '[write 1] [cas 1 2 = true] [read = 1]'],
     [
-      'a swap whose end nobody knows, undone',
+      'an indeterminate swap, undone',
       `
 [write 1] [cas 1 2
                      [read = 2] [read = 1]`,

@@ -40,12 +40,12 @@ test('runs several protocols until each has had as many events as were asked for
   expect(tallies.map(({ protocol }) => protocol)).toEqual(['register', 'paxos'])
   for (const { events, seeds } of tallies) {
     expect(events).toBeGreaterThanOrEqual(50_000)
-    // What is under way when it is enough is still counted.
+    // Runs that are in progress when the limit is reached still count.
     expect(events - 50_000).toBeLessThan((events / seeds) * 100)
   }
 })
 
-test('reduces what fails to a file, and tells what happens in it', async () => {
+test('shrinks a failing run to a file, and replays it', async () => {
   const settings = JSON.stringify({ bug: 'claims early' })
   const failed = sim('--protocol', 'register', '--seeds', '20', '--settings', settings, '--shrink')
   const { stdout } = await failed.catch((error) => error)

@@ -18,7 +18,7 @@ function messages(
   return moments.map((at) => fates.message(0, 1, at, 0, weather))
 }
 
-test('the fate of a message does not depend on what was sent before it', () => {
+test('the decision for a message does not depend on earlier messages', () => {
   const moments = MOMENTS.slice(0, 100)
   const whole = messages(new RandomDecisions(7), WILD, moments)
   const everyThird = moments.filter((_, i) => i % 3 === 0)
@@ -46,7 +46,7 @@ test('as many are lost, late and copied as the weather says; half of the others 
   expect(calm.every((takes) => Number.isSafeInteger(takes) && takes > 0)).toBe(true)
 })
 
-test('of writes under way all, none or some survive a crash', () => {
+test('all, none or some of the pending writes survive a crash', () => {
   const fates = new RandomDecisions(3)
   const kept = new Set(MOMENTS.slice(0, 200).map((at) => fates.survivors(0, at, 4)))
   expect([...kept].sort()).toEqual([0, 1, 2, 3, 4])

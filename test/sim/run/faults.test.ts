@@ -5,7 +5,7 @@ const AT_MS = 300
 const during = ({ atMs }: { readonly atMs: number }): boolean => atMs >= AT_MS && atMs < AT_MS + FOR_MS
 const from = ({ number }: Observation): number => Math.floor(number / 1_000_000)
 
-/** Pairs `from>to` between which messages arrived while the fault was on; what was under way before it still arrives. */
+/** Pairs `from>to` between which messages arrived during the fault. Messages already in flight still arrive. */
 function linksAtWork(observations: readonly Observation[]): string[] {
   const arrived = observations.filter(
     (observation) => observation.what === 'ping' && during(observation) && observation.atMs > AT_MS + 2,
@@ -66,7 +66,7 @@ describe('a network in which', () => {
     expect(numbers(0).length).not.toBe(numbers(1).length)
   })
 
-  test('connections are reset tells both ends', () => {
+  test('connections are reset notifies both ends', () => {
     const { observations } = ping([{ kind: 'reset', atMs: AT_MS, nodes: [0] }])
     const told = observations
       .filter(({ what }) => what === 'unreachable')
@@ -79,7 +79,7 @@ describe('a network in which', () => {
     ])
   })
 
-  test('messages come over connections keeps their order, and loses them only with all that are under way', () => {
+  test('messages come over connections keeps their order, and loses them only with all others in flight', () => {
     const { observations } = ping([{ kind: 'bad-link', atMs: AT_MS, nodes: [0], amount: 0.1 }], {
       seed: 1,
       transport: 'connections',
@@ -95,7 +95,7 @@ describe('a network in which', () => {
 })
 
 describe('a process that', () => {
-  test('crashes does nothing until it starts again from its disk, and its peers hear of it', () => {
+  test('crashes does nothing until it restarts from its disk, and its peers are notified', () => {
     const { observations } = ping([{ kind: 'crash', atMs: AT_MS, nodes: [1] }])
     const own = observations.filter(({ node }) => node === 1)
     expect(own.filter(during)).toEqual([])
@@ -124,7 +124,7 @@ describe('a process that', () => {
       expect(story(events.slice(died).filter(({ atMs }) => atMs === events[died]!.atMs))).toEqual([])
       return before.length
     })
-    // A tick writes and tells two others: the step is left at each of these points.
+    // A tick writes and sends two messages; the node crashes at each of these points.
     expect([...new Set(ends)].slice(0, 4)).toEqual([0, 1, 2, 3])
   })
 
@@ -214,7 +214,7 @@ describe('a disk that', () => {
     expect(restart.number).toBe(own.findLast(({ what, atMs }) => what === 'written' && atMs < AT_MS)!.number)
   })
 
-  test('is left by a crash has the first of the writes under way, and none behind a lost one', () => {
+  test('is left by a crash has a prefix of the pending writes', () => {
     const kept = new Set<number>()
     for (let seed = 0; seed < 30; seed++) {
       const slow = { kind: 'slow-disk', atMs: AT_MS - 100, nodes: [1], amount: 1000 } as const

@@ -19,7 +19,7 @@ interface Pinger extends ModelTypes {
   settings: undefined
 }
 
-/** What one node did or was told, and what its clocks showed. */
+/** One input or output of a node, with its clock readings. */
 export interface Observation {
   readonly atMs: number
   readonly node: number
@@ -52,7 +52,7 @@ class PingerDisk implements ModelDisk<number> {
 
 export interface PingOptions {
   readonly transport?: 'datagrams' | 'connections'
-  /** Draws the fates of messages and writes; without it all take the same time. */
+  /** Seed of the fault decisions; without it, all messages and writes take the default time. */
   readonly seed?: number
 }
 

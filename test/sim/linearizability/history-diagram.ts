@@ -1,13 +1,15 @@
 import type { HistoryEvent, HistoryValue } from '../../../src/sim/index.ts'
 
 /**
- * The history that a drawing shows. Each line is a process, each pair of brackets an operation from its invocation to its
- * end, `=` its result. Without a closing bracket nobody knows its end; `]!` says that it did not happen.
+ * Parses a history from a diagram. Each line is a process, each pair of brackets an operation from invocation to
+ * return, and `=` its result. Without a closing bracket it is indeterminate; `]!` marks a failure.
  *
- *     [write 1]        [read = 2]
- *        [write 2          ]
+ * ```
+ * [write 1]        [read = 2]
+ *    [write 2          ]
+ * ```
  *
- * Several values are a list.
+ * Several values form a list.
  */
 export function drawnHistory(drawing: string): HistoryEvent[] {
   const events: { readonly column: number; readonly event: Omit<HistoryEvent, 'index'> }[] = []
