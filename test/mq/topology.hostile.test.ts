@@ -81,11 +81,11 @@ describe('the topology of a hostile client', () => {
         await channel.call('queue.declare', { queue, arguments: table(deadLetterArgs) })
         await channel.call('queue.bind', { queue, exchange: `l${layer}` })
       }
-    const turns = vi.spyOn(broker.broker, 'turn')
+    const ticks = vi.spyOn(broker.broker, 'tick')
     channel.publish('l0', '', 'boom')
     await channel.count('q0-0')
     // Others are served after each thousand of the eleven thousand dead letters.
-    expect(turns.mock.calls.length).toBeGreaterThan(11)
+    expect(ticks.mock.calls.length).toBeGreaterThan(11)
   })
 
   it.each([
