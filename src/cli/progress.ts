@@ -31,3 +31,8 @@ export class Progress {
     this.#isShown = false
   }
 }
+
+/** Replaces the last line of the terminal on stderr; an empty text erases it. Does nothing if stderr is not a terminal. */
+export function showStatusLine(text: string): void {
+  if (process.stderr.isTTY) process.stderr.write(`\r${text}\u001b[K`)
+}

@@ -7,7 +7,8 @@ import { isFenbuError, shownError } from '../../base/index.ts'
 import type { ShardedOptions } from '../../dal/index.ts'
 import type { RebalanceProgress } from '../../dal/internal.ts'
 import { cliError } from '../errors.ts'
-import { print, printJson } from '../output.ts'
+import { print, printJson, printMessage } from '../output.ts'
+import { showStatusLine } from '../progress.ts'
 
 interface Flags {
   readonly config: string
@@ -31,7 +32,7 @@ export function dalCommand(): Command {
     new Command(name)
       .description(description)
       .requiredOption('--config <file>', 'the options of sharded()')
-      .option('--json', 'print one JSON document')
+      .option('--json', 'print JSON')
       .addHelpText('after', EXAMPLES)
   return new Command('dal')
     .description('Show how queries are routed to shards, and add shards.')
@@ -85,9 +86,7 @@ async function rebalanceShards({ config, json, dryRun }: Flags): Promise<void> {
   const result = await rebalance(await readConfig(config), {
     dryRun: dryRun === true,
     onProgress: progressBar(),
-  }).finally(() => {
-    if (process.stderr.isTTY) process.stderr.write('\r\u001b[K')
-  })
+  }).finally(() => showStatusLine(''))
   if (json) return printJson(result)
   if (!result.hasChanged) return void print('The databases already have this layout.')
   print(
@@ -111,7 +110,8 @@ function progressBar(): (progress: RebalanceProgress) => void {
     shownAtMs = performance.now()
     shownStep = step
     const line = `${phase.padEnd(6)} [${'#'.repeat(Math.floor(share * BAR_WIDTH)).padEnd(BAR_WIDTH, '.')}] ${done}/${total} rows`
-    process.stderr.write(isTTY ? `\r${line}\u001b[K` : `${line}\n`)
+    if (isTTY) showStatusLine(line)
+    else printMessage(line)
   }
 }
 
