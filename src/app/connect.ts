@@ -9,6 +9,7 @@ import {
 } from '../lock/index.ts'
 import type { MqClientOptions } from '../mq/client/index.ts'
 import { openRegistry, REGISTRY_DEFAULTS, type Registry } from '../registry/index.ts'
+import { cacheTimeoutName } from '../registry/internal.ts'
 import type { App } from './app.ts'
 import { closeAll } from './close-all.ts'
 import { ConnectedApp, type Engines } from './connected-app.ts'
@@ -149,7 +150,7 @@ async function waitForAll(
 async function registryUsable(registry: Registry, options: ResolvedConnectOptions): Promise<void> {
   const { signal, timeoutMs, registry: own } = options
   const startable = registry.status().cache === 'filled'
-  const cacheTimeoutMs = own.cacheTimeoutMs ?? own.cachePatienceMs ?? REGISTRY_DEFAULTS.cacheTimeoutMs
+  const cacheTimeoutMs = own[cacheTimeoutName(own)] ?? REGISTRY_DEFAULTS.cacheTimeoutMs
   try {
     await registry.ready({
       timeoutMs: startable ? Math.max(1, cacheTimeoutMs) : timeoutMs,

@@ -9,7 +9,7 @@ export {
   keepAlive,
   nodeClock,
   nodeTimers,
-  nodeUpkeep,
+  nodeUnrefTimers,
   type TlsOptions,
 } from '../host/index.ts'
 export type { BrokerEngine } from './broker.ts'

@@ -29,5 +29,5 @@ export {
   nodeDialWorld,
   nodeRandom,
   nodeTimers,
-  nodeUpkeep,
+  nodeUnrefTimers,
 } from './world.ts'

@@ -31,7 +31,7 @@ export const nodeClock: Clock = {
 export const nodeTimers: Timers = { after: (delayMs, action) => set(delayMs, action, true) }
 
 /** Like `nodeTimers`, but they do not keep the process alive. */
-export const nodeUpkeep: Timers = { after: (delayMs, action) => set(delayMs, action, false) }
+export const nodeUnrefTimers: Timers = { after: (delayMs, action) => set(delayMs, action, false) }
 
 /** Keeps the process alive until the returned function is called. */
 export function keepAlive(): () => void {
@@ -47,7 +47,7 @@ export const nodeRandom: Random = {
 
 export const nodeDialWorld: DialWorld = {
   clock: nodeClock,
-  upkeep: nodeUpkeep,
+  upkeep: nodeUnrefTimers,
   connect: ({ host, port }) => connect({ host, port, noDelay: true }),
 }
 

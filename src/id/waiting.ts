@@ -7,7 +7,7 @@ import {
   type Timers,
   wholeNumberOption,
 } from '../base/index.ts'
-import { keepAlive, nodeClock, nodeUpkeep } from '../engines/index.ts'
+import { keepAlive, nodeClock, nodeUnrefTimers } from '../engines/index.ts'
 import { idError } from './core/index.ts'
 import type { TakeOptions } from './ids.ts'
 
@@ -24,7 +24,7 @@ export interface IdWorld {
 
 export const NODE_WORLD: IdWorld = {
   clock: nodeClock,
-  timers: nodeUpkeep,
+  timers: nodeUnrefTimers,
   draw: (count) => randomInt(count),
   keepAlive,
 }

@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto'
 import type { Clock, Timers } from '../base/index.ts'
-import { keepAlive, nodeClock, nodeUpkeep } from '../engines/index.ts'
+import { keepAlive, nodeClock, nodeUnrefTimers } from '../engines/index.ts'
 import type { Moment } from './core/index.ts'
 
 /** Clock, timers and randomness of the locks. Tests inject their own. */
@@ -16,7 +16,7 @@ export interface LockWorld {
 
 export const NODE_WORLD: LockWorld = {
   clock: nodeClock,
-  timers: nodeUpkeep,
+  timers: nodeUnrefTimers,
   randomInt: (count) => randomInt(count),
   keepAlive,
 }

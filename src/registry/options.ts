@@ -87,10 +87,7 @@ export function resolveRegistryOptions(options: RegistryOptions = {}): ResolvedR
   if (coordination !== undefined && typeof coordination?.onState !== 'function')
     throw invalidOption(where, 'coordination', coordination, 'a client of fenbu/coordination')
   if (tls !== undefined) checkClientTls(tls)
-  const cacheTimeoutMs = duration(
-    options.cacheTimeoutMs === undefined ? 'cachePatienceMs' : 'cacheTimeoutMs',
-    0,
-  )
+  const cacheTimeoutMs = duration(cacheTimeoutName(options), 0)
   return {
     app: options.app === undefined ? undefined : stringOption(where, 'app', options.app, ''),
     cacheFolder: options.cacheFolder === false ? false : folderOption(options.cacheFolder),
@@ -118,4 +115,14 @@ function folderOption(folder: unknown): string | undefined {
   if (typeof folder !== 'string' || folder === '')
     throw invalidOption('registry', 'cacheFolder', folder, 'a folder, or false for no cache')
   return folder
+}
+
+/** The spelling of the cache timeout that the caller has set. Options spread from `REGISTRY_DEFAULTS` contain both. */
+export function cacheTimeoutName(
+  options: Pick<RegistryOptions, 'cacheTimeoutMs' | 'cachePatienceMs'>,
+): 'cacheTimeoutMs' | 'cachePatienceMs' {
+  const { cacheTimeoutMs = REGISTRY_DEFAULTS.cacheTimeoutMs, cachePatienceMs } = options
+  return cachePatienceMs !== undefined && cacheTimeoutMs === REGISTRY_DEFAULTS.cacheTimeoutMs
+    ? 'cachePatienceMs'
+    : 'cacheTimeoutMs'
 }

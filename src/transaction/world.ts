@@ -1,5 +1,5 @@
 import type { Clock, Timers } from '../base/index.ts'
-import { nodeClock, nodeUpkeep } from '../engines/index.ts'
+import { nodeClock, nodeUnrefTimers } from '../engines/index.ts'
 
 /** The clock and timers of the transaction manager. Tests pass virtual ones. */
 export interface TransactionWorld {
@@ -8,4 +8,4 @@ export interface TransactionWorld {
   readonly timers: Timers
 }
 
-export const NODE_WORLD: TransactionWorld = { clock: nodeClock, timers: nodeUpkeep }
+export const NODE_WORLD: TransactionWorld = { clock: nodeClock, timers: nodeUnrefTimers }

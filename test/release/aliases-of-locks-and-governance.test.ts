@@ -18,6 +18,7 @@ describe('released names of locks, governance and the registry', () => {
     [{}, 500],
     [{ cachePatienceMs: 7 }, 7],
     [{ cacheTimeoutMs: 0 }, 0],
+    [{ cachePatienceMs: 7, cacheTimeoutMs: 500 }, 7],
     [{ cachePatienceMs: 7, cacheTimeoutMs: 9 }, 9],
   ])('resolve %o to a cache timeout of %i ms', (options, expected) => {
     expect(resolveRegistryOptions(options).cacheTimeoutMs).toBe(expected)

@@ -2,7 +2,7 @@
  * The files a server keeps its state in. Implemented by `host` over a real disk and by `sim` over a virtual one
  * that loses, tears and reorders what was not synced. Paths use `/` and are relative to the world's root.
  *
- * What is durable: bytes of a file after its `datasync` resolved; a file's name (its creation, renaming or
+ * Durability: bytes of a file after its `datasync` resolved; a file's name (its creation, renaming or
  * removal) only after `syncFolder` of its folder resolved; a folder once `makeFolder` resolved. Nothing else.
  * A rejected promise (`FILE_…` of `file-errors.ts`) leaves the state of the call unknown; after a failed
  * `datasync` the file must not be written again (the kernel may have dropped the dirty pages and would report

@@ -1,6 +1,6 @@
 import type { FenbuError, Timer } from '../../base/index.ts'
 import { copyOf } from '../../bytes/index.ts'
-import { type Connection, type ConnectionHandler, nodeTimers, nodeUpkeep } from '../../host/index.ts'
+import { type Connection, type ConnectionHandler, nodeTimers, nodeUnrefTimers } from '../../host/index.ts'
 import { CONSISTENCIES, kvError, type MapFrame, readMapFrame, writeMapFrame } from '../core/index.ts'
 import { mapProtocol } from '../protocol.ts'
 
@@ -112,7 +112,7 @@ export class MapConnection implements ConnectionHandler {
   }
 
   #scheduleHeartbeat(): void {
-    nodeUpkeep.after(HEARTBEAT_MS, () => {
+    nodeUnrefTimers.after(HEARTBEAT_MS, () => {
       if (this.#connection.closed) return
       if (this.#waiting.size === 0) {
         this.#isWatched = false

@@ -306,7 +306,7 @@ export class DeliveryProcessor {
     } catch (error) {
       if (connection.link === undefined || this.#isStopped) return undefined
       const problem = `crashes and timeouts of handlers cannot be counted: ${shownError(error)}`
-      // Only a refusal lasts; anything else is over by the next message.
+      // Only a refusal persists; other failures may not affect the next message.
       if (isFenbuError(error, 'MQ_ACCESS_REFUSED')) this.#markerProblem = problem
       if (!this.#hasWarnedOfMarkers) this.#warn(problem)
       this.#hasWarnedOfMarkers = true

@@ -243,7 +243,7 @@ function isNearDeliveryLimit({ message }: Delivery, queueArguments: FieldTable |
   const declared = queueArguments?.get('x-delivery-limit')
   const count = message.properties.headers?.get('x-delivery-count')
   if (typeof declared !== 'number') return typeof count === 'number' && count >= DELIVERY_LIMIT_DEFAULT / 2
-  // A negative limit is none; with a dead-letter exchange the application has told the broker where the message goes.
+  // A negative limit is none; with a dead-letter exchange the broker keeps the message.
   if (declared < 0 || queueArguments?.has('x-dead-letter-exchange')) return false
   return typeof count !== 'number' || count >= Math.floor(declared / 2)
 }

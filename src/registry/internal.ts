@@ -1,0 +1,1 @@
+export { cacheTimeoutName } from './options.ts'
