@@ -110,7 +110,7 @@ describe('an argument that would fail later, or do something else', () => {
       /handler is an object; allowed: a f/,
     ],
     ['arguments', () => app.queue('a', { arguments: 5 as Anything }), /arguments is 5; allowed: an object/],
-    ['headers', () => app.queue('a').send(1, { headers: { a: nothing as Anything } }), /a text, number/],
+    ['headers', () => app.queue('a').send(1, { headers: { a: nothing as Anything } }), /a string, number/],
     ['work', () => app.locks.lead('a', undefined as Anything), /work is undefined; allowed: a function/],
     ['permits', () => app.locks.permit('a', undefined as Anything), /a whole number from 1/],
     [
