@@ -1,6 +1,6 @@
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { launchChromium, patientPage } from '../pages/chromium.ts'
+import { launchChromium, newPage } from '../pages/chromium.ts'
 import { LOW_CONTRAST } from '../pages/low-contrast.ts'
 import { openLab } from './lab-server.ts'
 
@@ -161,7 +161,7 @@ describe('the lab in Chromium', () => {
     const context = await browser.newContext({ locale: 'en-US', ...options })
     const problems: string[] = []
     try {
-      const page = await patientPage(context)
+      const page = await newPage(context)
       page.on('pageerror', ({ message }) => problems.push(message))
       page.on('console', (message) => {
         if (message.type() === 'error') problems.push(message.text())

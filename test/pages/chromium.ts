@@ -8,7 +8,7 @@ export function launchChromium(): Promise<Browser> {
   return chromium.launch({ executablePath: process.env['FENBU_CHROMIUM'] ?? '/usr/bin/chromium' })
 }
 
-export async function patientPage(within: Browser | BrowserContext): Promise<Page> {
+export async function newPage(within: Browser | BrowserContext): Promise<Page> {
   const page = await within.newPage()
   page.setDefaultTimeout(TIMEOUT_MS)
   return page

@@ -1,7 +1,7 @@
 import { createServer } from 'node:net'
 import { describe, expect, it } from 'vitest'
 import type { CallTrace, Client } from '../../src/rpc/index.ts'
-import { startSwallowingProxy } from '../shop/swallowing-proxy.ts'
+import { startBlackHoleProxy } from '../shop/black-hole-proxy.ts'
 import { atEnd, callFrom, MemoryRegistry } from './fixture.ts'
 import { type ProviderProcess, startProvider, type Work } from './provider-process.ts'
 
@@ -108,7 +108,7 @@ describe('when a network swallows what is sent', () => {
   it('idempotent calls go elsewhere, the connection is given up, and the instance is found again', async () => {
     const registry = new MemoryRegistry()
     const [behind, direct] = await Promise.all([startProvider(), startProvider()])
-    const proxy = await startSwallowingProxy()
+    const proxy = await startBlackHoleProxy()
     atEnd(() => proxy.close())
     proxy.target = behind.address.port
     registry.list('work', { host: '127.0.0.1', port: proxy.port })
@@ -116,7 +116,7 @@ describe('when a network swallows what is sent', () => {
     const client = callFrom(registry, { keepaliveTimeoutMs: 500 })
     const work = client.service<Work>('work', { timeoutMs: 6_000, idempotent: ['pid'] })
     await warmUp(work)
-    proxy.swallow()
+    proxy.dropTraffic()
     expect(await Promise.all([work.pid(), work.pid()])).toEqual([direct.pid, direct.pid])
     const through = (): string | undefined =>
       client.status.find(({ address }) => address.endsWith(`:${proxy.port}`))?.state

@@ -6,7 +6,7 @@ import { type Engine, keepsAnswering } from './keeps-answering.ts'
 import { Role } from './shop-process.ts'
 
 describe('the shop on a fenbu server keeps answering', () => {
-  // Longer than its sessions live.
+  // Longer than the session timeout.
   keepsAnswering(openServer, effort < 1 ? 5_000 : 8_000)
 })
 

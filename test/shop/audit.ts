@@ -1,26 +1,26 @@
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
-import { readAcceptedList } from '../../examples/shop/src/accepted-list.ts'
-import type { Books } from '../../examples/shop/src/books/books.ts'
-import { recount } from '../../examples/shop/src/recount.ts'
-import { booksOf, expectRightBooks } from './books.ts'
+import { readAcceptedList } from '../../examples/shop/src/run/accepted-list.ts'
+import { checkRun } from '../../examples/shop/src/run/audit-checks.ts'
+import type { Stores } from '../../examples/shop/src/stores/stores.ts'
 import { type OpenShop, RUN } from './open-shop.ts'
 import { audit } from './shop-process.ts'
+import { expectAuditPasses, storesOf } from './stores.ts'
 
 const KEYBOARD = `item = 'HHKB键盘'`
 const RIGHT = { missing: 0, duplicates: 0, soldPlusLeftMinusInitial: 0, stuck: 0 }
 
-/** Only the orders that the shop places itself may be in the books by now: one for each item. */
+/** Only the orders that the shop places itself may be in the databases by now: one for each item. */
 export function describeAudit(shop: () => OpenShop): void {
-  let books: Books
+  let stores: Stores
 
   beforeAll(async () => {
-    books = await booksOf(shop().folder, RUN)
+    stores = await storesOf(shop().folder, RUN)
   })
 
-  afterAll(() => books?.close())
+  afterAll(() => stores?.close())
 
-  test('finds honest books right', () => expectRightBooks(shop().folder, 3))
+  test('passes on untouched data', () => expectAuditPasses(shop().folder, 3))
 
   test.each([
     ['an order that was deleted', `delete from shop_order where ${KEYBOARD}`, { missing: 1, duplicates: 1 }],
@@ -30,7 +30,7 @@ export function describeAudit(shop: () => OpenShop): void {
       { missing: 1, duplicates: 1, stuck: 1 },
     ],
     [
-      'another order than was promised',
+      'an order that differs from the response',
       `update shop_order set number = '1' where ${KEYBOARD}`,
       { duplicates: 1 },
     ],
@@ -41,27 +41,27 @@ export function describeAudit(shop: () => OpenShop): void {
       { duplicates: 1 },
     ],
     [
-      'a piece that left the shelf unsold',
+      'stock that decreased without a sale',
       `update shop_shelf set remaining = remaining - 1 where ${KEYBOARD}`,
       { soldPlusLeftMinusInitial: -1 },
     ],
     [
-      'a request that took twice',
+      'a double stock deduction',
       `insert into shop_taken select '1', request_id, item, quantity from shop_taken where ${KEYBOARD}`,
       { duplicates: 1, soldPlusLeftMinusInitial: 1 },
     ],
     [
-      'a sale without a record of what was taken',
+      'a sale without a stock deduction',
       `delete from shop_taken where ${KEYBOARD}`,
       { missing: 1, soldPlusLeftMinusInitial: -1 },
     ],
   ])('sees %s', async (_what, statement, found) => {
     await forge(statement)
     const accepted = await readAcceptedList(join(shop().folder, '.fenbu/shop', RUN, 'accepted.jsonl'))
-    expect(recount(accepted, await books.ledger()).recount).toMatchObject({ ...RIGHT, ...found })
+    expect(checkRun(accepted, await stores.snapshot()).result).toMatchObject({ ...RIGHT, ...found })
   })
 
-  test('fails, and says what it misses', async () => {
+  test('fails and reports what is missing', async () => {
     await forge(`delete from shop_order where ${KEYBOARD}`)
     expect(await audit(shop().folder)).toMatchObject({
       code: 1,
@@ -69,22 +69,22 @@ export function describeAudit(shop: () => OpenShop): void {
     })
   })
 
-  test('says which run it does not know', async () => {
+  test('reports an unknown run', async () => {
     const { code, stderr } = await audit(shop().folder, '--run', 'nobody')
     expect(code).toBe(1)
     expect(stderr).toContain(`there is no run "nobody" in .fenbu/shop (known: ${RUN})`)
   })
 
-  /** Changes the first table that the statement names, until the test is over. */
+  /** Corrupts the first table that the statement names, and restores it after the test. */
   async function forge(statement: string): Promise<void> {
     const [table] = /shop_\w+/.exec(statement)!
-    const { store } = ['shop_shelf', 'shop_taken'].includes(table) ? books.stock : books.orders
-    await store.query(`create temp table honest as select * from ${table}`)
+    const { database } = ['shop_shelf', 'shop_taken'].includes(table) ? stores.stock : stores.orders
+    await database.query(`create temp table honest as select * from ${table}`)
     onTestFinished(async () => {
-      await store.query(`delete from ${table}`)
-      await store.query(`insert into ${table} select * from honest`)
-      await store.query('drop table honest')
+      await database.query(`delete from ${table}`)
+      await database.query(`insert into ${table} select * from honest`)
+      await database.query('drop table honest')
     })
-    await store.query(statement)
+    await database.query(statement)
   }
 }

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { audit, runShop, shopFolder } from './shop-process.ts'
 
-test('a burst is bought directly and through the queue, and both are measured and drawn', async () => {
+test('a burst is placed directly and through the queue, and both are measured and plotted', async () => {
   const folder = await shopFolder()
   onTestFinished(() => folder.remove())
   const ended = await runShop(folder.path, '--burst', '60', '--concurrency', '20', '--seed', '5').ended

@@ -1,9 +1,9 @@
 import { type AddressInfo, createServer } from 'node:net'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { HELP, readShopOptions } from '../../examples/shop/src/options.ts'
+import { HELP, readShopOptions } from '../../examples/shop/src/cli/options.ts'
 import { audit, isAlive, printedPids, runShop, shopFolder } from './shop-process.ts'
 
-/** So many orders that whatever interrupts it comes before the end, however late. */
+/** Enough orders that the interrupt always comes before the end. */
 const NEVER_DONE = ['--orders', '1000000']
 
 describe('closing the shop', { timeout: 180_000 }, () => {
@@ -32,7 +32,7 @@ describe('closing the shop', { timeout: 180_000 }, () => {
     )
     expect((await fetch(`${url}/health`)).status).toBe(200)
     await new Promise((resolve) => other.close(resolve))
-    // Once from the terminal and once from npm; it stands still until both are there.
+    // One signal from the terminal and one from npm. The process is suspended until both are pending.
     for (const signal of ['SIGSTOP', 'SIGINT', 'SIGTERM', 'SIGCONT'] as const) shop.child.kill(signal)
     const { code, stdout } = await shop.ended
     expect(code).toBe(0)
@@ -41,8 +41,11 @@ describe('closing the shop', { timeout: 180_000 }, () => {
     )
     await expect.poll(() => printedPids(stdout).filter(isAlive)).toEqual([])
 
-    const books = await audit(folder.path)
-    expect([books.code, JSON.parse(books.stdout)]).toMatchObject([0, { accepted: 6, stored: 6, missing: 0 }])
+    const stores = await audit(folder.path)
+    expect([stores.code, JSON.parse(stores.stdout)]).toMatchObject([
+      0,
+      { accepted: 6, stored: 6, missing: 0 },
+    ])
   })
 
   test('Ctrl-C while it opens closes what is open already', async () => {
@@ -64,7 +67,7 @@ describe('closing the shop', { timeout: 180_000 }, () => {
     await expect.poll(() => printedPids(stdout).filter(isAlive)).toEqual([])
   })
 
-  test('it closes when nobody reads what it prints any more', async () => {
+  test('it shuts down when its standard output is closed', async () => {
     const shop = runShop(folder.path, ...NEVER_DONE)
     await shop.printed(/server +pid/)
     shop.child.stdout?.destroy()
@@ -83,7 +86,7 @@ describe('closing the shop', { timeout: 180_000 }, () => {
     expect(() => readShopOptions(['--mail', 'smtp://nobody'], new Date())).toThrow('allowed: smtp://')
   })
 
-  test('--cluster takes a number of servers that can outlive one, and no coordinator beside them', () => {
+  test('--cluster takes 3 or 5, and excludes an external coordinator', () => {
     const read =
       (...args: string[]) =>
       () =>
@@ -133,7 +136,7 @@ describe('closing the shop', { timeout: 180_000 }, () => {
       expect(HELP).toMatch(new RegExp(`^  --${option} .{20,}`, 'm'))
   })
 
-  test('a coordinator that does not answer is named, with the way out', async () => {
+  test('an unreachable coordinator is reported with advice', async () => {
     const { code, stdout } = await runShop(folder.path, '--engines', 'zookeeper://127.0.0.1:1').ended
     expect(code).toBe(1)
     expect(stdout).toMatch(/cannot connect to an engine: .*zookeeper:\/\/127\.0\.0\.1:1[\s\S]*--engines/)

@@ -1,10 +1,10 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { booksOf, expectRightBooks } from './books.ts'
 import { lastLine, runShop, shopFolder } from './shop-process.ts'
+import { expectAuditPasses, storesOf } from './stores.ts'
 
 const ORDERS = 16
 
-test('the shop sells under the locks of three servers while each of them is killed, and its books are right', async () => {
+test('the shop sells under the locks of three servers while each of them is killed, and passes its audit', async () => {
   const folder = await shopFolder()
   onTestFinished(() => folder.remove())
   const chosen = ['--cluster', '3', '--orders', `${ORDERS}`, '--exit', '--seed', '11']
@@ -16,9 +16,9 @@ test('the shop sells under the locks of three servers while each of them is kill
     expect(lastLine(ended).killed, `${server}:\n${ended.stdout}`).toContain(Number(pid))
   }
 
-  await expectRightBooks(folder.path, ORDERS)
-  const books = await booksOf(folder.path, 'locked')
-  onTestFinished(() => books.close())
-  const { rows } = await books.orders.store.query('select sum(checks) as checks from fenbu_fence')
+  await expectAuditPasses(folder.path, ORDERS)
+  const stores = await storesOf(folder.path, 'locked')
+  onTestFinished(() => stores.close())
+  const { rows } = await stores.orders.database.query('select sum(checks) as checks from fenbu_fence')
   expect(rows, 'each order has shown its fencing token').toEqual([{ checks: ORDERS }])
 })

@@ -6,10 +6,10 @@ export async function buy(url: string, requestId: string, item: string = 'HHKB�
 }
 
 /**
- * Orders until the answer is that it is sold. Where processes are frozen or restart, a busy machine exceeds the
- * gateway's time, and a customer who has a request id asks again.
+ * Retries an order until it is confirmed. While processes are frozen or restarting, a busy machine can exceed the
+ * gateway's timeout.
  */
-export async function insist(url: string, requestId: string): Promise<void> {
+export async function buyWithRetries(url: string, requestId: string): Promise<void> {
   const answer = async (): Promise<string> => {
     const response = await ask(url, requestId, 'HHKB键盘')
     return `${response.status} ${await response.text()}`

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type RealPostgres, startRealPostgres } from '../interop/real-postgres.ts'
-import { booksOf, expectRightBooks } from './books.ts'
 import { audit, lastLine, runShop, shopFolder } from './shop-process.ts'
+import { expectAuditPasses, storesOf } from './stores.ts'
 
 describe('the shop with its orders in PostgreSQL and its stock in MariaDB', () => {
   let postgres: RealPostgres
@@ -31,12 +31,12 @@ describe('the shop with its orders in PostgreSQL and its stock in MariaDB', () =
       mode: 'xa',
       engines: { databases: expect.stringMatching(/^PostgreSQL 15.*, 10\..*MariaDB/) },
     })
-    await expectRightBooks(folder.path, 60)
+    await expectAuditPasses(folder.path, 60)
   }, 300_000)
 
-  test('is told by the audit if one database has what the other has not', async () => {
-    const books = await booksOf(folder.path, 'killed')
-    await books.stock.store.query('delete from shop_taken limit 1').finally(() => books.close())
+  test('fails its audit if the two databases disagree', async () => {
+    const stores = await storesOf(folder.path, 'killed')
+    await stores.stock.database.query('delete from shop_taken limit 1').finally(() => stores.close())
     expect(await audit(folder.path)).toMatchObject({
       code: 1,
       stderr: expect.stringContaining('has no stock deduction'),

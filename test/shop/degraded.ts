@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type OpenShop, STOCK, stateOf } from './open-shop.ts'
 
-/** Freezes the stock providers: nothing that comes later finds any. */
+/** Freezes the stock providers, so these tests must run last. */
 export function describeWithoutStock(shop: () => OpenShop): void {
   let frozen: readonly number[]
 
@@ -24,7 +24,7 @@ export function describeWithoutStock(shop: () => OpenShop): void {
     return { status: response.status, body: await response.json() }
   }
 
-  test('the gateway says what it saw last, and that it is not sure', async () => {
+  test('the gateway returns the last known stock level, marked as degraded', async () => {
     expect(frozen).toHaveLength(2)
     expect(await get('/stock/HHKB%E9%94%AE%E7%9B%98')).toMatchObject({
       status: 200,

@@ -2,10 +2,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type RealPostgres, startRealPostgres } from '../interop/real-postgres.ts'
 import { type RealRabbitMq, startRealRabbitMq } from '../interop/real-rabbitmq.ts'
 import { type RealZooKeeper, startRealZooKeeper } from '../interop/real-zookeeper.ts'
-import { expectRightBooks } from './books.ts'
-import { describeLater } from './later.ts'
+import { describeAsyncOrders } from './async-orders.ts'
 import { type OpenShop, openShop } from './open-shop.ts'
 import { lastLine, runShop, shopFolder } from './shop-process.ts'
+import { expectAuditPasses } from './stores.ts'
 
 describe('the shop on a real RabbitMQ, ZooKeeper and PostgreSQL', () => {
   let rabbitMq: RealRabbitMq
@@ -29,7 +29,7 @@ describe('the shop on a real RabbitMQ, ZooKeeper and PostgreSQL', () => {
     await folder?.remove()
   })
 
-  test('sells directly and through the queue, and its books are right', async () => {
+  test('sells directly and through the queue, and passes its audit', async () => {
     const ended = await runShop(folder.path, '--engines', engines, '--burst', '60', '--concurrency', '20')
       .ended
     expect(ended.code, ended.stdout).toBe(0)
@@ -40,16 +40,16 @@ describe('the shop on a real RabbitMQ, ZooKeeper and PostgreSQL', () => {
     })
     expect(ended.stdout, 'no server of its own').not.toMatch(/server +pid/)
 
-    await expectRightBooks(folder.path, 140)
+    await expectAuditPasses(folder.path, 140)
   })
 
-  describe('orders that nobody waits for', () => {
+  describe('asynchronous orders', () => {
     let shop: OpenShop
     beforeAll(async () => {
       shop = await openShop('--engines', engines)
     })
     afterAll(() => shop?.close())
 
-    describeLater(() => shop)
+    describeAsyncOrders(() => shop)
   })
 })

@@ -29,7 +29,7 @@ export function describeGateway(shop: () => OpenShop): void {
     return { status: response.status, body: (await response.json()) as Reply['body'] }
   }
 
-  test('sells what it prints the curl line for', async () => {
+  test('accepts the order of the printed curl command', async () => {
     const { status, body } = await order({ item: 'HHKB键盘' })
     expect(status).toBe(201)
     expect(body).toMatchObject({ item: 'HHKB键盘', quantity: 1, status: 'confirmed' })
@@ -53,7 +53,7 @@ export function describeGateway(shop: () => OpenShop): void {
     expect(JSON.parse(stdout)).toMatchObject({ item: 'HHKB键盘', quantity: 1, status: 'confirmed' })
   })
 
-  test('answers a repeated request id with the same order, and takes once', async () => {
+  test('answers a repeated request id with the same order, and deducts stock once', async () => {
     const left = await stockOf('人体工学鼠标')
     const wanted = { item: '人体工学鼠标', quantity: 2, requestId: 'twice' }
     const [first, second] = await Promise.all([order(wanted), order(wanted)])
@@ -61,7 +61,7 @@ export function describeGateway(shop: () => OpenShop): void {
     expect(first).toMatchObject({ status: 201, body: { id: 'twice' } })
     expect(second.body).toEqual(first.body)
     expect(third.body).toEqual(first.body)
-    // What the slower of the two has taken is put back.
+    // The deduction of the slower request is compensated.
     await expect.poll(() => stockOf('人体工学鼠标')).toBe(left - 2)
   })
 
@@ -94,7 +94,7 @@ export function describeGateway(shop: () => OpenShop): void {
     expect(reply).toMatchObject({ status: 422, body: { error: { code } } })
   })
 
-  test('refuses a body that does not say that it is JSON, so that no web page can order', async () => {
+  test('refuses a content type other than JSON, so that no cross-site form can order', async () => {
     const reply = await order({ item: 'HHKB键盘' }, { 'content-type': 'text/plain' })
     expect(reply).toMatchObject({ status: 415, body: { error: { code: 'HTTP_NOT_JSON' } } })
   })
@@ -112,7 +112,7 @@ export function describeGateway(shop: () => OpenShop): void {
     expect(status).toBe(413)
   })
 
-  test('knows no other addresses and methods', async () => {
+  test('refuses unknown routes and methods', async () => {
     expect((await fetch(`${gateway}/nothing`)).status).toBe(404)
     expect((await fetch(`${gateway}/orders/unknown`)).status).toBe(404)
     expect((await fetch(`${gateway}/stock/%E4`)).status).toBe(400)
@@ -158,7 +158,7 @@ export function describeGateway(shop: () => OpenShop): void {
     expect((await fetch(`${gateway}/health`)).status).toBe(200)
   })
 
-  /** The first piece of what it says to these bytes; empty if it ends the connection without a word. */
+  /** Sends raw bytes and returns the first chunk of the response, or an empty string if the connection closes. */
   async function answerTo(bytes: string): Promise<string> {
     const { hostname, port } = new URL(gateway)
     const socket = connect(Number(port), hostname)
@@ -175,7 +175,7 @@ export function describeGateway(shop: () => OpenShop): void {
     }
   }
 
-  test('shows the journey of a call: look-up, chosen instance, attempts, result, slowest hop', () => {
+  test('prints a call trace: lookup, chosen instance, attempts, result, slowest hop', () => {
     const { stdout } = shop().program
     expect(stdout).toMatch(/gateway calls order\.buy/)
     expect(stdout).toMatch(/lookup +2 instances of order, live list, [\d.]+ ms/)

@@ -1,12 +1,12 @@
 import { join } from 'node:path'
-import { setTimeout as pause } from 'node:timers/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { Books } from '../../examples/shop/src/books/books.ts'
-import type { Databases } from '../../examples/shop/src/engines.ts'
-import { freezeBetweenWrites } from './books.ts'
-import { insist } from './customer.ts'
+import type { Databases } from '../../examples/shop/src/run/engines.ts'
+import { Stores } from '../../examples/shop/src/stores/stores.ts'
+import { startBlackHoleProxy } from './black-hole-proxy.ts'
+import { buyWithRetries } from './customer.ts'
 import { Role, shopFolder } from './shop-process.ts'
-import { startSwallowingProxy } from './swallowing-proxy.ts'
+import { freezeBetweenWrites } from './stores.ts'
 
 const KEYBOARD = encodeURIComponent('HHKB键盘')
 
@@ -20,8 +20,8 @@ export interface Engine {
 }
 
 /**
- * The promises of a shop whose processes and connections fail, on the engine that `openEngine` starts in a folder.
- * The registry is dead under load for `outageMs`.
+ * Availability tests under process and network failures, on the engine that `openEngine` starts in a folder. The
+ * registry is down under load for `outageMs`.
  */
 export function keepsAnswering(openEngine: (folder: string) => Promise<Engine>, outageMs: number): void {
   let folder: Awaited<ReturnType<typeof shopFolder>>
@@ -35,7 +35,7 @@ export function keepsAnswering(openEngine: (folder: string) => Promise<Engine>, 
     folder = await shopFolder()
     engine = await openEngine(folder.path)
     databases = { orders: `sqlite://${folder.path}/orders.db`, stock: `sqlite://${folder.path}/stock.db` }
-    await Books.prepare(databases, 'answering', 1_000)
+    await Stores.prepare(databases, 'answering', 1_000)
     stocks = await Promise.all(['stock-1', 'stock-2'].map((name) => provide('stock', name)))
     orders = await Promise.all(['order-1', 'order-2'].map((name) => provide('order', name)))
     gateway = await openGateway()
@@ -57,24 +57,27 @@ export function keepsAnswering(openEngine: (folder: string) => Promise<Engine>, 
   test('when a provider is frozen, and when it thaws', async () => {
     await freezeBetweenWrites(orders[0]!.pid, folder.path)
     try {
-      // Two at a time: on a busy machine more would only be in each other's way, for they all want the same item.
+      // Two at a time: all orders are for one item, so more would only contend on a busy machine.
       for (let n = 0; n < 6; n += 2)
-        await Promise.all([insist(gateway.url, `frozen-${n}`), insist(gateway.url, `frozen-${n + 1}`)])
+        await Promise.all([
+          buyWithRetries(gateway.url, `frozen-${n}`),
+          buyWithRetries(gateway.url, `frozen-${n + 1}`),
+        ])
     } finally {
       orders[0]!.signal('SIGCONT')
     }
-    await insist(gateway.url, 'thawed')
+    await buyWithRetries(gateway.url, 'thawed')
   })
 
-  test('when the network between the gateway and a provider swallows everything', async () => {
-    const proxy = await startSwallowingProxy()
-    const swallowed = await provide('stock', 'stock-3', '--advertise', `${proxy.port}`)
-    proxy.target = Number(swallowed.port)
+  test('when the network between the gateway and a provider drops all traffic', async () => {
+    const proxy = await startBlackHoleProxy()
+    const unreachable = await provide('stock', 'stock-3', '--advertise', `${proxy.port}`)
+    proxy.target = Number(unreachable.port)
     while (proxy.carriedBytes === 0) await prices(3)
-    proxy.swallow()
+    proxy.dropTraffic()
     expect(await prices(30)).toEqual({ 200: 30 })
     await proxy.close()
-    await swallowed.drain()
+    await unreachable.drain()
   })
 
   test(`when the registry is dead for ${outageMs} ms under load, and sells meanwhile and afterwards`, async () => {
@@ -85,12 +88,12 @@ export function keepsAnswering(openEngine: (folder: string) => Promise<Engine>, 
     for (; performance.now() < endMs || answered < answersMin; answered += 20) {
       expect(await prices(20)).toEqual({ 200: 20 })
       // Some hundred a second: more would only keep the processors busy.
-      await pause(50)
+      await sleep(50)
     }
-    await insist(gateway.url, 'during-the-outage')
+    await buyWithRetries(gateway.url, 'during-the-outage')
 
     await engine.start()
-    await insist(gateway.url, 'after-the-outage')
+    await buyWithRetries(gateway.url, 'after-the-outage')
   }, 300_000)
 
   test('when the registry is down while the gateway starts', async () => {
@@ -119,7 +122,7 @@ export function keepsAnswering(openEngine: (folder: string) => Promise<Engine>, 
     return ['--engines', engines, '--run', 'answering', '--cache', join(folder.path, 'cache')]
   }
 
-  /** Asks for a price that many times, ten at once; how often each status came. */
+  /** Requests a price `count` times, ten at once, and counts the responses by status. */
   async function prices(count: number): Promise<Record<string, number>> {
     const statuses: Record<string, number> = {}
     for (let asked = 0; asked < count; asked += 10) {

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { expectRightBooks } from './books.ts'
 import { lastLine, runShop, shopFolder } from './shop-process.ts'
+import { expectAuditPasses } from './stores.ts'
 
 /** Sagas between services are what all other tests use; xa is in `cluster.long` and `databases.interop`. */
 test.each([
@@ -11,13 +11,13 @@ test.each([
   ],
   ['tcc', 'monolith', ['monolith']],
 ])(
-  '--mode %s --shape %s keeps right books while every process is killed and some are frozen',
+  '--mode %s --shape %s passes its audit while every process is killed and some are frozen',
   async (mode, shape, names) => {
     const folder = await shopFolder()
     onTestFinished(() => folder.remove())
-    // With this seed a provider also dies half way through one order, and before its reply to another.
+    // With this seed, providers crash at both crash points.
     const chaos = ['--orders', '20', '--exit', '--chaos', '--seed', '11']
-    // A reservation that is given back may have turned somebody away; only messages sell exactly what there is.
+    // A reservation that is later released may have caused a rejection; only mode `message` sells exactly the stock.
     const [stock, sold] = mode === 'message' ? [2, 6] : [1_000, 20]
     const ended = await runShop(
       folder.path,
@@ -35,7 +35,7 @@ test.each([
       ([, name]) => name,
     )
     expect([...new Set(killed)].sort()).toEqual(names)
-    await expectRightBooks(folder.path, sold, lastLine(ended).accepted)
+    await expectAuditPasses(folder.path, sold, lastLine(ended).accepted)
   },
   300_000,
 )

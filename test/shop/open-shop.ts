@@ -1,7 +1,7 @@
 import { freePort } from '../free-port.ts'
 import { type Program, runShop, shopFolder } from './shop-process.ts'
 
-/** What the page's tests read of `GET /state`. */
+/** The fields of `GET /state` that the tests read. */
 export interface ShopState {
   readonly token: string
   readonly processes: readonly { readonly name: string; readonly pid: number; readonly state: string }[]
@@ -31,16 +31,16 @@ export interface ShopState {
 export interface OpenShop {
   readonly program: Program
   readonly folder: string
-  /** Of the gateway. */
+  /** URL of the gateway. */
   readonly url: string
   close(): Promise<void>
 }
 
 export const RUN = 'open'
-/** Pieces of each item when it opens. */
+/** Initial stock of each item. */
 export const STOCK = 900
 
-/** `args`: further ones of `npm start`. */
+/** Starts a shop. `args` are further flags of `npm start`. */
 export async function openShop(...args: readonly string[]): Promise<OpenShop> {
   const folder = await shopFolder()
   const program = runShop(

@@ -1,10 +1,10 @@
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
-import { launchChromium, patientPage } from '../pages/chromium.ts'
+import { launchChromium, newPage } from '../pages/chromium.ts'
 import { LOW_CONTRAST } from '../pages/low-contrast.ts'
-import { booksOf } from './books.ts'
-import { insist } from './customer.ts'
+import { buyWithRetries } from './customer.ts'
 import { type OpenShop, openShop, RUN, type ShopState, stateOf, stateWhere } from './open-shop.ts'
+import { storesOf } from './stores.ts'
 
 describe('the page of the shop in Chromium', () => {
   let shop: OpenShop
@@ -32,13 +32,13 @@ describe('the page of the shop in Chromium', () => {
     })
   })
 
-  test('sells, and shows the way of the order through both services', async () => {
+  test('places an order, and shows its call trace through both services', async () => {
     await visit({ locale: 'en-US' }, async (page) => {
       const orders = await page.locator('.order').count()
       await page.getByRole('button', { name: 'Buy', exact: true }).click()
       await page.locator('.order').nth(orders).waitFor()
       const calls = page.locator('.order').first().locator('.attempts li')
-      // Each process tells of its own calls, in no order among them.
+      // Each process reports its own calls, in any order.
       await expect
         .poll(() => calls.allTextContents())
         .toEqual([
@@ -49,7 +49,7 @@ describe('the page of the shop in Chromium', () => {
     })
   })
 
-  test('accepts an order to be bought later, and shows how far it comes', async () => {
+  test('accepts an asynchronous order, and shows its stages', async () => {
     await visit({ locale: 'en-US' }, async (page) => {
       await page.getByRole('button', { name: 'Buy async' }).click()
       await page
@@ -61,7 +61,7 @@ describe('the page of the shop in Chromium', () => {
     })
   })
 
-  test('kills an instance at a click: it is seen to go, orders go on, and a restart brings it back', async () => {
+  test('kills an instance on a click, keeps taking orders, and restarts it', async () => {
     await visit({ locale: 'en-US' }, async (page) => {
       const victim = page.locator('[data-name="order-1"]')
       await page.getByRole('button', { name: 'Kill order-1' }).click()
@@ -81,7 +81,7 @@ describe('the page of the shop in Chromium', () => {
     })
   })
 
-  test('freezes an instance and shows whose call was tried again elsewhere', async () => {
+  test('freezes an instance and shows the call that was retried on another', async () => {
     await visit({ locale: 'en-US' }, async (page) => {
       const up = page.locator('[data-name="order-2"][data-state="up"]')
       const story = page.locator('.order .story', { hasText: /^order-2\/\d+ \(RPC_\w+\) failed, so order-1/ })
@@ -94,13 +94,13 @@ describe('the page of the shop in Chromium', () => {
       })
       const isFrozen = ({ processes }: ShopState): boolean =>
         processes.some(({ state }) => state === 'frozen')
-      // Not by the page: on a busy machine the registry lets go of the instance before the next click.
+      // Orders bypass the page: on a busy machine the instance's session expires before the next click.
       const buyWhileFrozen = async (): Promise<void> => {
         await stateWhere(shop.url, isFrozen)
         while (!isSeen && isFrozen(await stateOf(shop.url)))
-          await Promise.all([1, 2].map(() => insist(shop.url, `frozen-${orders++}`)))
+          await Promise.all([1, 2].map(() => buyWithRetries(shop.url, `frozen-${orders++}`)))
       }
-      // Who takes an order is governance's choice, and a frozen process comes back by itself.
+      // The load balancer may avoid the instance, and a frozen process thaws by itself.
       const freezeUntilSeen = async (): Promise<void> => {
         while (!isSeen) {
           await up.waitFor()
@@ -117,7 +117,7 @@ describe('the page of the shop in Chromium', () => {
     })
   })
 
-  test('shows the breaker of each method at each instance, and what limits let through', async () => {
+  test('shows the circuit breaker of each method and instance, and the limits', async () => {
     await visit({ locale: 'en-US' }, async (page) => {
       const said = page.locator('#said')
       await page.getByRole('button', { name: 'Buy 20' }).click()
@@ -144,24 +144,24 @@ describe('the page of the shop in Chromium', () => {
     })
   })
 
-  test('shows how the breakers on stock open while its database fails, are tried again, and close', async () => {
+  test('shows the stock breakers going open, half-open and closed around a database failure', async () => {
     await visit({ locale: 'en-US' }, async (page) => {
       const breakers = page.locator('[data-caller="gateway"][data-method="stock.look"]')
       const look = async (): Promise<unknown> => {
         const answer = await page.request.get(`${shop.url}/stock/HHKB%E9%94%AE%E7%9B%98`)
         return { status: answer.status(), ...(await answer.json()) }
       }
-      const books = await booksOf(shop.folder, RUN)
-      onTestFinished(() => books.close())
+      const stores = await storesOf(shop.folder, RUN)
+      onTestFinished(() => stores.close())
       await page
         .locator('#left')
         .getByText(/^\d+ left$/)
         .waitFor()
-      await books.stock.store.query('alter table shop_shelf rename to shop_shelf_away')
+      await stores.stock.database.query('alter table shop_shelf rename to shop_shelf_away')
       const open = breakers
         .locator('[data-breaker="open"]')
         .getByText(/^\d+ of \d+ failed · next trial in \d+ s$/)
-      // They open again, for longer, as long as somebody looks.
+      // The breakers reopen, for longer each time, as long as calls keep failing.
       const looksUntilOpen = async (): Promise<number> => {
         await Promise.all(Array.from({ length: 10 }, look))
         return Math.min(
@@ -174,7 +174,7 @@ describe('the page of the shop in Chromium', () => {
       }
       await expect.poll(looksUntilOpen, { timeout: 40_000, interval: 100 }).toBeGreaterThan(0)
       await expect.poll(look).toMatchObject({ status: 200, degraded: true })
-      await books.stock.store.query('alter table shop_shelf_away rename to shop_shelf')
+      await stores.stock.database.query('alter table shop_shelf_away rename to shop_shelf')
       await breakers.locator('[data-breaker="half-open"]').first().waitFor()
       await expect
         .poll(
@@ -192,7 +192,7 @@ describe('the page of the shop in Chromium', () => {
     })
   })
 
-  test('says what it saw last while both stock providers are gone, and counts that as degraded', async () => {
+  test('shows the last known stock as degraded while both stock providers are down', async () => {
     await visit({ locale: 'en-US' }, async (page) => {
       for (const name of ['stock-1', 'stock-2']) {
         await page.getByRole('button', { name: `Kill ${name}` }).click()
@@ -214,7 +214,7 @@ describe('the page of the shop in Chromium', () => {
     })
   })
 
-  test('says that the gateway is away, and goes on when it is back', async () => {
+  test('reports an unreachable gateway, and reconnects', async () => {
     await visit({ locale: 'en-US' }, async (page) => {
       const pid = await page.locator('[data-name="gateway"] .quiet').textContent()
       await page.getByRole('button', { name: 'Kill gateway' }).click()
@@ -229,7 +229,7 @@ describe('the page of the shop in Chromium', () => {
     })
   })
 
-  test('speaks Chinese to a Chinese browser, switches at a click and remembers it', async () => {
+  test('defaults to Chinese in a Chinese browser, and remembers a language switch', async () => {
     await visit({ locale: 'zh-CN' }, async (page) => {
       expect(await page.title()).toBe('示例商店 · fenbu')
       await page.getByRole('button', { name: '冻结 order-1' }).waitFor()
@@ -299,12 +299,12 @@ describe('the page of the shop in Chromium', () => {
     await up.waitFor()
   }
 
-  /** Opens the page in a browser that nobody used before; nothing on it may fail or come from elsewhere. */
+  /** Opens the page in a fresh browser context, and fails on page errors and requests to other origins. */
   async function visit(options: BrowserContextOptions, look: (page: Page) => Promise<void>): Promise<void> {
     const context = await browser.newContext(options)
     const problems: string[] = []
     try {
-      const page = await patientPage(context)
+      const page = await newPage(context)
       page.on('pageerror', ({ message }) => problems.push(message))
       page.on('request', (request) => {
         if (!request.url().startsWith(`${shop.url}/`)) problems.push(`asks for ${request.url()}`)

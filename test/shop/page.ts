@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { request } from 'node:http'
 import { beforeAll, describe, expect, test } from 'vitest'
-import { buy, insist } from './customer.ts'
+import { buy, buyWithRetries } from './customer.ts'
 import { type OpenShop, stateOf, stateWhere } from './open-shop.ts'
 
 export function describePage(opened: () => OpenShop): void {
@@ -18,14 +18,14 @@ export function describePage(opened: () => OpenShop): void {
     ['fr', 'en'],
     ['en;q=0, zh-TW;q=0.1', 'zh-CN'],
     [';;;q=,,q=1', 'en'],
-  ])('speaks to a browser that prefers %s in %s', async (wishes, language) => {
+  ])('answers Accept-Language %s in %s', async (wishes, language) => {
     const response = await fetch(shop.url, { headers: { 'accept-language': wishes } })
     expect(await response.text()).toContain(`<html lang="${language}">`)
     expect(response.headers.get('content-type')).toBe('text/html; charset=utf-8')
     expect(response.headers.get('vary')).toBe('accept-language')
   })
 
-  test('takes nothing from the network, and may not be put into another page', async () => {
+  test('loads nothing from other origins, and cannot be framed', async () => {
     const response = await fetch(shop.url)
     const policy = response.headers.get('content-security-policy')
     expect(policy).toMatch(/^default-src 'none';.*frame-ancestors 'none'$/)
@@ -46,11 +46,11 @@ export function describePage(opened: () => OpenShop): void {
     expect(await statusOf('GET', path)).toBe(404)
   })
 
-  test('says who runs, who is registered and which way each order took', async () => {
+  test('reports the processes, the registry and the call traces of each order', async () => {
     const bought = stateWhere(shop.url, ({ orders }) =>
       orders.some(({ requestId, journeys }) => requestId === 'seen' && journeys.length === 2),
     )
-    // Inner calls are told of while somebody watches.
+    // Nested calls are reported only while there is a viewer.
     await stateWhere(shop.url, () => true)
     await buy(shop.url, 'seen')
     const { processes, registry, orders } = await bought
@@ -92,12 +92,12 @@ export function describePage(opened: () => OpenShop): void {
   })
 
   describe('acts on a process', () => {
-    test('that is killed: it stays away for a while, the shop sells on, and a restart brings it back', async () => {
+    test('that is killed: it stays down, orders continue, and a restart brings it back', async () => {
       const before = await stateOf(shop.url)
       expect(await ask('order-1', 'kill')).toBe(202)
       await stateWhere(shop.url, ({ processes }) => processes.some(is('order-1', 'down')))
       expect(await ask('order-1', 'kill')).toBe(409)
-      await insist(shop.url, 'one-is-away')
+      await buyWithRetries(shop.url, 'one-is-away')
       expect(await ask('order-1', 'restart')).toBe(202)
       const after = await stateWhere(shop.url, ({ processes }) => processes.some(is('order-1', 'up')))
       expect(pidOf(after, 'order-1')).not.toBe(pidOf(before, 'order-1'))
@@ -112,7 +112,7 @@ export function describePage(opened: () => OpenShop): void {
     test('that is frozen: its calls go elsewhere, and it thaws', async () => {
       expect(await ask('order-2', 'freeze')).toBe(202)
       await stateWhere(shop.url, ({ processes }) => processes.some(is('order-2', 'frozen')))
-      // As many as it takes until the balancer has tried the frozen one and the next calls know it.
+      // Orders until the load balancer has tried the frozen instance and avoids it.
       const avoiding = stateWhere(shop.url, ({ governance }) =>
         governance.avoided.some(
           ({ caller, instance }) => caller === 'gateway' && instance.startsWith('order-2/'),
@@ -123,7 +123,7 @@ export function describePage(opened: () => OpenShop): void {
         known = true
       })
       for (let n = 0; !known; n++) {
-        await Promise.all([insist(shop.url, `frozen-${n}`), insist(shop.url, `cold-${n}`)])
+        await Promise.all([buyWithRetries(shop.url, `frozen-${n}`), buyWithRetries(shop.url, `cold-${n}`)])
         // It thaws by itself after ten seconds, which a busy machine may need until here.
         await ask('order-2', 'freeze')
       }
@@ -133,7 +133,7 @@ export function describePage(opened: () => OpenShop): void {
       await stateWhere(shop.url, ({ processes }) => processes.some(is('order-2', 'up')))
     })
 
-    test('that is restarted: it finishes what it has first', async () => {
+    test('that is restarted: it drains first', async () => {
       const before = await stateOf(shop.url)
       expect(await ask('stock-1', 'restart')).toBe(202)
       const after = await stateWhere(
@@ -151,10 +151,10 @@ export function describePage(opened: () => OpenShop): void {
       await shop.program.printed(/gateway +pid[\s\S]+gateway +pid/)
       const after = await stateWhere(shop.url, ({ processes }) => processes.some(is('gateway', 'up')))
       expect(after.token).not.toBe(token)
-      await insist(shop.url, 'after-the-gateway')
+      await buyWithRetries(shop.url, 'after-the-gateway')
     })
 
-    test('only if it exists and the action makes sense', async () => {
+    test('only if it exists and its state allows the action', async () => {
       expect(await ask('nobody', 'kill')).toBe(404)
       expect(await ask('order-1', 'constructor')).toBe(404)
       expect(await ask('order-1', 'thaw')).toBe(409)
@@ -162,7 +162,7 @@ export function describePage(opened: () => OpenShop): void {
     })
   })
 
-  describe('is nobody else’s', () => {
+  describe('is protected against cross-site requests', () => {
     const at = '/processes/stock-2/kill'
 
     test('acts on POST only, and only with the token', async () => {
@@ -181,7 +181,7 @@ export function describePage(opened: () => OpenShop): void {
       ['a page of another port of this machine', { 'sec-fetch-site': 'same-site' }],
       ['a foreign name that points here', { host: 'evil.example' }],
       ['a name that only begins like ours', { host: '127.0.0.1.evil.example' }],
-    ])('neither acts for nor tells %s', async (_who, headers) => {
+    ])('refuses %s', async (_who, headers) => {
       const { token } = await stateOf(shop.url)
       expect(await statusOf('POST', at, { 'x-shop-token': token, ...headers })).toBe(403)
       expect(await statusOf('GET', '/state', headers)).toBe(403)
@@ -196,13 +196,13 @@ export function describePage(opened: () => OpenShop): void {
       expect(commands).not.toMatch(/:\/\/|--mail/)
     })
 
-    test('and nothing of that killed anybody', async () => {
+    test('and none of these requests killed a process', async () => {
       const { happenings } = await stateOf(shop.url)
       expect(happenings.filter(is('stock-2', 'down'))).toEqual([])
     })
   })
 
-  test('lets a bounded number of pages watch, and lets each go', async () => {
+  test('limits the number of event streams, and releases closed ones', async () => {
     const turnedAway = async (): Promise<number> => {
       const leave = new AbortController()
       const open = async (): Promise<number> =>
@@ -211,7 +211,7 @@ export function describePage(opened: () => OpenShop): void {
       leave.abort()
       return statuses.filter((status) => status === 503).length
     }
-    // Those who have just left may still have their places.
+    // Streams that have just closed may still count.
     await expect.poll(turnedAway).toBe(4)
     await expect.poll(() => statusOf('GET', '/events')).toBe(200)
   })
@@ -221,7 +221,7 @@ export function describePage(opened: () => OpenShop): void {
     return await statusOf('POST', `/processes/${name}/${action}`, { 'x-shop-token': token })
   }
 
-  /** Over `node:http`, which lets us say any host and any `sec-fetch-site`. */
+  /** Uses `node:http`, which allows any `host` and `sec-fetch-site` header. */
   function statusOf(method: string, path: string, headers: Record<string, string> = {}): Promise<number> {
     return new Promise((resolve, reject) => {
       const { hostname, port } = new URL(shop.url)

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { expectRightBooks } from './books.ts'
 import { type Ended, isAlive, lastLine, printedPids, runShop, shopFolder } from './shop-process.ts'
+import { expectAuditPasses } from './stores.ts'
 
 const ORDERS = 40
 const SEED = 11
@@ -16,7 +16,7 @@ describe('orders placed while their providers are killed', () => {
 
   afterAll(() => folder.remove())
 
-  test('are all accepted, and the last line says so in JSON', () => {
+  test('are all accepted, according to the JSON summary', () => {
     expect(ended.code, ended.stdout).toBe(0)
     const summary = lastLine(ended)
     expect(summary).toMatchObject({ orders: ORDERS, accepted: ORDERS, soldOut: 0, failed: 0, seed: SEED })
@@ -43,8 +43,8 @@ describe('orders placed while their providers are killed', () => {
     expect(lastLine(ended).retried).toBeGreaterThan(0)
   })
 
-  test('are in the books once each, as a recount by a fresh process shows', async () => {
-    await expectRightBooks(folder.path, ORDERS)
+  test('are each stored once, according to the audit', async () => {
+    await expectAuditPasses(folder.path, ORDERS)
   })
 
   test('leave no process behind', async () => {

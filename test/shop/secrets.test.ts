@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { readEngines, withoutSecrets } from '../../examples/shop/src/engines.ts'
-import { createTerminal } from '../../examples/shop/src/terminal.ts'
+import { createTerminal } from '../../examples/shop/src/cli/terminal.ts'
+import { readEngines, withoutSecrets } from '../../examples/shop/src/run/engines.ts'
 
 test('--engines takes upper-case schemes, spaces and mariadb:', () => {
   expect(

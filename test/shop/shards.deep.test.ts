@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest'
 import { sharedPostgres } from '../interop/shared-engines.ts'
-import { expectRightBooks } from './books.ts'
 import { runShop, shopFolder } from './shop-process.ts'
+import { expectAuditPasses } from './stores.ts'
 
 test.each([
   ['PostgreSQL', 'xa'],
@@ -19,7 +19,7 @@ test.each([
     const flags = ['--shards', '2', '--mode', mode, '--lock', '--orders', '60', '--exit', '--chaos']
     const ended = await runShop(folder.path, ...engines, ...flags).ended
     expect(ended.code, ended.stdout + ended.stderr).toBe(0)
-    await expectRightBooks(folder.path, 60)
+    await expectAuditPasses(folder.path, 60)
   },
   300_000,
 )

@@ -1,8 +1,8 @@
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { openSqlite } from '../../src/transaction/index.ts'
-import { expectRightBooks } from './books.ts'
 import { runShop, shopFolder } from './shop-process.ts'
+import { expectAuditPasses } from './stores.ts'
 
 test('the shop with --shards 2 keeps its orders in two files with two tables each, and passes its audit', async () => {
   const folder = await shopFolder()
@@ -10,7 +10,7 @@ test('the shop with --shards 2 keeps its orders in two files with two tables eac
   const flags = ['--run', 'sharded', '--shards', '2', '--orders', '20', '--exit', '--seed', '1']
   const ended = await runShop(folder.path, ...flags).ended
   expect(ended.code, ended.stdout + ended.stderr).toBe(0)
-  await expectRightBooks(folder.path, 20)
+  await expectAuditPasses(folder.path, 20)
   for (const name of ['orders.db', 'orders.db-shard1']) {
     const file = await openSqlite(`sqlite:${join(folder.path, '.fenbu/shop/sharded', name)}`)
     onTestFinished(() => file.close())

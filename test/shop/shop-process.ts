@@ -107,12 +107,12 @@ export function runShop(cwd: string, ...args: readonly (string | ProgramOptions)
   return new Program('main.js', ['--port', '0', ...texts], cwd, options)
 }
 
-/** Recounts the latest run as `npm run shop:audit` does. */
+/** Audits the latest run as `npm run shop:audit` does. */
 export function audit(cwd: string, ...args: readonly string[]): Promise<Ended> {
   return new Program('audit.js', ['--json', ...args], cwd).ended
 }
 
-/** What a run with `--orders` prints at the end. */
+/** The JSON summary of a run with `--orders`. */
 export interface Summary {
   readonly orders: number
   readonly accepted: number
@@ -124,7 +124,7 @@ export interface Summary {
   readonly engines: unknown
 }
 
-/** The last line that was printed, which is for programs. */
+/** Parses the last line of output. */
 export function lastLine(ended: Ended): Summary {
   return JSON.parse(ended.stdout.trimEnd().split('\n').at(-1) ?? '') as Summary
 }
@@ -145,7 +145,7 @@ export function isAlive(pid: number): boolean {
 
 /** One process of the shop on its own, with this test as its supervisor. */
 export class Role {
-  /** As the process said when it was up. */
+  /** The address that the process reported. */
   readonly url: string
   readonly #program: Program
 
@@ -168,7 +168,7 @@ export class Role {
     return new Role(running, url)
   }
 
-  /** Of the URL. */
+  /** The port of `url`. */
   get port(): string {
     return new URL(this.url.replace(/^[\w+]+:/, 'http:')).port
   }

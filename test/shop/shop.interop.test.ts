@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { type RealZooKeeper, startRealZooKeeper } from '../interop/real-zookeeper.ts'
-import { expectRightBooks } from './books.ts'
 import { type Engine, keepsAnswering } from './keeps-answering.ts'
 import { lastLine, Role, runShop, shopFolder } from './shop-process.ts'
+import { expectAuditPasses } from './stores.ts'
 
 describe('the shop on a real ZooKeeper', () => {
   let zooKeeper: RealZooKeeper
@@ -18,7 +18,7 @@ describe('the shop on a real ZooKeeper', () => {
     await folder.remove()
   })
 
-  test('sells by TCC while its providers are killed, and its books are right', async () => {
+  test('sells by TCC while its providers are killed, and passes its audit', async () => {
     const engines = ['--engines', zooKeeper.url, '--mode', 'tcc']
     const ended = await runShop(folder.path, ...engines, '--orders', '20', '--exit', '--seed', '11').ended
     expect(ended.code, ended.stdout).toBe(0)
@@ -29,7 +29,7 @@ describe('the shop on a real ZooKeeper', () => {
       databases: expect.stringMatching(/^SQLite 3/),
     })
 
-    await expectRightBooks(folder.path, 20)
+    await expectAuditPasses(folder.path, 20)
   })
 })
 

@@ -2,10 +2,10 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import { SupervisedProcess } from '../../examples/shop/src/supervised-process.ts'
+import { SupervisedProcess } from '../../examples/shop/src/supervisor/supervised-process.ts'
 import { shopFolder } from './shop-process.ts'
 
-/** Comes up at the starts that it is told, and ends at once at all others. */
+/** Becomes ready on the listed start numbers, and exits at once on all others. */
 const PROGRAM = `
 const [start, ...ups] = process.argv.slice(4)
 if (!ups.includes(start)) process.exit(1)
@@ -14,7 +14,7 @@ process.on('message', () => process.exit())
 process.send({ type: 'ready', ready: { url: start } })
 `
 
-test('a process that worked is started again for as long as what it needs is away', async () => {
+test('a process that was ready once is restarted until it starts again', async () => {
   const process = await supervise('1', '6')
   expect(await process.up).toEqual({ url: '1' })
   process.kill('SIGKILL')
@@ -36,10 +36,10 @@ async function supervise(...ups: readonly string[]): Promise<SupervisedProcess> 
     program: pathToFileURL(program).href,
     args: () => [`${++starts}`, ...ups],
     log: nothing,
-    came: nothing,
-    died: nothing,
+    onReady: nothing,
+    onDied: nothing,
     changed: nothing,
-    said: nothing,
+    onMessage: nothing,
   })
   onTestFinished(async () => {
     await supervised.drain(1_000)

@@ -5,7 +5,7 @@ import { join, normalize } from 'node:path'
 import { expect, test } from 'vitest'
 import { MODELS } from '../../src/models/index.ts'
 import { randomPlan, Simulation } from '../../src/sim/index.ts'
-import { launchChromium, patientPage } from '../pages/chromium.ts'
+import { launchChromium, newPage } from '../pages/chromium.ts'
 
 const SEEDS = 20
 
@@ -13,7 +13,7 @@ test('a run in Chromium is the same as in Node, event by event', async () => {
   const server = await serveCompiled()
   const browser = await launchChromium()
   try {
-    const page = await patientPage(browser)
+    const page = await newPage(browser)
     await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`)
     const inBrowser = await page.evaluate(`(async () => {
       const { MODELS } = await import('/models/index.js')

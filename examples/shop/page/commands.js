@@ -1,17 +1,17 @@
-import { say } from './buying.js'
+import { showStatus } from './ordering.js'
 import { words } from './words.js'
 
-/** Asks for something to be done to a process; what comes of it is in the next state. */
+/** Sends a command for a process. Its effect appears in a later state. */
 export async function command(token, action, name) {
   try {
     const response = await fetch(`/processes/${encodeURIComponent(name)}/${action}`, {
       method: 'POST',
       headers: { 'x-shop-token': token },
     })
-    if (response.ok) return say(words().asked(words()[action], name))
+    if (response.ok) return showStatus(words().asked(words()[action], name))
     const { error } = await response.json()
-    say(error.message)
+    showStatus(error.message)
   } catch {
-    say(words().unreachable)
+    showStatus(words().unreachable)
   }
 }

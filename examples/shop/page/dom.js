@@ -15,7 +15,7 @@ export function find(selector) {
   return node
 }
 
-/** Leaves alone what is the same, so that nothing is announced or painted twice. */
+/** Skips unchanged text, so that it is not repainted or announced again. */
 export function setText(node, text) {
   if (node.textContent !== text) node.textContent = text
 }

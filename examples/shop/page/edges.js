@@ -10,10 +10,10 @@ svg.setAttribute('class', 'edges')
 svg.setAttribute('aria-hidden', 'true')
 
 const calm = matchMedia('(prefers-reduced-motion: reduce)')
-/** Calls shown before, so that each one moves once. */
+/** Attempts already animated. */
 let seen
 
-/** Draws who may call whom, and lets a dot run for each attempt that is new: it falls short where it failed. */
+/** Draws the call graph, and animates a dot for each new attempt. The dot of a failed attempt stops short. */
 export function showEdges({ processes, orders }) {
   if (processes.length === 0) return svg.remove()
   if (svg.parentNode !== map.parentNode) map.before(svg)

@@ -1,9 +1,9 @@
 import { element, find, setAttribute, setText, showList } from './dom.js'
 import { words } from './words.js'
 
-const place = find('#governance')
+const container = find('#governance')
 
-/** Who avoids whom and why, and how often governance stepped in. */
+/** Shows the avoided instances, and the counts of retries, rate-limited calls and fallbacks. */
 export function showGovernance({ governance }) {
   const { avoided, retried, limited, degraded } = governance
   const lines = [
@@ -11,7 +11,7 @@ export function showGovernance({ governance }) {
     ...(avoided.length === 0 ? [{ key: 'calm' }] : []),
     { key: 'counts', counts: [retried, limited, degraded] },
   ]
-  showList(place, lines, ({ key }) => key, makeLine)
+  showList(container, lines, ({ key }) => key, makeLine)
 }
 
 function makeLine() {
@@ -21,8 +21,8 @@ function makeLine() {
     update({ caller, instance, reason, counts }) {
       setAttribute(node, 'class', reason === undefined ? 'quiet' : 'note')
       if (reason !== undefined)
-        setText(node, words().avoids(caller, instance, words().doubt[reason] ?? reason))
-      else setText(node, counts === undefined ? words().nobodyAvoided : words().decisions(...counts))
+        setText(node, words().avoids(caller, instance, words().unhealthyReason[reason] ?? reason))
+      else setText(node, counts === undefined ? words().noneAvoided : words().decisions(...counts))
     },
   }
 }

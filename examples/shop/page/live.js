@@ -1,8 +1,8 @@
-const AGAIN_MS = 2_000
+const RECONNECT_MS = 2_000
 
 /**
- * Tells `show(state)` every new state and `linked('live' | 'away')` how the connection is. Goes on for as long as the
- * page is open: a gateway that was killed comes back.
+ * Calls `show(state)` for every new state, and `linked('live' | 'away')` with the connection status. Reconnects for as
+ * long as the page is open, because a killed gateway is restarted.
  */
 export function watchShop(show, linked) {
   const events = new EventSource('/events')
@@ -12,7 +12,7 @@ export function watchShop(show, linked) {
   }
   events.onerror = () => {
     linked('away')
-    // After a refusal the browser does not ask again by itself.
-    if (events.readyState === EventSource.CLOSED) setTimeout(() => watchShop(show, linked), AGAIN_MS)
+    // The browser does not reconnect after an HTTP error.
+    if (events.readyState === EventSource.CLOSED) setTimeout(() => watchShop(show, linked), RECONNECT_MS)
   }
 }

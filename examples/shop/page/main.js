@@ -1,17 +1,17 @@
-import { showWares, startBuying } from './buying.js'
 import { find, setAttribute, setText } from './dom.js'
 import { showEdges } from './edges.js'
 import { showGovernance } from './governance.js'
-import { showGuards } from './guards.js'
-import { showHappenings } from './happenings.js'
+import { showGovernanceStats } from './governance-stats.js'
 import { watchShop } from './live.js'
 import { showMap } from './map.js'
+import { showCatalogue, startOrdering } from './ordering.js'
 import { showOrders } from './orders.js'
+import { showProcessEvents } from './process-events.js'
 import { showRegistry } from './registry.js'
 import { showStock, watchStock } from './stock.js'
-import { speak, translatePage, words } from './words.js'
+import { setLanguage, translatePage, words } from './words.js'
 
-/** Countdowns go on between two states. */
+/** Redraw interval, which keeps countdowns running between state events. */
 const CLOCK_MS = 500
 
 let state
@@ -23,7 +23,14 @@ function show() {
   setAttribute(link, 'data-linked', linked)
   showStock()
   if (!state) return
-  for (const part of [showWares, showOrders, showRegistry, showGovernance, showGuards, showHappenings])
+  for (const part of [
+    showCatalogue,
+    showOrders,
+    showRegistry,
+    showGovernance,
+    showGovernanceStats,
+    showProcessEvents,
+  ])
     part(state)
   showMap(state, linked)
   showEdges(state)
@@ -31,7 +38,7 @@ function show() {
 
 for (const button of document.querySelectorAll('[data-language]')) {
   button.addEventListener('click', () => {
-    speak(button.dataset.language)
+    setLanguage(button.dataset.language)
     show()
   })
 }
@@ -39,7 +46,7 @@ addEventListener('resize', show)
 setInterval(show, CLOCK_MS)
 
 translatePage()
-startBuying()
+startOrdering()
 watchStock()
 show()
 watchShop(

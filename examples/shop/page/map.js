@@ -2,14 +2,14 @@ import { command } from './commands.js'
 import { element, find, setAttribute, setText, showList } from './dom.js'
 import { words } from './words.js'
 
-/** From the front to the back; the coordinator lies under all of them. */
+/** The columns, in call order. The coordinator is drawn below them. */
 const KINDS = ['gateway', 'order', 'stock', 'later', 'server']
-/** In the order of their work. */
+/** The queue consumers, in processing order. */
 const LATER = ['buyer', 'shipper', 'notifier']
-/** Of a server that is none of several. */
+/** Label keys of the servers that are not cluster members. */
 const TASKS = { server: 'serverDoes', 'server-mq': 'brokerDoes' }
 
-/** As the gateway says, too: it lies in POSSIBLE of state.ts. */
+/** The actions by process state; mirrors ALLOWED_STATES in src/page/state.ts. */
 const BUTTONS = {
   up: ['kill', 'freeze', 'restart'],
   frozen: ['thaw', 'kill', 'restart'],
@@ -91,7 +91,7 @@ function showState(card, { state }) {
   setText(card.querySelector('.badge'), words()[state])
 }
 
-/** How many of the calls of its kind an instance took. */
+/** Shows the successful and failed calls of an instance. */
 function showCalls(bar, text, name) {
   const { ok = 0, failed = 0 } = state.calls[name] ?? {}
   const most = Math.max(1, ...Object.values(state.calls).map((count) => count.ok + count.failed))
@@ -105,13 +105,15 @@ function showCalls(bar, text, name) {
   setText(text, ok + failed === 0 ? words().noCalls : words().calls(ok + failed) + failures)
 }
 
-/** When it is back, and who avoids it for what reason. */
+/** Describes when the process recovers, and which callers avoid it and why. */
 function noteOn({ name, pid, backMs }) {
   const seconds = Math.max(0, Math.ceil(((backMs ?? 0) - Date.now()) / 1000))
-  const doubts = state.governance.avoided.filter(({ instance }) => instance === `${name}/${pid}`)
+  const avoided = state.governance.avoided.filter(({ instance }) => instance === `${name}/${pid}`)
   return [
     ...(backMs === undefined ? [] : [words().back(seconds)]),
-    ...doubts.map(({ caller, reason }) => words().avoidsIt(caller, words().doubt[reason] ?? reason)),
+    ...avoided.map(({ caller, reason }) =>
+      words().avoidsIt(caller, words().unhealthyReason[reason] ?? reason),
+    ),
   ].join(' · ')
 }
 

@@ -1,5 +1,5 @@
 import { element, find, setAttribute, setText, showList } from './dom.js'
-import { presentLanguage, words } from './words.js'
+import { currentLanguage, words } from './words.js'
 
 const list = find('#orders')
 
@@ -28,23 +28,23 @@ function makeOrder() {
   return {
     node,
     update(order) {
-      const now = JSON.stringify([presentLanguage(), order])
+      const now = JSON.stringify([currentLanguage(), order])
       if (now === shown) return
       shown = now
       setText(time, clock(order.startedMs))
       setText(item, order.quantity === 1 ? order.item : `${order.item} × ${order.quantity}`)
       setAttribute(node, 'data-result', kindOf(order))
-      setText(badge, words()[order.result === 'pending' ? 'underWay' : order.result] ?? order.result)
+      setText(badge, words()[order.result === 'pending' ? 'inFlight' : order.result] ?? order.result)
       setText(total, order.totalMs === undefined ? '' : words().ms(rounded(order.totalMs)))
       setText(stages, (order.stages ?? []).map((stage) => words()[stage]).join(' → '))
-      setText(story, tell(order))
+      setText(story, describeProblems(order))
       attempts.replaceChildren(...attemptsOf(order))
     },
   }
 }
 
 export function clock(ms) {
-  return new Date(ms).toLocaleTimeString(presentLanguage(), { hour12: false })
+  return new Date(ms).toLocaleTimeString(currentLanguage(), { hour12: false })
 }
 
 function kindOf({ result, stages = [] }) {
@@ -54,15 +54,15 @@ function kindOf({ result, stages = [] }) {
   return result === 'sold-out' || result === 'degraded' ? 'refused' : 'failed'
 }
 
-/** What was not as it should be, and who put it right; empty if all went well at once. */
-function tell({ journeys }) {
-  return journeys.map(tellCall).filter(Boolean).join(' · ')
+/** Describes skipped instances, retries and fallbacks. Empty if there were none. */
+function describeProblems({ journeys }) {
+  return journeys.map(describeCallProblems).filter(Boolean).join(' · ')
 }
 
-function tellCall({ service, attempts, degraded }) {
+function describeCallProblems({ service, attempts, degraded }) {
   const said = []
   for (const { instance, reason } of attempts[0]?.skipped ?? [])
-    said.push(words().passedOver(instance, words().doubt[reason] ?? reason))
+    said.push(words().skipped(instance, words().unhealthyReason[reason] ?? reason))
   const last = attempts.at(-1)
   const failed = attempts
     .filter(({ result }) => result !== 'ok' && result !== 'withdrawn')
@@ -71,29 +71,29 @@ function tellCall({ service, attempts, degraded }) {
   if (!last) said.push(words().noInstance(service))
   else if (failed !== '')
     said.push(last.result === 'ok' ? words().retried(failed, last.instance) : words().allFailed(failed))
-  if (degraded) said.push(words().answeredInstead(service))
+  if (degraded) said.push(words().fallback(service))
   return said.join(' · ')
 }
 
 /** One row for each attempt, all on the time scale of the order. */
 function attemptsOf({ startedMs, totalMs, journeys }) {
-  const ends = journeys.map((journey) => journey.startedMs + journey.totalMs - startedMs)
+  const ends = journeys.map((trace) => trace.startedMs + trace.totalMs - startedMs)
   const scaleMs = Math.max(0.1, totalMs ?? 0, ...ends)
-  return journeys.flatMap((journey) =>
-    journey.attempts.map((attempt) => makeAttempt(journey, attempt, journey.startedMs - startedMs, scaleMs)),
+  return journeys.flatMap((trace) =>
+    trace.attempts.map((attempt) => makeAttempt(trace, attempt, trace.startedMs - startedMs, scaleMs)),
   )
 }
 
 function makeAttempt(call, attempt, callMs, scaleMs) {
   const { caller, service, method, instances, source } = call
   const { instance, result, totalMs, handlerMs } = attempt
-  const looked = words().looked(caller, instances, words().source[source] ?? source)
+  const lookup = words().lookup(caller, instances, words().source[source] ?? source)
   const took = words().attempt(result, rounded(totalMs), rounded(handlerMs))
   const ok = result === 'ok'
   const kind = ok ? 'ok' : result === 'withdrawn' ? 'refused' : 'failed'
   return element(
     'li',
-    { 'data-result': kind, 'data-caller': caller, title: `${looked}; ${took}` },
+    { 'data-result': kind, 'data-caller': caller, title: `${lookup}; ${took}` },
     element('span', { class: 'who' }, element('b', {}, `${service}.${method}`), ` ${instance}`),
     element('span', { class: 'track', 'aria-hidden': 'true' }, makeBar(attempt, callMs, scaleMs)),
     element('span', { class: 'result' }, `${ok ? '✓' : `✕ ${result}`} ${words().ms(rounded(totalMs))}`),
@@ -102,7 +102,7 @@ function makeAttempt(call, attempt, callMs, scaleMs) {
 
 function makeBar({ startedAfterMs, totalMs, handlerMs }, callMs, scaleMs) {
   const percent = (ms) => Math.min(100, Math.max(0, (100 * ms) / scaleMs))
-  // Wall clocks count whole milliseconds: no bar may leave its track for that.
+  // Start times are whole milliseconds, so clamp the bar to its track.
   const left = percent(Math.min(callMs + startedAfterMs, scaleMs - totalMs))
   const handler = element('i')
   const bar = element('span', { class: 'bar' }, handler)

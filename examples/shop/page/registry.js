@@ -1,9 +1,9 @@
 import { element, find, setAttribute, setText, showList } from './dom.js'
 import { words } from './words.js'
 
-const place = find('#registry')
+const container = find('#registry')
 
-/** Who is registered, as the gateway knows it; and where that differs from what runs. */
+/** Shows the gateway's view of the registry, and marks instances whose process has exited. */
 export function showRegistry({ registry, processes }) {
   const running = new Set(processes.filter(({ state }) => state !== 'down').map(({ pid }) => String(pid)))
   const supervised = processes.length > 0
@@ -15,7 +15,7 @@ export function showRegistry({ registry, processes }) {
     })),
   }))
   showList(
-    place,
+    container,
     [{ service: '', notes: registry.notes }, ...services],
     ({ service }) => service,
     ({ service }) => (service === '' ? makeNotes() : makeService(service)),
@@ -56,7 +56,7 @@ function makeService(service) {
       for (const { key, node: heading } of headings) setText(heading, words()[key])
       const sorted = [...instances].sort((a, b) => a.name.localeCompare(b.name))
       showList(rows, sorted, ({ id }) => id, makeRow)
-      setText(empty, instances.length === 0 ? words().nobodyListed : '')
+      setText(empty, instances.length === 0 ? words().noneListed : '')
     },
   }
 }

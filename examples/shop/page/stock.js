@@ -1,17 +1,17 @@
 import { find, setAttribute, setText } from './dom.js'
 import { words } from './words.js'
 
-const LOOK_MS = 500
+const POLL_MS = 500
 
 const ware = find('#ware')
 const left = find('#left')
 let seen
 
-/** What is left of the chosen item: from the books, or as the gateway saw it last while nobody can say. */
+/** Polls the stock of the selected item. During an outage the gateway returns the last known level. */
 export function watchStock() {
   setInterval(() => {
-    if (!document.hidden && ware.value !== '') void look(ware.value)
-  }, LOOK_MS)
+    if (!document.hidden && ware.value !== '') void poll(ware.value)
+  }, POLL_MS)
 }
 
 export function showStock() {
@@ -20,7 +20,7 @@ export function showStock() {
   setText(left, seen.degraded ? words().leftDegraded(seen.left) : words().left(seen.left))
 }
 
-async function look(item) {
+async function poll(item) {
   try {
     const response = await fetch(`/stock/${encodeURIComponent(item)}`)
     if (!response.ok || ware.value !== item) return
@@ -28,6 +28,6 @@ async function look(item) {
     seen = { left, degraded }
     showStock()
   } catch {
-    // The page says by itself that the gateway is away.
+    // The connection status already reports an unreachable gateway.
   }
 }

@@ -1,29 +1,29 @@
 import { WORDS } from './dictionary.js'
 
-const KEPT = 'fenbu-shop-language'
+const STORAGE_KEY = 'fenbu-shop-language'
 
 let language = chosen() ?? (document.documentElement.lang === 'zh-CN' ? 'zh-CN' : 'en')
 
-/** The words of the present language. */
+/** Returns the labels of the current language. */
 export function words() {
   return WORDS[language]
 }
 
-export function presentLanguage() {
+export function currentLanguage() {
   return language
 }
 
-export function speak(next) {
+export function setLanguage(next) {
   language = next
   try {
-    localStorage.setItem(KEPT, next)
+    localStorage.setItem(STORAGE_KEY, next)
   } catch {
-    // A browser that keeps nothing still switches for now.
+    // Without local storage, the choice lasts until the next reload.
   }
   translatePage()
 }
 
-/** What is written in the page itself. */
+/** Translates the static labels of the HTML. */
 export function translatePage() {
   document.documentElement.lang = language
   document.title = `${words().title} · fenbu`
@@ -37,7 +37,7 @@ export function translatePage() {
 
 function chosen() {
   try {
-    const kept = localStorage.getItem(KEPT)
+    const kept = localStorage.getItem(STORAGE_KEY)
     return kept !== null && kept in WORDS ? kept : undefined
   } catch {
     return undefined

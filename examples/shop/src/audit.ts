@@ -1,13 +1,13 @@
 import { parseArgs } from 'node:util'
-import { readAcceptedList } from './accepted-list.ts'
-import { Books } from './books/books.ts'
-import type { Ledger } from './books/ledger.ts'
-import { readEngines } from './engines.ts'
-import { messages } from './messages.ts'
-import { isRight, recount } from './recount.ts'
-import { isAlive, listRuns, RunFolder, type RunRecord } from './run-folder.ts'
-import { leftoversFinished } from './settling.ts'
-import { escapeControls } from './terminal.ts'
+import { errorMessage } from './base/error-message.ts'
+import { escapeControls } from './cli/terminal.ts'
+import { readAcceptedList } from './run/accepted-list.ts'
+import { checkRun, hasPassed } from './run/audit-checks.ts'
+import { waitForUnfinished } from './run/completion.ts'
+import { readEngines } from './run/engines.ts'
+import { isAlive, listRuns, RunFolder, type RunRecord } from './run/run-folder.ts'
+import type { Snapshot } from './stores/snapshot.ts'
+import { Stores } from './stores/stores.ts'
 
 const HELP = `Audits a run of the shop: checks its databases against each other and against the client's list of accepted orders.
 
@@ -30,7 +30,7 @@ async function main(): Promise<number> {
   try {
     return await audit(options)
   } catch (error) {
-    process.stderr.write(`${escapeControls(messages(error))}\n`)
+    process.stderr.write(`${escapeControls(errorMessage(error))}\n`)
     return 1
   }
 }
@@ -61,8 +61,8 @@ function readOptions(): AuditOptions | number {
 async function audit(options: AuditOptions): Promise<number> {
   const record = await findRun(options.run)
   const accepted = await readAcceptedList(new RunFolder(record.run).accepted)
-  const { recount: result, problems } = recount(accepted, await readBooks(record, options.engines))
-  const right = isRight(result)
+  const { result, problems } = checkRun(accepted, await readSnapshot(record, options.engines))
+  const right = hasPassed(result)
   for (const problem of problems) process.stderr.write(`${escapeControls(problem)}\n`)
   if (options.json) process.stdout.write(`${JSON.stringify(result)}\n`)
   else
@@ -86,14 +86,14 @@ async function findRun(name: string | undefined): Promise<RunRecord> {
   )
 }
 
-async function readBooks(record: RunRecord, engines: string | undefined): Promise<Ledger> {
+async function readSnapshot(record: RunRecord, engines: string | undefined): Promise<Snapshot> {
   const named = engines === undefined ? undefined : readEngines(engines)
-  const books = await Books.open({ ...record.databases, ...named?.databases }, record.run)
+  const stores = await Stores.open({ ...record.databases, ...named?.databases }, record.run)
   try {
     // A running shop may still have deliveries in flight.
-    if (isAlive(record.pid)) await leftoversFinished(books)
-    return await books.ledger()
+    if (isAlive(record.pid)) await waitForUnfinished(stores)
+    return await stores.snapshot()
   } finally {
-    await books.close()
+    await stores.close()
   }
 }

@@ -1,7 +1,7 @@
-import { missingPackages } from './missing-packages.ts'
-import { HELP, readShopOptions, type ShopOptions } from './options.ts'
-import { runShop } from './run-shop.ts'
-import { createTerminal, escapeLines } from './terminal.ts'
+import { missingPackages } from './cli/missing-packages.ts'
+import { HELP, readShopOptions, type ShopOptions } from './cli/options.ts'
+import { runShop } from './cli/run-shop.ts'
+import { createTerminal, escapeLines } from './cli/terminal.ts'
 
 /** The command that precedes the flags, in a clone or with the installed package. */
 type Launcher = 'npm start --' | 'npx fenbu demo'

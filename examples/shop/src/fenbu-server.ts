@@ -1,9 +1,9 @@
-import { play } from './role.ts'
-import { readRoleOptions } from './role-options.ts'
+import { runRole } from './child/role.ts'
+import { readRoleOptions } from './child/role-options.ts'
 import { serve } from './roles/server.ts'
 
 /** Entry point of a fenbu server process, which exits with its supervisor. */
-await play(async () => {
+await runRole(async () => {
   const server = await serve(readRoleOptions('server', 'data', 'server-port', 'cluster'))
-  return { ready: { url: server.url }, journeys: () => [], drain: () => server.close() }
+  return { ready: { url: server.url }, traces: () => [], drain: () => server.close() }
 })

@@ -1,15 +1,15 @@
-import type { Books } from './books/books.ts'
-import { readEngines } from './engines.ts'
-import { guardsOf } from './guards.ts'
-import { JOIN_OPTIONS, joinShop } from './join-shop.ts'
-import { JourneyLog } from './journey-log.ts'
-import { relayGuards, relayJourneys } from './page/supervisor.ts'
-import { play } from './role.ts'
-import { type RoleOptions, readRoleOptions } from './role-options.ts'
-import type { Work, Workplace } from './roles/workplace.ts'
-import { RunFolder } from './run-folder.ts'
-import { leftoversFinished } from './settling.ts'
-import { Topics } from './topics.ts'
+import { CONNECT_OPTIONS, connectShop } from './child/connect-shop.ts'
+import { runRole } from './child/role.ts'
+import { type RoleOptions, readRoleOptions } from './child/role-options.ts'
+import { Topics } from './domain/topics.ts'
+import { relayGovernanceStats, relayTraces } from './page/supervisor-client.ts'
+import type { RoleContext, RunningRole } from './roles/role-context.ts'
+import { waitForUnfinished } from './run/completion.ts'
+import { readEngines } from './run/engines.ts'
+import { RunFolder } from './run/run-folder.ts'
+import type { Stores } from './stores/stores.ts'
+import { CallTraceLog } from './telemetry/call-trace-log.ts'
+import { governanceStatsOf } from './telemetry/governance-stats.ts'
 
 /** The roles in start order, dependencies first. A process loads only its own. */
 const ROLES = {
@@ -31,56 +31,56 @@ const OPTIONS = [
 /**
  * Entry point of a child process with one `--role`, or with `all`. With `--data FOLDER` it also runs the fenbu server.
  */
-await play(async () => {
-  const options = readRoleOptions('shop', ...OPTIONS, ...JOIN_OPTIONS)
+await runRole(async () => {
+  const options = readRoleOptions('shop', ...OPTIONS, ...CONNECT_OPTIONS)
   const all = Object.keys(ROLES) as RoleName[]
   const role = options.oneOf('role', [...all, 'all'])
   const roles = role === 'all' ? all : [role]
   const server =
     options.text('data', '') === '' ? undefined : await (await import('./roles/server.ts')).serve(options)
-  const app = await joinShop(options)
+  const app = await connectShop(options)
   const folder = new RunFolder(options.text('run'))
   await folder.create()
-  const journeys = new JourneyLog(options.name, app.registry)
-  let books: Promise<Books> | undefined
-  const workplace: Workplace = {
+  const traces = new CallTraceLog(options.name, app.registry)
+  let stores: Promise<Stores> | undefined
+  const roleContext: RoleContext = {
     options,
     folder,
     app,
     topics: new Topics(app, folder.run),
-    journeys,
-    guards: () => guardsOf(options.name, app, (id) => journeys.nameOf(id)),
-    books: () => (books ??= openBooks(options)),
+    traces,
+    guards: () => governanceStatsOf(options.name, app, (id) => traces.nameOf(id)),
+    stores: () => (stores ??= openStores(options)),
   }
   // The gateway serves the page, and the other processes report to it.
   if (!roles.includes('gateway')) {
-    journeys.listen(relayJourneys())
-    relayGuards(workplace.guards)
+    traces.listen(relayTraces())
+    relayGovernanceStats(roleContext.guards)
   }
 
-  const frontFirst: Work[] = []
+  const frontFirst: RunningRole[] = []
   for (const name of roles) {
     const start = await ROLES[name]()
-    frontFirst.unshift(await start(workplace))
+    frontFirst.unshift(await start(roleContext))
   }
   return {
     ready: { url: frontFirst[0]!.url },
-    journeys: (requestId) => journeys.of(requestId),
+    traces: (requestId) => traces.of(requestId),
     async drain() {
       for (const work of frontFirst) await work.drain?.()
       // No other process would deliver the last orders.
-      if (role === 'all') await leftoversFinished(await workplace.books())
+      if (role === 'all') await waitForUnfinished(await roleContext.stores())
       await app.close()
       for (const work of frontFirst) await work.close?.()
-      await (await books)?.close()
+      await (await stores)?.close()
       await server?.close()
     },
   }
 })
 
-async function openBooks(options: RoleOptions): Promise<Books> {
+async function openStores(options: RoleOptions): Promise<Stores> {
   const { databases } = readEngines(options.text('engines'))
   if (databases === undefined) throw new Error('--engines names no databases for orders and stock')
-  const { Books } = await import('./books/books.ts')
-  return await Books.open({ ...databases, shards: options.number('shards', 0) }, options.text('run'))
+  const { Stores } = await import('./stores/stores.ts')
+  return await Stores.open({ ...databases, shards: options.number('shards', 0) }, options.text('run'))
 }

@@ -1,9 +1,9 @@
-import { CATALOGUE } from './catalogue.ts'
-import { JOIN_OPTIONS, joinShop } from './join-shop.ts'
-import { remember } from './remember.ts'
-import { play } from './role.ts'
-import { readRoleOptions } from './role-options.ts'
-import { Topics } from './topics.ts'
+import { setBounded } from './base/bounded-map.ts'
+import { CONNECT_OPTIONS, connectShop } from './child/connect-shop.ts'
+import { runRole } from './child/role.ts'
+import { readRoleOptions } from './child/role-options.ts'
+import { CATALOGUE } from './domain/catalogue.ts'
+import { Topics } from './domain/topics.ts'
 
 /** Number of order ids kept for deduplication. */
 const COUNTED_MAX = 100_000
@@ -15,9 +15,9 @@ const KEPT_MS = 600_000
  * Entry point of an additional subscriber, started while the shop runs, which counts sales from then on. The publishers
  * need no change.
  */
-await play(async () => {
-  const options = readRoleOptions('statistics', ...JOIN_OPTIONS)
-  const app = await joinShop(options)
+await runRole(async () => {
+  const options = readRoleOptions('statistics', ...CONNECT_OPTIONS)
+  const app = await connectShop(options)
   const { settled } = new Topics(app, options.text('run'))
   const counted = new Map<string, true>()
   let [sold, turnoverFen, rejected] = [0, 0, 0]
@@ -26,7 +26,7 @@ await play(async () => {
     ({ id, item, quantity, stage }) => {
       // Events are delivered at least once.
       if (counted.has(id)) return
-      remember(counted, id, true, COUNTED_MAX)
+      setBounded(counted, id, true, COUNTED_MAX)
       if (stage === 'confirmed') {
         sold += quantity
         turnoverFen += quantity * (CATALOGUE.get(item) ?? 0)
@@ -35,5 +35,5 @@ await play(async () => {
     },
     { expiresMs: KEPT_MS },
   )
-  return { ready: { url: queue }, journeys: () => [], drain: () => app.close() }
+  return { ready: { url: queue }, traces: () => [], drain: () => app.close() }
 })

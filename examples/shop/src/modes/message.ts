@@ -1,7 +1,7 @@
 import { isFenbuError } from 'fenbu'
 import type { Transaction } from 'fenbu/transaction'
-import type { Order } from '../services.ts'
-import { CONSUMING } from '../topics.ts'
+import type { Order } from '../domain/services.ts'
+import { CONSUMER_OPTIONS } from '../domain/topics.ts'
 import type { Mode } from './mode.ts'
 
 /**
@@ -9,16 +9,16 @@ import type { Mode } from './mode.ts'
  * service deducts the stock or rejects, and the order is settled. No compensation is needed.
  */
 export const message: Mode = {
-  async sell(books, { wanted, answered, created }) {
-    const transactions = await books.connect(['orders'], [wanted, created])
+  async sell(stores, { wanted, answered, created }) {
+    const transactions = await stores.connect(['orders'], [wanted, created])
     const settle = async (order: Order, tx: Transaction): Promise<void> => {
-      await books.orders.settle(tx, order)
+      await stores.orders.settle(tx, order)
       if (order.status === 'confirmed') await tx.publish(created, order)
     }
     await answered.subscribe(
       'orders',
-      transactions.idempotent('settle', books.orders.store.handle, settle),
-      CONSUMING,
+      transactions.idempotent('settle', stores.orders.database.handle, settle),
+      CONSUMER_OPTIONS,
     )
     return {
       transactions,
@@ -29,11 +29,11 @@ export const message: Mode = {
     }
   },
 
-  async supply(books, { wanted, answered }) {
-    const transactions = await books.connect(['stock'], [answered])
+  async supply(stores, { wanted, answered }) {
+    const transactions = await stores.connect(['stock'], [answered])
     const take = async (order: Order, tx: Transaction): Promise<void> => {
       try {
-        await books.stock.take(tx, order)
+        await stores.stock.take(tx, order)
         await tx.publish<Order>(answered, { ...order, status: 'confirmed' })
       } catch (error) {
         if (!isFenbuError(error, 'SHOP_SOLD_OUT')) throw error
@@ -42,8 +42,8 @@ export const message: Mode = {
     }
     await wanted.subscribe(
       'stock',
-      transactions.idempotent('take', books.stock.store.handle, take),
-      CONSUMING,
+      transactions.idempotent('take', stores.stock.database.handle, take),
+      CONSUMER_OPTIONS,
     )
     return {}
   },

@@ -1,8 +1,8 @@
 import type { Client } from 'fenbu/rpc'
 import type { Transaction, Transactions } from 'fenbu/transaction'
-import type { Books } from '../books/books.ts'
-import type { Order, StockService } from '../services.ts'
-import type { Topics } from '../topics.ts'
+import type { Order, StockService } from '../domain/services.ts'
+import type { Topics } from '../domain/topics.ts'
+import type { Stores } from '../stores/stores.ts'
 
 export const MODE_NAMES = ['xa', 'tcc', 'saga', 'message'] as const
 
@@ -11,9 +11,9 @@ export type ModeName = (typeof MODE_NAMES)[number]
 /** A transaction mode, which makes an order and its stock deduction atomic. Each of the two services runs one half. */
 export interface Mode {
   /** Sets up the half in an order provider. */
-  sell(books: Books, topics: Topics, stock: Client<StockService>): Promise<Selling>
+  sell(stores: Stores, topics: Topics, stock: Client<StockService>): Promise<Selling>
   /** Sets up the half in a stock provider, and returns its methods other than `look` and `price`. */
-  supply(books: Books, topics: Topics): Promise<Partial<StockService>>
+  supply(stores: Stores, topics: Topics): Promise<Partial<StockService>>
 }
 
 export interface Selling {

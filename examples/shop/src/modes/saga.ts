@@ -1,10 +1,10 @@
-import type { Line } from '../services.ts'
+import type { Line } from '../domain/services.ts'
 import type { Mode } from './mode.ts'
 
 /** Saga: the stock service deducts the stock at once, and compensates if the order is not written. */
 export const saga: Mode = {
-  async sell(books, { created }, stock) {
-    const transactions = await books.connect(['orders', 'stock'], [created])
+  async sell(stores, { created }, stock) {
+    const transactions = await stores.connect(['orders', 'stock'], [created])
     const take = transactions.step('take', {
       action: (line: Line, call) => stock.with({ ...call, idempotencyKey: line.id }).take(line),
       cancel: (line, call) => stock.with({ ...call, idempotencyKey: line.id }).putBack(line),
@@ -18,12 +18,12 @@ export const saga: Mode = {
     }
   },
 
-  async supply(books) {
-    const transactions = await books.connect(['stock'])
-    const { handle } = books.stock.store
+  async supply(stores) {
+    const transactions = await stores.connect(['stock'])
+    const { handle } = stores.stock.database
     return {
-      take: transactions.guarded(handle, (tx, line: Line) => books.stock.take(tx, line)),
-      putBack: transactions.guarded(handle, (tx, line: Line) => books.stock.putBack(tx, line)),
+      take: transactions.guarded(handle, (tx, line: Line) => stores.stock.take(tx, line)),
+      putBack: transactions.guarded(handle, (tx, line: Line) => stores.stock.putBack(tx, line)),
     }
   },
 }

@@ -1,4 +1,4 @@
-import type { Line } from '../services.ts'
+import type { Line } from '../domain/services.ts'
 import type { Mode } from './mode.ts'
 
 /**
@@ -6,8 +6,8 @@ import type { Mode } from './mode.ts'
  * (cancel).
  */
 export const tcc: Mode = {
-  async sell(books, { created }, stock) {
-    const transactions = await books.connect(['orders', 'stock'], [created])
+  async sell(stores, { created }, stock) {
+    const transactions = await stores.connect(['orders', 'stock'], [created])
     const reserve = transactions.step('reserve', {
       action: (line: Line, call) => stock.with({ ...call, idempotencyKey: line.id }).reserve(line),
       confirm: (line, call) => stock.with({ ...call, idempotencyKey: line.id }).confirm(line),
@@ -22,13 +22,13 @@ export const tcc: Mode = {
     }
   },
 
-  async supply(books) {
-    const transactions = await books.connect(['stock'])
-    const { handle } = books.stock.store
+  async supply(stores) {
+    const transactions = await stores.connect(['stock'])
+    const { handle } = stores.stock.database
     return {
-      reserve: transactions.guarded(handle, (tx, line: Line) => books.stock.reserve(tx, line)),
-      confirm: transactions.guarded(handle, (tx, line: Line) => books.stock.confirm(tx, line)),
-      release: transactions.guarded(handle, (tx, line: Line) => books.stock.release(tx, line)),
+      reserve: transactions.guarded(handle, (tx, line: Line) => stores.stock.reserve(tx, line)),
+      confirm: transactions.guarded(handle, (tx, line: Line) => stores.stock.confirm(tx, line)),
+      release: transactions.guarded(handle, (tx, line: Line) => stores.stock.release(tx, line)),
     }
   },
 }

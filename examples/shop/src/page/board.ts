@@ -1,5 +1,5 @@
-import type { Journey } from '../journey.ts'
-import type { AcceptedOrder, Progress, Stage } from '../services.ts'
+import type { AcceptedOrder, Progress, Stage } from '../domain/services.ts'
+import type { CallTraceView } from '../telemetry/call-trace.ts'
 import { Decisions } from './decisions.ts'
 import type { CallCount, OrderView } from './state.ts'
 
@@ -29,7 +29,7 @@ export class Board {
     const startedMs = Date.now()
     const start = performance.now()
     this.#orders.push({ number, ...wanted, startedMs, result: 'pending', journeys: [] })
-    if (this.#orders.length > ORDERS_MAX) this.#orders.splice(this.#leastWorthSeeing(), 1)
+    if (this.#orders.length > ORDERS_MAX) this.#orders.splice(this.#indexToEvict(), 1)
     const ended = (result: string): void =>
       this.#change(number, { result, totalMs: performance.now() - start })
     try {
@@ -60,24 +60,26 @@ export class Board {
   }
 
   /** Adds a call to the newest request that it was made for. */
-  add(journey: Journey): void {
-    this.decisions.add(journey)
-    for (const { instance, result } of journey.attempts) {
+  add(trace: CallTraceView): void {
+    this.decisions.add(trace)
+    for (const { instance, result } of trace.attempts) {
       if (result !== WITHDRAWN) this.#count(nameOf(instance), result === 'ok')
     }
-    const order = this.#orders.findLast(({ requestId }) => requestId === journey.requestId)
-    if (!order || order.journeys.length >= JOURNEYS_MAX) return
-    const journeys = [...order.journeys, journey].sort((a, b) => a.startedMs - b.startedMs)
+    const order = this.#orders.findLast(({ requestId }) => requestId === trace.requestId)
+    if (!order || order.journeys.length >= TRACES_MAX) return
+    const journeys = [...order.journeys, trace].sort((a, b) => a.startedMs - b.startedMs)
     this.#change(order.number, { journeys })
   }
 
   /**
    * Index of the order to evict: the oldest uneventful one. Up to `ABNORMAL_MAX` failed or retried orders stay longer.
    */
-  #leastWorthSeeing(): number {
-    const odd = this.#orders.filter(isOdd)
+  #indexToEvict(): number {
+    const abnormal = this.#orders.filter(isAbnormal)
     const leaving =
-      odd.length > ODD_MAX ? odd[0] : this.#orders.find((order) => order.totalMs && !isOdd(order))
+      abnormal.length > ABNORMAL_MAX
+        ? abnormal[0]
+        : this.#orders.find((order) => order.totalMs && !isAbnormal(order))
     return leaving ? this.#orders.indexOf(leaving) : 0
   }
 
@@ -103,14 +105,14 @@ const WITHDRAWN = 'withdrawn'
 const ORDERS_MAX = 12
 
 /** Limit on the failed or retried orders among them. */
-const ODD_MAX = 6
+const ABNORMAL_MAX = 6
 
 /** Limit on the call traces of one order. */
-const JOURNEYS_MAX = 12
+const TRACES_MAX = 12
 
-function isOdd({ result, journeys }: OrderView): boolean {
+function isAbnormal({ result, journeys }: OrderView): boolean {
   if (!['pending', 'sold-out', ...STAGES].includes(result)) return true
-  return journeys.some((journey) => journey.result !== 'ok' || journey.attempts.length > 1)
+  return journeys.some((trace) => trace.result !== 'ok' || trace.attempts.length > 1)
 }
 
 /** Strips the pid from `order-1/4711`: a process keeps its name across restarts. */

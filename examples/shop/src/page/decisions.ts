@@ -1,4 +1,4 @@
-import type { Journey } from '../journey.ts'
+import type { CallTraceView } from '../telemetry/call-trace.ts'
 import type { AvoidedView, GovernanceView } from './state.ts'
 
 /** Derives governance decisions (skipped instances, retries, rate limiting, fallbacks) from call traces. */
@@ -8,8 +8,8 @@ export class Decisions {
   #limited = 0
   #degraded = 0
 
-  add(journey: Journey): void {
-    const { caller, attempts, result, degraded } = journey
+  add(trace: CallTraceView): void {
+    const { caller, attempts, result, degraded } = trace
     this.#retried += Math.max(0, attempts.filter(({ beside }) => !beside).length - 1)
     if (result === 'GOVERNANCE_LIMITED') this.#limited++
     if (degraded !== undefined) this.#degraded++

@@ -1,5 +1,5 @@
 import type { ServerResponse } from 'node:http'
-import { HttpError, type Reply } from '../http-door.ts'
+import { HttpError, type Reply } from '../gateway/http-endpoint.ts'
 
 /** Server-sent events: the newest state to every viewer, at once and after every change. */
 export class Feed {
@@ -8,7 +8,7 @@ export class Feed {
   readonly #viewers = new Set<ServerResponse>()
   #timer: NodeJS.Timeout | undefined
   #sent = ''
-  #silentTurns = 0
+  #idlePolls = 0
 
   /** `watched` is called when the first viewer connects and when the last one disconnects. */
   constructor(read: () => unknown, watched: (watched: boolean) => void) {
@@ -39,7 +39,7 @@ export class Feed {
     this.#sent = JSON.stringify(this.#read())
     viewer.write(`retry: ${RETRY_MS}\n${event(this.#sent)}`)
     if (this.#timer) return
-    this.#timer = setInterval(() => this.#turn(), TURN_MS)
+    this.#timer = setInterval(() => this.#poll(), POLL_MS)
     this.#watched(true)
   }
 
@@ -50,13 +50,13 @@ export class Feed {
     this.#watched(false)
   }
 
-  #turn(): void {
+  #poll(): void {
     const state = JSON.stringify(this.#read())
     const changed = state !== this.#sent
-    this.#silentTurns = changed ? 0 : this.#silentTurns + 1
+    this.#idlePolls = changed ? 0 : this.#idlePolls + 1
     this.#sent = state
     if (changed) this.#send(event(state))
-    else if (this.#silentTurns % SIGN_OF_LIFE_TURNS === 0) this.#send(': heartbeat\n\n')
+    else if (this.#idlePolls % HEARTBEAT_POLLS === 0) this.#send(': heartbeat\n\n')
   }
 
   /** Writes to each viewer. A slow viewer skips states, and gets the newest when its buffer drains. */
@@ -74,10 +74,10 @@ function event(json: string): string {
 }
 
 /** Poll interval for state changes while there are viewers, in ms. */
-const TURN_MS = 150
+const POLL_MS = 150
 
 /** Idle polls between heartbeats, which detect dead connections. */
-const SIGN_OF_LIFE_TURNS = 100
+const HEARTBEAT_POLLS = 100
 
 /** Reconnect delay of the browser, in ms. */
 const RETRY_MS = 500

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { extname } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { HttpError, type Reply } from '../http-door.ts'
+import { HttpError, type Reply } from '../gateway/http-endpoint.ts'
 
 const FOLDER = new URL('../../page/', import.meta.url)
 

@@ -2,36 +2,40 @@ import { randomBytes } from 'node:crypto'
 import type { IncomingMessage } from 'node:http'
 import type { App } from 'fenbu'
 import type { ServiceWatch } from 'fenbu/registry'
-import { CATALOGUE } from '../catalogue.ts'
-import type { Guards } from '../guards.ts'
-import type { Reply } from '../http-door.ts'
-import { messages } from '../messages.ts'
-import type { Order } from '../services.ts'
-import type { OrderNews, Topics } from '../topics.ts'
+import { errorMessage } from '../base/error-message.ts'
+import { CATALOGUE } from '../domain/catalogue.ts'
+import type { Order } from '../domain/services.ts'
+import type { OrderEvent, Topics } from '../domain/topics.ts'
+import type { Reply } from '../gateway/http-endpoint.ts'
+import type { GovernanceStats } from '../telemetry/governance-stats.ts'
 import { Board } from './board.ts'
 import { Feed } from './feed.ts'
 import { PageFiles } from './files.ts'
 import { routePage } from './routes.ts'
 import type { Command, ServiceView, ShopState } from './state.ts'
-import { Supervisor } from './supervisor.ts'
+import { SupervisorClient } from './supervisor-client.ts'
 
 /** Serves the web page from the gateway, combining the gateway's own state with the supervisor's. */
 export class GatewayPage {
   readonly board: Board = new Board()
   readonly #app: Pick<App, 'status'>
-  readonly #guards: () => Guards
+  readonly #guards: () => GovernanceStats
   readonly #watches: readonly (readonly [string, ServiceWatch])[]
   readonly #files: PageFiles = new PageFiles()
   readonly #token: string = randomBytes(16).toString('hex')
-  readonly #supervisor: Supervisor
+  readonly #supervisor: SupervisorClient
   readonly #feed: Feed
 
   /** `guards` returns the governance statistics of this process. */
-  constructor(app: Pick<App, 'status' | 'registry'>, services: readonly string[], guards: () => Guards) {
+  constructor(
+    app: Pick<App, 'status' | 'registry'>,
+    services: readonly string[],
+    guards: () => GovernanceStats,
+  ) {
     this.#app = app
     this.#guards = guards
     this.#watches = services.map((service) => [service, app.registry.watch(service)])
-    this.#supervisor = new Supervisor((journey) => this.board.add(journey))
+    this.#supervisor = new SupervisorClient((trace) => this.board.add(trace))
     this.#feed = new Feed(
       () => this.state(),
       (watched) => this.#supervisor.watched(watched),
@@ -40,25 +44,29 @@ export class GatewayPage {
 
   /** Subscribes to the events of asynchronous orders, as soon as the broker is reachable. */
   async follow(topics: Topics): Promise<void> {
-    const hear = (news: Order | OrderNews): void => {
-      if ('stage' in news) this.board.reached(news.id, news.stage)
+    const onEvent = (event: Order | OrderEvent): void => {
+      if ('stage' in event) this.board.reached(event.id, event.stage)
     }
     try {
-      await topics.all.subscribe('page', hear, { prefetch: 100, expiresMs: 60_000, timeoutMs: 2 ** 31 - 1 })
+      await topics.all.subscribe('page', onEvent, {
+        prefetch: 100,
+        expiresMs: 60_000,
+        timeoutMs: 2 ** 31 - 1,
+      })
     } catch (error) {
-      console.error(`cannot subscribe to order events: ${messages(error)}`)
+      console.error(`cannot subscribe to order events: ${errorMessage(error)}`)
     }
   }
 
   /** Returns undefined if the URL is not a route of the page. */
   route(request: IncomingMessage, url: URL): Reply | undefined {
-    const door = {
+    const backend = {
       files: this.#files,
       feed: this.#feed,
       state: () => this.state(),
       command: (command: Command) => this.#supervisor.command(command),
     }
-    return routePage(door, request, url)
+    return routePage(backend, request, url)
   }
 
   state(): ShopState {

@@ -1,12 +1,12 @@
 import type { IncomingMessage } from 'node:http'
-import { HttpError, type Reply } from '../http-door.ts'
+import { HttpError, type Reply } from '../gateway/http-endpoint.ts'
+import { checkSameOrigin, checkToken } from './csrf.ts'
 import type { Feed } from './feed.ts'
 import type { PageFiles } from './files.ts'
-import { checkOwnPage, checkToken } from './guard.ts'
-import { type Action, type Command, objection, POSSIBLE, type ShopState } from './state.ts'
+import { type Action, ALLOWED_STATES, type Command, refusalReason, type ShopState } from './state.ts'
 
 /** The dependencies of the page's routes. */
-export interface PageDoor {
+export interface PageBackend {
   readonly files: PageFiles
   readonly feed: Feed
   state(): ShopState
@@ -17,38 +17,38 @@ export interface PageDoor {
  * Serves `GET /`, `/page/:file`, `/state`, `/events` and `POST /processes/:name/:action`. Returns undefined for other
  * URLs.
  */
-export function routePage(door: PageDoor, request: IncomingMessage, url: URL): Reply | undefined {
+export function routePage(backend: PageBackend, request: IncomingMessage, url: URL): Reply | undefined {
   const [folder = '', name = '', action = '', ...rest] = url.pathname.slice(1).split('/')
   if (rest.length > 0) return undefined
   const path = [folder, name && ':name', action && ':action'].filter(Boolean).join('/')
   switch (path) {
     case '':
-      return only('GET', request) ?? door.files.index(request.headers['accept-language'])
+      return only('GET', request) ?? backend.files.index(request.headers['accept-language'])
     case 'page/:name':
-      return only('GET', request) ?? door.files.file(name)
+      return only('GET', request) ?? backend.files.file(name)
     case 'state':
-      return only('GET', request) ?? own(request, () => ({ status: 200, body: door.state() }))
+      return only('GET', request) ?? own(request, () => ({ status: 200, body: backend.state() }))
     case 'events':
-      return only('GET', request) ?? own(request, () => door.feed.reply)
+      return only('GET', request) ?? own(request, () => backend.feed.reply)
     case 'processes/:name/:action':
-      return only('POST', request) ?? own(request, () => carryOut(door, request, { name, action }))
+      return only('POST', request) ?? own(request, () => execute(backend, request, { name, action }))
     default:
       return undefined
   }
 }
 
 function own(request: IncomingMessage, answer: () => Reply): Reply {
-  checkOwnPage(request)
+  checkSameOrigin(request)
   return answer()
 }
 
 /** Accepts a command with 202. Its effect appears in a later state. */
-function carryOut(
-  door: PageDoor,
+function execute(
+  backend: PageBackend,
   request: IncomingMessage,
   { name, action }: { readonly name: string; readonly action: string },
 ): Reply {
-  const { token, processes } = door.state()
+  const { token, processes } = backend.state()
   checkToken(request, token)
   if (processes.length === 0)
     throw new HttpError(
@@ -60,13 +60,13 @@ function carryOut(
   if (!process || !isAction(action))
     throw new HttpError(404, 'HTTP_NOT_FOUND', `there is no process ${name} to ${action}`)
   const command = { action, name }
-  const reason = objection(command, process)
+  const reason = refusalReason(command, process)
   if (reason !== undefined) throw new HttpError(409, 'SHOP_IMPOSSIBLE', reason)
-  return { status: 202, body: command, afterwards: () => door.command(command) }
+  return { status: 202, body: command, afterwards: () => backend.command(command) }
 }
 
 function isAction(action: string): action is Action {
-  return Object.hasOwn(POSSIBLE, action)
+  return Object.hasOwn(ALLOWED_STATES, action)
 }
 
 function only(method: string, request: IncomingMessage): undefined {

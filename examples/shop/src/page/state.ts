@@ -1,29 +1,29 @@
-import type { Guards } from '../guards.ts'
-import type { Journey } from '../journey.ts'
-import type { Stage } from '../services.ts'
-import type { ProcessState } from '../supervised-process.ts'
+import type { Stage } from '../domain/services.ts'
+import type { ProcessState } from '../supervisor/supervised-process.ts'
+import type { CallTraceView } from '../telemetry/call-trace.ts'
+import type { GovernanceStats } from '../telemetry/governance-stats.ts'
 
 /** The state of the page: the body of `GET /state`, and of each event of `GET /events`. */
 export interface ShopState {
   readonly run: string
   /** CSRF token, sent with commands in the header `x-shop-token`. It changes when the gateway restarts. */
   readonly token: string
-  readonly catalogue: readonly Ware[]
+  readonly catalogue: readonly CatalogueItem[]
   /** Empty if the gateway has no supervisor. */
   readonly processes: readonly ProcessView[]
   /** The newest first. */
-  readonly happenings: readonly Happening[]
+  readonly happenings: readonly ProcessEvent[]
   readonly registry: RegistryView
   /** The newest first. */
   readonly orders: readonly OrderView[]
   readonly governance: GovernanceView
   /** Governance statistics by process. Processes other than the gateway report only while there are viewers. */
-  readonly guards: readonly Guards[]
+  readonly guards: readonly GovernanceStats[]
   /** Attempts received, by process name. */
   readonly calls: Readonly<Record<string, CallCount>>
 }
 
-export interface Ware {
+export interface CatalogueItem {
   readonly item: string
   readonly priceFen: number
 }
@@ -38,7 +38,7 @@ export interface ProcessView {
 }
 
 /** A process changed its state. */
-export interface Happening {
+export interface ProcessEvent {
   /** Wall clock, ms. */
   readonly atMs: number
   readonly name: string
@@ -88,7 +88,7 @@ export interface OrderView {
   /** The stages that an asynchronous order has reached. */
   readonly stages?: readonly Stage[]
   /** Traces of the finished calls, outermost first. */
-  readonly journeys: readonly Journey[]
+  readonly journeys: readonly CallTraceView[]
 }
 
 export interface CallCount {
@@ -127,7 +127,7 @@ export interface Command {
 }
 
 /** The process states in which each action is allowed. */
-export const POSSIBLE: Readonly<Record<Action, readonly ProcessState[]>> = {
+export const ALLOWED_STATES: Readonly<Record<Action, readonly ProcessState[]>> = {
   kill: ['up', 'frozen'],
   freeze: ['up'],
   thaw: ['frozen'],
@@ -135,14 +135,14 @@ export const POSSIBLE: Readonly<Record<Action, readonly ProcessState[]>> = {
 }
 
 /** Returns the reason why a command is not allowed now, or undefined. */
-export function objection(
+export function refusalReason(
   { action, name }: Command,
   { state }: Pick<ProcessView, 'state'>,
 ): string | undefined {
   if (action === 'freeze' && isGateway(name))
     return 'the gateway cannot be frozen, because it serves this page; kill it instead'
-  if (!POSSIBLE[action].includes(state))
-    return `${name} is ${state}; ${action} requires it to be ${POSSIBLE[action].join(' or ')}`
+  if (!ALLOWED_STATES[action].includes(state))
+    return `${name} is ${state}; ${action} requires it to be ${ALLOWED_STATES[action].join(' or ')}`
   return undefined
 }
 

@@ -1,22 +1,22 @@
 import { isFenbuError } from 'fenbu'
-import { ACCEPTED_AT } from '../request.ts'
-import type { AcceptedOrder, OrderService } from '../services.ts'
-import { CONSUMING, type OrderNews } from '../topics.ts'
-import type { Work, Workplace } from './workplace.ts'
+import { ACCEPTED_AT } from '../domain/request.ts'
+import type { AcceptedOrder, OrderService } from '../domain/services.ts'
+import { CONSUMER_OPTIONS, type OrderEvent } from '../domain/topics.ts'
+import type { RoleContext, RunningRole } from './role-context.ts'
 
 /** Default number of orders in flight; `--buyer-at-once` overrides it. */
-const AT_ONCE = 4
+const CONCURRENCY = 4
 
 /**
  * Consumes the queue of asynchronous orders at its own pace, and places each one. If it dies before publishing the
  * result, the message is redelivered and the request id deduplicates the order.
  */
-export async function buyAccepted({ options, app, topics, journeys }: Workplace): Promise<Work> {
-  journeys.follow('order')
+export async function buyAccepted({ options, app, topics, traces }: RoleContext): Promise<RunningRole> {
+  traces.follow('order')
   const orders = app.service<OrderService>('order', { timeoutMs: 10_000, idempotent: ['buy'] })
   const { accepted, settled } = topics
 
-  const buy = async ({ id, item, quantity, acceptedAtMs }: AcceptedOrder): Promise<OrderNews> => {
+  const buy = async ({ id, item, quantity, acceptedAtMs }: AcceptedOrder): Promise<OrderEvent> => {
     const call = { idempotencyKey: id, metadata: { [ACCEPTED_AT]: String(acceptedAtMs) } }
     try {
       const order = await orders.with(call).buy(item, quantity)
@@ -30,8 +30,8 @@ export async function buyAccepted({ options, app, topics, journeys }: Workplace)
     }
   }
   const consumer = await accepted.consume(async (order) => settled.publish(await buy(order)), {
-    ...CONSUMING,
-    concurrency: options.number('buyer-at-once', AT_ONCE),
+    ...CONSUMER_OPTIONS,
+    concurrency: options.number('buyer-at-once', CONCURRENCY),
   })
   return { url: accepted.name, drain: () => consumer.close() }
 }

@@ -1,12 +1,12 @@
 import { type FencedLease, fenced } from 'fenbu/lock'
-import { dieAtRandom, NO_CHAOS } from '../chaos.ts'
-import { SESSION_MS } from '../join-shop.ts'
+import { SESSION_MS } from '../child/connect-shop.ts'
+import { urlOf } from '../child/role.ts'
+import { Orders } from '../domain/orders.ts'
+import type { OrderService, StockService } from '../domain/services.ts'
+import { crashAtRandom, NO_CHAOS } from '../load/crash-points.ts'
 import { MODE_NAMES } from '../modes/mode.ts'
 import { MODES } from '../modes/modes.ts'
-import { Orders } from '../orders.ts'
-import { urlOf } from '../role.ts'
-import type { OrderService, StockService } from '../services.ts'
-import type { Work, Workplace } from './workplace.ts'
+import type { RoleContext, RunningRole } from './role-context.ts'
 
 /** Queue length and wait limit of the bulkhead. */
 const WAITING_MAX = 1_000
@@ -19,12 +19,12 @@ const WAIT_MS_MAX = 3_000
 const RESERVE_MS = 300_000
 
 /** Provides `OrderService`. */
-export async function provideOrders(workplace: Workplace): Promise<Work> {
-  const { options, folder, app, topics, journeys } = workplace
+export async function provideOrders(roleContext: RoleContext): Promise<RunningRole> {
+  const { options, folder, app, topics, traces } = roleContext
   const share = options.share('chaos-share')
   const atOnce = options.number('store-at-once', 0)
-  const books = await workplace.books()
-  journeys.follow('stock')
+  const stores = await roleContext.stores()
+  traces.follow('stock')
   // These methods run behind the sub-transaction barrier, which makes them idempotent.
   const stock = app.service<StockService>('stock', {
     idempotent: ['take', 'putBack', 'reserve', 'confirm', 'release'],
@@ -32,12 +32,13 @@ export async function provideOrders(workplace: Workplace): Promise<Work> {
   const lock = async (item: string, signal: AbortSignal): Promise<FencedLease> =>
     fenced(await app.lock(`item/${item}`, { ttlMs: SESSION_MS, signal }))
   const orders = new Orders({
-    book: books.orders,
-    selling: await MODES[options.oneOf('mode', MODE_NAMES)].sell(books, topics, stock),
+    store: stores.orders,
+    selling: await MODES[options.oneOf('mode', MODE_NAMES)].sell(stores, topics, stock),
     created: topics.created,
     numbers: await app.ids('order', { form: 'decimal', reserveMs: RESERVE_MS }),
     lock: options.text('lock', 'false') === 'true' ? lock : undefined,
-    chaos: share === 0 ? NO_CHAOS : dieAtRandom(options.number('chaos-seed', 0), share, folder.deaths),
+    chaos:
+      share === 0 ? NO_CHAOS : crashAtRandom(options.number('chaos-seed', 0), share, folder.crashMarkers),
     eachMs: options.number('each-ms', 0),
   })
   const provided = await app.provide<OrderService>('order', orders, {

@@ -1,5 +1,5 @@
 import { type FenbuServer, startServer } from 'fenbu/server'
-import type { RoleOptions } from '../role-options.ts'
+import type { RoleOptions } from '../child/role-options.ts'
 
 /**
  * Starts the equivalent of `fenbu server --data FOLDER`, as a cluster member if `--cluster ADDRESSES` is given. The

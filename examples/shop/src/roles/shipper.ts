@@ -1,14 +1,14 @@
-import type { Order } from '../services.ts'
-import { CONSUMING } from '../topics.ts'
-import type { Work, Workplace } from './workplace.ts'
+import type { Order } from '../domain/services.ts'
+import { CONSUMER_OPTIONS } from '../domain/topics.ts'
+import type { RoleContext, RunningRole } from './role-context.ts'
 
 /** Writes exactly one delivery for each order, however often its event is delivered. */
-export async function ship(workplace: Workplace): Promise<Work> {
-  const { created, settled, shipped } = workplace.topics
-  const books = await workplace.books()
-  const transactions = await books.connect(['orders'])
-  const deliver = transactions.idempotent('deliver', books.orders.store.handle, ({ id }: Order, tx) =>
-    books.orders.deliver(tx, id),
+export async function ship(roleContext: RoleContext): Promise<RunningRole> {
+  const { created, settled, shipped } = roleContext.topics
+  const stores = await roleContext.stores()
+  const transactions = await stores.connect(['orders'])
+  const deliver = transactions.idempotent('deliver', stores.orders.database.handle, ({ id }: Order, tx) =>
+    stores.orders.deliver(tx, id),
   )
   const { queue } = await created.subscribe(
     'shipper',
@@ -18,16 +18,16 @@ export async function ship(workplace: Workplace): Promise<Work> {
       // Also for a duplicate: the first handler may have died before publishing.
       if (acceptedAtMs !== undefined) await shipped.publish({ id, item, quantity, stage: 'shipped' })
     },
-    CONSUMING,
+    CONSUMER_OPTIONS,
   )
   await settled.subscribe(
     'shipper',
     async ({ id, item, quantity, boughtDirectly }) => {
       if (!boughtDirectly) return
-      if (!(await books.orders.done(id)).has('shipped')) throw new Error(`order ${id} is not delivered yet`)
+      if (!(await stores.orders.done(id)).has('shipped')) throw new Error(`order ${id} is not delivered yet`)
       await shipped.publish({ id, item, quantity, stage: 'shipped' })
     },
-    CONSUMING,
+    CONSUMER_OPTIONS,
   )
   return { url: queue }
 }

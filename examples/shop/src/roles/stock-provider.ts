@@ -1,25 +1,25 @@
-import { CATALOGUE } from '../catalogue.ts'
+import { urlOf } from '../child/role.ts'
+import { CATALOGUE } from '../domain/catalogue.ts'
+import type { StockService } from '../domain/services.ts'
 import { MODE_NAMES } from '../modes/mode.ts'
 import { MODES } from '../modes/modes.ts'
-import { urlOf } from '../role.ts'
-import type { StockService } from '../services.ts'
-import type { Work, Workplace } from './workplace.ts'
+import type { RoleContext, RunningRole } from './role-context.ts'
 
-type Enquiries = Pick<StockService, 'look' | 'price'>
+type Queries = Pick<StockService, 'look' | 'price'>
 
 /** Provides `StockService`, with stock levels from the database and prices from the catalogue. */
-export async function provideStock(workplace: Workplace): Promise<Work> {
-  const { options, app, topics } = workplace
-  const books = await workplace.books()
-  const stock: Enquiries = {
-    ...(await MODES[options.oneOf('mode', MODE_NAMES)].supply(books, topics)),
-    look: async (item) => (await books.stock.level(item)) ?? null,
+export async function provideStock(roleContext: RoleContext): Promise<RunningRole> {
+  const { options, app, topics } = roleContext
+  const stores = await roleContext.stores()
+  const stock: Queries = {
+    ...(await MODES[options.oneOf('mode', MODE_NAMES)].supply(stores, topics)),
+    look: async (item) => (await stores.stock.level(item)) ?? null,
     async price(item) {
       const priceFen = CATALOGUE.get(item)
       return priceFen === undefined ? null : { item, priceFen }
     },
   }
-  const provided = await app.provide<Enquiries>('stock', stock, {
+  const provided = await app.provide<Queries>('stock', stock, {
     version: '1.0.0',
     metadata: { name: options.name, pid: String(process.pid) },
     // The barrier in the database deduplicates calls.

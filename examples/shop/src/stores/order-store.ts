@@ -1,0 +1,109 @@
+import { type FencingToken, SqlFence } from 'fenbu/lock'
+import type { Transaction } from 'fenbu/transaction'
+import type { Order, OrderStatus } from '../domain/services.ts'
+import type { Database } from './database.ts'
+import { TABLES } from './schema.ts'
+import type { Snapshot } from './snapshot.ts'
+
+/** Records a sent notification. `refused`: the notification rejected a different order that reused the request id. */
+type Note = 'notified' | 'refused'
+
+export interface OrderRow {
+  readonly id: string
+  readonly number: string
+  readonly item: string
+  readonly quantity: number
+  readonly status: OrderStatus
+  /** 64-bit numbers, which some drivers give as text. */
+  readonly placed_at_ms: string
+  readonly accepted_at_ms: string | null
+}
+
+/** Databases from `openSqlite` accept PostgreSQL's placeholders. */
+const FENCE = new SqlFence({ dialect: 'postgres' })
+
+/** Stores orders and deliveries. The request id is the primary key of an order, which deduplicates requests. */
+export class OrderStore {
+  readonly database: Database
+
+  constructor(database: Database) {
+    this.database = database
+  }
+
+  async prepare(): Promise<void> {
+    // The statement for PostgreSQL is a `do` block, which SQLite does not run.
+    const { createTable } = 'path' in this.database.handle ? new SqlFence({ dialect: 'sqlite' }) : FENCE
+    for (const text of [...TABLES.orders, createTable]) await this.database.query(text)
+  }
+
+  /** Inserts the order. Returns false if its request id already has one. */
+  async add(tx: Transaction, order: Order): Promise<boolean> {
+    const { id, number, item, quantity, status, placedAtMs, acceptedAtMs } = order
+    const orders = await this.database.within(tx)
+    const { rowCount } = await orders.query(
+      'insert into shop_order values ($1, $2, $3, $4, $5, $6, $7) on conflict (id) do nothing',
+      [id, number, item, quantity, status, placedAtMs, acceptedAtMs],
+    )
+    return rowCount === 1
+  }
+
+  /** Sets the final status of a pending order. */
+  async settle(tx: Transaction, { id, status }: Order): Promise<void> {
+    const orders = await this.database.within(tx)
+    await orders.query('update shop_order set status = $2 where id = $1', [id, status])
+  }
+
+  /**
+   * Checks the fencing token. Fails with `LOCK_FENCED_OFF` if a later holder of the item's lock has already written.
+   */
+  async fence(tx: Transaction, item: string, token: FencingToken): Promise<void> {
+    const orders = await this.database.within(tx)
+    await FENCE.check(async (text, values) => (await orders.query(text, values)).rowCount, item, token)
+  }
+
+  async deliver(tx: Transaction, id: string): Promise<void> {
+    const orders = await this.database.within(tx)
+    await orders.query('insert into shop_delivery values ($1)', [id])
+  }
+
+  async find(id: string): Promise<Order | undefined> {
+    const { rows } = await this.database.query<OrderRow>('select * from shop_order where id = $1', [id])
+    return rows[0] && orderOf(rows[0])
+  }
+
+  async note(id: string, done: Note): Promise<void> {
+    await this.database.query('insert into shop_note values ($1, $2) on conflict do nothing', [id, done])
+  }
+
+  /** Returns the steps completed for an order after it was settled. */
+  async done(id: string): Promise<ReadonlySet<Note | 'shipped'>> {
+    const { rows } = await this.database.query<{ done: Note | 'shipped' }>(
+      `select done from shop_note where id = $1 union select 'shipped' from shop_delivery where id = $1`,
+      [id],
+    )
+    return new Set(rows.map(({ done }) => done))
+  }
+
+  /** Counts the orders that are pending or undelivered. */
+  async unfinished(): Promise<number> {
+    const { rows } = await this.database.query<{ orders: string }>(
+      `select count(*) as orders from shop_order
+      where status <> 'sold-out' and not exists (select 1 from shop_delivery where id = shop_order.id)`,
+    )
+    return Number(rows[0]!.orders)
+  }
+
+  async lines(): Promise<Pick<Snapshot, 'orders' | 'deliveries' | 'notes'>> {
+    const orders = await this.database.query<OrderRow>('select * from shop_order')
+    const deliveries = await this.database.query<{ id: string }>('select id from shop_delivery')
+    const noted = await this.database.query<{ id: string; done: string }>('select * from shop_note')
+    const notes = new Map<string, string[]>()
+    for (const { id, done } of noted.rows) notes.set(id, [...(notes.get(id) ?? []), done])
+    return { orders: orders.rows.map(orderOf), deliveries: deliveries.rows.map(({ id }) => id), notes }
+  }
+}
+
+export function orderOf({ placed_at_ms, accepted_at_ms, ...order }: OrderRow): Order {
+  const acceptedAtMs = accepted_at_ms === null ? {} : { acceptedAtMs: Number(accepted_at_ms) }
+  return { ...order, placedAtMs: Number(placed_at_ms), ...acceptedAtMs }
+}

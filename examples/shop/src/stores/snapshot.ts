@@ -1,0 +1,21 @@
+import type { Order, StockLevel } from '../domain/services.ts'
+
+/** A stock deduction made for one request. */
+export interface Deduction {
+  readonly requestId: string
+  readonly item: string
+  readonly quantity: number
+}
+
+/** All rows of both stores. Rows are not merged, so that the audit sees duplicates. */
+export interface Snapshot {
+  readonly orders: readonly Order[]
+  /** The request id of each delivery. */
+  readonly deliveries: readonly string[]
+  /** The notification records of each order, by request id. */
+  readonly notes: ReadonlyMap<string, readonly string[]>
+  readonly taken: readonly Deduction[]
+  readonly stock: readonly StockLevel[]
+  /** Global ids of the in-doubt transactions. */
+  readonly inDoubt: readonly string[]
+}
