@@ -9,7 +9,7 @@ import { startPostgres } from './transaction/postgres.js'
 
 export const title = 'Sharding'
 
-const FULL = { warmUpRounds: 10, rounds: 40, roundMs: 200, streamed: 1_000_000 }
+const FULL = { warmUpRounds: 25, rounds: 40, roundMs: 200, streamed: 1_000_000 }
 const QUICK = { warmUpRounds: 1, rounds: 3, roundMs: 50, streamed: 20_000 }
 const USERS = 4_000
 const ORDERS_PER_USER = 10

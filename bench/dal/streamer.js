@@ -6,7 +6,7 @@ const events = db.selectFrom('events').selectAll().orderBy('id')
 await events.limit(10).execute()
 const [before, startMs] = [process.memoryUsage.rss(), performance.now()]
 let [rows, peak] = [0, before]
-for await (const { id } of events.stream(1_000)) {
+for await (const { id } of events.stream()) {
   if (Number(id) !== rows++) throw new Error(`row ${rows} has the id ${id}`)
   if (rows % 1_000 === 0) peak = Math.max(peak, process.memoryUsage.rss())
 }

@@ -181,6 +181,12 @@ export function portability(engine, givenUrl?) {
       expect([(await find('kept'))?.email, await find('undone')]).toEqual(['kept', undefined])
     })
 
+    if (engine !== 'mssql')
+      it('goes on writing after it has explained a write', async () => {
+        expect(await db.insertInto('account').values({ email: 'explained' }).explain()).not.toEqual([])
+        expect((await add('explained')).email).toBe('explained')
+      })
+
     it('gives unique and foreign key violations one code each', async () => {
       const { id } = await add('taken')
       const post = (values) => db.insertInto('post').values(values)

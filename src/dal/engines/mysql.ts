@@ -159,7 +159,8 @@ function optionsOf({ sql, parameters }: Statement): object {
   return { sql, values, rowsAsArray: true, typeCast: false, nestTables: false }
 }
 
-function isBytes({ columnType, characterSet }: Field): boolean {
+function isBytes({ columnType, characterSet, extendedFormat }: Field): boolean {
+  if (extendedFormat === 'json') return false
   return (
     !TYPES.has(columnType) &&
     (characterSet === BINARY_CHARSET || columnType === BIT || columnType === GEOMETRY)

@@ -4,7 +4,7 @@ import { compilePostgres } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import type { ColumnKind, DalErrorCode, RawRow, ValueType } from '../core/index.ts'
 import type { Decode, Engine, PoolOptions, RawResult, ResultColumn } from './engine.ts'
-import { PreparedNames } from './prepared-names.ts'
+import { PreparedStatements } from './prepared-statements.ts'
 import { isNetworkError, quoted, Session } from './session.ts'
 import { decodeBoolean, decodeJson, decodeTime } from './values.ts'
 
@@ -17,7 +17,7 @@ interface Result {
 
 interface Client {
   readonly processID: number
-  query(config: object): Promise<Result | Result[]>
+  query(config: object, values: readonly unknown[]): Promise<Result | Result[]>
   release(destroy: boolean): void
   on(event: 'error', listener: () => void): unknown
 }
@@ -87,7 +87,7 @@ const keep = (text: string): string => text
 /** Errors that a prepared statement gives after a change of its tables, or after `discard all`. */
 const MAY_BE_STALE = /^(?:0A|22|26|42)/
 
-const preparedOn = new WeakMap<Client, PreparedNames>()
+const preparedOn = new WeakMap<Client, PreparedStatements>()
 let parserOf: (oid: number) => Decode
 
 class PostgresSession extends Session {
@@ -105,15 +105,15 @@ class PostgresSession extends Session {
       mayPrepare && !this.isInTransaction
         ? (preparedOn.get(client) ?? (await this.#startPreparing()))
         : undefined
-    const name = prepared?.nameOf(sql)
+    const config = prepared?.configOf(sql)
     const values = parameters.map(parameterOf)
     let results: Result | Result[]
     try {
-      results = await client.query({ name, text: sql, values, rowMode: 'array', types: RAW_TYPES })
+      results = await client.query(config ?? { text: sql, rowMode: 'array', types: RAW_TYPES }, values)
     } catch (error) {
-      if (name === undefined || !MAY_BE_STALE.test(String((error as { readonly code?: unknown }).code)))
+      if (config === undefined || !MAY_BE_STALE.test(String((error as { readonly code?: unknown }).code)))
         throw error
-      results = await client.query({ text: sql, values, rowMode: 'array', types: RAW_TYPES })
+      results = await client.query({ text: sql, rowMode: 'array', types: RAW_TYPES }, values)
       prepared!.forget(sql)
     }
     const { command, rowCount, rows, fields } = Array.isArray(results) ? results.at(-1)! : results
@@ -128,10 +128,9 @@ class PostgresSession extends Session {
   }
 
   /** A pooler makes up the process id, and may send each statement to another server process. */
-  async #startPreparing(): Promise<PreparedNames> {
-    const prepared = new PreparedNames(
-      Number(await this.scalar('select pg_backend_pid()')) === this.#client.processID,
-    )
+  async #startPreparing(): Promise<PreparedStatements> {
+    const isDirect = Number(await this.scalar('select pg_backend_pid()')) === this.#client.processID
+    const prepared = new PreparedStatements(isDirect, { rowMode: 'array', types: RAW_TYPES })
     preparedOn.set(this.#client, prepared)
     return prepared
   }

@@ -87,6 +87,8 @@ class OwnSession extends SqliteSession {
     const connection = this.#connection
     if (this.isAborted)
       throw dalError('DAL_TRANSACTION_ABORTED', `${this.label} has rolled the transaction back; retry it`)
+    // With libsql, a connection cannot commit again until an EXPLAIN of a write has been garbage collected.
+    if (!connection.inTransaction && /^\s*explain\b/i.test(sql)) return this.#pool.queryOnce(sql, values)
     if (connection.inTransaction || !WRITE.test(sql)) return connection.query(sql, values)
     await this.#lock()
     try {
@@ -252,6 +254,16 @@ class SqlitePool implements Pool {
     } catch (error) {
       this.#slots.release()
       throw error
+    }
+  }
+
+  /** Runs a statement on a connection of its own. */
+  queryOnce(sql: string, values: readonly unknown[]): Rows {
+    const connection = this.#connect()
+    try {
+      return connection.query(sql, values)
+    } finally {
+      connection.close()
     }
   }
 

@@ -32,7 +32,7 @@ import { LayoutGuard, mismatch } from './layout-record.ts'
 import type { ResolvedShardedOptions } from './options.ts'
 
 /** Rows that a stream fetches from a source at a time, at least. */
-const FETCH_ROWS_MIN = 1_000
+const FETCH_ROWS_MIN = 250
 
 /** A query with its plan. */
 export interface Planned {
