@@ -34,7 +34,7 @@ export function opaqueTypeOf(value: object): string | undefined {
     ArrayBuffer.isView(value) ||
     typeof (value as { readonly then?: unknown }).then === 'function' ||
     (!hasEnumerableField(value) && hasHiddenMembers(value))
-  if (!isOpaque) return undefined
+  if (!isOpaque) return hasOnlySymbolKeys(value) ? 'symbol-keyed record' : undefined
   return tag === 'Object' ? value.constructor?.name || tag : tag
 }
 
@@ -58,6 +58,11 @@ function refuseEmptied(key: string, value: unknown): unknown {
   throw new TypeError(
     `the ${type}${where} would be written as {}; convert it to plain data or give it toJSON()`,
   )
+}
+
+/** True for Sequelize's `{ [Op.gt]: 5 }`, for example: as `{}` it would be another condition. */
+function hasOnlySymbolKeys(value: object): boolean {
+  return !hasEnumerableField(value) && Object.getOwnPropertySymbols({ ...value }).length > 0
 }
 
 function hasEnumerableField(value: object): boolean {

@@ -1,5 +1,5 @@
 import pg from 'pg'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { examine } from '../../src/engines/index.ts'
 import { connect, SqlFence } from '../../src/lock/index.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
@@ -34,6 +34,26 @@ async function withRoles() {
     )
   return { url, admin, roles, web, worker, schemas }
 }
+
+describe('a connection for locks', () => {
+  it('says why the server refused it', async () => {
+    const url = Object.assign(new URL((await sharedPostgres()).url), { username: 'nobody' })
+    expect((await failure(open(url).lock('sku'))).message).toContain('role "nobody" does not exist')
+  })
+
+  it('causes one warning if the application runs a transaction on it', async () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    onTestFinished(() => warn.mockRestore())
+    const client = await clientOf((await sharedPostgres()).url)
+    const locks = open({ postgres: client })
+    await (await locks.lock('sku')).close()
+    expect(warn).not.toHaveBeenCalled()
+    await client.query('begin')
+    await (await locks.lock('sku')).close()
+    await client.query('commit')
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('rollback'), 'FenbuSharedClient']])
+  })
+})
 
 describe('the lock tables of a database', () => {
   it('are shared by its roles, once the grants that the error names have been run', async () => {

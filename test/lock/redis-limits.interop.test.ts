@@ -1,3 +1,4 @@
+import { Redis } from 'ioredis'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect as connectApp } from '../../src/index.ts'
 import { connect, fenced, type Lease } from '../../src/lock/index.ts'
@@ -23,6 +24,16 @@ describe('locks on Redis', () => {
     // @ts-expect-error a guard does not compile without a token
     const { token } = other
     expect(token).toBeUndefined()
+  })
+
+  it('work with a client that has no offline queue and is still connecting', async () => {
+    const redis = await startRealRedis()
+    onTestFinished(() => redis.stop())
+    const client = new Redis(redis.url, { enableOfflineQueue: false })
+    onTestFinished(() => client.disconnect())
+    const locks = connect({ redis: client })
+    onTestFinished(() => locks.close())
+    expect((await locks.lock('sku/42')).isHeld()).toBe(true)
   })
 
   it('are lost as soon as a renewal finds them gone', async () => {

@@ -31,6 +31,7 @@ const OPAQUE = Object.entries({
   'an iterator of a Map': () => new Map([['a', 1]]).values(),
   'an iterator of an array': () => [1].values(),
   'an iterable literal': () => ({ [Symbol.iterator]: () => [1].values() }),
+  'an object with only symbol keys': () => ({ [Symbol.for('gt')]: 5 }),
   'inherited properties': () => Object.create({ a: 1 }),
   URLSearchParams: () => new URLSearchParams('a=1'),
   Headers: () => new Headers({ a: '1' }),

@@ -23,6 +23,8 @@ export interface PostgresClient {
   // biome-ignore lint/suspicious/noExplicitAny: rows are what the statement asks for.
   query(text: string, values?: unknown[]): Promise<{ readonly rows: any[]; readonly rowCount: number | null }>
   on(event: 'notification' | 'error' | 'end', listener: (notification?: Notification) => void): unknown
+  /** `T` within a transaction. Older versions of `pg` lack it. */
+  getTransactionStatus?(): string | null
 }
 
 interface Notification {
@@ -64,8 +66,7 @@ export interface PostgresEngine extends Engine {
 /** One connection to a PostgreSQL database, replaced when it is lost, silent or read-only. A client that is handed in stays as it is. */
 export async function openPostgres(to: string | PostgresClient): Promise<PostgresEngine> {
   if (typeof to !== 'string') {
-    // Without `end`: the application closes its own client.
-    const client: PostgresClient = { query: to.query.bind(to), on: to.on.bind(to) }
+    const client = borrow(to)
     return new Postgres('postgres: a client that was handed in', async () => client, false)
   }
   const url = parsePostgresUrl(to)
@@ -91,6 +92,26 @@ export async function openPostgres(to: string | PostgresClient): Promise<Postgre
     },
     true,
   )
+}
+
+/** Wraps the application's client, without `end`. Warns once if a statement runs in a transaction of the application. */
+function borrow(client: PostgresClient): PostgresClient {
+  let hasWarned = false
+  return {
+    on: client.on.bind(client),
+    async query(...args) {
+      const result = await client.query(...args)
+      if (!hasWarned && client.getTransactionStatus?.() === 'T') {
+        hasWarned = true
+        process.emitWarning(
+          'the pg client that was passed to fenbu is in a transaction: a rollback would undo locks that are still held, ' +
+            'and let another process acquire them; pass a URL, or a client that runs no transactions',
+          'FenbuSharedClient',
+        )
+      }
+      return result
+    },
+  }
 }
 
 /** The function of `pg` that gives the parser for the text of a type, by its OID. */

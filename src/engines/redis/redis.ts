@@ -18,6 +18,8 @@ const CALL_TIMEOUT_MS = 5_000
 
 /** Replies of a server that is not the primary, or not any more. The command did not run. */
 const NOT_PRIMARY = /\b(READONLY|MASTERDOWN)\b/
+/** The error of a client without an offline queue that is not connected. The command was not sent. */
+const NOT_CONNECTED = /enableOfflineQueue/
 const REDIRECTED = /^(MOVED|ASK) /
 
 /** A Lua script, which the server runs atomically. */
@@ -62,6 +64,7 @@ class Redis implements RedisEngine {
   readonly name = 'redis'
   readonly url: string
   readonly #keyPrefix: string
+  readonly #borrowed: RedisClient | undefined
   readonly #commands: RedisConnection
   readonly #subscriber: RedisConnection
   readonly #subscriptions = new Subscriptions({
@@ -75,6 +78,7 @@ class Redis implements RedisEngine {
 
   constructor(url: string, create: RedisClientFactory, borrowed: RedisClient | undefined) {
     this.url = url
+    this.#borrowed = borrowed
     const onDiscard = (): void => {
       this.#stopKeepAlive ??= keepAlive()
       // The subscriber leads to the same server as the connection that was found to be bad.
@@ -179,6 +183,10 @@ class Redis implements RedisEngine {
     } catch (cause) {
       signal?.throwIfAborted()
       const { name, message } = cause as Error
+      if (client === this.#borrowed && NOT_CONNECTED.test(message)) {
+        connection.discard(client)
+        return await this.#send(connection, command, { timeoutMs, ...(signal && { signal }) })
+      }
       // The second kind of timeout is the `commandTimeout` of the application's client.
       if (cause instanceof TimeLimitError || message === 'Command timed out' || isNotPrimary(cause))
         connection.discard(client)

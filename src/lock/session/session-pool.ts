@@ -1,4 +1,4 @@
-import { invalidOption, isFenbuError } from '../../base/index.ts'
+import { invalidOption, isFenbuError, shownError } from '../../base/index.ts'
 import { lockError } from '../core/index.ts'
 import { type LockWorld, momentOf } from '../world.ts'
 import { KeepAliveSession } from './keep-alive-session.ts'
@@ -60,7 +60,8 @@ export class SessionPool {
     } catch (cause) {
       await session?.close()
       if (isFenbuError(cause, 'LOCK_TABLE_UNUSABLE')) throw cause
-      throw lockError('LOCK_UNREACHABLE', `cannot open a session with ${this.#engine.url}`, { cause })
+      const message = `cannot open a session with ${this.#engine.url}: ${shownError(cause)}`
+      throw lockError('LOCK_UNREACHABLE', message, { cause })
     }
   }
 }
