@@ -3,10 +3,10 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { SCENARIOS } from '../dist/models/index.js'
 
 const PAGE = 'docs/internals/governance.md'
-const PLOTS = { 'twice the load': 'overload', 'a bad day': 'bad-day' }
+const PLOTS = { 'twice the load': 'overload', 'mixed faults': 'bad-day' }
 const AXES = {
   'twice the load': 'answered in time, share of the capacity; twice the load from second 10',
-  'a bad day': 'share of the calls answered; 20 of 100 servers in trouble from second 5',
+  'mixed faults': 'share of the calls answered; 20 of 100 servers faulty from second 5',
 }
 
 let page = readFileSync(PAGE, 'utf8')

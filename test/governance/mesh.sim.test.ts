@@ -22,19 +22,19 @@ describe('the simulated mesh', () => {
   })
 
   it('does at least 90 % of what it can do when twice of it is asked', () => {
-    const { row, of } = ran('twice the load', 'everything on')
+    const { row, of } = ran('twice the load', 'defaults')
     expect(of('goodput of capacity')).toBeGreaterThanOrEqual(90)
     expect(page).toContain(`| ${row.join(' | ')} |`)
   })
 
   it('amplifies a storm of retries by no more than the budget', () => {
-    const { row, of } = ran('everybody out', 'two retries within the budget')
+    const { row, of } = ran('total outage', 'two retries within the budget')
     expect(of('attempts per call')).toBeLessThanOrEqual(of('the budget allows'))
     expect(page).toContain(`| ${row.join(' | ')} |`)
   })
 
   it('ejects within seconds who answers with nothing but failures', () => {
-    const { row, of } = ran('one instance answers with failures', 'everything on')
+    const { row, of } = ran('one instance answers with failures', 'defaults')
     expect(of('half of the clients ejected it after')).toBeLessThanOrEqual(5)
     expect(of('all after')).toBeLessThanOrEqual(10)
     expect(of('failed calls from then on')).toBeLessThan(0.1)
@@ -44,9 +44,9 @@ describe('the simulated mesh', () => {
   // Some seconds of a processor for each policy.
   if (effort >= 1)
     it('answers nearly all calls of hundreds of clients while a fifth of the servers are slow, fail or flap', () => {
-      const { policies } = SCENARIOS.find(({ name }) => name === 'a bad day')!
+      const { policies } = SCENARIOS.find(({ name }) => name === 'mixed faults')!
       const answered = policies.map((policy) => {
-        const { row, of } = ran('a bad day', policy)
+        const { row, of } = ran('mixed faults', policy)
         expect(page).toContain(`| ${row.join(' | ')} |`)
         return of('answered')
       })

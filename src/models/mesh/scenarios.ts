@@ -63,10 +63,10 @@ const SLOW: Scenario = {
 }
 
 const OVERLOAD_POLICIES: Readonly<Record<string, MeshPolicy>> = {
-  'queue everything, repeat what is late': { ...NONE, retries: 2, retriesTimeouts: true },
-  'queue everything, drop what is late': { ...NONE, deadlines: true },
+  'unbounded queue, retry timeouts': { ...NONE, retries: 2, retriesTimeouts: true },
+  'unbounded queue, drop expired calls': { ...NONE, deadlines: true },
   'adaptive concurrency, no retry budget': { ...DEFAULT, budget: false },
-  'everything on': DEFAULT,
+  defaults: DEFAULT,
 }
 const OVERLOAD_FROM_MS = 10_000
 
@@ -95,7 +95,7 @@ const STORM_POLICIES: Readonly<Record<string, MeshPolicy>> = {
 }
 
 const STORM: Scenario = {
-  name: 'everybody out',
+  name: 'total outage',
   columns: ['policy', 'attempts per call', 'the budget allows'],
   policies: Object.keys(STORM_POLICIES),
   run: (name) => {
@@ -123,7 +123,7 @@ const MIX_POLICIES: Readonly<Record<string, MeshPolicy>> = {
   'round robin, one attempt': NONE,
   'round robin, two retries': { ...NONE, retries: 2, deadlines: true },
   'p2c, two retries': { ...NONE, balancer: 'p2c', retries: 2, deadlines: true },
-  'everything on': DEFAULT,
+  defaults: DEFAULT,
 }
 const FAILING_FROM_MS = 5_000
 
@@ -137,7 +137,7 @@ function mixedFaults(server: number): ServerFaults {
 }
 
 const MIX: Scenario = {
-  name: 'a bad day',
+  name: 'mixed faults',
   columns: ['policy', 'answered', 'p50 ms', 'p99 ms', 'attempts per call'],
   policies: Object.keys(MIX_POLICIES),
   run: (name) => {
@@ -156,10 +156,10 @@ const MIX: Scenario = {
 const FAILING: Scenario = {
   name: 'one instance answers with failures',
   columns: ['policy', 'half of the clients ejected it after', 'all after', 'failed calls from then on'],
-  policies: ['without ejection', 'everything on'],
+  policies: ['without ejection', 'defaults'],
   run: (name) => {
     const clients = 20
-    const ejection = name === 'everything on'
+    const ejection = name === 'defaults'
     const run = runMesh({
       ...mesh(clients, 20, (i) => (i === 0 ? { failing: 1, fromMs: FAILING_FROM_MS } : HEALTHY)),
       policy: { ...DEFAULT, ejection },
