@@ -11,7 +11,7 @@ import { startPostgres } from './transaction/postgres.js'
 
 export const title = 'Transactions over two databases'
 
-/** By count: what is called once for each transfer is compiled after thousands of them, however long they take. */
+/** Warm-up is by count: the JIT compiles per-transfer code after thousands of calls, however long they take. */
 const FULL = { warmUp: { 1: 3_000, 16: 12_000 }, rounds: 40, roundMs: 200 }
 const QUICK = { warmUp: { 1: 1, 16: 1 }, rounds: 1, roundMs: 100 }
 const AT_A_TIME = [1, 16]
@@ -26,7 +26,7 @@ const WAYS = {
 
 const TELLER = new URL('./transaction/teller.js', import.meta.url)
 
-/** Transfers per second, and the time on a processor that each has taken. */
+/** Transfers per second, and CPU time per transfer. */
 async function measure(teller, postgres, atATime, forMs) {
   const before = postgres.cpuUs()
   const { transfers, ms, cpuUs } = await teller.ask({ atATime, forMs })
@@ -34,7 +34,7 @@ async function measure(teller, postgres, atATime, forMs) {
   return { perSecond: (transfers * 1000) / ms, nodeUs: cpuUs / transfers, postgresUs: postgresUs / transfers }
 }
 
-/** In turns, as they are measured: one after the other, the first would lie idle for most of a minute and the last not at all. */
+/** Interleaved like the measurement: in sequence, the first variant would idle for most of a minute before it. */
 async function warmUpInTurns(tellers, atATime, transfers, forMs) {
   const done = tellers.map(() => 0)
   while (Math.min(...done) < transfers)
@@ -42,7 +42,7 @@ async function warmUpInTurns(tellers, atATime, transfers, forMs) {
       done[at] += (await teller.ask({ atATime, forMs })).transfers
 }
 
-/** By way, and by how many are at work at a time. */
+/** By variant and concurrency. */
 function forEachCase(valueFor) {
   const ofWay = (way) => Object.fromEntries(AT_A_TIME.map((atATime) => [atATime, valueFor(way, atATime)]))
   return Object.fromEntries(Object.keys(WAYS).map((way) => [way, ofWay(way)]))

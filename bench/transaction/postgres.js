@@ -7,7 +7,7 @@ import { freePort } from '../harness/ports.js'
 
 const VERSIONS = '/usr/lib/postgresql'
 
-/** Debian's PostgreSQL as it is installed, but that it prepares transactions and takes more connections. */
+/** Debian's PostgreSQL with default settings, except for prepared transactions and more connections. */
 export async function startPostgres() {
   if (!existsSync(VERSIONS))
     throw new Error('this bench needs databases of PostgreSQL: apt-get install postgresql')
@@ -22,7 +22,7 @@ export async function startPostgres() {
     {
       ...user,
       cwd: '/',
-      // Its words are in the error if it fails.
+      // Its output is included in the error if it fails.
       stdio: 'pipe',
     },
   )
@@ -51,7 +51,7 @@ export async function startPostgres() {
   }
 }
 
-/** The time that each has spent on a processor, by its id. */
+/** CPU time of each process, by pid. */
 function cpuUsOfChildren(parent) {
   const times = new Map()
   for (const pid of readdirSync('/proc').filter(Number)) {
@@ -66,7 +66,7 @@ function cpuUsOfChildren(parent) {
   return times
 }
 
-/** It refuses to run as root. */
+/** PostgreSQL refuses to run as root. */
 function systemUser() {
   const id = (flag) => Number(execFileSync('id', [flag, 'postgres'], { encoding: 'utf8' }))
   return { uid: id('-u'), gid: id('-g') }

@@ -14,7 +14,7 @@ async function change(pools, account) {
   return clients
 }
 
-/** Both commit by themselves: after a crash one may have, and the other not. */
+/** Two independent commits: a crash between them breaks atomicity. */
 export function plainCommits(pools) {
   return async (account) => {
     const clients = await change(pools, account)
@@ -38,7 +38,7 @@ export async function rawTwoPhase(pools, path) {
   return { transfer, close: () => log.close() }
 }
 
-/** All decisions that come while the last ones are synced share the next fdatasync. */
+/** Group commit: decisions that arrive during a sync share the next fdatasync. */
 class DecisionFile {
   #file
   #waiting = []

@@ -1,4 +1,4 @@
-// Makes transfers in one way. Each way has a process of its own: once fenbu follows a transaction through `await`, Node 20 makes
+// Runs the transfers of one variant. Each has its own process: once fenbu follows a transaction through `await`, Node 20 makes
 // every promise of the process slower, also those of code that does not use it.
 import pg from 'pg'
 import { plainCommits, rawTwoPhase } from './raw.js'

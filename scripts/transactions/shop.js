@@ -17,7 +17,7 @@ export class Shop {
     await this.stock.query('create table shelf as select 2 as free, 0 as reserved, 0 as sold')
   }
 
-  /** From now on it sells, and finishes what others have left. `publish` stands in for a broker. */
+  /** Connects, which also recovers dead processes. `publish` stands in for a broker. */
   async connect(publish = async () => {}) {
     const { log, orders, stock } = this
     this.ordered = { name: 'ordered', publish }

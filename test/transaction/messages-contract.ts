@@ -94,9 +94,11 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
     })
     const database = databaseOf('database', handle)
     const takeAtOnce = async (name: string) => {
-      const { leaseDue: take } = database.dialect.tables!.events
+      const { leaseDue } = database.dialect.tables!.events
       const other = () =>
-        withSession(database, (session) => take(session, 'fenbu_outbox', [name], 10, workLeaseMsOf(DAY_MS)))
+        withSession(database, (session) =>
+          leaseDue(session, 'fenbu_outbox', [name], 10, workLeaseMsOf(DAY_MS)),
+        )
       let overtaking: ReturnType<typeof other> | undefined
       const own = await withSession(database, (session) => {
         // The other one comes right after this one has looked for events.
@@ -107,7 +109,7 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
               await overtaking
             }
           })
-        return take({ ...session, query }, 'fenbu_outbox', [name], 10, workLeaseMsOf(DAY_MS))
+        return leaseDue({ ...session, query }, 'fenbu_outbox', [name], 10, workLeaseMsOf(DAY_MS))
       })
       return [...own, ...(await overtaking!)]
     }
