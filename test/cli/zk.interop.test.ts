@@ -1,4 +1,4 @@
-import { startRealZooKeeper } from '../interop/real-zookeeper.ts'
+import { sharedZooKeeper } from '../interop/shared-engines.ts'
 import { describeZkVerbs } from './zk-verbs.ts'
 
-describeZkVerbs('ZooKeeper', () => startRealZooKeeper())
+describeZkVerbs('ZooKeeper', sharedZooKeeper)

@@ -1,4 +1,4 @@
-import { startRealZooKeeper } from '../interop/real-zookeeper.ts'
+import { sharedZooKeeper } from '../interop/shared-engines.ts'
 import { describeTraps } from './traps.ts'
 
-describeTraps('ZooKeeper', () => startRealZooKeeper())
+describeTraps('ZooKeeper', sharedZooKeeper)

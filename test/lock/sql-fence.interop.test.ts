@@ -3,13 +3,12 @@ import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { connect, type FencingToken, SqlFence } from '../../src/lock/index.ts'
-import { startRealMariaDb } from '../interop/real-mariadb.ts'
-import { startRealPostgres } from '../interop/real-postgres.ts'
+import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
 import { failure } from './contract.ts'
 
 describe('a fence in a PostgreSQL database', () => {
   it('refuses a transaction of an earlier holder, also one that began before', async () => {
-    const { url, stop } = await startRealPostgres()
+    const { url, stop } = await sharedPostgres()
     onTestFinished(stop)
     const open = async (): Promise<pg.Client> => {
       const client = new pg.Client(url)
@@ -52,7 +51,7 @@ describe('a fence in a PostgreSQL database', () => {
 
 describe('a fence in a MariaDB database', () => {
   it('refuses a transaction of an earlier holder, also one that began before', async () => {
-    const { url, stop } = await startRealMariaDb()
+    const { url, stop } = await sharedMariaDb()
     onTestFinished(stop)
     const open = async (): Promise<mysql.Connection> => {
       const connection = await mysql.createConnection(url)

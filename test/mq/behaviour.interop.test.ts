@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { defaultBuild } from '../interop/conda.ts'
-import { type RealRabbitMq, realRabbitMqInstalled, startRealRabbitMq } from '../interop/real-rabbitmq.ts'
+import { realRabbitMqInstalled, startRealRabbitMq } from '../interop/real-rabbitmq.ts'
+import { sharedRabbitMq } from '../interop/shared-engines.ts'
 import { ATTACKS } from './attacks.ts'
 import { describeRefusals } from './behaviour/refusals.ts'
 import { Scene } from './behaviour/scene.ts'
@@ -20,9 +21,9 @@ if (realRabbitMqInstalled) {
   )
 
   describe('RabbitMQ: a client that breaks the rules', () => {
-    let broker: RealRabbitMq
+    let broker
     beforeAll(async () => {
-      broker = await startRealRabbitMq()
+      broker = await sharedRabbitMq()
     })
     afterAll(() => broker.stop())
 

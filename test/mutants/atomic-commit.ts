@@ -230,7 +230,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     find: 'this.forget(transaction)',
     replace: '',
     why: 'Who missed the abort would commit.',
-    tests: ['test/atomic-commit/simulation.long.test.ts'],
+    tests: ['test/atomic-commit/simulation.deep.test.ts'],
     title: 'is an abort for all in every order',
   },
   {
@@ -239,7 +239,7 @@ export const ATOMIC_COMMIT_MUTANTS: readonly Mutant[] = [
     find: "{ type: 'aborted', reason: 'the last agent did not commit' }",
     replace: "{ type: 'committed' }",
     why: 'The caller would count on what no database has.',
-    tests: ['test/atomic-commit/simulation.long.test.ts'],
+    tests: ['test/atomic-commit/simulation.deep.test.ts'],
     title: 'among others that commit',
   },
 ]
