@@ -1,4 +1,3 @@
-import { existsSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -6,9 +5,6 @@ import { freePort } from '../free-port.ts'
 import { startEngine } from './engine-process.ts'
 
 const PROGRAM = '/usr/bin/etcd'
-
-/** Whether Debian's package `etcd-server` is installed. */
-export const realEtcdInstalled: boolean = existsSync(PROGRAM)
 
 export interface RealEtcd {
   readonly url: string

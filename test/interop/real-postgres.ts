@@ -9,9 +9,6 @@ import { type EngineProcess, startEngine } from './engine-process.ts'
 const VERSIONS = '/usr/lib/postgresql'
 const FOLDER = existsSync(VERSIONS) ? join(VERSIONS, readdirSync(VERSIONS).sort().at(-1) ?? '', 'bin') : ''
 
-/** Whether Debian's package `postgresql` is installed. */
-export const realPostgresInstalled: boolean = existsSync(join(FOLDER, 'initdb'))
-
 /** Until what is left of a killed server has ended, the next one does not start. */
 const RESTARTS_MAX = 30
 

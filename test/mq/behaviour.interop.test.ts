@@ -21,7 +21,7 @@ if (realRabbitMqInstalled) {
   )
 
   describe('RabbitMQ: a client that breaks the rules', () => {
-    let broker
+    let broker: { port: number; stop(): Promise<void> }
     beforeAll(async () => {
       broker = await sharedRabbitMq()
     })
