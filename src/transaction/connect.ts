@@ -1,6 +1,6 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { invalidOption, sleep } from '../base/index.ts'
-import { sqlitePathOf } from '../engines/index.ts'
+import { mysqlErrnoOf, sqlitePathOf } from '../engines/index.ts'
 import { checkIdentities, identitiesOf } from './coordinator/identities.ts'
 import type { CoordinatorInfo } from './log/decision-log.ts'
 import { openDecisionLog } from './log/open.ts'
@@ -20,6 +20,8 @@ import { NODE_WORLD } from './world.ts'
 
 /** Poll interval while waiting for the recovery of an SQLite file, in ms. */
 const POLL_MS = 20
+/** `ER_NO_DB_ERROR` of MariaDB and MySQL. */
+const NO_DATABASE_SELECTED = 1046
 
 /**
  * Starts a transaction manager for PostgreSQL, MariaDB, MySQL and SQLite databases. Resolves when every database has
@@ -48,9 +50,7 @@ export async function connect(options: TransactionsOptions): Promise<Transaction
   const all = [...databases.values()]
   checkThatLogIsApart(resolved)
   if (all.length > 1) await Promise.all(all.map(checkCanPrepare))
-  await Promise.all(
-    all.map((each) => withSession(each, async (session) => each.dialect.createIdentity?.(session))),
-  )
+  await Promise.all(all.map(createIdentity))
   const identities = await identitiesOf(resolved.log, all)
   const lastAgent = all.find(({ name }) => name === resolved.lastAgent)
   const decisionLog = await openDecisionLog(resolved.log, identities, resolved.leaseMs, lastAgent)
@@ -98,4 +98,19 @@ function checkThatLogIsApart({ log, databases }: ResolvedTransactionsOptions): v
 
 function resolvedPath(path: string): string {
   return existsSync(path) ? realpathSync(path) : path
+}
+
+async function createIdentity(database: ResourceManager): Promise<void> {
+  try {
+    await withSession(database, async (session) => database.dialect.createIdentity?.(session))
+  } catch (error) {
+    if (mysqlErrnoOf(error) !== NO_DATABASE_SELECTED) throw error
+    const allowed = "the database for fenbu's tables, as in mysql://host/shop"
+    throw invalidOption(
+      'transaction connect',
+      `the database of the pool ${database.name}`,
+      undefined,
+      allowed,
+    )
+  }
 }

@@ -161,3 +161,13 @@ describe('two deployments on one PostgreSQL server', () => {
     expect(await listInDoubt({ log, databases: { stock } })).toEqual([])
   })
 })
+
+it('refuses a MariaDB pool without a database, and names the pool', async () => {
+  const { href } = Object.assign(new URL((await sharedMariaDb()).url), { pathname: '' })
+  await expect(
+    connect({ log: await newLog(), databases: { stock: mysqlPoolOf(href) } }),
+  ).rejects.toMatchObject({
+    code: 'OPTION_INVALID',
+    message: expect.stringContaining('the database of the pool stock'),
+  })
+})
