@@ -109,6 +109,20 @@ export function sharding(engine) {
       })
     })
 
+    it('routes a repeated lookup by its key, also if another parameter once had the same value', async () => {
+      const find = async (key) =>
+        (
+          await db
+            .selectFrom('orders')
+            .select('user_id')
+            .where('id', '=', 1)
+            .where('user_id', '=', key)
+            .execute()
+        ).map((row) => Number(row.user_id))
+      for (const key of [1, ...KEYS, ...KEYS]) expect(await find(key)).toEqual([key])
+      expect([await find(null), await find('07')]).toEqual([[], [7]])
+    })
+
     it('sorts by a name that only the select list makes unambiguous', async () => {
       const joined = db.selectFrom('orders').innerJoin('regions', 'regions.id', 'orders.region')
       expect(await joined.selectAll('orders').orderBy('id').execute()).toHaveLength(4)

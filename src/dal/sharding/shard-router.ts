@@ -1,7 +1,7 @@
 import type { InsertQueryNode } from 'kysely'
 import { invalidOption, isFenbuError } from '../../base/index.ts'
 import { connect, type Transactions } from '../../transaction/index.ts'
-import { render, type Statement } from '../compile/template.ts'
+import { render, type Statement, type Template } from '../compile/template.ts'
 import {
   Analysis,
   ast,
@@ -29,6 +29,7 @@ import { CatalogCache } from './catalog.ts'
 import { DdlJournal } from './ddl-journal.ts'
 import { fanOutStatements, mergeStreams } from './fan-out.ts'
 import { LayoutGuard, mismatch } from './layout-record.ts'
+import { LookupCache } from './lookup-cache.ts'
 import type { ResolvedShardedOptions } from './options.ts'
 
 /** Rows that a stream fetches from a source at a time, at least. */
@@ -56,6 +57,7 @@ export class ShardRouter implements Router {
   readonly #options: ResolvedShardedOptions
   readonly #guard: LayoutGuard
   readonly #catalog: CatalogCache
+  readonly #lookups = new LookupCache()
   /** The coordinator that was connected here, and so is closed here. */
   #ownTransactions: Transactions | undefined
 
@@ -91,10 +93,27 @@ export class ShardRouter implements Router {
     this.cluster.transactions = undefined
   }
 
-  async execute(connection: Connection, query: Query): Promise<RawResult> {
+  execute(connection: Connection, query: Query): Promise<RawResult> {
+    const template =
+      query.query.kind === 'SelectQueryNode' && !query[COMPILED]?.hint && this.#templateOf(query)
+    const known =
+      template && this.#lookups.find(template, this.#catalog.catalog, this.cluster.engine.name as Flavor)
+    if (!known) return this.#planAndExecute(connection, query)
+    const { analysis, shard, statement } = known
+    const access = this.cluster.replicas[shard.source]
+      ? this.#accessOf({ analysis, hint: undefined }, shard.source)
+      : {}
+    return connection
+      .use(shard.source, access, (session) => session.query(statement, this.#options.prepare))
+      .catch((error) => Promise.reject(withTables(error, analysis)))
+  }
+
+  async #planAndExecute(connection: Connection, query: Query): Promise<RawResult> {
     if (ast.isDdl(query.query)) return this.#executeDdl(connection, query)
     const planned = this.#planNow(query) ?? (await this.plan(query))
-    const { plan, analysis } = planned
+    const { plan, analysis, hint } = planned
+    const template = plan.type === 'single' && !hint && this.#templateOf(query)
+    if (template) this.#lookups.add(template, analysis)
     try {
       if (plan.type === 'merge') return await this.#merge(connection, planned as MergePlanned)
       const result = await (plan.type === 'single'
@@ -184,14 +203,16 @@ export class ShardRouter implements Router {
   #analyse(query: Query, node: Node): Analysis {
     const analysis = new Analysis(node, this.layout)
     for (const { name } of analysis.tables) this.#checkConfigured(name)
-    const compiled = query[COMPILED]
-    const isIntact =
-      compiled?.router === this &&
-      compiled.template.sql === query.sql &&
-      compiled.template.parameters === query.parameters
-    if (isIntact || analysis.occurrences.length === 0) return analysis
+    if (this.#templateOf(query) || analysis.occurrences.length === 0) return analysis
     const message = `the compiled query on ${namesOf(analysis)} was changed or comes from another dialect, so it cannot be routed; execute the query builder`
     throw dalError('DAL_RAW_SQL', message)
+  }
+
+  /** Undefined unless this dialect has compiled the query and nothing has changed it since. */
+  #templateOf(query: Query): Template | undefined {
+    const compiled = query[COMPILED]
+    const template = compiled?.router === this ? compiled.template : undefined
+    return template?.sql === query.sql && template.parameters === query.parameters ? template : undefined
   }
 
   #checkConfigured(table: string): void {
@@ -255,7 +276,7 @@ export class ShardRouter implements Router {
   }
 
   /** Raw SQL and statements on plain tables may set session state, as a migration lock or a temporary table does. */
-  #accessOf({ analysis, hint }: Planned, source: number): Access {
+  #accessOf({ analysis, hint }: Pick<Planned, 'analysis' | 'hint'>, source: number): Access {
     const { root, occurrences } = analysis
     const isSticky = occurrences.length === 0 && analysis.target === undefined
     if (this.cluster.replicas[source] && isPlainRead(root)) return { freshness: freshnessOf(hint, source) }
