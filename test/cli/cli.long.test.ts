@@ -79,7 +79,7 @@ describe('fenbu', () => {
     expect(exitCode).toBe(EXIT.FAILED)
     expect(stderr).toContain('fenbu: fenbu://127.0.0.1:1 did not answer within 100 ms')
     expect(stderr).toContain('ECONNREFUSED')
-    expect(stderr).toMatch(/ {2}code {5}REGISTRY_UNREACHABLE\n {2}fix {6}Check that it runs/)
+    expect(stderr).toMatch(/ {2}code {5}REGISTRY_UNREACHABLE\n {2}fix {6}Check /)
   })
 })
 

@@ -1,6 +1,7 @@
 import pg from 'pg'
 import { onTestFinished, vi } from 'vitest'
 import { startRealPostgres } from '../interop/real-postgres.ts'
+import { sharedPostgres } from '../interop/shared-engines.ts'
 
 /** What one database has, and all others together have the rest of. */
 export const START = 100
@@ -39,6 +40,21 @@ export async function startBankServer(): Promise<BankServer> {
     await admin.end()
     return url.replace(/postgres$/, name)
   }
+  return bankServer(create, restart, stop)
+}
+
+/** Banks on the run's shared PostgreSQL, which cannot be restarted. */
+export async function sharedBankServer(): Promise<BankServer> {
+  const { stop } = await sharedPostgres()
+  const restart = () => Promise.reject(new Error('a test that restarts its server needs startBankServer'))
+  return bankServer(async () => (await sharedPostgres()).url, restart, stop)
+}
+
+function bankServer(
+  create: (side: string) => Promise<string>,
+  restart: () => Promise<void>,
+  stop: () => Promise<void>,
+): BankServer {
   return {
     async open() {
       const urls = { left: await create('left'), right: await create('right') }

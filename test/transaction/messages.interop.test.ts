@@ -2,12 +2,12 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { connect as connectMq, type MessageHandler } from '../../src/mq/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 import { connect, type EventTopic, type Transactions } from '../../src/transaction/index.ts'
-import { type Bank, type BankServer, startBankServer } from './bank.ts'
+import { type Bank, type BankServer, sharedBankServer } from './bank.ts'
 import { itKeepsMessages, itPassesOpenTransactions } from './messages-contract.ts'
 
 let server: BankServer
 beforeAll(async () => {
-  server = await startBankServer()
+  server = await sharedBankServer()
 })
 afterAll(() => server.stop())
 

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { connect, listInDoubt } from '../../src/transaction/index.ts'
-import { type BankServer, startBankServer } from './bank.ts'
+import { type BankServer, sharedBankServer } from './bank.ts'
 import { add, openFileBank } from './file-bank.ts'
 
 let server: BankServer
 beforeAll(async () => {
-  server = await startBankServer()
+  server = await sharedBankServer()
 })
 afterAll(() => server.stop())
 

@@ -3,13 +3,13 @@ import { once } from 'node:events'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, type Transaction } from '../../src/transaction/index.ts'
 import { PostgresDecisionLog } from '../../src/transaction/log/postgres/decision-log.ts'
-import { type Bank, type BankServer, startBankServer } from './bank.ts'
+import { type Bank, type BankServer, sharedBankServer } from './bank.ts'
 import { itDoesStepsForOthers } from './market.ts'
 import { itIsASagaLog } from './saga-log-contract.ts'
 
 let server: BankServer
 beforeAll(async () => {
-  server = await startBankServer()
+  server = await sharedBankServer()
 })
 afterAll(() => server.stop())
 

@@ -28,7 +28,7 @@ export class ClusterSystem implements ExploredSystem<ClusterState, ClusterAction
   readonly goals: Readonly<Record<string, (state: ClusterState) => boolean>>
 
   constructor(model: ExploredModel, bounds: Bounds = model.exploration.bounds) {
-    const { nodes, goals: goals } = model.exploration
+    const { nodes, goals } = model.exploration
     this.#model = model
     this.#bounds = bounds
     this.#hosts = Array.from({ length: nodes }, (_, node) => new ExploredHost(node))
@@ -177,7 +177,7 @@ export class ClusterSystem implements ExploredSystem<ClusterState, ClusterAction
 
   /** Advances one node's clock until the node acts; undefined if it never does. */
   #wait(state: ClusterState, node: number): ClusterState | undefined {
-    const { tickMs, timeoutMs: timeoutMs } = this.#model
+    const { tickMs, timeoutMs } = this.#model
     const host = this.#hosts[node]!
     const after = this.#step(state, node, (core) => {
       for (let waitedMs = 0; waitedMs < TIMEOUTS_MAX * timeoutMs && !host.hasActed; waitedMs += tickMs) {

@@ -61,7 +61,7 @@ function randomFaults(
   random: RandomSource,
   kind: FaultKind,
   scope: FaultScope,
-  { timeoutMs: timeoutMs, chaosMs }: Model,
+  { timeoutMs, chaosMs }: Model,
 ): Fault[] {
   return Array.from({ length: pick(random, [1, 3, 8]) }, () => {
     const lastsMs = Math.ceil(timeoutMs * pick(random, [0.2, 1, 5]))
