@@ -127,6 +127,29 @@ export function portability(engine, givenUrl?) {
       ])
     })
 
+    it('gives each assignment of an update the old row, or refuses it', async () => {
+      await add('assigned', { visits: 5 })
+      const update = (values) =>
+        db.updateTable('account').set(values).where('email', '=', 'assigned').execute()
+      await update((eb) => ({ visits: eb('visits', '+', 1), previous: eb.ref('visits') }))
+      expect(await find('assigned')).toMatchObject({ visits: 6, previous: 5 })
+      const swapped = await update((eb) => ({ visits: eb.ref('previous'), previous: eb.ref('visits') })).then(
+        () => find('assigned'),
+        (error) => error,
+      )
+      const isMysql = engine === 'mariadb' || engine === 'mysql'
+      expect(swapped).toMatchObject(isMysql ? { code: 'DAL_UNSUPPORTED' } : { visits: 5, previous: 6 })
+    })
+
+    it('compares a time from current_timestamp with a Date', async () => {
+      const { seen } = await add('stamped', { seen: sql`CURRENT_TIMESTAMP` })
+      const later = db
+        .selectFrom('account')
+        .select('email')
+        .where('seen', '>', new Date(seen.getTime() - 1))
+      expect(await later.execute()).toContainEqual({ email: 'stamped' })
+    })
+
     it('pages with limit, offset and a given place for NULL', async () => {
       await db
         .insertInto('account')

@@ -1,9 +1,9 @@
 // Kysely's compilers, extended to record where shard suffixes belong and to translate what an engine lacks. A statement that
-// the engine already understands compiles to the same SQL as with Kysely's own dialect.
+// needs no translation compiles to the same SQL as with Kysely's own dialect.
 import type * as K from 'kysely'
 import { createQueryId, MysqlQueryCompiler, PostgresQueryCompiler, SqliteQueryCompiler } from 'kysely'
 import { ast, type Node } from '../core/index.ts'
-import { isTranslatable, withOnDuplicateKey } from './mysql-upsert.ts'
+import { isTranslatable, ordered, withOnDuplicateKey } from './mysql-upsert.ts'
 import type { Compile, CompileOptions, Hole, Template } from './template.ts'
 
 const { is, raw, literal } = ast
@@ -103,6 +103,13 @@ class MysqlCompiler extends withTemplates(MysqlQueryCompiler) {
     super.visitInsertQuery(node.onConflict && isTranslatable(node) ? withOnDuplicateKey(node) : node)
   }
 
+  /** In an update of one table, MySQL lets an assignment see the ones before it. */
+  protected override visitUpdateQuery(node: K.UpdateQueryNode): void {
+    const { table, updates, joins } = node
+    const name = is(table, 'TableNode') ? ast.tableName(table) : table && ast.aliasOf(table)
+    super.visitUpdateQuery(name && updates && !joins ? { ...node, updates: ordered(name, updates) } : node)
+  }
+
   protected override visitOffset(node: K.OffsetNode): void {
     if (!(this.parentNode as K.SelectQueryNode).limit) this.append('limit 18446744073709551615 ')
     super.visitOffset(node)
@@ -129,6 +136,14 @@ class MysqlCompiler extends withTemplates(MysqlQueryCompiler) {
 }
 
 class SqliteCompiler extends withTemplates(SqliteQueryCompiler, '?') {
+  /** SQLite's own format has a space for the T, and so sorts before every `Date` parameter of the same day. */
+  protected override visitRaw(node: K.RawNode): void {
+    const isNow =
+      node.parameters.length === 0 && /^\s*current_timestamp\s*$/i.test(node.sqlFragments[0] ?? '')
+    if (isNow) this.append("(strftime('%Y-%m-%dT%H:%M:%fZ', 'now'))")
+    else super.visitRaw(node)
+  }
+
   /** A transaction holds the write lock of the whole file, which includes every row lock. */
   protected override visitSelectQuery(node: K.SelectQueryNode): void {
     const endModifiers = node.endModifiers?.filter(({ modifier }) => !modifier)

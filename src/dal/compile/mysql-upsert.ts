@@ -41,17 +41,18 @@ export function withOnDuplicateKey({ onConflict, ...node }: K.InsertQueryNode): 
   }
 }
 
-/** Puts each assignment before those that overwrite a column which it reads. */
-function ordered(table: string, updates: readonly K.ColumnUpdateNode[]): K.ColumnUpdateNode[] {
+/** Puts each assignment before those that overwrite a column which it reads. `table` is the target's name or alias. */
+export function ordered(table: string, updates: readonly K.ColumnUpdateNode[]): K.ColumnUpdateNode[] {
   const reads = ({ value }: K.ColumnUpdateNode, name: string | undefined): boolean =>
+    name !== undefined &&
     ast.nodesOf(value).some((node) => {
       const reference = ast.columnOf(node)
-      if (reference) return reference.column === name && reference.table !== 'excluded'
+      if (reference) return reference.column === name && (reference.table ?? table) === table
       return (
         is(node, 'RawNode') &&
         codeOf(node)
           .split(/[^\p{L}\p{N}_]+/u)
-          .includes(name ?? '')
+          .includes(name)
       )
     })
   const [left, sorted] = [new Set(updates), [] as K.ColumnUpdateNode[]]
@@ -59,7 +60,11 @@ function ordered(table: string, updates: readonly K.ColumnUpdateNode[]): K.Colum
     const isUnread = (each: K.ColumnUpdateNode): boolean =>
       ![...left].some((other) => other !== each && reads(other, ast.columnOf(each.column)?.column))
     const next = [...left].find(isUnread)
-    if (!next) throw unsupported(table, 'has assignments that read each other; use a separate UPDATE')
+    if (!next)
+      throw dalError(
+        'DAL_UNSUPPORTED',
+        `on MySQL, assignments to ${table} cannot read each other; select the row for update, then pass the values`,
+      )
     left.delete(next)
     sorted.push(next)
   }
@@ -78,8 +83,4 @@ function inserted<Tree>(tree: Tree): Tree {
 
 function update(column: Node, value: Node): K.ColumnUpdateNode {
   return { kind: 'ColumnUpdateNode', column, value }
-}
-
-function unsupported(table: string, problem: string): Error {
-  return dalError('DAL_UNSUPPORTED', `on MySQL, the onConflict clause for ${table} ${problem}`)
 }
