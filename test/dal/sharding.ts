@@ -86,6 +86,29 @@ export function sharding(engine) {
       }
     })
 
+    it('refuses DISTINCT in raw SQL, which each shard would apply to its own rows', async () => {
+      const orders = db.selectFrom('orders').where('id', '=', 1)
+      for (const selected of [
+        sql`distinct region`,
+        sql`${sql`distinct`} region`,
+        db.fn.count(sql`distinct region`),
+      ])
+        expect(await failure(() => orders.select(selected.as('n')).execute())).toMatchObject({
+          code: 'DAL_MERGE_UNSUPPORTED',
+        })
+    })
+
+    it('refuses a table whose name differs from a configured one only in case and underscores', async () => {
+      const tables = { orderItems: { key: 'userId' } }
+      const camel = open({ sources: await made.sources(), tables }, { plugins: [new CamelCasePlugin()] })
+      const create = camel.schema.createTable('orderItems').addColumn('userId', 'integer')
+      for (const query of [create, camel.selectFrom('orderItems').selectAll()])
+        expect(await failure(() => query.execute())).toMatchObject({
+          code: 'DAL_LAYOUT_MISMATCH',
+          message: expect.stringMatching(/order_items.*orderItems/),
+        })
+    })
+
     it('routes by IN, AND and OR, and sends one statement to each source', async () => {
       const orders = db.selectFrom('orders').selectAll()
       expect(await tablesOf(orders.where('user_id', 'in', KEYS.slice(1, 3)))).toEqual([

@@ -25,10 +25,12 @@ export class Layout {
   readonly sources: readonly string[]
   readonly tables: ReadonlyMap<string, Table>
   readonly #byWord = new Map<string, Table>()
+  readonly #byLetters: ReadonlyMap<string, Table>
 
   constructor(sources: readonly string[], tables: readonly Table[]) {
     this.sources = sources
     this.tables = new Map(tables.map((table) => [table.name, table]))
+    this.#byLetters = new Map(tables.map((table) => [lettersOf(table.name), table]))
     for (const table of tables) {
       this.#byWord.set(table.name.toLowerCase(), table)
       for (const shard of this.shardsOf(table))
@@ -43,11 +45,20 @@ export class Layout {
     return this.sources.map((_, source) => ({ source, suffix: '' }))
   }
 
+  /** For a name that is not configured, the table whose name differs from it only in case and underscores. */
+  spelledLike(name: string): Table | undefined {
+    return this.tables.has(name) ? undefined : this.#byLetters.get(lettersOf(name))
+  }
+
   /** The configured tables whose logical or actual names occur as words in SQL text, in any case. */
   tablesIn(code: string): Table[] {
     const words = code.toLowerCase().match(/[\p{L}\p{N}_$]+/gu) ?? []
     return words.flatMap((word) => this.#byWord.get(word) ?? [])
   }
+}
+
+function lettersOf(name: string): string {
+  return name.toLowerCase().replaceAll('_', '')
 }
 
 export function actualName(table: string, { suffix }: Shard): string {

@@ -113,6 +113,10 @@ class MergePlanner {
       root.having ?? raw``,
     ]
     for (const expression of expressions) this.#checkExpression(expression)
+    const first = withoutAlias(this.#selections[0] ?? raw``)
+    const fragments = nodesOf(first, (node) => is(node, 'RawNode'))
+    if (fragments.some((node) => is(node, 'RawNode') && /^\s*distinct\b/i.test(codeOf(node))))
+      this.#refuse('DISTINCT in raw SQL', 'use distinct()')
     this.#keys = (root.groupBy?.items ?? []).map(({ groupBy }) => this.#resolve(groupBy, 'GROUP BY'))
     this.#isAggregated = Boolean(root.groupBy ?? root.having) || expressions.some(hasAggregate)
     const isDistinct = root.frontModifiers?.some(({ modifier }) => modifier === 'Distinct')

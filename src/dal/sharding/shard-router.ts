@@ -220,6 +220,11 @@ export class ShardRouter implements Router {
       throw mismatch(
         `the databases have recorded a layout for ${table}, but this configuration lacks it; add it to tables`,
       )
+    const similar = this.layout.spelledLike(table)
+    if (similar)
+      throw mismatch(
+        `the statement names ${table}, but tables has ${similar.name}; configure tables and keys by their names in the database, which CamelCasePlugin writes in snake case, or give ${table} its own entry`,
+      )
   }
 
   #planned(query: Query, analysis: Analysis): Planned {
