@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { Redis } from 'ioredis'
 import pg from 'pg'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { examine, openEtcd, openPostgres, openRedis, redisScript } from '../../src/engines/index.ts'
 import { connect as connectIds } from '../../src/id/index.ts'
 import { connect } from '../../src/lock/index.ts'
@@ -36,6 +36,14 @@ describe('Redis', () => {
     }
     return { old, next, relay, failOver }
   }
+
+  it('warns if the database of its URL does not exist', async () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
+    onTestFinished(() => warn.mockRestore())
+    const { url } = await sharedRedis()
+    await closing(await openRedis(url.replace(/\d+$/, '99999'))).ready()
+    expect(warn).toHaveBeenCalledWith(expect.stringContaining('refused database 99999'), 'FenbuRedisDatabase')
+  })
 
   it('follows a failover that keeps its connections, by URL and with a client that stays untouched', async () => {
     const { next, relay, failOver } = await startPair()

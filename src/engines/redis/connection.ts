@@ -16,7 +16,7 @@ export interface RedisClient {
   subscribe(channel: string): Promise<unknown>
   unsubscribe(channel: string): Promise<unknown>
   on(event: 'message', listener: (channel: string, message: string) => void): unknown
-  on(event: 'error' | 'close' | 'end', listener: () => void): unknown
+  on(event: 'error' | 'close' | 'end', listener: (error?: unknown) => void): unknown
   disconnect(): void
 }
 
@@ -83,7 +83,7 @@ export class RedisConnection {
     if (this.#client !== undefined) return this.#client
     const client = this.#create()
     // Commands fail with the error; without a listener the driver prints it, too.
-    client.on('error', () => {})
+    client.on('error', warnIfSelectFailed)
     // The `retryStrategy` of the application has given up.
     client.on('end', () => this.discard(client))
     this.#client = client
@@ -97,4 +97,17 @@ export class RedisConnection {
     if (client !== this.#borrowed) client.disconnect()
     this.#onDiscard()
   }
+}
+
+/** After a failed `SELECT`, the driver continues in database 0 and reports that only as an event. */
+function warnIfSelectFailed(error: unknown): void {
+  const { command, message } = (error ?? {}) as {
+    command?: { name: string; args: unknown[] }
+    message?: string
+  }
+  if (command?.name !== 'select') return
+  process.emitWarning(
+    `Redis refused database ${command.args[0]} (${message}), so fenbu's keys are in database 0. Correct the database number.`,
+    'FenbuRedisDatabase',
+  )
 }
