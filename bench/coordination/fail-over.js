@@ -31,7 +31,7 @@ export async function failOverGapMs(servers, signal) {
     }
     return longestMs
   } finally {
-    await servers.revive(leader)
+    await servers.restart(leader)
     await client.close()
   }
 }

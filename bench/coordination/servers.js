@@ -72,7 +72,7 @@ export class Servers {
   }
 
   /** Resolves once it serves again. */
-  async revive(place) {
+  async restart(place) {
     const server = this.#processes[place]
     server.kill('SIGCONT')
     if (server.signalCode !== null || server.exitCode !== null) this.#launch(place)

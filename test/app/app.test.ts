@@ -158,7 +158,7 @@ describe('an application', () => {
     expect(await Promise.all(ends)).toEqual([
       'answered',
       'answered',
-      // Its own limit was a minute: it was given what was left of the call's. Whoever looks first at the clock says so:
+      // Its own limit was a minute: it was given what was left of the call's. The side that checks the clock first reports it:
       // the request, or the call and its caller, who no longer waits.
       expect.stringMatching(/^(?:RPC_DEADLINE_EXCEEDED|COORDINATION_REQUEST_TIMEOUT)$/),
       'RPC_CANCELLED',
@@ -241,7 +241,7 @@ describe('an application', () => {
     expect((await app.service<OrderService>('order').buy('x')).pid).toBe(peer.pid)
   })
 
-  it('finishes the calls under way before it closes, and takes no new ones', async () => {
+  it('finishes the calls in flight before it closes, and takes no new ones', async () => {
     const { url } = await testServer()
     const [provider, consumer] = [await open(url), await open(url)]
     let finish: (pid: number) => void = () => undefined

@@ -25,8 +25,8 @@ describe('the messages of an application', () => {
       consumers: [{ queue: 'deliveries' }, { queue: 'order.created:mailer' }],
     })
     await app.provide('s', { a: () => 1 })
-    const door = await fetch(`http://${app.status.provider!.http}/metrics`)
-    for (const text of [app.metrics(), await door.text()])
+    const endpoint = await fetch(`http://${app.status.provider!.http}/metrics`)
+    for (const text of [app.metrics(), await endpoint.text()])
       expect(text).toContain('fenbu_mq_sent_messages_total{outcome="confirmed"} 2\n')
     expect(app.metrics()).toContain(
       'fenbu_mq_handled_messages_total{queue="deliveries",outcome="handled"} 1\n',

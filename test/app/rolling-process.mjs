@@ -8,7 +8,7 @@ const app = await connect(url, { registry: { cacheFolder: false } })
 await app.provide('counter', {
   async add(n) {
     appendFileSync(ran, `${n}\n`)
-    // Work that takes a while, so that some is always under way, and no processor is kept from those that start.
+    // Work that takes a while, so that some is always in flight, and no processor is kept from those that start.
     await new Promise((resolve) => setTimeout(resolve, 8 + (n % 16)))
     return { n, pid: process.pid }
   },

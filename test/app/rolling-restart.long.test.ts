@@ -97,7 +97,7 @@ async function mesh() {
     const end = (): void => {
       over = true
     }
-    // Also of a test that ran out of time: nobody else would stop them.
+    // Also of a test that ran out of time: nothing else would stop them.
     onTestFinished(end)
     const callers = Array.from({ length: CALLERS }, async () => {
       while (!over && failed.length === 0) await call()

@@ -28,8 +28,8 @@ describe('an application at a server that wants client certificates', () => {
   it.each([
     ['without one', { ca }, /closed|certificate/],
     [
-      'with one of a stranger',
-      { ca, cert: pem('stranger.crt'), key: pem('stranger.key') },
+      'with one of an untrusted authority',
+      { ca, cert: pem('untrusted.crt'), key: pem('untrusted.key') },
       /closed|certificate/,
     ],
     ['without TLS', undefined, /does the server speak TLS on this port\? then set tls/],

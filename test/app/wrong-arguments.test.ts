@@ -159,7 +159,7 @@ describe('an argument that would fail later, or do something else', () => {
       /the token of a lease that has one/,
     ],
     ['no token to a call', () => fenceMetadata(undefined as Anything), /the token of a lease that has one/],
-  ])('is refused at the door: %s', async (_what, call, allowed) => {
+  ])('is refused as an argument: %s', async (_what, call, allowed) => {
     expect(await refusalOf(call)).toMatch(allowed)
   })
 })

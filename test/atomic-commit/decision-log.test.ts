@@ -164,13 +164,13 @@ describe('coordinators that share a replicated log', () => {
 
   test('a successor that lost the race to another presumes no abort', () => {
     const log = new SharedLog()
-    const inOffice = new Host(log)
-    inOffice.begin()
+    const owner = new Host(log)
+    owner.begin()
     const late = new Host(log)
-    late.hear(A, { type: 'inquire', transaction: inOffice.transaction, incarnation: 0 })
-    for (const node of [A, B]) inOffice.hear(node, yes)
+    late.hear(A, { type: 'inquire', transaction: owner.transaction, incarnation: 0 })
+    for (const node of [A, B]) owner.hear(node, yes)
     log.commit()
-    expect(inOffice.lines).toContain('c/1/1 committed')
+    expect(owner.lines).toContain('c/1/1 committed')
     expect(late.lines).toEqual([])
   })
 
@@ -253,9 +253,9 @@ describe('the state of the log', () => {
 
   test.each(['taken', 'vacant'])(
     'goes into a snapshot, in chunks of any size, and comes back the same: %s',
-    (office) => {
+    (lease) => {
       const decisions = filled()
-      if (office === 'vacant') {
+      if (lease === 'vacant') {
         const data = decisions.fenceEntry(C)
         decisions.apply({ type: 'data', index: 9, data } as unknown as Entry, { recorded: () => undefined })
       }

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { clientOfOthers } from '../interop/clients-of-others.ts'
 import { startRealZooKeeper } from '../interop/real-zookeeper.ts'
+import { thirdPartyPackage } from '../interop/third-party.ts'
 import { startEmbedded } from './embedded-engine.ts'
 
 /** The parts of node-zookeeper-client that are used here; it has no types of its own. */
@@ -60,7 +60,7 @@ interface Client {
 let library: Library
 
 beforeAll(async () => {
-  library = (await clientOfOthers('node-zookeeper-client')) as Library
+  library = (await thirdPartyPackage('node-zookeeper-client')) as Library
 })
 
 for (const [name, start] of [

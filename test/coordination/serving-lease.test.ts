@@ -21,18 +21,18 @@ it('reports the sessions that were active before a snapshot replaced the state',
     connectedSessions: () => [],
     leaseExpired: NO_ANSWER,
   }
-  const attendance = new ServingLease(
+  const lease = new ServingLease(
     { clock: time, timers: time },
     { epoch: 0, reign: undefined, reportToLeader } as unknown as LogAccess,
     1,
     attendant,
   )
-  attendance.start()
+  lease.start()
   const session = (id: bigint): Session => readOnlySession(id, new Uint8Array(16), 4_000)
-  attendance.touch(session(7n))
-  attendance.touch(session(8n))
-  attendance.replaced((id) => (id === 7n ? session(7n) : undefined))
+  lease.touch(session(7n))
+  lease.touch(session(8n))
+  lease.replaced((id) => (id === 7n ? session(7n) : undefined))
   time.advance(250)
   expect(reports).toEqual([[], [7n]])
-  attendance.stop()
+  lease.stop()
 })

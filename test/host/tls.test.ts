@@ -11,7 +11,7 @@ const CA = pem('ca.crt')
 const SERVER: TlsOptions = { cert: pem('server.crt'), key: pem('server.key') }
 const MUTUAL: TlsOptions = { ...SERVER, ca: CA, requireClientCertificate: true }
 const CLIENT: TlsOptions = { cert: pem('client.crt'), key: pem('client.key'), ca: CA }
-const UNTRUSTED: TlsOptions = { cert: pem('stranger.crt'), key: pem('stranger.key'), ca: CA }
+const UNTRUSTED: TlsOptions = { cert: pem('untrusted.crt'), key: pem('untrusted.key'), ca: CA }
 
 describe('TLS', () => {
   it.each(['127.0.0.1', '::1', 'localhost'])('carries frames of any size both ways (%s)', async (host) => {
@@ -121,7 +121,7 @@ describe('TLS', () => {
 describe('a TLS client', () => {
   it.each([
     ['does not know the authority', {}, /tls\.ca/],
-    ['knows another authority', { ca: pem('stranger-ca.crt') }, /tls\.ca/],
+    ['knows another authority', { ca: pem('untrusted-ca.crt') }, /tls\.ca/],
     ['wants another name', { ca: CA, serverName: 'example.com' }, /not in the cert.*tls\.serverName/],
   ])('that %s gets HOST_CONNECT_FAILED with what to do', async (_, tls, message) => {
     const listener = await openListener({ tls: SERVER })

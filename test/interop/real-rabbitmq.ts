@@ -101,7 +101,7 @@ async function start(server: string, env: NodeJS.ProcessEnv): Promise<ChildProce
   return child
 }
 
-/** In a group of its own, which ends as a whole, and with whoever runs the tests. */
+/** Starts a program in its own process group, which is killed when this process ends. */
 function launch(program: string, args: readonly string[], env: NodeJS.ProcessEnv): ChildProcess {
   const command = ['--pdeathsig', 'KILL', program, ...args]
   return spawn('/usr/bin/setpriv', command, { env, detached: true, stdio: ['ignore', 'pipe', 'ignore'] })

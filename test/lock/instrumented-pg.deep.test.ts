@@ -1,19 +1,19 @@
 import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../src/lock/index.ts'
-import { clientOfOthers } from '../interop/clients-of-others.ts'
 import { sharedPostgres } from '../interop/shared-engines.ts'
+import { thirdPartyPackage } from '../interop/third-party.ts'
 import { failure } from './contract.ts'
 
 it("locks and counters work under OpenTelemetry's instrumentation of pg with SQL comments", async () => {
-  const { PgInstrumentation } = await clientOfOthers('@opentelemetry/instrumentation-pg')
+  const { PgInstrumentation } = await thirdPartyPackage('@opentelemetry/instrumentation-pg')
   const exporter = new InMemorySpanExporter()
   const instrumentation = new PgInstrumentation({ addSqlCommenterCommentToQueries: true })
   instrumentation.setTracerProvider(
     new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(exporter)] }),
   )
   onTestFinished(() => instrumentation.disable())
-  const client = new (await clientOfOthers('pg')).Client((await sharedPostgres()).url)
+  const client = new (await thirdPartyPackage('pg')).Client((await sharedPostgres()).url)
   await client.connect()
   const locks = connect({ postgres: client })
   onTestFinished(() => locks.close().then(() => client.end()))

@@ -2,7 +2,7 @@ import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { clientOfOthers } from '../interop/clients-of-others.ts'
+import { thirdPartyPackage } from '../interop/third-party.ts'
 import { type EmbeddedBroker, startEmbeddedBroker } from './embedded-broker.ts'
 
 const DEBIAN_JAVA = '/usr/share/java'
@@ -106,7 +106,7 @@ describe('third-party RabbitMQ clients', () => {
   afterAll(() => broker.stop())
 
   it('amqplib sends and gets messages of a durable queue', async () => {
-    const amqplib = (await clientOfOthers('amqplib')) as Amqplib
+    const amqplib = (await thirdPartyPackage('amqplib')) as Amqplib
     const connection = await amqplib.connect(url)
     const channel = await connection.createConfirmChannel()
     const { queue } = await channel.assertQueue('orders')
@@ -126,7 +126,7 @@ describe('third-party RabbitMQ clients', () => {
   })
 
   it('rabbitmq-client publishes to an exchange and consumes from what is bound to it', async () => {
-    const { Connection } = (await clientOfOthers('rabbitmq-client')) as RabbitMqClient
+    const { Connection } = (await thirdPartyPackage('rabbitmq-client')) as RabbitMqClient
     const connection = new Connection(url)
     const exchange = { exchange: 'events', type: 'topic' }
     const seen: unknown[] = []
@@ -152,7 +152,7 @@ describe('third-party RabbitMQ clients', () => {
   })
 
   it('@cloudamqp/amqp-client publishes with confirms and consumes', async () => {
-    const { AMQPClient } = (await clientOfOthers('@cloudamqp/amqp-client')) as CloudAmqpClient
+    const { AMQPClient } = (await thirdPartyPackage('@cloudamqp/amqp-client')) as CloudAmqpClient
     const connection = await new AMQPClient(url).connect()
     const channel = await connection.channel()
     await channel.confirmSelect()

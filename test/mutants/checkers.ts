@@ -4,7 +4,7 @@ const EXPLORER = ['test/sim/explorer/explorer.test.ts']
 const CLUSTER = ['test/sim/explorer/cluster.test.ts']
 const REGISTER = ['test/sim/linearizability/register.test.ts']
 
-/** Whoever checks must be checked: each of these would let a bug of a protocol pass, or report one that is not there. */
+/** Mutants of the checkers: each of these would let a bug of a protocol pass, or report one that is not there. */
 export const CHECKER_MUTANTS: readonly Mutant[] = [
   {
     id: 'explorer takes bytes of one length for each other',

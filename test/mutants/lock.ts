@@ -27,7 +27,7 @@ export const LOCK_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'A plain lease would write where only fenced ones may, until a fenced one has written.',
     tests: ['test/app/wrong-arguments.test.ts'],
-    title: 'is refused at the door: no token to',
+    title: 'is refused as an argument: no token to',
   },
   {
     id: 'lock enqueues a second entry when a reply is lost',

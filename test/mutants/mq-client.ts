@@ -24,7 +24,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
     title: 'exceed a frame',
   },
   {
-    id: 'mq client keeps what nobody waits for',
+    id: 'mq client keeps abandoned messages',
     file: 'src/mq/client/publisher.ts',
     find: 'this.#waiting = this.#waiting.slice(this.#next).filter((message) => !message.isSettled)',
     replace: 'this.#waiting = this.#waiting.slice(this.#next)',
@@ -172,7 +172,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
     file: 'src/mq/client/queue-consumer.ts',
     find: 'await this.#drain(timeoutMs)',
     replace: '',
-    why: 'Every deployment repeats what was under way.',
+    why: 'Every deployment repeats the messages in flight.',
     tests: BEHAVIOUR,
     title: 'waits for running handlers',
   },

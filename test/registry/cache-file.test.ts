@@ -62,9 +62,9 @@ describe('a cache file that was damaged from outside', () => {
   ])('is ignored, and said to be so, where it is %s', async (_title, put) => {
     const folder = await temporaryFolder()
     await put((await open(folder)).path)
-    expect(await troubleWith(folder)).toMatchObject({
+    expect(await errorsWith(folder)).toMatchObject({
       filled: false,
-      trouble: [{ code: 'REGISTRY_CACHE_FAILED', message: expect.stringContaining(folder) }],
+      errors: [{ code: 'REGISTRY_CACHE_FAILED', message: expect.stringContaining(folder) }],
     })
   })
 
@@ -78,18 +78,18 @@ describe('a cache file that was damaged from outside', () => {
       const damaged = Buffer.from(whole)
       damaged[at]! ^= 1 << (at % 8)
       await writeFile(cache.path, damaged)
-      const { filled, trouble } = await troubleWith(folder)
-      if (!filled) expect(trouble, `byte ${at}`).toMatchObject([{ code: 'REGISTRY_CACHE_CORRUPT' }])
+      const { filled, errors } = await errorsWith(folder)
+      if (!filled) expect(errors, `byte ${at}`).toMatchObject([{ code: 'REGISTRY_CACHE_CORRUPT' }])
     }
   })
 })
 
-async function troubleWith(folder: string): Promise<{ filled: boolean; trouble: readonly Error[] }> {
-  const trouble: Error[] = []
+async function errorsWith(folder: string): Promise<{ filled: boolean; errors: readonly Error[] }> {
+  const errors: Error[] = []
   const { filled } = await CacheFile.open(folder, OWNER, (error) => {
-    if (error) trouble.push(error)
+    if (error) errors.push(error)
   })
-  return { filled, trouble }
+  return { filled, errors }
 }
 
 async function open(folder: string): Promise<CacheFile> {

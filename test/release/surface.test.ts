@@ -2,12 +2,12 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { clientOfOthers } from '../interop/clients-of-others.ts'
+import { thirdPartyPackage } from '../interop/third-party.ts'
 import { DeclaredSurface } from './declared-surface.js'
 import { CURRENT, entryPoints } from './released-build.js'
 import { REPORTS, runtimeSurface } from './surface.js'
 
-const ts = await clientOfOthers('typescript5')
+const ts = await thirdPartyPackage('typescript5')
 const linesOf = (report) => readFileSync(report, 'utf8').trimEnd().split('\n')
 
 // These read dist: run `npx tsc -b` first. Restore a missing name as a deprecated alias; never edit the reports.

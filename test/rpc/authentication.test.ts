@@ -64,7 +64,7 @@ describe('a certificate', () => {
   })
 
   it.each([
-    ['of an unknown issuer', 'stranger'],
+    ['of an unknown issuer', 'untrusted'],
     ['that is not there', undefined],
   ])('%s gives no principal where none is required', async (_what, name) => {
     const client = name === undefined ? { ca: pem('ca.crt') } : withCertificate(name)

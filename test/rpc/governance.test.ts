@@ -256,14 +256,14 @@ describe('a provider that refuses a call', () => {
       })
       registry.list('s', server.address)
     }
-    await refusing('patient', 30_000, 1)
+    await refusing('late', 30_000, 1)
     await refusing('soon', 10, 1)
     // A new client picks at random, so repeat often enough that luck cannot pass the test.
     for (let refusals = 0; refusals < 12; ) {
       asked.length = 0
       expect(await callFrom(registry, { timeoutMs: 20_000 }).invoke('s', 'look')).toBe('ok')
-      if (!asked.includes('patient')) continue
-      expect([...asked].sort()).toEqual(['patient', 'soon', 'soon'])
+      if (!asked.includes('late')) continue
+      expect([...asked].sort()).toEqual(['late', 'soon', 'soon'])
       refusals++
     }
   })

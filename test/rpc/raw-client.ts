@@ -20,7 +20,7 @@ export const HELLO: Hello = {
   maxDefinitions: 10,
   features: 0,
   codecs: Uint8Array.of(1),
-  instanceId: 'a stranger',
+  instanceId: 'a raw peer',
 }
 
 /** `echo` with one argument, in MessagePack. */

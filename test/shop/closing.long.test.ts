@@ -27,7 +27,7 @@ describe('closing the shop', { timeout: 180_000 }, () => {
     const { port } = other.address() as AddressInfo
     const shop = runShop(folder.path, '--run', 'twice', '--port', `${port}`)
     const [, url] = await shop.printed(/curl -s -X POST (http:\S+)\/orders[\s\S]*Ctrl-C/)
-    expect(shop.stdout, 'it opens beside whoever has its port').toContain(
+    expect(shop.stdout, 'it opens although its port is taken').toContain(
       `port ${port} is taken by another program`,
     )
     expect((await fetch(`${url}/health`)).status).toBe(200)

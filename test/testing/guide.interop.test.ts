@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node
 import { resolve } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { codeBlocks } from '../docs/markdown.ts'
-import { clientOfOthers } from '../interop/clients-of-others.ts'
+import { thirdPartyPackage } from '../interop/third-party.ts'
 
 const CLIENTS = ['amqplib', 'amqp-connection-manager', 'rabbitmq-client']
 const RUNNERS: readonly (readonly [name: string, command: readonly string[]])[] = [
@@ -22,7 +22,7 @@ it.each(RUNNERS)('the test in the guide passes that is written for %s', async (r
   onTestFinished(() => rmSync(folder, { recursive: true }))
   mkdirSync(`${folder}/node_modules`)
   for (const client of CLIENTS) {
-    await clientOfOthers(client)
+    await thirdPartyPackage(client)
     symlinkSync(resolve('test/interop/node_modules', client), `${folder}/node_modules/${client}`)
   }
   symlinkSync(resolve('.'), `${folder}/node_modules/fenbu`)

@@ -1,7 +1,7 @@
 import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect } from '../../src/transaction/index.ts'
-import { clientOfOthers } from '../interop/clients-of-others.ts'
+import { thirdPartyPackage } from '../interop/third-party.ts'
 import {
   configuredPg,
   itFindsItsTablesOn,
@@ -25,7 +25,7 @@ describe.each([
 
 describe('Kysely with plugins and global type parsers', () => {
   itFindsItsTablesOn(kyselyWithPlugins, async (db, text) =>
-    (await clientOfOthers('kysely')).sql.raw(text).execute(db),
+    (await thirdPartyPackage('kysely')).sql.raw(text).execute(db),
   )
 })
 

@@ -1,8 +1,8 @@
 import pg from 'pg'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect, listInDoubt } from '../../src/transaction/index.ts'
-import { clientOfOthers } from '../interop/clients-of-others.ts'
 import { sharedMariaDb } from '../interop/shared-engines.ts'
+import { thirdPartyPackage } from '../interop/third-party.ts'
 import { openFileBank } from './file-bank.ts'
 import { itDetectsHeuristicRollbacks } from './heuristic-contract.ts'
 import { openMysqlPool, openPgPool } from './pools.ts'
@@ -54,7 +54,8 @@ export function pgWithOwnParsers(isolation = 'repeatable read'): Promise<Configu
 
 /** Kysely with plugins that rename columns and parse JSON. */
 export async function kyselyWithPlugins(): Promise<Configured> {
-  const { Kysely, PostgresDialect, CamelCasePlugin, ParseJSONResultsPlugin } = await clientOfOthers('kysely')
+  const { Kysely, PostgresDialect, CamelCasePlugin, ParseJSONResultsPlugin } =
+    await thirdPartyPackage('kysely')
   const { handle: pool, ...rest } = await configuredPg('serializable')
   const plugins = [new CamelCasePlugin(), new ParseJSONResultsPlugin()]
   return { ...rest, handle: new Kysely({ dialect: new PostgresDialect({ pool }), plugins }) }

@@ -54,18 +54,18 @@ export function itKeepsKeys(open: () => Promise<KeyedBank>): void {
 
   it('is waited for longer than a lock, and never called undone while another transaction has it', async () => {
     const { start } = await open()
-    const [patient, hasty] = [
+    const [waiting, hasty] = [
       await start({ lockTimeoutMs: 20 }),
       await start({ lockTimeoutMs: 20, timeoutMs: 200 }),
     ]
     const [claimed, end] = [gate(), gate()]
-    const first = patient.run({ key: 'a' }, async () => {
+    const first = waiting.run({ key: 'a' }, async () => {
       claimed.open()
       await end.opened
       return 'first'
     })
     await claimed.opened
-    const second = patient.run({ key: 'a' }, async () => 'second')
+    const second = waiting.run({ key: 'a' }, async () => 'second')
     await expect(hasty.run({ key: 'a' }, async () => 'third').finally(end.open)).rejects.toMatchObject({
       code: 'TX_OUTCOME_UNKNOWN',
       message: expect.stringContaining('retry with the same key'),

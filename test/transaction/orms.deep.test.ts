@@ -2,13 +2,13 @@ import { EventEmitter } from 'node:events'
 import { createRequire } from 'node:module'
 import { BasicTracerProvider, InMemorySpanExporter, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-base'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { clientOfOthers } from '../interop/clients-of-others.ts'
+import { thirdPartyPackage } from '../interop/third-party.ts'
 import { openMysqlPool, openPgPool } from './pools.ts'
 import { DECLINED, insert, NOTHING, openItems } from './proxy-contract.ts'
 
 /** A module of a package of `test/interop`, which are installed together. */
 async function load(name: string) {
-  await clientOfOthers('kysely')
+  await thirdPartyPackage('kysely')
   return createRequire(new URL('../interop/package.json', import.meta.url))(name)
 }
 

@@ -13,8 +13,8 @@ import { withSession } from '../../src/transaction/resource/operations.ts'
 import { postgresMarkers } from '../../src/transaction/resource/postgres/commit-markers.ts'
 import { postgresTables } from '../../src/transaction/resource/postgres/tables.ts'
 import type { Session } from '../../src/transaction/resource/session.ts'
-import { clientOfOthers } from '../interop/clients-of-others.ts'
 import { startRealPostgres } from '../interop/real-postgres.ts'
+import { thirdPartyPackage } from '../interop/third-party.ts'
 import { type Bank, type BankServer, endBeneath, interrupt, poolOf, startBankServer } from './bank.ts'
 import { itDetectsHeuristicRollbacks } from './heuristic-contract.ts'
 import { connectWithManualTimeout, gate } from './manual-timeout.ts'
@@ -206,7 +206,7 @@ describe('a transaction over two PostgreSQL databases', () => {
 
   it('refuses a Kysely over MySQL, and says what it takes', async () => {
     const { urls, left } = await server.open()
-    const { Kysely, MysqlDialect } = (await clientOfOthers('kysely')) as KyselyPackage
+    const { Kysely, MysqlDialect } = (await thirdPartyPackage('kysely')) as KyselyPackage
     const right = new Kysely({ dialect: new MysqlDialect({}) })
     await expect(connect({ log: urls.left, databases: { left, right } })).rejects.toThrow(
       'Kysely over PostgreSQL',
@@ -215,7 +215,7 @@ describe('a transaction over two PostgreSQL databases', () => {
 
   it.each([undefined, 'right'] as const)('takes Kysely beside a pool; last agent: %s', async (lastAgent) => {
     const bank = await server.open()
-    const { Kysely, PostgresDialect } = (await clientOfOthers('kysely')) as KyselyPackage
+    const { Kysely, PostgresDialect } = (await thirdPartyPackage('kysely')) as KyselyPackage
     const right = new Kysely({ dialect: new PostgresDialect({ pool: bank.right }) })
     const transactions = await connect({
       log: bank.urls[lastAgent ?? 'left'],

@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { promisify } from 'node:util'
 import pg from 'pg'
 import { describe, expect, it } from 'vitest'
-import { clientOfOthers } from '../interop/clients-of-others.ts'
+import { thirdPartyPackage } from '../interop/third-party.ts'
 import { openMysqlPool, openPgPool } from './pools.ts'
 import {
   DECLINED,
@@ -172,7 +172,7 @@ describe('a lent connection of mysql2', () => {
 
 describe('a lent Kysely', () => {
   async function open() {
-    const { Kysely, PostgresDialect } = await clientOfOthers('kysely')
+    const { Kysely, PostgresDialect } = await thirdPartyPackage('kysely')
     const pool = await openPgPool({ max: 2 })
     const db = new Kysely({ dialect: new PostgresDialect({ pool }) })
     const topic = { name: 'created', publish: async () => {} }

@@ -40,5 +40,5 @@ export async function survives(
   } while (performance.now() < untilMs)
   expect(await missing(cluster, stretch), 'what was acknowledged long ago').toEqual([])
   expect(operations).toBeGreaterThan(ROUNDS * stretch)
-  process.stdout.write(`${cluster.count} servers: ${stretch * ROUNDS} troubles, ${operations} operations\n`)
+  process.stdout.write(`${cluster.count} servers: ${stretch * ROUNDS} faults, ${operations} operations\n`)
 }
