@@ -625,6 +625,31 @@ export function sharding(engine) {
 
     if (engine === 'sqlite') return
 
+    it('rounds an average as the engine does', async () => {
+      const averages = []
+      for (const on of [
+        open({ tables: { ...TABLES, rates: { key: 'user_id' } } }),
+        made.plain(await made.url()),
+      ]) {
+        await on.schema
+          .createTable('rates')
+          .addColumn('user_id', 'integer')
+          .addColumn('rate', 'decimal(12, 5)')
+          .execute()
+        await on
+          .insertInto('rates')
+          .values(['1', '1', '0'].map((rate, at) => ({ user_id: KEYS[at], rate })))
+          .execute()
+        averages.push(
+          await on
+            .selectFrom('rates')
+            .select((eb) => eb.fn.avg('rate').as('mean'))
+            .execute(),
+        )
+      }
+      expect(averages[0]).toEqual(averages[1])
+    })
+
     it('refuses to sort an enum, whose order is not that of its text', async () => {
       if (engine === 'postgres') await db.schema.createType('size').asEnum(['small', 'large']).execute()
       await db.schema
