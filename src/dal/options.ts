@@ -26,7 +26,7 @@ export interface ReplicatedSource {
 export type SourceOption = string | URL | ReplicatedSource
 
 export interface DialectOptions {
-  /** Types of result columns by name, for values whose type the driver cannot tell, such as `count(*)` on SQLite. */
+  /** Types of result columns by name, for values whose type the driver does not report, such as `count(*)` on SQLite. */
   readonly columns?: Readonly<Record<string, ColumnType>>
   /** Connections to each database. Default 10. Too small: statements wait for a connection. */
   readonly poolSize?: number

@@ -31,6 +31,8 @@ export async function openMssql(given: string, connectTimeoutMs: number): Promis
       connectTimeout: connectTimeoutMs,
       // The default would cancel every statement after 15 s.
       requestTimeout: 0,
+      // The other engines return UUIDs in lower case.
+      lowerCaseGuids: true,
       ...(database && { database }),
       ...Object.fromEntries(flags),
     },

@@ -1,8 +1,7 @@
-// CI has no SQL Server. The expected texts follow the Transact-SQL reference: TOP, ORDER BY … OFFSET FETCH, OUTPUT, MERGE,
-// table hints and IDENTITY.
-import { Kysely } from 'kysely'
+// CI has no SQL Server. Quoted titles name the pages of Microsoft's Transact-SQL reference that the expectations follow.
+import { Kysely, sql } from 'kysely'
 import { expect, it } from 'vitest'
-import { mssql } from '../../src/dal/engines/mssql.ts'
+import { MssqlSession, mssql } from '../../src/dal/engines/mssql.ts'
 import { dialect } from '../../src/dal/index.ts'
 
 const db = new Kysely({ dialect: dialect('mssql://sa@127.0.0.1/shop') })
@@ -10,6 +9,7 @@ const ids = db.selectFrom('t').select('id')
 const insert = db.insertInto('t').values({ id: 1, n: 2 })
 
 it.each([
+  // "TOP" and "SELECT - ORDER BY Clause"
   [ids.limit(5), 'select top(5) "id" from "t"'],
   [
     ids.orderBy('id').limit(5).offset(10),
@@ -22,10 +22,18 @@ it.each([
     'select "id" from "t" order by case when ("id") is null then 0 else 1 end, "id" desc',
   ],
   [
+    ids.distinct().orderBy('id', (order) => order.desc().nullsLast()),
+    'select distinct "id" from "t" order by "id" desc',
+  ],
+  // "Table hints"
+  [
     db.selectFrom('t as a').select('id').forUpdate().skipLocked(),
     'select "id" from "t" as "a" with (updlock, rowlock, readpast)',
   ],
+  // "Constants"
+  [ids.where('name', '=', sql.lit("张'三")), `select "id" from "t" where "name" = N'张''三'`],
   [ids.where((eb) => eb('paid', '=', eb.lit(true))), 'select "id" from "t" where "paid" = 1'],
+  // "OUTPUT Clause"
   [insert.returningAll(), 'insert into "t" ("id", "n") output inserted.* values (@1, @2)'],
   [
     db.updateTable('t').set({ n: 1 }).where('id', '=', 1).returning('n as m'),
@@ -34,6 +42,18 @@ it.each([
   [
     db.deleteFrom('t').where('id', '=', 1).returning('t.n'),
     'delete from "t" output deleted."n" where "id" = @1',
+  ],
+  // Kysely's driver would declare these nulls as nvarchar.
+  [db.insertInto('t').values({ id: 1, photo: null }), 'insert into "t" ("id", "photo") values (@1, null)'],
+  [db.updateTable('t').set({ photo: null, n: 1 }), 'update "t" set "photo" = null, "n" = @1'],
+  // "MERGE"
+  [
+    db
+      .with('c', () => ids)
+      .insertInto('u')
+      .values({ id: db.selectFrom('c').select('id') })
+      .onConflict((conflict) => conflict.column('id').doNothing()),
+    'with "c" as (select "id" from "t") merge into "u" with (holdlock) using (values ((select "id" from "c"))) as "excluded" ("id") on "u"."id" = "excluded"."id" when not matched then insert ("id") values ("excluded"."id");',
   ],
   [
     insert
@@ -50,6 +70,17 @@ it.each([
     insert.onConflict((conflict) => conflict.column('id').doNothing()),
     'merge into "t" with (holdlock) using (values (@1, @2)) as "excluded" ("id", "n") on "t"."id" = "excluded"."id" when not matched then insert ("id", "n") values ("excluded"."id", "excluded"."n");',
   ],
+  // "nchar and nvarchar"
+  [
+    db.schema
+      .createTable('t')
+      .addColumn('a', 'varchar')
+      .addColumn('b', 'varchar(4000)')
+      .addColumn('c', 'varchar(4001)')
+      .addColumn('d', 'char(2)'),
+    'create table "t" ("a" nvarchar(max), "b" nvarchar(4000), "c" nvarchar(max), "d" nchar(2))',
+  ],
+  // "IDENTITY (Property)", "Data types" and "datetime2"
   [
     db.schema
       .createTable('t')
@@ -70,13 +101,75 @@ it('refuses an upsert that MERGE cannot express', () => {
   )
 })
 
+it.each([
+  ids.distinct().orderBy('id', (order) => order.nullsLast()),
+  ids.union(ids).orderBy('id', (order) => order.desc().nullsFirst()),
+  ids.union(ids).limit(0),
+])('refuses query %#, which "SELECT - ORDER BY Clause" does not allow', (query) => {
+  expect(() => query.compile()).toThrow(expect.objectContaining({ code: 'DAL_UNSUPPORTED' }))
+})
+
+/** A session on a stub of Kysely's driver. `calls` records savepoints, rollbacks to them and parameters. */
+function stubbed({ error, depth = 1 } = {}) {
+  const calls = []
+  const driver = {
+    beginTransaction: async () => {},
+    commitTransaction: async () => {},
+    savepoint: async (_, name) => calls.push(`save ${name}`),
+    rollbackToSavepoint: async (_, name) => calls.push(`rollback ${name}`),
+  }
+  const connection = {
+    async executeQuery({ sql, parameters }) {
+      if (sql.includes('@@trancount')) return { rows: [{ depth }] }
+      if (error) throw error
+      calls.push(...parameters)
+      return { rows: [] }
+    },
+  }
+  return { calls, session: new MssqlSession(driver, connection, 'shop', undefined) }
+}
+
+it('rolls back past a released savepoint of the same name, with names that "SAVE TRANSACTION" allows', async () => {
+  const { calls, session } = stubbed()
+  await session.begin()
+  for (const command of ['create', 'create', 'release', 'rollback'])
+    await session.savepoint(command, 'x'.repeat(33))
+  expect(calls).toEqual(['save fenbu_1', 'save fenbu_2', 'rollback fenbu_1', 'save fenbu_3'])
+})
+
+it.each([0, 1])('asks whether an error ended the transaction ("SET XACT_ABORT"): depth %i', async (depth) => {
+  const { session } = stubbed({ error: new Error('Conversion failed'), depth })
+  await session.begin()
+  await expect(session.scalar('select 1')).rejects.toThrow('Conversion failed')
+  const code = await session.commit().catch((error) => error.code)
+  expect(code).toBe(depth === 0 ? 'DAL_TRANSACTION_ABORTED' : undefined)
+})
+
+it('reports the first of several errors', async () => {
+  const { session } = stubbed({ error: [{ number: 2601, message: 'duplicate key' }, { number: 3621 }] })
+  await expect(session.scalar('select 1')).rejects.toMatchObject({
+    code: 'DAL_UNIQUE_VIOLATION',
+    message: expect.stringContaining('duplicate key'),
+  })
+})
+
+it('passes bytes to the driver as a Buffer', async () => {
+  const { calls, session } = stubbed()
+  await session.scalar('select @1', Uint8Array.of(7))
+  expect(calls).toStrictEqual([Buffer.of(7)])
+})
+
+it("refuses a read-only transaction, which Kysely's driver would begin as a writable one", async () => {
+  await expect(stubbed().session.begin({ accessMode: 'read only' })).rejects.toMatchObject({
+    code: 'DAL_UNSUPPORTED',
+  })
+})
+
+// "MSSQL_ENG002627", "MSSQLSERVER_1205" and "MSSQLSERVER_1222"
 it("gives SQL Server's error numbers their codes", () => {
   const errors = [
     { number: 2627, code: 'EREQUEST' },
-    [
-      { number: 547, message: 'The DELETE statement conflicted with the REFERENCE constraint "k".' },
-      { number: 3621 },
-    ],
+    { number: 547, message: 'The DELETE statement conflicted with the REFERENCE constraint "k".' },
     { number: 547, message: 'The INSERT statement conflicted with the CHECK constraint "k".' },
     { number: 1205 },
     { number: 1222 },

@@ -6,7 +6,7 @@ import { databases, failure } from './databases.ts'
 export function portability(engine, givenUrl?) {
   describe(`dialect(url) on ${engine}`, () => {
     const made = databases(engine)
-    // SQL Server's driver tells neither JSON from text nor the scale of a decimal.
+    // SQL Server's driver returns JSON as text and does not report the scale of a decimal.
     const declared = engine === 'mssql' ? { profile: 'json', balance: 'decimal(12,2)' } : {}
     let url = givenUrl
     let db: Kysely<unknown>

@@ -11,6 +11,7 @@ const TYPES = {
   // SQL Server's own `timestamp` is a row version.
   timestamp: 'datetime2(3)',
   timestamptz: 'datetime2(3)',
+  char: 'nchar',
   varchar: 'nvarchar',
   text: 'nvarchar(max)',
   json: 'nvarchar(max)',
@@ -19,6 +20,8 @@ const TYPES = {
   blob: 'varbinary(max)',
   bytea: 'varbinary(max)',
 }
+
+const NVARCHAR_LENGTH_MAX = 4000
 
 const LOCK_HINTS: Readonly<Record<string, string>> = {
   ForUpdate: 'updlock, rowlock',
@@ -50,19 +53,38 @@ class MssqlCompiler extends MssqlQueryCompiler {
   }
 
   protected override visitOrderByItem(node: K.OrderByItemNode): void {
-    if (node.nulls) this.visitNode(withoutNulls(node, this.nodeStack.at(-3)))
-    else super.visitOrderByItem(node)
+    const { nulls, ...item } = node
+    const isDescending = is(node.direction, 'RawNode') && node.direction.sqlFragments[0] === 'desc'
+    // NULL is the lowest value.
+    const isNative = !nulls || (nulls === 'last') === isDescending
+    const select = this.nodeStack.at(-3)
+    if (isNative) super.visitOrderByItem(item)
+    else if (is(select, 'SelectQueryNode') && sortsBySelectionsOnly(select))
+      throw unsupported(`nulls ${nulls} with distinct or a set operation; sort in an outer query`)
+    else this.visitNode(withoutNulls(node, select))
   }
 
+  /** An `nvarchar` without a length holds one character. */
   protected override visitDataType(node: K.DataTypeNode): void {
-    super.visitDataType(translatedType(node, TYPES))
+    const [varchar, length = Infinity] = /^varchar(?:\((\d+)\))?$/.exec(node.dataType) ?? []
+    const isLong = varchar !== undefined && Number(length) > NVARCHAR_LENGTH_MAX
+    super.visitDataType(translatedType(isLong ? { ...node, dataType: 'text' } : node, TYPES))
   }
 
   protected override visitColumnDefinition(node: K.ColumnDefinitionNode): void {
     super.visitColumnDefinition(node.autoIncrement ? { ...node, autoIncrement: false, identity: true } : node)
   }
 
+  /** The driver declares a null parameter as `nvarchar`, which cannot be assigned to a binary column. */
+  protected override appendValue(value: unknown): void {
+    const owner = value === null ? this.nodeStack.findLast(({ kind }) => !kind.includes('Value')) : undefined
+    if (owner?.kind === 'InsertQueryNode' || owner?.kind === 'ColumnUpdateNode') this.append('null')
+    else super.appendValue(value)
+  }
+
+  /** Without the prefix N, the server converts a string to the code page of the database. */
   protected override appendImmediateValue(value: unknown): void {
+    if (typeof value === 'string' && /\P{ASCII}/u.test(value)) this.append('N')
     super.appendImmediateValue(typeof value === 'boolean' ? Number(value) : value)
   }
 }
@@ -84,13 +106,18 @@ function withFetch(node: K.SelectQueryNode): K.SelectQueryNode {
   const count = limit && is(limit.limit, 'ValueNode') ? limit.limit.value : undefined
   if (/^\d+$/.test(String(count)) && !node.setOperations && (!offset || Number(count) === 0))
     return { ...rest, top: { kind: 'TopNode', expression: BigInt(count as number) } }
-  const anyOrder = node.setOperations || node.frontModifiers ? raw`1` : raw`(select null)`
+  if (String(count) === '0') throw unsupported('limit(0) on a set operation; limit an outer query')
+  const anyOrder = sortsBySelectionsOnly(node) ? raw`1` : raw`(select null)`
   return {
     ...rest,
     orderBy: node.orderBy ?? { kind: 'OrderByNode', items: [{ kind: 'OrderByItemNode', orderBy: anyOrder }] },
     offset: offset ?? { kind: 'OffsetNode', offset: ast.literal(0) },
     ...(limit && { fetch: { kind: 'FetchNode', rowCount: limit.limit as K.ValueNode, modifier: 'only' } }),
   }
+}
+
+function sortsBySelectionsOnly({ setOperations, frontModifiers }: K.SelectQueryNode): boolean {
+  return Boolean(setOperations || frontModifiers?.some(({ modifier }) => modifier === 'Distinct'))
 }
 
 function withLockHints(node: K.SelectQueryNode): K.SelectQueryNode {
@@ -129,7 +156,8 @@ function withOutput<Query extends Node & { readonly returning?: K.ReturningNode 
 }
 
 /** HOLDLOCK keeps a concurrent MERGE from inserting the same key between the match and the insert. */
-function mergeOf({ into, columns, values, output }: K.InsertQueryNode, conflict: K.OnConflictNode): Node {
+function mergeOf(insert: K.InsertQueryNode, conflict: K.OnConflictNode): Node {
+  const { into, columns, values, output } = insert
   const rows = is(values, 'ValuesNode') ? values.values.flatMap(ast.rowNodes) : []
   const hasDefault = rows.some(({ kind }) => kind === 'DefaultInsertValueNode')
   if (!conflict.columns || conflict.indexWhere || !columns || rows.length === 0 || hasDefault)
@@ -147,7 +175,8 @@ function mergeOf({ into, columns, values, output }: K.InsertQueryNode, conflict:
     columns.map((each) => raw`"excluded".${each}`),
     ', ',
   )
-  return raw`merge into ${into!} with (holdlock) using (${values!}) as "excluded" (${names}) on ${on}${matched} when not matched then insert (${names}) values (${sources})${output ? raw` ${output}` : raw``};`
+  const expressions = insert.with ? raw`${insert.with} ` : raw``
+  return raw`${expressions}merge into ${into!} with (holdlock) using (${values!}) as "excluded" (${names}) on ${on}${matched} when not matched then insert (${names}) values (${sources})${output ? raw` ${output}` : raw``};`
 }
 
 function unsupported(what: string): Error {

@@ -409,7 +409,7 @@ class MergePlanner {
 }
 
 /**
- * An expression that tells the merge how the database compares a text. PostgreSQL gives the name of the collation. MySQL gives
+ * An expression that reports how the database compares a text. PostgreSQL gives the name of the collation. MySQL gives
  * `name:pad:weights`. SQLite has no such function, so the expression tests for RTRIM and NOCASE and gives the text as they see it.
  */
 function collationHelper(node: Node, flavor: Flavor, aggregate: (inner: Node) => Node): Node {

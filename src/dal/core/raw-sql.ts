@@ -1,4 +1,4 @@
-// Conservative checks of the text in `sql` fragments. This is no SQL parser: where a check cannot tell, it gives the answer
+// Conservative checks of the text in `sql` fragments. This is no SQL parser: where a check cannot decide, it gives the answer
 // that makes the planner fan out or refuse.
 import type { RawNode } from 'kysely'
 import { is, isWrite, type Node, nodesOf, operatorOf } from './ast.ts'

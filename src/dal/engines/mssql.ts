@@ -4,7 +4,7 @@ import { CompiledQuery, MssqlAdapter, MssqlDriver, MssqlIntrospector } from 'kys
 import { openMssql } from '../../engines/index.ts'
 import { compileMssql } from '../compile/mssql-compiler.ts'
 import type { Statement } from '../compile/template.ts'
-import type { DalErrorCode, RawRow } from '../core/index.ts'
+import { type DalErrorCode, dalError, type RawRow } from '../core/index.ts'
 import type { Engine, RawResult } from './engine.ts'
 import { abortedError, type SavepointCommand, Session } from './session.ts'
 import { scalarParameter } from './values.ts'
@@ -18,10 +18,13 @@ const CODES: Readonly<Record<string, DalErrorCode>> = {
 /** The number that foreign keys share with check constraints. */
 const CONSTRAINT_CONFLICT = 547
 
-class MssqlSession extends Session {
+export class MssqlSession extends Session {
   readonly #driver: MssqlDriver
   readonly #connection: DatabaseConnection
   readonly #prefix: string
+  /** The open savepoints, oldest first, each with its name on the server. */
+  #savepoints: { readonly name: string; readonly id: string }[] = []
+  #savepointCount = 0
 
   constructor(
     driver: MssqlDriver,
@@ -37,16 +40,24 @@ class MssqlSession extends Session {
   }
 
   protected async run(statement: Statement): Promise<RawResult> {
-    return resultOf(await this.#connection.executeQuery(this.#compiled(statement)))
+    const pending = this.#connection.executeQuery<object>(this.#compiled(statement))
+    return resultOf(await pending.catch((error) => this.#rethrow(error)))
   }
 
   protected async *runStream(statement: Statement, rows: number): AsyncGenerator<RawResult> {
-    for await (const result of this.#connection.streamQuery<object>(this.#compiled(statement), rows))
-      yield resultOf(result)
+    const results = this.#connection.streamQuery<object>(this.#compiled(statement), rows)
+    try {
+      for await (const result of results) yield resultOf(result)
+    } catch (error) {
+      await this.#rethrow(error)
+    }
   }
 
   override async begin(settings: TransactionSettings = {}): Promise<void> {
+    if (settings.accessMode === 'read only')
+      throw dalError('DAL_UNSUPPORTED', 'SQL Server has no read-only transactions; omit setAccessMode')
     await this.#call(this.#driver.beginTransaction(this.#connection as never, settings))
+    this.#savepoints = []
     this.isInTransaction = true
   }
 
@@ -64,11 +75,28 @@ class MssqlSession extends Session {
     this.isAborted = false
   }
 
-  /** SQL Server keeps a savepoint until the transaction ends. */
+  /**
+   * SQL Server limits a name to 32 characters and cannot release a savepoint, so a released one would hide an older one of the
+   * same name. Each savepoint therefore gets a generated name.
+   */
   override async savepoint(command: SavepointCommand, name: string): Promise<void> {
-    if (command === 'create') await this.#call(this.#driver.savepoint(this.#connection as never, name))
-    if (command === 'rollback')
-      await this.#call(this.#driver.rollbackToSavepoint(this.#connection as never, name))
+    if (command !== 'create') {
+      const at = this.#savepoints.findLastIndex((each) => each.name === name)
+      if (at < 0) throw dalError('DAL_UNSUPPORTED', `${this.label} has no savepoint ${name}; create it first`)
+      const { id } = this.#savepoints.splice(at)[0]!
+      if (command === 'release') return
+      await this.#call(this.#driver.rollbackToSavepoint(this.#connection as never, id))
+    }
+    // Also after a rollback, so that the caller can roll back to it again.
+    const id = `fenbu_${++this.#savepointCount}`
+    await this.#call(this.#driver.savepoint(this.#connection as never, id))
+    this.#savepoints.push({ name, id })
+  }
+
+  /** Of several errors of one request, the first is the cause. Kysely's driver passes those of a statement as an array. */
+  protected override failure(error: unknown): unknown {
+    const errors = error instanceof AggregateError ? error.errors : error
+    return super.failure(Array.isArray(errors) ? errors[0] : error)
   }
 
   protected abortsTransaction(error: unknown): boolean {
@@ -79,16 +107,26 @@ class MssqlSession extends Session {
     void this.#driver.releaseConnection(this.#connection as never)
   }
 
+  /** Some errors roll back the whole transaction, after which each further statement would commit by itself. */
+  async #rethrow(error: unknown): Promise<never> {
+    if (this.isInTransaction)
+      this.isAborted ||= await this.#connection
+        .executeQuery<{ depth: number }>(CompiledQuery.raw('select @@trancount as depth'))
+        .then(({ rows }) => !rows[0]?.depth)
+        .catch(() => true)
+    throw error
+  }
+
   #call(pending: Promise<void>): Promise<void> {
     return pending.catch((error) => Promise.reject(this.failure(error)))
   }
 
-  /** Dates go as text: the driver would send them as `datetime`, which is exact only to 3 ms. */
+  /** Dates go as text: the driver would send them as `datetime`, which is exact only to 3 ms. It takes bytes only as a `Buffer`. */
   #compiled({ sql, parameters }: Statement): CompiledQuery {
     const prefix = /^\s*(?:select|insert|update|delete|merge|with)\b/i.test(sql) ? this.#prefix : ''
     return CompiledQuery.raw(
       prefix + sql,
-      parameters.map((each) => scalarParameter(each)),
+      parameters.map((each) => (each instanceof Uint8Array ? Buffer.from(each) : scalarParameter(each))),
     )
   }
 }
@@ -120,11 +158,7 @@ export const mssql: Engine = {
   },
 
   classify(error) {
-    // A statement that raises several errors rejects with all of them.
-    const { number, code, message } = Object(Array.isArray(error) ? error[0] : error) as Record<
-      string,
-      unknown
-    >
+    const { number, code, message } = Object(error) as Record<string, unknown>
     if (number === CONSTRAINT_CONFLICT)
       return /FOREIGN KEY|REFERENCE/.test(String(message)) ? 'DAL_FOREIGN_KEY_VIOLATION' : undefined
     return CODES[String(number ?? code)]

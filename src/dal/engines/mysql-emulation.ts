@@ -90,7 +90,7 @@ interface Context {
   select(where: Node, selections?: readonly Node[], tail?: Node): Promise<RawResult>
 }
 
-/** Inserts row by row, because only then does the server tell each generated key and each skipped row. */
+/** Inserts row by row, because only then does the server report each generated key and each skipped row. */
 async function insertEach(context: Context, node: K.InsertQueryNode): Promise<RawResult> {
   const { session, compile, name, counter, select } = context
   const target = node.onConflict?.columns?.map(({ column }) => column.name)

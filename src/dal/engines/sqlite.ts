@@ -310,7 +310,7 @@ async function kindOf(session: Session, table: string, name: string, type: strin
   if (/^(?:date|timestamp)/i.test(type)) return 'time'
   if (/^(?:dec|num|real|double|float|bool)/i.test(type)) return 'scalar'
   if (!/char|text|clob|^uuid$/i.test(type)) return 'other'
-  // A compound SELECT takes the collation of its first arm, and no pragma tells that of a column.
+  // A compound SELECT takes the collation of its first arm, and no pragma reports that of a column.
   const column = `select ${quoted('sqlite', name)} as x from ${quoted('sqlite', table)} where 0`
   const distinct = await session.scalar(`select count(*) from (${column} union select 'a' union select 'A')`)
   return distinct === 1 ? 'folded-text' : /^uuid$/i.test(type) ? 'uuid' : 'text'

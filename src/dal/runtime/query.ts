@@ -4,7 +4,7 @@ import type { Template } from '../compile/template.ts'
 import type { Connection, Router } from './connection.ts'
 import type { Freshness } from './replicas.ts'
 
-/** Tells the dialect where statements run. */
+/** Specifies where statements run. */
 export interface Hint {
   /** Use only the shard of this key, whatever the conditions say. Inserted rows still go by their own keys. */
   readonly key?: string | number | bigint | Date

@@ -52,7 +52,7 @@ export class DdlJournal {
     return this.#cluster.sources[0]!.control.use(readEntries)
   }
 
-  /** The change that a statement makes. `entries` tell the table of an index. */
+  /** The change that a statement makes. `entries` identify the table of an index. */
   changeOf(node: Node, entries: readonly Entry[]): Change {
     const tableOfIndex = (name: string) =>
       entries.findLast(({ change }) => change.index === name)?.change.table

@@ -119,7 +119,7 @@ export class LayoutGuard {
     return state === 'ready' && Object.keys(this.#wanted.tables).every((name) => Object.hasOwn(tables, name))
   }
 
-  /** The first source is written first and becomes ready last, so that a start after a crash can tell new sources from lost ones. */
+  /** The first source is written first and becomes ready last, so that a start after a crash can distinguish new sources from lost ones. */
   async #record(): Promise<void> {
     const { sources } = this.#cluster
     const records = await Promise.all(sources.map(({ control }) => control.use(readRecord)))
