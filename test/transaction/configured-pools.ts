@@ -22,7 +22,7 @@ const ACCOUNT = [
 ]
 
 /** Until the test ends, `pg` parses every built-in type but `text` into an object, as an application may for any of them. */
-export function replaceGlobalParsers(): void {
+function replaceGlobalParsers(): void {
   const { TEXT, ...others } = pg.types.builtins
   const [NAME, TEXT_ARRAY] = [19, 1009]
   for (const oid of [...Object.values(others), NAME, TEXT_ARRAY]) {
@@ -61,7 +61,7 @@ export async function kyselyWithPlugins(): Promise<Configured> {
   return { ...rest, handle: new Kysely({ dialect: new PostgresDialect({ pool }), plugins }) }
 }
 
-export async function configuredMysql(options: object, ...settings: string[]): Promise<Configured> {
+async function configuredMysql(options: object, ...settings: string[]): Promise<Configured> {
   const { url } = await sharedMariaDb()
   const admin = await openMysqlPool({ uri: url })
   for (const text of ACCOUNT) await admin.query(text)

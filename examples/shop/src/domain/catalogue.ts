@@ -5,9 +5,6 @@ export const CATALOGUE: ReadonlyMap<string, number> = new Map([
   ['人体工学鼠标', 32_800],
 ])
 
-/** The first item of the catalogue. */
-export const FAVOURITE = 'HHKB键盘'
-
 /** Largest quantity of one order. */
 export const QUANTITY_MAX = 1_000
 

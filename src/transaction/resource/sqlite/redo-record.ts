@@ -8,7 +8,7 @@ import { isRawText, placeholder, quoted, type Value } from './values.ts'
 // statement does, so that the statement can be built again for a changed schema. A process that knows only version 1 ignores
 // the notes and runs the statements, and so can still commit the branch.
 
-export const REDO_VERSION = 2
+const REDO_VERSION = 2
 
 /** The net effect of a branch on one table: first the deletes, then the inserts. An update is one of each. */
 export interface TableChanges {
