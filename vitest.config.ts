@@ -38,7 +38,7 @@ const NETWORK_NAMESPACES = 'test/cluster/cluster.deep.test.ts'
 const TIMEOUT_MS = 240_000
 
 /** Simulations are CPU-bound, and run faster as one bundle. */
-const BUNDLED = /\.sim\.test\.ts$/
+const BUNDLED = /\.sim(\.long|\.deep)?\.test\.ts$/
 
 /** Id of a mutant to apply to the source. */
 const MUTANT = process.env['FENBU_MUTANT']

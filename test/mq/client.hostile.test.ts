@@ -27,7 +27,7 @@ describe('a misbehaving broker', () => {
     [
       'speaks another protocol',
       { hello: (peer) => peer.raw(...Buffer.from('HTTP/1.1 400\r\n\r\n')) },
-      /frame of type/,
+      /unknown frame type/,
     ],
     [
       'speaks another version',

@@ -26,7 +26,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     find: 'return inNextTurn(await ',
     replace: 'return (await ',
     why: 'A server would read no messages while it loads a snapshot.',
-    tests: ['test/host/files.test.ts'],
+    tests: ['test/host/files.long.test.ts'],
     title: 'others get a turn',
   },
   {
@@ -60,7 +60,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     find: 'if (value instanceof Uint8Array) return value',
     replace: 'if (value !== null) return value as Uint8Array',
     why: 'A text would be stored as zeros, and the client could not be used any more.',
-    tests: ['test/kv/client.test.ts'],
+    tests: ['test/kv/client.long.test.ts'],
     title: 'what a map cannot take',
   },
   {
@@ -69,7 +69,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     find: 'this.#connection.established(IDLE_TIMEOUT_MS)',
     replace: 'this.#connection.established(0)',
     why: 'A client would stay with a server that is frozen while two others could serve it.',
-    tests: ['test/kv/client.test.ts'],
+    tests: ['test/kv/client.long.test.ts'],
     title: 'a server that hangs is abandoned for the next one, and the outcome of a write is unknown',
   },
   {
@@ -217,7 +217,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     find: 'if (!this.#others.includes(from)) this.#owner',
     replace: 'if (from === this.self) this.#owner',
     why: 'Any admitted node could stop a healthy server.',
-    tests: ['test/cluster/peers.hostile.test.ts'],
+    tests: ['test/cluster/peers.hostile.long.test.ts'],
     title: 'non-member with a different digest',
   },
   {
@@ -260,7 +260,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     find: 'if (sequence < this.#durableUpTo) throw',
     replace: 'if (sequence < 0) throw',
     why: 'It would vote as if it had never acknowledged what it lost.',
-    tests: ['test/cluster/cluster.sim.test.ts'],
+    tests: ['test/cluster/cluster.sim.long.test.ts'],
     title: 'all decay',
   },
 ]

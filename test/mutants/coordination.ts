@@ -205,7 +205,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: ' && xid !== this.#closeXid',
     replace: '',
     why: 'Watches would never report the changes made while the session was being lost.',
-    tests: ['test/coordination/sessions.test.ts'],
+    tests: ['test/coordination/sessions.long.test.ts'],
     title: 'closes it, and opens another',
   },
   {
@@ -223,7 +223,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'if (lateMs > this.#tickMs * LATE_TICKS) this.#stalledMs += lateMs',
     replace: '',
     why: 'A pause of the server would end the sessions of clients that are alive, and with them locks and registrations.',
-    tests: ['test/coordination/sessions.test.ts'],
+    tests: ['test/coordination/sessions.long.test.ts'],
     title: 'too busy to read',
   },
   {
@@ -266,7 +266,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: 'setImmediate(() => this.#ring())',
     replace: 'this.#ring()',
     why: 'A busy application would take calls that succeeded for lost, and repeat what was done.',
-    tests: ['test/coordination/sessions.test.ts'],
+    tests: ['test/coordination/sessions.long.test.ts'],
     title: 'reads what has arrived',
   },
   {
@@ -275,7 +275,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: "if (state === 'lost')",
     replace: "if (state === 'connecting')",
     why: 'An ephemeral node that was meant to end with one session would live on with another.',
-    tests: ['test/coordination/sessions.test.ts'],
+    tests: ['test/coordination/sessions.long.test.ts'],
     title: 'waited for a lost session',
   },
   {
@@ -455,7 +455,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     find: '      this.#kept.clear()\n',
     replace: '',
     why: 'Any reader could make a server hold more than twice what maxTreeBytes allows.',
-    tests: ['test/coordination/long-lists.hostile.test.ts'],
+    tests: ['test/coordination/long-lists.hostile.deep.test.ts'],
     title: 'long lists are kept',
   },
   {

@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts'
 
-const SQLITE = ['test/dal/sqlite.test.ts']
+const SQLITE = ['test/dal/sqlite.long.test.ts']
 
 export const DAL_MUTANTS: readonly Mutant[] = [
   {

@@ -90,7 +90,7 @@ export const ID_MUTANTS: readonly Mutant[] = [
     find: 'return Number(text)',
     replace: 'return 0',
     why: `After a restart a clock that was set back brings the same ids again. ${TWICE}`,
-    tests: ['test/id/sources.test.ts'],
+    tests: ['test/id/sources.long.test.ts'],
     title: 'never repeats a time',
   },
   {

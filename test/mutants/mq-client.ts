@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts'
 
 const CLIENT = ['test/mq/client.test.ts']
-const BEHAVIOUR = ['test/mq/client-behaviour.test.ts']
+const BEHAVIOUR = ['test/mq/client-behaviour.long.test.ts']
 const HOSTILE = ['test/mq/client.hostile.test.ts']
 
 export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [

@@ -236,7 +236,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
     find: 'else this.#ahead.push(destination)',
     replace: 'else this.#pass(destination)',
     why: 'A chain of 20 000 exchanges overflows the stack with one message, and again at each start.',
-    tests: ['test/mq/topology.hostile.test.ts'],
+    tests: ['test/mq/topology.hostile.deep.test.ts'],
     title: 'chain of any length',
   },
   {
@@ -245,7 +245,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
     find: ' || new TextEncoder().encode(value).length > SHORT_STRING_BYTES_MAX',
     replace: '',
     why: 'The first dead letter crashes the broker.',
-    tests: ['test/mq/topology.hostile.test.ts'],
+    tests: ['test/mq/topology.hostile.deep.test.ts'],
     title: 'exceeds a short string',
   },
   {

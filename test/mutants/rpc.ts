@@ -34,7 +34,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: '.within(runningCall)',
     replace: '',
     why: 'Handlers would go on for seconds for callers that have gone.',
-    tests: ['test/app/app.test.ts'],
+    tests: ['test/app/app.long.test.ts'],
     title: 'ends what a handler asks',
   },
   {
@@ -96,7 +96,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'this.#failures.report(failure)',
     replace: 'throw failure',
     why: 'A careless exporter would leave callers waiting for ever, and cut the connection under all others.',
-    tests: ['test/rpc/telemetry.test.ts'],
+    tests: ['test/rpc/telemetry.long.test.ts'],
     title: 'costs no call anything',
   },
   {
@@ -208,7 +208,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'if (id <= this.#lastAccepted) continue',
     replace: 'continue',
     why: 'Calls that a leaving server did not take would wait for their deadline instead of going elsewhere.',
-    tests: ['test/rpc/calls.test.ts', 'test/rpc/client.hostile.test.ts'],
+    tests: ['test/rpc/calls.test.ts', 'test/rpc/client.hostile.long.test.ts'],
   },
   {
     id: 'unsent calls taken for sent ones',
@@ -403,7 +403,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'if (call === undefined) multiplexer.release(cost)',
     replace: 'if (call === undefined) multiplexer.release(0)',
     why: 'Each stream that is left early would take credit from all others, until none of them moves.',
-    tests: ['test/rpc/streams.hostile.test.ts'],
+    tests: ['test/rpc/streams.hostile.long.test.ts'],
     title: 'goes on sending after the reader left',
   },
   {
@@ -429,7 +429,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'if (call.span === undefined) return storage',
     replace: 'return storage',
     why: 'What a handler calls would not belong to the trace of its caller.',
-    tests: ['test/rpc/telemetry.test.ts'],
+    tests: ['test/rpc/telemetry.long.test.ts'],
     title: 'each call a child of the one before',
   },
   {
@@ -438,7 +438,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'return fits ? around : named',
     replace: 'return around',
     why: 'Every call over HTTP would become a part of the trace in which its server was opened.',
-    tests: ['test/rpc/telemetry.test.ts'],
+    tests: ['test/rpc/telemetry.long.test.ts'],
     title: 'is not the parent',
   },
   {
@@ -456,7 +456,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'return inflatedBytes > INFLATION_FREE_BYTES && inflatedBytes > INFLATION_RATIO_MAX * wireBytes',
     replace: 'return inflatedBytes < 0 && wireBytes < 0',
     why: 'A peer that sends four kilobytes would make this side hold four megabytes, again and again.',
-    tests: ['test/rpc/compression.hostile.test.ts'],
+    tests: ['test/rpc/compression.hostile.deep.test.ts'],
     title: 'a thousand times its length',
   },
   {
@@ -465,7 +465,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: '    maxOutputLength: inflatedBytes,\n',
     replace: '',
     why: 'A body of 64 kilobytes that says it is short would fill 64 megabytes.',
-    tests: ['test/rpc/compression.hostile.test.ts'],
+    tests: ['test/rpc/compression.hostile.deep.test.ts'],
     title: 'no further than they say',
   },
   {
@@ -474,7 +474,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: '(inflatedBytes) => this.#hold(call, inflatedBytes),',
     replace: '() => {},',
     why: 'One connection could make a server hold a hundred times of what it sends, for as long as its calls run.',
-    tests: ['test/rpc/compression.hostile.test.ts'],
+    tests: ['test/rpc/compression.hostile.deep.test.ts'],
     title: 'charged inflated',
   },
   {
@@ -492,7 +492,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: '() => !call.ended,',
     replace: '() => true,',
     why: 'A call that was cancelled would run, and be ended twice: the process would lose count of what is in flight.',
-    tests: ['test/rpc/compression.hostile.test.ts'],
+    tests: ['test/rpc/compression.hostile.deep.test.ts'],
     title: 'that are being inflated when',
   },
   {
@@ -528,7 +528,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: '    if (this.arrived) return true\n',
     replace: '',
     why: 'A call whose response has arrived would be retried, and its instance avoided.',
-    tests: ['test/rpc/compression.hostile.test.ts'],
+    tests: ['test/rpc/compression.hostile.deep.test.ts'],
     title: 'whose response is still being inflated: it is not unresponsive, and the call is not retried',
   },
   {
@@ -618,7 +618,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'if (count <= HARMLESS_KEYS) return false',
     replace: 'if (count > 0) return false',
     why: 'A Set of 150 KB would keep a server busy for seconds.',
-    tests: ['test/rpc/codec.hostile.test.ts'],
+    tests: ['test/rpc/codec.hostile.deep.test.ts'],
     title: 'chosen to collide',
   },
   {
@@ -627,7 +627,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'this.#objectsLeft -= cost',
     replace: 'this.#objectsLeft -= 0 * cost',
     why: 'One frame of empty lists would keep a server busy for seconds.',
-    tests: ['test/rpc/codec.hostile.test.ts'],
+    tests: ['test/rpc/codec.hostile.deep.test.ts'],
     title: 'nothing but empty',
   },
   {

@@ -7,7 +7,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     find: 'if (!folder.isNew && ',
     replace: 'if (folder.isNew && folder.path === "" && ',
     why: 'A disk that was not mounted, or a backup without its log, would be taken for an empty server.',
-    tests: ['test/server/server.test.ts'],
+    tests: ['test/server/server.long.test.ts'],
     title: 'has lost its log',
   },
   {
@@ -16,7 +16,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     find: 'await this.folder.confirm()',
     replace: '',
     why: 'Each start would be another server, which refuses nothing that was lost.',
-    tests: ['test/server/server.test.ts'],
+    tests: ['test/server/server.long.test.ts'],
     title: 'keeps its identity',
   },
   {
@@ -34,7 +34,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     find: 'Math.max(lastEpoch, notedEpoch)',
     replace: 'lastEpoch',
     why: 'Two restores of one backup could give the same fencing tokens.',
-    tests: ['test/server/restoration.test.ts'],
+    tests: ['test/server/restoration.long.test.ts'],
     title: 'tokens rise',
   },
   {
@@ -79,7 +79,7 @@ export const SERVER_MUTANTS: readonly Mutant[] = [
     find: 'isNew !== (lastEpoch === 0)',
     replace: 'false',
     why: 'After a slip of the finger fencing tokens could come twice.',
-    tests: ['test/server/restoration.test.ts'],
+    tests: ['test/server/restoration.long.test.ts'],
     title: 'a ledger is begun',
   },
 ]

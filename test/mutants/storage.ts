@@ -1,12 +1,12 @@
 import type { Mutant } from './mutant.ts'
 
-const SIMULATION = ['test/storage/write-ahead-log.sim.test.ts']
+const SIMULATION = ['test/storage/write-ahead-log.sim.long.test.ts']
 const CRASHES = { tests: SIMULATION, title: 'whatever a crash does' }
 const FAILED_SYNCS = { tests: SIMULATION, title: 'a failed sync ends the log' }
 const DAMAGE = { tests: SIMULATION, title: 'damage to anything that was acknowledged' }
 const REMOVALS = { tests: SIMULATION, title: 'a file goes only when' }
 const CODECS = { tests: ['test/storage/codec.fuzz.test.ts'] }
-const REPLICA = ['test/cluster/replica.sim.test.ts']
+const REPLICA = ['test/cluster/replica.sim.long.test.ts']
 const ORDER = { tests: ['test/storage/write-ahead-log.test.ts'], title: 'takes new states first' }
 
 export const STORAGE_MUTANTS: readonly Mutant[] = [

@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts'
 
-const tests = ['test/transaction/services.test.ts']
+const tests = ['test/transaction/services.long.test.ts']
 
 export const TRANSACTION_SERVICE_MUTANTS: readonly Mutant[] = [
   {

@@ -111,7 +111,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     find: 'HANDLERS.runInAsyncScope(this.#processor.process, this.#processor, delivery)',
     replace: 'this.#processor.process(delivery)',
     why: 'The message would be acknowledged, and its work rolled back with that of another.',
-    tests: ['test/transaction/app.test.ts'],
+    tests: ['test/transaction/app.long.test.ts'],
     title: 'are not joined by handlers of calls and',
   },
   {
@@ -445,7 +445,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     find: '(call === undefined ||',
     replace: '(call === undefined || call.ended ||',
     why: 'Work that was called committed would be rolled back with an unrelated transaction.',
-    tests: ['test/transaction/app.test.ts'],
+    tests: ['test/transaction/app.long.test.ts'],
     title: 'has left running',
   },
   {

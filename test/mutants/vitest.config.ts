@@ -74,7 +74,7 @@ function project(
 }
 
 function isSimulated({ tests }: Mutant): boolean {
-  return tests.some((test) => test.endsWith('.sim.test.ts'))
+  return tests.some((test) => test.includes('.sim.'))
 }
 
 function selectionOf(mutants: readonly Mutant[], simulated: boolean): Selection {

@@ -62,11 +62,11 @@ const NAMES = [
 export function parseUrlParameters(pairs: readonly (readonly [string, string])[]): UrlParameters {
   const values = new Map(pairs.map(([name, value]) => [ALIASES.get(name) ?? name, value]))
   const unknown = [...values.keys()].find((name) => !NAMES.includes(name))
-  if (unknown !== undefined)
-    throw optionError(
-      'OPTION_INVALID',
-      `${WHERE}: unknown parameter ${shown(unknown)}; use ${NAMES.join(', ')}`,
-    )
+  if (unknown !== undefined) {
+    // The rest of a password with an unescaped `&` looks like a parameter.
+    const name = values.has('password') ? '(write an & in the password as %26)' : shown(unknown)
+    throw optionError('OPTION_INVALID', `${WHERE}: unknown parameter ${name}; use ${NAMES.join(', ')}`)
+  }
   const timeoutMs = integer(values, 'connection_timeout', 1, TIMEOUT_MS_MAX)
   return {
     heartbeatSeconds: integer(values, 'heartbeat', 1, 0xffff),
