@@ -217,7 +217,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     find: 'if (!this.#others.includes(from)) this.#owner',
     replace: 'if (from === this.self) this.#owner',
     why: 'Any admitted node could stop a healthy server.',
-    tests: ['test/cluster/peers.hostile.long.test.ts'],
+    tests: ['test/cluster/peers.hostile.deep.test.ts'],
     title: 'non-member with a different digest',
   },
   {

@@ -208,7 +208,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'if (id <= this.#lastAccepted) continue',
     replace: 'continue',
     why: 'Calls that a leaving server did not take would wait for their deadline instead of going elsewhere.',
-    tests: ['test/rpc/calls.test.ts', 'test/rpc/client.hostile.long.test.ts'],
+    tests: ['test/rpc/calls.test.ts', 'test/rpc/client.hostile.deep.test.ts'],
   },
   {
     id: 'unsent calls taken for sent ones',
@@ -403,7 +403,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     find: 'if (call === undefined) multiplexer.release(cost)',
     replace: 'if (call === undefined) multiplexer.release(0)',
     why: 'Each stream that is left early would take credit from all others, until none of them moves.',
-    tests: ['test/rpc/streams.hostile.long.test.ts'],
+    tests: ['test/rpc/streams.hostile.deep.test.ts'],
     title: 'goes on sending after the reader left',
   },
   {
