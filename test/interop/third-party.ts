@@ -12,7 +12,7 @@ const POLL_MS = 100
  * Loads a package of `test/interop`, and installs that directory's packages on first use. Several test files may call
  * it at once.
  */
-export async function clientOfOthers(name: string): Promise<unknown> {
+export async function thirdPartyPackage(name: string): Promise<unknown> {
   const isThere = (): boolean => existsSync(join(FOLDER, 'node_modules', name, 'package.json'))
   while (!isThere() || existsSync(INSTALL_LOCK)) {
     if (!tryLock()) {

@@ -63,7 +63,8 @@ function project(
       experimental: { fsModuleCache: true },
       include: Object.keys(selection),
       setupFiles: ['test/mutants/selection.ts'],
-      pool: 'threads',
+      // Not threads: a mutant can make V8 abort, which would end the whole run.
+      pool: 'forks',
       testTimeout: timeoutMs,
       hookTimeout: timeoutMs,
       expect: { poll: { timeout: TIMEOUT_MS / 2, interval: 10 } },
