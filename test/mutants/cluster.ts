@@ -71,6 +71,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     why: 'A client would stay with a server that is frozen while two others could serve it.',
     tests: ['test/kv/client.long.test.ts'],
     title: 'a server that hangs is abandoned for the next one, and the outcome of a write is unknown',
+    hangs: true,
   },
   {
     id: 'cluster: linearizable read without asking the leader',
@@ -135,6 +136,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     why: 'A node that forgot its votes and entries would give them anew, and a majority could lose what it had.',
     tests: PEERS,
     title: 'a node that restarts with older data is ordered to stop',
+    hangs: true,
   },
   {
     id: 'cluster: two nodes under one identity',
@@ -144,6 +146,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     why: 'A copied data folder would vote twice.',
     tests: PEERS,
     title: 'under the identity of a living one',
+    hangs: true,
   },
   {
     id: 'cluster: proofs of both sides are the same',
@@ -202,6 +205,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     why: 'A heartbeat that arrives after the news of its death would make followers wait for a dead leader.',
     tests: PEERS,
     title: 'to have fallen silent',
+    hangs: true,
   },
   {
     id: 'cluster: a diverged state goes on serving',

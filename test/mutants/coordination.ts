@@ -128,6 +128,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     why: 'A call would end neither with an answer nor with an error nor with its time.',
     tests: ['test/coordination/client.hostile.test.ts'],
     title: 'answers what was never asked',
+    hangs: true,
   },
   {
     id: 'session generation not checked',

@@ -102,6 +102,7 @@ export const DECISION_MUTANTS: readonly Mutant[] = [
     why: 'The others would be rolled back, and it would commit after all.',
     tests: AGENT,
     title: 'is waited for',
+    hangs: true,
   },
   {
     id: 'last agent of the decision log is called aborted when its decision is deleted',

@@ -49,6 +49,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
     why: 'A consumer with a prefetch of one receives two messages.',
     tests: BEHAVIOUR,
     title: 'the prefetch count is reached',
+    hangs: true,
   },
   {
     id: 'mq lets other connections use an exclusive queue',
@@ -202,6 +203,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
     why: 'Dead-lettering the message crashes the broker.',
     tests: ['test/mq/requests.hostile.test.ts'],
     title: 'headers of a type',
+    hangs: true,
   },
   {
     id: 'mq expires a new message before offering it to a waiting consumer',
@@ -211,6 +213,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
     why: 'A message with a TTL of 0 is never delivered.',
     tests: BROKER,
     title: 'reaches a waiting consumer',
+    hangs: true,
   },
   {
     id: 'mq ignores the consumer timeout',
@@ -220,6 +223,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
     why: 'A hung consumer keeps its messages from all others.',
     tests: BROKER,
     title: 'never acknowledges',
+    hangs: true,
   },
   {
     id: 'mq dead-letters into a full queue',
@@ -265,6 +269,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
     why: 'Clients that never acknowledge exhaust the memory.',
     tests: ['test/mq/requests.hostile.test.ts'],
     title: 'settles none',
+    hangs: true,
   },
   {
     id: 'mq ignores the size of a new message for the byte limit',
@@ -274,6 +279,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
     why: 'A queue that is limited to ten megabytes holds a hundred.',
     tests: BEHAVIOUR,
     title: 'with a byte limit',
+    hangs: true,
   },
   {
     id: 'mq trusts a stale record of undelivered messages',
@@ -300,6 +306,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
     why: 'A confirmed message is lost when it is requeued into a full queue.',
     tests: BEHAVIOUR,
     title: 'keeps requeued messages',
+    hangs: true,
   },
   {
     id: 'mq starts x-expires from its last tick',

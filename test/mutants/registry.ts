@@ -43,6 +43,7 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
     why: 'The status would name a problem that is over, and each attempt to register would leave something in memory.',
     tests: ['test/registry/embedded.long.test.ts'],
     title: 'withdrawn unheard',
+    hangs: true,
   },
   {
     id: 'registry: whatever is registered is watched',
@@ -52,5 +53,6 @@ export const REGISTRY_MUTANTS: readonly Mutant[] = [
     why: 'A client with write access could block the discovery of a service with bogus znodes.',
     tests: ['test/registry/service-subscription.test.ts'],
     title: 'more bogus ones',
+    hangs: true,
   },
 ]

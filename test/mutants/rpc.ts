@@ -396,6 +396,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     why: 'A handler whose reader left would wait for credit until its stream is an hour old.',
     tests: ['test/rpc/streams.test.ts'],
     title: 'ends when',
+    hangs: true,
   },
   {
     id: 'credit of a late message not returned',
@@ -476,6 +477,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     why: 'One connection could make a server hold a hundred times of what it sends, for as long as its calls run.',
     tests: ['test/rpc/compression.hostile.deep.test.ts'],
     title: 'charged inflated',
+    hangs: true,
   },
   {
     id: 'deadline error sent as a result of the handler',
@@ -494,6 +496,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     why: 'A call that was cancelled would run, and be ended twice: the process would lose count of what is in flight.',
     tests: ['test/rpc/compression.hostile.deep.test.ts'],
     title: 'that are being inflated when',
+    hangs: true,
   },
   {
     id: 'body sent after its call was cancelled',
@@ -512,6 +515,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     why: 'A flood of unread messages would close the connections of active clients.',
     tests: ['test/rpc/message-budget.test.ts'],
     title: 'a flooder whose streams stall',
+    hangs: true,
   },
   {
     id: 'message counted after it was read',
@@ -521,6 +525,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     why: 'A client that is quiet after all it sent was read would be closed for what others hold.',
     tests: ['test/rpc/message-budget.test.ts'],
     title: 'nothing counts that was read',
+    hangs: true,
   },
   {
     id: 'instance unresponsive while its response is inflated',
@@ -584,6 +589,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     why: 'A handler would wait for ever for an answer that its caller drops.',
     tests: ['test/rpc/callbacks.test.ts'],
     title: 'later use rejects',
+    hangs: true,
   },
   {
     id: 'cancelled call goes on calling back',
@@ -593,6 +599,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     why: 'A handler would wait for a caller that is gone, until its own end.',
     tests: ['test/rpc/callbacks.test.ts'],
     title: 'cancelling the call rejects',
+    hangs: true,
   },
   {
     id: 'callbacks of a handler without bound',
@@ -638,6 +645,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     why: 'Slow handlers would hold whatever callers send them, until the process has no memory left.',
     tests: ['test/rpc/protocol.hostile.test.ts'],
     title: 'of arguments is refused',
+    hangs: true,
   },
   {
     id: 'thenable settles a call twice',

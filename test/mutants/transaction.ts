@@ -465,6 +465,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     why: 'Half of a refund would be missing.',
     tests: ['test/transaction/guarded.test.ts'],
     title: 'cancel of a step',
+    hangs: true,
   },
   {
     id: 'partially committed action is compensated as a whole',
@@ -474,5 +475,6 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     why: 'More would be given back than was taken.',
     tests: ['test/transaction/guarded.test.ts'],
     title: 'action of a step',
+    hangs: true,
   },
 ]
