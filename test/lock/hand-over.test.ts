@@ -85,16 +85,20 @@ describe('a hand-over', () => {
   })
 
   it('gives every permit that is free to the next, though others keep theirs', async () => {
-    const { locks, passing } = simulated()
+    const { engine, locks, passing } = simulated()
     const held = [
       await passing(locks.permit('p', 3)),
       await passing(locks.permit('p', 3)),
       await passing(locks.permit('p', 3)),
     ]
     const waiting: Promise<Lease>[] = Array.from({ length: 3 }, () => locks.permit('p', 3))
+    // After this wait the periodic re-checks are seconds apart, so only a notification can be in time.
+    await passing(new Promise((resolve) => engine.time.after(60_000, resolve)))
     for (const [at, lease] of held.entries()) {
+      const releasedMs = engine.time.nowMs
       await passing(lease.close())
       expect((await passing(waiting[at]!)).isHeld()).toBe(true)
+      expect(engine.time.nowMs - releasedMs).toBeLessThan(100)
     }
   })
 })

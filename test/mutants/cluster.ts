@@ -126,7 +126,7 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
     replace: '',
     why: 'Writes in flight when a leader hangs would have an unknown outcome, and their clients would wait for it.',
     tests: STORIES,
-    title: 'disconnected',
+    title: 'whose leader fell silent',
   },
   {
     id: 'cluster: an older disk is let in',

@@ -260,6 +260,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     why: 'After a reconnection a registry would go on for ever with the list it had.',
     tests: ['test/coordination/behaviour.test.ts'],
     title: 'resumes its session after a server restart: ephemerals stay, and watches report missed changes',
+    hangs: true,
   },
   {
     id: 'late client judges before it reads',

@@ -10,7 +10,7 @@ export const ID_MUTANTS: readonly Mutant[] = [
     find: '[reservedUntilMs(found), ',
     replace: '[0, ',
     why: TWICE,
-    tests: SIMULATION,
+    tests: ['test/id/stored-numbers.test.ts'],
   },
   {
     id: 'ids: of a store in a file overwrite what others wrote',

@@ -57,7 +57,7 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
     replace: 'else if (isAck || !message.returned) message.settle()',
     why: 'A full queue loses messages in silence.',
     tests: BEHAVIOUR,
-    title: 'in reject-publish mode nacks messages when it is full',
+    title: 'that is full rejects the message',
   },
   {
     id: 'mq client sends to a broker that is blocked',

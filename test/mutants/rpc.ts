@@ -88,7 +88,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     replace: 'throw error',
     why: 'A careless listener would leave its caller waiting for ever, and cut the connection under all others.',
     tests: ['test/rpc/odd-hooks.test.ts'],
-    title: 'costs no call its end',
+    title: 'undefined costs no call its end',
   },
   {
     id: 'span processor error reaches the call',
@@ -98,6 +98,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     why: 'A careless exporter would leave callers waiting for ever, and cut the connection under all others.',
     tests: ['test/rpc/telemetry.long.test.ts'],
     title: 'costs no call anything',
+    hangs: true,
   },
   {
     id: 'routing tag not propagated',
@@ -361,6 +362,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     why: 'Whatever the source of a stream holds open would stay open.',
     tests: ['test/rpc/defined-service.test.ts'],
     title: 'stays at the provider, and so does its source',
+    hangs: true,
   },
   {
     id: 'credit not checked where it is used',

@@ -46,6 +46,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: 'send()',
     why: 'After a crash the next coordinator would roll back what one database has committed already.',
     tests: TESTS,
+    hangs: true,
   },
   {
     id: 'transaction is called aborted after a lost answer of the log',
@@ -130,6 +131,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     why: 'Files with a prepared branch would take no write for an hour.',
     tests: ['test/transaction/coordinators.test.ts'],
     title: 'does not delay the recovery of what a',
+    hangs: true,
   },
   {
     id: 'commit marker is not checked',
@@ -180,6 +182,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     why: 'Its rows would stay locked until the next recovery scan.',
     tests: TESTS,
     title: 'are rolled back if a branch was prepared but its vote was lost',
+    hangs: true,
   },
   {
     id: 'transaction believes that a lost answer was a commit',
@@ -189,6 +192,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     why: 'The decision would be deleted, and the prepared branch rolled back.',
     tests: TESTS,
     title: 'are committed in the end where the decision',
+    hangs: true,
   },
   {
     id: 'transaction rolls back what the next coordinator decides',
@@ -239,6 +243,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     why: 'After a loss of power one database has committed, and the other knows nothing.',
     tests: DISK_TESTS,
     title: 'nothing is acknowledged before it is on disk',
+    hangs: true,
   },
   {
     id: 'transaction is decided before that is on disk',
@@ -247,6 +252,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     replace: 'return isHeld',
     why: 'After a loss of power the rest of what one database has committed would be rolled back.',
     tests: DISK_TESTS,
+    hangs: true,
   },
   {
     id: 'transaction is deleted from the log before its commit is on disk',

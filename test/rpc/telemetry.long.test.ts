@@ -187,7 +187,7 @@ describe('with an OpenTelemetry SDK', () => {
       {
         'exception.type': 'TypeError',
         'exception.message': 'of nobody’s business',
-        'exception.stacktrace': expect.stringContaining('telemetry.test.ts'),
+        'exception.stacktrace': expect.stringContaining('telemetry.long.test.ts'),
       },
     ])
     // What a caller must not see, its span does not see either.
