@@ -89,6 +89,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     why: 'A careless listener would leave its caller waiting for ever, and cut the connection under all others.',
     tests: ['test/rpc/odd-hooks.test.ts'],
     title: 'undefined costs no call its end',
+    hangs: true,
   },
   {
     id: 'span processor error reaches the call',
