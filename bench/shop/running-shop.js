@@ -44,7 +44,7 @@ export class RunningShop {
 
   /** Starts it on PostgreSQL if `postgres` is a server, and on SQLite otherwise. */
   async open({ mode, postgres, statements, log }) {
-    this.#root = this.side === 'release' ? await buildRelease() : CURRENT
+    this.#root = this.side === 'release' ? await buildRelease('0733f47') : CURRENT
     this.#run = `${this.side}_${mode}`
     this.#runFolder = join(this.#folder, '.fenbu', 'shop', this.#run)
     this.#database = postgres ? await postgresOf(postgres, this.#run) : sqliteOf(this.#runFolder)

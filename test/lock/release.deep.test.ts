@@ -7,7 +7,7 @@ import { buildRelease, importFrom } from '../release/released-build.js'
 import { failure } from './contract.ts'
 import { redisClientOf } from './redis-client.mjs'
 
-const released = await importFrom(await buildRelease(), 'fenbu/lock')
+const released = await importFrom(await buildRelease('0733f47'), 'fenbu/lock')
 
 const onUrl = (start) => async () => {
   const { url, stop } = await start()

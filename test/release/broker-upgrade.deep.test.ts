@@ -11,7 +11,7 @@ import { newBrokerCluster } from '../mq/cluster-broker.ts'
 import { buildRelease, CURRENT, commandOf, importFrom } from './released-build.js'
 import { spawnServer } from './server-process.js'
 
-const RELEASED = await buildRelease()
+const RELEASED = await buildRelease('0733f47')
 
 it('a released cluster in which a founder was replaced gains the broker by a rolling upgrade', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'fenbu-upgrade-'))

@@ -8,7 +8,7 @@ import { freePort } from '../free-port.ts'
 import { buildRelease, CURRENT } from './released-build.js'
 import { spawnServer } from './server-process.js'
 
-const RELEASED = await buildRelease()
+const RELEASED = await buildRelease('0733f47')
 const timeoutMs = 60_000
 
 it('a released cluster gains data sets by a rolling upgrade, and its members meet no unknown command', async () => {

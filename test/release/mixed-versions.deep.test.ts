@@ -8,7 +8,7 @@ import { sharedEtcd, sharedPostgres, sharedRedis } from '../interop/shared-engin
 import { buildRelease, CURRENT, importFrom } from './released-build.js'
 import { spawnServer } from './server-process.js'
 
-const PACKAGES = { released: await buildRelease(), current: CURRENT }
+const PACKAGES = { released: await buildRelease('0733f47'), current: CURRENT }
 const DIRECTIONS = [
   ['released', 'current'],
   ['current', 'released'],

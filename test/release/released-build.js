@@ -5,8 +5,10 @@ import { join } from 'node:path'
 import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 
-/** The commit of the latest release. */
-export const RELEASED_COMMIT = '0733f47'
+/** The commit of each release, oldest first. Each has a directory in `surface` and one in `fixtures`. */
+export const RELEASES = ['0733f47', 'cb9c403']
+
+export const LATEST_RELEASE = RELEASES.at(-1)
 
 /** The directory of the package under test. */
 export const CURRENT = fileURLToPath(new URL('../..', import.meta.url))
@@ -18,7 +20,7 @@ const run = promisify(execFile)
  * Builds a commit from git history with its own lockfile, once per machine, and returns the directory of that package. A
  * program whose working directory it is can `import 'fenbu'` and the drivers. Concurrent callers each build; the first wins.
  */
-export async function buildRelease(commit = RELEASED_COMMIT) {
+export async function buildRelease(commit) {
   const directory = join(CACHE, commit)
   if (existsSync(directory)) return directory
   mkdirSync(CACHE, { recursive: true })

@@ -2,10 +2,12 @@ import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
-/** The checked-in reports of the released surface. */
-export const REPORTS = {
-  declared: new URL('surface/declared.txt', import.meta.url),
-  runtime: new URL('surface/runtime.txt', import.meta.url),
+/** The checked-in reports of a release's surface. */
+export function reportsOf(release) {
+  return {
+    declared: new URL(`surface/${release}/declared.txt`, import.meta.url),
+    runtime: new URL(`surface/${release}/runtime.txt`, import.meta.url),
+  }
 }
 
 /** The lines of `runtime-surface.js` for a built package. */

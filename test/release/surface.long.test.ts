@@ -1,25 +1,34 @@
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { describe, expect, it, onTestFinished } from 'vitest'
+import { beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { thirdPartyPackage } from '../interop/third-party.ts'
 import { DeclaredSurface } from './declared-surface.js'
-import { CURRENT, entryPoints } from './released-build.js'
-import { REPORTS, runtimeSurface } from './surface.js'
+import { CURRENT, entryPoints, RELEASES } from './released-build.js'
+import { reportsOf, runtimeSurface } from './surface.js'
 
 const ts = await thirdPartyPackage('typescript5')
 const linesOf = (report) => readFileSync(report, 'utf8').trimEnd().split('\n')
 
 // These read dist: run `npx tsc -b` first. Restore a missing name as a deprecated alias; never edit the reports.
-describe('the released public surface', () => {
-  it('still has every export, member, option and allowed string in its declarations', () => {
-    expect(new DeclaredSurface(ts, entryPoints(CURRENT)).missing(linesOf(REPORTS.declared))).toEqual([])
+describe('the public surface', () => {
+  let declared: DeclaredSurface
+  let runtime: Set<string>
+  beforeAll(async () => {
+    declared = new DeclaredSurface(ts, entryPoints(CURRENT))
+    runtime = new Set(await runtimeSurface(CURRENT))
   })
 
-  it('still has every exported value, error code, command, flag, HTTP route and metric', async () => {
-    const current = new Set(await runtimeSurface(CURRENT))
-    expect(linesOf(REPORTS.runtime).filter((line) => !current.has(line))).toEqual([])
+  it.each(RELEASES)('has every export, member, option and allowed string that %s declared', (release) => {
+    expect(declared.missing(linesOf(reportsOf(release).declared))).toEqual([])
   })
+
+  it.each(RELEASES)(
+    'has every exported value, error code, command, flag, HTTP route and metric of %s',
+    (release) => {
+      expect(linesOf(reportsOf(release).runtime).filter((line) => !runtime.has(line))).toEqual([])
+    },
+  )
 })
 
 describe('the check of declarations', () => {

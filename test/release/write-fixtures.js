@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
-import { buildRelease, importFrom, RELEASED_COMMIT } from './released-build.js'
+import { buildRelease, importFrom, LATEST_RELEASE } from './released-build.js'
 import { spawnServer } from './server-process.js'
 import {
   CLUSTER_MEMBERS,
@@ -21,10 +21,10 @@ import {
 
 const [postgresUrl, mariadbUrl] = process.argv.slice(2)
 assert(mariadbUrl, 'usage: node test/release/write-fixtures.js POSTGRES_URL MARIADB_URL')
-const release = await buildRelease()
+const release = await buildRelease(LATEST_RELEASE)
 const { connect } = await importFrom(release, 'fenbu')
 const { acl } = await importFrom(release, 'fenbu/coordination')
-const target = join(import.meta.dirname, 'fixtures', RELEASED_COMMIT)
+const target = join(import.meta.dirname, 'fixtures', LATEST_RELEASE)
 const scratch = mkdtempSync(join(tmpdir(), 'fenbu-fixtures-'))
 const bytes = (text) => new TextEncoder().encode(text)
 

@@ -1,10 +1,10 @@
-// node test/release/write-surface.js: writes the reports in surface/ from the released commit.
+// node test/release/write-surface.js: writes the reports of the latest release to surface/COMMIT.
 // Needs `npm ci --prefix test/interop`.
-import { writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { DeclaredSurface } from './declared-surface.js'
-import { buildRelease, entryPoints } from './released-build.js'
-import { REPORTS, runtimeSurface } from './surface.js'
+import { buildRelease, entryPoints, LATEST_RELEASE } from './released-build.js'
+import { reportsOf, runtimeSurface } from './surface.js'
 
 /** Implementation types that the declarations expose by accident. */
 const OPAQUE = [
@@ -15,9 +15,11 @@ const OPAQUE = [
 ]
 
 const ts = createRequire(new URL('../interop/package.json', import.meta.url))('typescript5')
-const release = await buildRelease()
+const release = await buildRelease(LATEST_RELEASE)
+const reports = reportsOf(LATEST_RELEASE)
+mkdirSync(new URL('.', reports.declared), { recursive: true })
 writeFileSync(
-  REPORTS.declared,
+  reports.declared,
   `${new DeclaredSurface(ts, entryPoints(release)).report(OPAQUE).join('\n')}\n`,
 )
-writeFileSync(REPORTS.runtime, `${(await runtimeSurface(release)).join('\n')}\n`)
+writeFileSync(reports.runtime, `${(await runtimeSurface(release)).join('\n')}\n`)

@@ -15,7 +15,7 @@ beforeAll(async () => {
   ;[server, mariadb, builds.released] = await Promise.all([
     startBankServer(),
     startRealMariaDb(),
-    buildRelease(),
+    buildRelease('0733f47'),
   ])
 }, 600_000)
 afterAll(() => Promise.all([server?.stop(), mariadb?.stop()]))
