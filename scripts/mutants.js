@@ -1,4 +1,5 @@
 // `npm run mutants`: applies each deliberate bug of test/mutants to the source, one at a time, and checks that a test fails.
+import { writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { createVitest } from 'vitest/node'
@@ -16,14 +17,16 @@ Applies each deliberate bug of test/mutants to the source, one at a time, and ch
 A control run with the same time limits and effort checks that those tests pass without a mutant.
 A timeout counts as a catch only for a mutant with \`hangs: true\`.
 
-WORDS        only the mutants whose id contains them, such as raft
---area NAME  only the mutants of src/NAME; may be given several times
---self-test  runs mutants with known verdicts instead, of which five must survive
---json       prints killed, total and the ids of the survivors as a last line of JSON
---help       prints this text`
+WORDS          only the mutants whose id contains them, such as raft
+--area NAME    only the mutants of src/NAME; may be given several times
+--id ID        only the mutant with exactly this id; may be given several times
+--self-test    runs mutants with known verdicts instead, of which five must survive
+--json         prints killed, total and the ids of the survivors as a last line of JSON
+--report FILE  writes the ids of the caught mutants and the problems of the run as JSON
+--help         prints this text`
 
 const startedMs = Date.now()
-const { json, ...selection } = readArguments()
+const { json, report, ...selection } = readArguments()
 process.env.FENBU_MUTANTS = JSON.stringify(selection)
 
 /** The failed tests of each mutant, by its id. */
@@ -94,9 +97,11 @@ function finish() {
   const mutants = vitest.projects.filter(({ config }) => config.provide.mutant)
   const survivors = mutants.filter((mutant) => survival(mutant) !== undefined)
   for (const run of unfinished) problems.push(`UNFINISHED ${run}`)
+  const caught = mutants.filter((mutant) => !survivors.includes(mutant)).map(({ name }) => name)
+  if (report) writeFileSync(report, JSON.stringify({ caught, problems }))
   for (const mutant of survivors) problems.push(`SURVIVED ${mutant.name}: ${survival(mutant)}`)
   for (const problem of problems) console.error(problem)
-  const killed = mutants.length - survivors.length
+  const killed = caught.length
   console.log(`${mutants.length} mutants, ${killed} caught, ${Math.round((Date.now() - startedMs) / 1000)} s`)
   if (json)
     console.log(
@@ -114,6 +119,8 @@ function readArguments() {
     const { values, positionals } = parseArgs({
       options: {
         area: { type: 'string', multiple: true, default: [] },
+        id: { type: 'string', multiple: true, default: [] },
+        report: { type: 'string' },
         'self-test': { type: 'boolean' },
         json: { type: 'boolean' },
         help: { type: 'boolean', short: 'h' },
@@ -124,6 +131,8 @@ function readArguments() {
       return {
         words: positionals.join(' '),
         areas: values.area,
+        ids: values.id,
+        report: values.report,
         selfTest: values['self-test'],
         json: values.json,
       }

@@ -8,14 +8,19 @@ export function testFiles(level) {
 }
 
 /** Runs Vitest, writes the summary `.fenbu/tests/<name>.json`, and returns true if no test failed. */
-export function runTests(name, files, { options = [], env = {} } = {}) {
+export function runTests(name, files, { options = [] } = {}) {
+  const args = [...vitestArguments(files, `.fenbu/tests/${name}.json`), ...options]
+  return spawnSync(process.execPath, args, { stdio: 'inherit' }).status === 0
+}
+
+/** Arguments of Node that run the files in Vitest and write the summary of `scripts/test-reporter.js`. */
+export function vitestArguments(files, summaryPath) {
   const reporters = [
     '--reporter=default',
     '--reporter=./scripts/test-reporter.js',
-    `--outputFile.summary=.fenbu/tests/${name}.json`,
+    `--outputFile.summary=${summaryPath}`,
   ]
-  const args = ['node_modules/vitest/vitest.mjs', 'run', ...files, ...reporters, ...options]
-  return spawnSync(process.execPath, args, { stdio: 'inherit', env: { ...process.env, ...env } }).status === 0
+  return ['node_modules/vitest/vitest.mjs', 'run', ...files, ...reporters]
 }
 
 function levelOf(path) {

@@ -11,7 +11,7 @@ const LINES_MAX = 8
  * counts as a failure.
  */
 export default class SummaryReporter {
-  summary = { passed: 0, failures: [], durationsMs: {} }
+  summary = { passed: 0, failures: [], durationsMs: {}, isComplete: false }
 
   onInit(vitest) {
     this.path = vitest.config.outputFile.summary
@@ -30,6 +30,7 @@ export default class SummaryReporter {
 
   onTestRunEnd(_testModules, unhandledErrors) {
     this.summary.failures.push(...unhandledErrors.map((error) => `UNHANDLED ERROR\n${firstLines(error)}`))
+    this.summary.isComplete = true
     this.write()
   }
 

@@ -1,4 +1,4 @@
-// Ends `.ci/run` and `npm run test:deep`: prints the slowest test files, every failure, and `N passed, N failed`.
+// Ends `.ci/run`: prints the slowest test files, every failure, and `N passed, N failed`.
 // The arguments are the names of the steps that failed.
 import { readFileSync } from 'node:fs'
 import { globSync } from './glob.js'

@@ -10,7 +10,7 @@ import { ROOT } from './root.ts'
 import type { Selection } from './selection.ts'
 import { SELF_TEST_MUTANTS } from './self-test/mutants.ts'
 
-const { words = '', areas = [], selfTest } = JSON.parse(process.env['FENBU_MUTANTS'] ?? '{}')
+const { words = '', areas = [], ids = [], selfTest } = JSON.parse(process.env['FENBU_MUTANTS'] ?? '{}')
 
 /** Time limit of a test, with and without a mutant. Every mutant that hangs costs this much. */
 const TIMEOUT_MS = selfTest ? 1_000 : 20_000
@@ -19,11 +19,16 @@ const SIMULATION_TIMEOUT_MS = 300_000
 
 const all = selfTest ? SELF_TEST_MUTANTS : MUTANTS
 const wanted = all.filter(
-  ({ id, file }) => id.includes(words) && (areas.length === 0 || areas.includes(file.split('/')[1])),
+  ({ id, file }) =>
+    id.includes(words) &&
+    (ids.length === 0 || ids.includes(id)) &&
+    (areas.length === 0 || areas.includes(file.split('/')[1])),
 )
 const problems = problemsOf(wanted)
 if (problems.length > 0) throw new Error(problems.join('\n'))
 if (wanted.length === 0 && words) throw new Error(`There is no mutant "${words}"`)
+for (const id of ids)
+  if (!wanted.some((mutant) => mutant.id === id)) throw new Error(`There is no mutant "${id}"`)
 
 export default defineConfig({
   root: ROOT,

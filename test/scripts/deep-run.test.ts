@@ -1,0 +1,216 @@
+import { execFileSync, spawnSync } from 'node:child_process'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { runDeep } from '../../scripts/deep/run.js'
+
+const FILES = Array.from({ length: 12 }, (_, index) => `file-${index}`)
+const PARTS = [
+  { area: 'bytes', kind: 'tests', name: 'tests', items: ['codec'] },
+  { area: 'rpc', kind: 'tests', name: 'tests', items: FILES },
+  { area: 'rpc', kind: 'mutants', name: 'mutants', items: ['mutant'] },
+]
+const ALL = PARTS.flatMap(({ items }) => items)
+
+it('records the commit, date, duration, seed and result of a part, and does not run it again', async () => {
+  const repository = createRepository()
+  expect(await repository.run({ seed: 7 })).toMatchObject({ passed: true, ran: ALL, seeds: [7, 7, 7, 7] })
+  expect(repository.record('bytes')).toEqual({
+    tests: {
+      result: 'passed',
+      commit: repository.head(),
+      uncommittedChanges: false,
+      codeHash: expect.stringMatching(/^[0-9a-f]{16}$/),
+      date: expect.stringMatching(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/),
+      seconds: expect.any(Number),
+      seed: 7,
+      failed: [],
+    },
+  })
+  expect(Object.keys(repository.record('rpc'))).toEqual(['mutants', 'tests'])
+  expect(await repository.run()).toMatchObject({ passed: true, ran: [] })
+})
+
+it('continues after SIGKILL with the batch that was running, and with its seed', async () => {
+  const repository = createRepository()
+  const program = `
+    import { runDeep } from './scripts/deep/run.js'
+    const run = (items) => items.includes('file-10') ? process.kill(process.pid, 'SIGKILL') : { passed: items, failed: [] }
+    const allParts = ${JSON.stringify(PARTS)}.map((part) => ({ ...part, run }))
+    await runDeep({ root: process.argv[1], allParts, env: {}, log() {}, seed: 7 })`
+  const { signal } = spawnSync(process.execPath, ['--input-type=module', '-e', program, repository.root])
+  expect(signal).toBe('SIGKILL')
+  expect((await repository.run({ status: true })).lines).toContain('never run  rpc: tests')
+
+  const { passed, ran, seeds, lines } = await repository.run()
+  expect({ passed, ran }).toEqual({ passed: true, ran: ['file-10', 'file-11', 'mutant'] })
+  expect(seeds[0]).toBe(7)
+  expect(lines[0]).toBe('== rpc: tests (part 1 of 2, 10 of 12 done, seed 7)')
+})
+
+it('runs the other parts after a failure, and then repeats only the failed file, with the same seed', async () => {
+  const repository = createRepository()
+  expect(await repository.run({ failing: ['file-3'] })).toMatchObject({ passed: false, ran: ALL })
+  const { result, failed, seed } = repository.record('rpc').tests
+  expect({ result, failed }).toEqual({ result: 'failed', failed: ['file-3'] })
+  expect(await repository.run()).toMatchObject({ passed: true, ran: ['file-3'], seeds: [seed] })
+})
+
+it.each([
+  ['the code has changed', (repository) => repository.write('source.js', 'repaired')],
+  ['only the record is left', ({ root }) => rmSync(join(root, '.fenbu'), { recursive: true })],
+])('repeats a failed part in full, with the same seed, when %s', async (_, change) => {
+  const repository = createRepository()
+  await repository.run({ failing: ['file-3'], seed: 7 })
+  change(repository)
+  expect(await repository.run()).toMatchObject({ passed: true, ran: FILES, seeds: [7, 7] })
+})
+
+it.each([
+  ['a commit', 'source.js', false],
+  ['an uncommitted edit', 'source.js', true],
+  ['an untracked file', 'new.js', true],
+])(
+  'after %s, a pass counts for the whole run but not for a named area',
+  async (_, file, uncommittedChanges) => {
+    const repository = createRepository()
+    await repository.run()
+    const oldCommit = repository.head()
+    repository.write(file, 'changed')
+    if (!uncommittedChanges) repository.commit()
+
+    const whole = await repository.run()
+    expect(whole).toMatchObject({ passed: true, ran: [] })
+    expect(whole.lines[1]).toMatch(
+      new RegExp(`^passed +bytes: tests +${oldCommit}, .*code has changed since`),
+    )
+    const status = await repository.run({ areas: ['bytes'], status: true })
+    expect(status.passed).toBe(false)
+    expect(status.lines[0]).toMatch(/^outdated +bytes: tests/)
+
+    expect(await repository.run({ areas: ['bytes'] })).toMatchObject({ passed: true, ran: ['codec'] })
+    expect(repository.record('bytes').tests).toMatchObject({ commit: repository.head(), uncommittedChanges })
+  },
+)
+
+it('keeps a pass for a named area when the record is committed and the commit is rewritten', async () => {
+  const repository = createRepository()
+  await repository.run()
+  expect(repository.record('rpc').mutants.uncommittedChanges).toBe(false)
+  repository.commit('--amend')
+  expect(repository.head()).not.toBe(repository.record('rpc').tests.commit)
+  expect(await repository.run({ areas: ['rpc'] })).toMatchObject({ passed: true, ran: [] })
+})
+
+it.each([{ again: true }, { seed: 7 }])('runs passed parts and files again with %o', async (options) => {
+  const repository = createRepository()
+  await repository.run({ failing: ['file-3'], seed: 7 })
+  expect((await repository.run(options)).ran).toEqual(ALL)
+})
+
+it.each([{ FENBU_SEEDS: '0.5' }, { FENBU_SEEDS: 'many' }, { FENBU_SEED: '3' }])(
+  'records nothing with %o',
+  async (env) => {
+    const repository = createRepository()
+    const { passed, ran, lines } = await repository.run({ env, failing: ['mutant'] })
+    expect({ passed, ran }).toEqual({ passed: false, ran: ALL })
+    expect(lines.slice(-3)).toEqual([
+      'Parts: 0 passed, 0 outdated, 3 never run, 0 failed',
+      expect.stringContaining('This run is not recorded'),
+      'Failed in this run: rpc: mutants',
+    ])
+    expect(await repository.run({ env: { FENBU_SEEDS: '2' } })).toMatchObject({ passed: true, ran: ALL })
+    expect((await repository.run({ env, failing: ['mutant'] })).passed).toBe(false)
+  },
+)
+
+it('stops without a result if the working tree changes during a part', async () => {
+  const repository = createRepository()
+  const during = () => repository.write('source.js', 'changed')
+  await expect(repository.run({ during })).rejects.toThrow('The working tree changed during "bytes: tests"')
+  expect(existsSync(join(repository.root, 'test/deep-record'))).toBe(false)
+})
+
+it('prints the same status at the end of a run and on request', async () => {
+  const repository = createRepository()
+  await repository.run({ kinds: ['tests'], failing: ['file-3', 'file-11'], seed: 7 })
+  const { passed, ran, lines } = await repository.run({ status: true })
+  const details = `${repository.head()}, \\S+, \\d+ s, seed 7$`
+  expect({ passed, ran }).toEqual({ passed: false, ran: [] })
+  expect(lines.map((line) => line.trim())).toEqual([
+    expect.stringMatching(`^passed +bytes: tests +${details}`),
+    'never run  rpc: mutants',
+    expect.stringMatching(`^failed +rpc: tests +${details}`),
+    'file-3',
+    'file-11',
+    'Parts: 1 passed, 0 outdated, 1 never run, 1 failed',
+  ])
+  const run = await repository.run({ failing: ['file-3'] })
+  const status = await repository.run({ status: true })
+  expect(run.lines.slice(run.lines.indexOf('== Record') + 1)).toEqual(status.lines)
+})
+
+it.each(['', '<<<<<<< HEAD\n{}', '[]', 'null', '{"tests":null}', '{"tests":{"result":"passed"}}'])(
+  'names a record that contains %j, before it runs anything',
+  async (text) => {
+    const repository = createRepository()
+    repository.write('test/deep-record/rpc.json', text)
+    const during = () => expect.unreachable()
+    await expect(repository.run({ during, again: true })).rejects.toThrow(
+      /rpc\.json is damaged: .*Repair it/s,
+    )
+  },
+)
+
+it('refuses a selection without parts', async () => {
+  await expect(createRepository().run({ areas: ['bytes'], kinds: ['mutants'] })).rejects.toThrow(
+    'No part matches',
+  )
+})
+
+/** A git repository with one commit, on which `run` runs `PARTS` without starting a process for them. */
+function createRepository() {
+  const root = mkdtempSync(join(tmpdir(), 'fenbu-deep-'))
+  onTestFinished(() => rmSync(root, { recursive: true }))
+  const settings = ['user.name=Test', 'user.email=test@example.invalid', 'commit.gpgsign=false']
+  const git = (...args) =>
+    execFileSync('git', [...settings.flatMap((setting) => ['-c', setting]), ...args], {
+      cwd: root,
+      encoding: 'utf8',
+      stdio: 'pipe',
+    })
+  const repository = {
+    root,
+    head: () => git('rev-parse', 'HEAD').slice(0, 12),
+    record: (area) => JSON.parse(readFileSync(join(root, `test/deep-record/${area}.json`), 'utf8')),
+    write(path, text) {
+      mkdirSync(dirname(join(root, path)), { recursive: true })
+      writeFileSync(join(root, path), text)
+    },
+    commit(...options) {
+      git('add', '--all')
+      git('commit', '--message=Change', ...options)
+    },
+    async run({ failing = [], during = () => {}, ...options } = {}) {
+      const [ran, seeds, lines] = [[], [], []]
+      const run = async (items, seed) => {
+        during()
+        ran.push(...items)
+        seeds.push(seed)
+        return {
+          passed: items.filter((item) => !failing.includes(item)),
+          failed: items.filter((item) => failing.includes(item)),
+        }
+      }
+      const allParts = PARTS.map((part) => ({ ...part, run }))
+      const passed = await runDeep({ root, allParts, env: {}, log: (line) => lines.push(line), ...options })
+      return { passed, ran, seeds, lines }
+    },
+  }
+  git('init')
+  repository.write('.gitignore', '.fenbu/\n')
+  repository.write('source.js', 'original')
+  repository.commit()
+  return repository
+}
