@@ -1,5 +1,8 @@
 import { spawnSync } from 'node:child_process'
-import { expect, test } from 'vitest'
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
 
 const mutants = (...args) =>
   spawnSync(process.execPath, ['scripts/mutants.js', ...args], { encoding: 'utf8' })
@@ -33,4 +36,14 @@ test('a mutant of the source is caught', () => {
   const { status, stdout } = mutants('--json', '2pc: commit without one vote')
   expect(JSON.parse(stdout.trimEnd().split('\n').at(-1)!)).toEqual({ killed: 1, total: 1, survived: [] })
   expect(status).toBe(0)
+})
+
+test('--id selects by the whole id, and --report lists only the mutants that were caught', () => {
+  const directory = mkdtempSync(join(tmpdir(), 'fenbu-mutants-'))
+  onTestFinished(() => rmSync(directory, { recursive: true }))
+  const report = join(directory, 'report.json')
+  const caught = 'wrong result'
+  const { stdout } = mutants('--self-test', '--id', 'no-op', '--id', caught, '--report', report)
+  expect(stdout).toContain('2 mutants, 1 caught')
+  expect(JSON.parse(readFileSync(report, 'utf8'))).toEqual({ caught: [caught], problems: [] })
 })
