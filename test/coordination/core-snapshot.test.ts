@@ -40,6 +40,27 @@ describe('a snapshot', () => {
     expect(contents(load(readAll(cursor)))).toEqual(before)
   })
 
+  test.each([0, 10, 100])(
+    'can be rewritten by a restore if it starts with the rewritten node, which grows by %i bytes',
+    (growth) => {
+      const { coordinator, alice } = populated()
+      const cursor = coordinator.machine.snapshot()
+      // A node that changes during a snapshot is written first, like an id counter under load.
+      coordinator.request(alice, 1, operations.setData, { path: '/a', data: bytes(20, 9), version: -1 })
+      const machine = load(readAll(cursor))
+      const rewritten: [string, Uint8Array][] = []
+      const rewrite = (path: string, data: Uint8Array): Uint8Array => {
+        rewritten.push([path, data])
+        return bytes(data.length + growth, 3)
+      }
+      machine.tree.rewriteRestored(/^\/a$/, rewrite, { zxid: machine.zxid, wallMs: 0, leaseMs: 0 })
+      const restarted = load(readAll(machine.snapshot()))
+      expect(restarted.digest()).toBe(machine.digest())
+      expect(restarted.tree.get('/a')!.copyData()).toEqual(bytes(20 + growth, 3))
+      expect(rewritten).toEqual([['/a', bytes(20, 2)]])
+    },
+  )
+
   test('comes in small chunks, however much was deleted since the last one', () => {
     const { coordinator, alice } = populated()
     const paths = Array.from({ length: 100 }, (_, i) => `/large-${i}`)

@@ -141,6 +141,17 @@ test('one server becomes a cluster and one server again, with its users, virtual
   )
 })
 
+test('a backup that was taken while ids were issued restores into a server that starts and issues higher ids', async () => {
+  const { start, restore } = await newSite()
+  // Written by release cb9c403. The counter changed during the snapshot, so it is the first node in the file.
+  await restore('test/server/fixtures/counter-first.backup', 'new', { idGap: 1_000_000_000 })
+  const ids = connectIds((await start('new')).url)
+  onTestFinished(() => ids.close())
+  const id = await ids.strict('order').take()
+  expect(id).toBeGreaterThan(1_000_000_100n)
+  expect(id).toBeLessThan(1_000_000_200n)
+})
+
 test('a generator that outlives the restore cannot set its counter back', async () => {
   const { at, start, restore } = await newSite()
   const port = await freePort()

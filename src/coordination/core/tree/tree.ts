@@ -92,10 +92,8 @@ export class Tree {
     rewrite: (path: string, data: Uint8Array) => Uint8Array,
     stamp: Stamp,
   ): void {
-    this.#releaseDeleted()
-    for (let id = 0; id < this.#table.idsEnd; id++) {
-      if (!this.#table.isInUse(id) || !paths.test(this.#table.pathOf(id))) continue
-      const node = new Node(this.#context, id)
+    for (const node of this.nodes()) {
+      if (!paths.test(node.path)) continue
       this.setData(node, rewrite(node.path, node.copyData()), stamp)
       node.skipVersions(2 ** 28)
       this.#rehash(node)
