@@ -248,12 +248,16 @@ export class Raft implements ReplicatedLog<RaftMessage> {
     return messageProblem(message) ?? senderProblem(from, message, this.#state, this.#inLease)
   }
 
-  /** Adopts a higher term. A candidate retries at once, since only its stale term kept it from winning. */
+  /**
+   * Adopts a higher term. A pre-candidate repeats its PreVote at once: it has started no election, and may be the only
+   * node whose log can win. A candidate has lost its election and waits for a randomized timeout. If it retried at
+   * once, two candidates could each start a new term while the other's write is pending, without end.
+   */
   #learnTerm(term: number, out: RaftOutput): void {
     if (term === this.#state.term) return
-    const isCandidate = this.#election.phase !== 'follower'
+    const isPreCandidate = this.#election.phase === 'pre-candidate'
     this.#enterTerm(term, undefined, out)
-    if (isCandidate) this.#election.retry()
+    if (isPreCandidate) this.#election.retry()
   }
 
   /** True while this node leads or has a live leader, in which case it grants no votes (§4.2.3, §9.6). */
@@ -313,7 +317,9 @@ export class Raft implements ReplicatedLog<RaftMessage> {
 
   /** Sends the current term to a stale leader or candidate, and drops other messages of earlier terms. */
   #answerStale(from: NodeId, { type }: RaftMessage, out: RaftOutput): void {
-    if (type === 'AppendEntries' || type === 'RequestVote' || type === 'PreVote')
+    // StaleTerm would overtake the RequestVote that waits for this write, and the sender would start a competing term.
+    if (type === 'PreVote' && !this.#state.isHardStateDurable) out.dropped('term is not durable yet')
+    else if (type === 'AppendEntries' || type === 'RequestVote' || type === 'PreVote')
       out.sendNow(from, { type: 'StaleTerm', term: this.#state.term })
     else out.dropped('stale term')
   }
