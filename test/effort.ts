@@ -12,8 +12,3 @@ export function lastingMs(usualMs: number): number {
 
 /** First seed of a randomized test: fixed in the gate, fresh in `npm run test:deep`. `FENBU_SEED` repeats a failed run. */
 export const firstSeed: number = Number(process.env['FENBU_SEED'] ?? process.env['FENBU_FIRST_SEED'] ?? 1)
-
-/** The rows of a slow table-driven test to run: every third in the gate, all in `npm run test:deep`. */
-export function drawn<Row>(rows: readonly Row[]): readonly Row[] {
-  return effort < 1 ? rows.filter((_, index) => index % 3 === 0) : rows
-}

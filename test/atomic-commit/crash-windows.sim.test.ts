@@ -1,7 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { threePhaseCommit, twoPhaseCommit } from '../../src/atomic-commit/index.ts'
 import type { NodeId } from '../../src/consensus/index.ts'
-import { drawn } from '../effort.ts'
 import { COORDINATOR } from './commit-world.ts'
 import { type Crash, CrashRun } from './crash-run.ts'
 
@@ -38,8 +37,8 @@ function* singles(name: Name, participants: readonly NodeId[], transactions: num
 
 function* pairs(name: Name): Generator<CrashRun> {
   const crashes = [...singles(name, [A, B], 1)].flatMap((run) => run.crashes)
-  for (const first of drawn(crashes))
-    for (const second of drawn(crashes)) yield new CrashRun(PROTOCOLS[name], [A, B], 1, [first, second])
+  for (const first of crashes)
+    for (const second of crashes) yield new CrashRun(PROTOCOLS[name], [A, B], 1, [first, second])
 }
 
 /** The first after which something is wrong, and how many there were. */

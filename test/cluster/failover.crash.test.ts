@@ -31,10 +31,7 @@ describe.each(['raft', 'zab', 'paxos'])('on %s', (consensus) => {
   })
   afterAll(() => cluster.close())
 
-  test.each(consensus === 'raft' || effort >= 1 ? CASES : CASES.slice(0, 2))(
-    'writes resume after the leader gets %s, for a client of the %s',
-    async (signal, side) => {
-      for (let round = 0; round < 4 * effort; round++) await expectFailover(cluster, register, signal, side)
-    },
-  )
+  test.each(CASES)('writes resume after the leader gets %s, for a client of the %s', async (signal, side) => {
+    for (let round = 0; round < 4 * effort; round++) await expectFailover(cluster, register, signal, side)
+  })
 })

@@ -1,7 +1,7 @@
 import { afterAll, describe, expect, it } from 'vitest'
 import type { MqClient } from '../../src/mq/index.ts'
 import { below, chance, type LinkWatcher, pick, seededRandom, type VirtualLink } from '../../src/sim/index.ts'
-import { drawn, effort } from '../effort.ts'
+import { effort } from '../effort.ts'
 import { VirtualBroker } from './virtual-broker.ts'
 
 /** Counts of events that must occur at least once, or the tests would pass vacuously. */
@@ -47,7 +47,7 @@ describe('a connection that is lost at any moment', () => {
   it('loses no confirmed message, and every duplicate is flagged', async () => {
     const moments = await runWithBreakAt(0, 'sent')
     expect(moments).toBeGreaterThan(30)
-    for (const moment of drawn(Array.from({ length: moments }, (_, at) => at + 1)))
+    for (let moment = 1; moment <= moments; moment++)
       for (const how of ['sent', 'arrived'] as const) await runWithBreakAt(moment, how)
   }, 300_000)
 })

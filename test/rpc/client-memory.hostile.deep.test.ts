@@ -1,7 +1,6 @@
 import { type AddressInfo, createServer, type Socket } from 'node:net'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { FEATURE_BITS, FRAMES, PREFACE } from '../../src/rpc/core/index.ts'
-import { drawn } from '../effort.ts'
 import { AttackedProcess } from './attacked-process.ts'
 import { type FakeConnection, fakeServer } from './fake-server.ts'
 import { atEnd } from './fixture.ts'
@@ -162,7 +161,7 @@ describe('a client of a hostile server', () => {
   })
   afterAll(() => client.kill())
 
-  it.each(drawn(ATTACKS))(
+  it.each(ATTACKS)(
     'that $name ends its calls and holds no more than its bounds',
     async ({ answer, calls = 10, ends, heldMib, read = false }) => {
       const server = await fakeServer((frame, connection) => {

@@ -3,7 +3,6 @@ import { connect, type Socket } from 'node:net'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { FEATURE_BITS, FRAMES, PREFACE } from '../../src/rpc/core/index.ts'
 import type { RpcServerOptions } from '../../src/rpc/index.ts'
-import { drawn } from '../effort.ts'
 import { AttackedProcess } from './attacked-process.ts'
 import { atEnd } from './fixture.ts'
 import { callBytes, frameBytes, HELLO, RawClient } from './raw-client.ts'
@@ -292,35 +291,32 @@ describe('a server under attack', () => {
     honest.kill()
   })
 
-  it.each(drawn(ATTACKS))(
-    'holds no more than its bounds and serves others when $name',
-    async ({ heldMib, run }) => {
-      const before = await server.settled()
-      await honest.beHonest(server.port)
-      let over = false
-      let peakRss = before.rss
-      const watching = (async () => {
-        while (!over) peakRss = Math.max(peakRss, (await server.report(false)).rss)
-      })()
-      try {
-        await run(server)
-      } finally {
-        over = true
-      }
-      await watching
-      const experience = await honest.experience()
-      const heldNow = async (): Promise<number> => ((await server.settled()).held - before.held) / MIB
-      await expect.poll(heldNow).toBeLessThan(heldMib)
-      const peak = (peakRss - before.rss) / MIB
-      if (process.env['FENBU_SHOW_ATTACKS'])
-        console.log(
-          `held ${(await heldNow()).toFixed(1)} of ${heldMib} MiB, rss +${peak.toFixed(0)} MiB`,
-          experience,
-        )
-      expect(peak).toBeLessThan(heldMib + PEAK_MIB)
-      expect(experience).toEqual(expect.any(Number))
-    },
-  )
+  it.each(ATTACKS)('holds no more than its bounds and serves others when $name', async ({ heldMib, run }) => {
+    const before = await server.settled()
+    await honest.beHonest(server.port)
+    let over = false
+    let peakRss = before.rss
+    const watching = (async () => {
+      while (!over) peakRss = Math.max(peakRss, (await server.report(false)).rss)
+    })()
+    try {
+      await run(server)
+    } finally {
+      over = true
+    }
+    await watching
+    const experience = await honest.experience()
+    const heldNow = async (): Promise<number> => ((await server.settled()).held - before.held) / MIB
+    await expect.poll(heldNow).toBeLessThan(heldMib)
+    const peak = (peakRss - before.rss) / MIB
+    if (process.env['FENBU_SHOW_ATTACKS'])
+      console.log(
+        `held ${(await heldNow()).toFixed(1)} of ${heldMib} MiB, rss +${peak.toFixed(0)} MiB`,
+        experience,
+      )
+    expect(peak).toBeLessThan(heldMib + PEAK_MIB)
+    expect(experience).toEqual(expect.any(Number))
+  })
 })
 
 /** Ten connections do so; resolves once so many of their calls have been answered. */

@@ -1,5 +1,4 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { effort } from '../effort.ts'
 import { openShop } from './open-shop.ts'
 import { kill, shopper } from './shopper.ts'
 
@@ -35,17 +34,15 @@ test('the shopper stays logged in, with the cart, while the gateway and the serv
     if (name !== 'gateway') await restart()
   }
 
-  if (effort >= 1) {
-    // Without a majority, sessions (CP) fail and visits (AP) are still counted.
-    const restarts = [await kill(shop.url, 'server-1'), await kill(shop.url, 'server-2')]
-    await eventually('GET', '/visitors').toMatchObject({ visitors: 1 })
-    expect(await ada.send('POST', '/visitors')).toMatchObject({ visitors: 2 })
-    expect(await ada.send('GET', '/session')).toMatchObject({
-      status: 503,
-      error: { code: 'SESSION_STORE_UNAVAILABLE' },
-    })
-    for (const restart of restarts) await restart()
-  }
+  // Without a majority, sessions (CP) fail and visits (AP) are still counted.
+  const restarts = [await kill(shop.url, 'server-1'), await kill(shop.url, 'server-2')]
+  await eventually('GET', '/visitors').toMatchObject({ visitors: 1 })
+  expect(await ada.send('POST', '/visitors')).toMatchObject({ visitors: 2 })
+  expect(await ada.send('GET', '/session')).toMatchObject({
+    status: 503,
+    error: { code: 'SESSION_STORE_UNAVAILABLE' },
+  })
+  for (const restart of restarts) await restart()
   await eventually('GET', '/session').toMatchObject({ user: 'Ada', cart: [{ quantity: 4 }] })
   expect(logouts).toBe(0)
 })

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'v
 import { connect, type DatabaseHandle, listInDoubt } from '../../src/transaction/index.ts'
 import { databaseOf } from '../../src/transaction/resource/databases.ts'
 import { withSession } from '../../src/transaction/resource/operations.ts'
-import { drawn, effort } from '../effort.ts'
+import { effort } from '../effort.ts'
 import { startRealMariaDb } from '../interop/real-mariadb.ts'
 import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from './bank.ts'
 import { frozen } from './frozen.ts'
@@ -96,18 +96,16 @@ const LAST_AGENT_POINTS: readonly CrashPoint[] = [
 
 type AnyBank = Bank<DatabaseHandle>
 
-const ALL_BANKS = [
+const BANKS = [
   ['two PostgreSQL databases', (): Promise<AnyBank> => server.open()],
   ['PostgreSQL and MariaDB', (): Promise<AnyBank> => openMixedBank(server, mariadb.url)],
 ] as const
-/** The gate uses only the pair that has both dialects. */
-const BANKS = effort < 1 ? ALL_BANKS.slice(1) : ALL_BANKS
 
 describe.each(BANKS)('a coordinator of %s that is killed with -9', (_, open) => {
   const titled = [...POINTS, ...LAST_AGENT_POINTS].map(
     (point) => [`after ${point.after}: ${point.ends}`, point] as const,
   )
-  it.each(drawn(titled))('leaves nothing in doubt, %s', async (_, point) => {
+  it.each(titled)('leaves nothing in doubt, %s', async (_, point) => {
     const bank = await open()
     await crash(bank, point)
     // The server may still be at work on what it was sent last.

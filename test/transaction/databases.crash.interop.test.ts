@@ -1,6 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { connect, type Transaction, type Transactions } from '../../src/transaction/index.ts'
-import { drawn } from '../effort.ts'
 import { type Bank, type BankServer, interrupt, poolOf, startBankServer } from './bank.ts'
 
 /** The right account is on a server of its own. */
@@ -99,7 +98,7 @@ const KILLS: readonly Kill[] = [
 ]
 
 describe('a database that is killed with -9', () => {
-  it.each(drawn(KILLS).map((kill) => [kill.title, kill.ends, kill] as const))(
+  it.each(KILLS.map((kill) => [kill.title, kill.ends, kill] as const))(
     '%s: %s',
     async (_, ends, { statement, when }) => {
       const accounts = await openAccounts()

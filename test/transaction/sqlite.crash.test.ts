@@ -4,7 +4,6 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest'
 import { sqliteOf } from '../../src/engines/index.ts'
 import { connect, forgetDatabase, listInDoubt, openSqlite } from '../../src/transaction/index.ts'
 import type { SqliteFile } from '../../src/transaction/resource/sqlite/sqlite-file.ts'
-import { drawn } from '../effort.ts'
 import { type FileBank, move, openFileBank, openFiles } from './file-bank.ts'
 import { frozen } from './frozen.ts'
 import { itSurvivesKilledServices } from './killed-service.ts'
@@ -71,7 +70,7 @@ const WAIT = { timeout: 30_000 }
 
 describe('a coordinator of two SQLite files that is killed with -9', () => {
   const titled = POINTS.map((point) => [`after ${point.after}: ${point.ends}`, point] as const)
-  it.each(drawn(titled))('leaves nothing in doubt, %s', async (_, point) => {
+  it.each(titled)('leaves nothing in doubt, %s', async (_, point) => {
     const { kept, seen = [100, 100], ends } = point
     const bank = await openFileBank()
     await crash(bank, point)
