@@ -1,55 +1,142 @@
-// Sleeping, time limits and abort listeners, on the `Timers` that the caller passes in, so that they also run on virtual time.
+// Waits that end at a timeout or an abort. They use the caller's `Timers`, so they also run on virtual time.
 import type { Timers } from './world/timers.ts'
 
 /** Longest delay of a timer, in ms (24.8 days). Node and browsers fire a longer one at once. */
 export const TIMER_MS_MAX: number = 2 ** 31 - 1
 
-/** The part of `AbortSignal` that this file uses. The pure zone is compiled without the DOM's and Node's types. */
-interface Signal {
-  readonly aborted: boolean
-  readonly reason?: unknown
-  addEventListener(type: 'abort', listener: () => void): void
-  removeEventListener(type: 'abort', listener: () => void): void
-}
+/** Starts a wait, and returns the function that undoes it. That function is called once, however the wait ends. */
+export type BeginWait<Value> = (
+  resolve: (value: Value | PromiseLike<Value>) => void,
+  reject: (error: unknown) => void,
+) => () => void
 
-/** Resolves after `delayMs`. */
-export function sleep(timers: Timers, delayMs: number): Promise<void> {
-  return new Promise((resolve) => timers.after(delayMs, resolve))
+export interface WaitBounds {
+  /** Infinity sets no timer. */
+  readonly timeoutMs: number
+  readonly signal?: AbortSignal | undefined
+  /** Creates the error of a timeout. */
+  timedOut(): unknown
 }
 
 /**
- * Settles like `promise`, or like `onTimeout` if the promise is still pending after `timeoutMs`. If `signal` aborts first, it
- * rejects with the signal's reason. The work behind the promise is not cancelled.
+ * Waits until `begin` settles the wait, or rejects with the signal's reason. With an aborted signal, `begin` is not
+ * called. Every other wait of this file is built on this one.
+ */
+export function abortableWait<Value>(
+  signal: AbortSignal | undefined,
+  begin: BeginWait<Value>,
+): Promise<Value> {
+  return new Promise((resolve, reject) => {
+    signal?.throwIfAborted()
+    let isSettled = false
+    let undo: (() => void) | undefined
+    const settle = <Result>(settleWith: (result: Result) => void, result: Result): void => {
+      if (isSettled) return
+      isSettled = true
+      signal?.removeEventListener('abort', abort)
+      undo?.()
+      settleWith(result)
+    }
+    const fail = (error: unknown): void => settle(reject, error)
+    const abort = (): void => fail(signal?.reason)
+    signal?.addEventListener('abort', abort)
+    try {
+      undo = begin((value) => settle(resolve, value), fail)
+      if (isSettled) undo()
+    } catch (error) {
+      fail(error)
+    }
+  })
+}
+
+/** Like `abortableWait`, and rejects with the error of `timedOut` after `timeoutMs`. */
+export function boundedWait<Value>(
+  timers: Timers,
+  bounds: WaitBounds,
+  begin: BeginWait<Value>,
+): Promise<Value> {
+  return abortableWait(bounds.signal, (resolve, reject) => {
+    const undo = begin(resolve, reject)
+    if (bounds.timeoutMs === Number.POSITIVE_INFINITY) return undo
+    const timer = timers.after(bounds.timeoutMs, () => reject(bounds.timedOut()))
+    return () => {
+      timer.cancel()
+      undo()
+    }
+  })
+}
+
+/** Resolves after `delayMs`, or rejects with the signal's reason. */
+export function sleep(timers: Timers, delayMs: number, signal?: AbortSignal): Promise<void> {
+  return abortableWait(signal, (resolve) => {
+    const timer = timers.after(delayMs, resolve)
+    return () => timer.cancel()
+  })
+}
+
+/** Settles like `promise`, or rejects with the signal's reason. The work behind the promise is not cancelled. */
+export function abortable<Value>(promise: Promise<Value>, signal: AbortSignal | undefined): Promise<Value> {
+  return signal === undefined ? promise : abortableWait(undefined, following(promise, signal))
+}
+
+/**
+ * Like `abortable`, and settles like `onTimeout` if the promise is still pending after `timeoutMs`. Use `runWithTimeout`
+ * for work that can be cancelled.
  */
 export function withTimeout<Value>(
   timers: Timers,
   timeoutMs: number,
   promise: Promise<Value>,
   onTimeout: () => Value,
-  signal?: Signal,
+  signal?: AbortSignal,
 ): Promise<Value> {
-  return new Promise((resolve, reject) => {
-    const settle = (settleWith: () => void): void => {
+  return abortableWait(undefined, (resolve, reject) => {
+    const timer = timers.after(timeoutMs, () => resolve(Promise.resolve().then(onTimeout)))
+    const removeListener = following(promise, signal)(resolve, reject)
+    return () => {
       timer.cancel()
-      signal?.removeEventListener('abort', abort)
-      settleWith()
+      removeListener()
     }
-    const abort = (): void => settle(() => reject(signal?.reason))
-    const timer = timers.after(timeoutMs, () => settle(() => resolve(Promise.resolve().then(onTimeout))))
-    signal?.addEventListener('abort', abort)
-    promise.then(
-      (value) => settle(() => resolve(value)),
-      (error) => settle(() => reject(error)),
-    )
-    // Queued behind the promise's callback: a result that is already there wins over an earlier abort.
-    if (signal?.aborted) void Promise.resolve().then(abort)
   })
 }
 
+/**
+ * Runs `work` with a signal that aborts at the timeout or with the caller's signal, and then rejects with the same reason
+ * without waiting for the work.
+ */
+export async function runWithTimeout<Value>(
+  timers: Timers,
+  { timeoutMs, signal, timedOut }: WaitBounds,
+  work: (signal: AbortSignal) => Promise<Value>,
+): Promise<Value> {
+  const limit = new AbortController()
+  const removeListener = onAbort(signal, (reason) => limit.abort(reason))
+  const abort = (): unknown => limit.abort(timedOut())
+  const timer = timeoutMs === Number.POSITIVE_INFINITY ? undefined : timers.after(timeoutMs, abort)
+  try {
+    return await abortableWait<Value>(limit.signal, (resolve, reject) =>
+      following(work(limit.signal), undefined)(resolve, reject),
+    )
+  } finally {
+    timer?.cancel()
+    removeListener()
+  }
+}
+
 /** Calls `listener` when the signal aborts, or at once if it has. Returns a function that removes the listener. */
-export function onAbort(signal: Signal | undefined, listener: (reason: unknown) => void): () => void {
+export function onAbort(signal: AbortSignal | undefined, listener: (reason: unknown) => void): () => void {
   const notify = (): void => listener(signal?.reason)
   if (signal?.aborted) notify()
   else signal?.addEventListener('abort', notify)
   return () => signal?.removeEventListener('abort', notify)
+}
+
+function following<Value>(promise: Promise<Value>, signal: AbortSignal | undefined): BeginWait<Value> {
+  return (resolve, reject) => {
+    promise.then(resolve, reject)
+    if (!signal?.aborted) return onAbort(signal, reject)
+    // Queued behind the promise's callback: a result that is already there wins over an earlier abort.
+    void Promise.resolve(signal).then(({ reason }) => reject(reason))
+    return () => {}
+  }
 }

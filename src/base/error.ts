@@ -90,3 +90,14 @@ export function shownError(error: unknown): string {
     return 'a value that cannot be printed'
   }
 }
+
+/** Settles like `operation`, but resolves with undefined if it fails with one of these codes. */
+export function unlessCode<Value>(
+  operation: Promise<Value>,
+  ...codes: readonly string[]
+): Promise<Value | undefined> {
+  return operation.catch((error: unknown) => {
+    if (isFenbuError(error) && codes.includes(error.code)) return undefined
+    throw error
+  })
+}

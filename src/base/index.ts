@@ -1,6 +1,16 @@
 export { recogniseAcrossCopies } from './across-copies.ts'
 export { AssertionError, assert, assertCounter, unreachable } from './assert.ts'
-export { onAbort, sleep, TIMER_MS_MAX, withTimeout } from './async.ts'
+export {
+  abortable,
+  abortableWait,
+  boundedWait,
+  onAbort,
+  runWithTimeout,
+  sleep,
+  TIMER_MS_MAX,
+  withTimeout,
+} from './async.ts'
+export { BackgroundTask, type TaskOptions, type TaskReporter, type TaskWorld } from './background-task.ts'
 export { backoffMs } from './backoff.ts'
 export type { Brand } from './brand.ts'
 export {
@@ -12,9 +22,11 @@ export {
   isFenbuError,
   type Outcome,
   shownError,
+  unlessCode,
 } from './error.ts'
 export { FILE_ERRORS, type FileErrorCode, fileError } from './file-errors.ts'
 export { LinkedList, type ListNode } from './linked-list.ts'
+export { callListener, throwLater } from './listener.ts'
 export { builtInTypeOf, opaqueTypeOf, stringifyJson } from './opaque.ts'
 export {
   booleanOption,
@@ -35,6 +47,7 @@ export {
 } from './options.ts'
 export type { AsyncClosable } from './platform.ts'
 export { FENBU_PORT_DEFAULT } from './port.ts'
+export { Semaphore } from './semaphore.ts'
 export {
   type InputOf,
   isStandardSchema,

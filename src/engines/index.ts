@@ -8,6 +8,8 @@ export {
   checkClientTls,
   keepAlive,
   nodeClock,
+  nodeRandom,
+  nodeTaskWorld,
   nodeTimers,
   nodeUnrefTimers,
   type TlsOptions,

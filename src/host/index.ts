@@ -30,6 +30,7 @@ export {
   nodeClock,
   nodeDialWorld,
   nodeRandom,
+  nodeTaskWorld,
   nodeTimers,
   nodeUnrefTimers,
 } from './world.ts'

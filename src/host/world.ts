@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { connect } from 'node:net'
 import { performance } from 'node:perf_hooks'
-import type { ByteStream, Clock, Random, Timer, Timers } from '../base/index.ts'
+import type { ByteStream, Clock, Random, TaskWorld, Timer, Timers } from '../base/index.ts'
 import { TIMER_MS_MAX } from '../base/index.ts'
 import type { Address } from './address.ts'
 import { checkNodeVersion } from './node-version.ts'
@@ -45,6 +45,9 @@ export const nodeRandom: Random = {
   split: () => nodeRandom,
 }
 
+/** The environment of a background task that does not keep the process alive between its runs. */
+export const nodeTaskWorld: TaskWorld = { clock: nodeClock, timers: nodeUnrefTimers, random: nodeRandom }
+
 export const nodeDialWorld: DialWorld = {
   clock: nodeClock,
   upkeep: nodeUnrefTimers,
@@ -54,6 +57,7 @@ export const nodeDialWorld: DialWorld = {
 function set(delayMs: number, action: () => void, keepsAlive: boolean): Timer {
   const dueMs = performance.now() + delayMs
   let timer: NodeJS.Timeout
+  let immediate: NodeJS.Immediate | undefined
   const arm = (leftMs: number): void => {
     timer = setTimeout(fire, Math.min(Math.ceil(leftMs), TIMER_MS_MAX))
     if (!keepsAlive) timer.unref()
@@ -61,8 +65,14 @@ function set(delayMs: number, action: () => void, keepsAlive: boolean): Timer {
   const fire = (): void => {
     const leftMs = dueMs - performance.now()
     if (leftMs > 0) arm(leftMs)
-    else action()
+    // The event loop runs due timers before it reads the sockets, and immediates after it.
+    else immediate = setImmediate(action)
   }
   arm(delayMs)
-  return { cancel: () => clearTimeout(timer) }
+  return {
+    cancel() {
+      clearTimeout(timer)
+      clearImmediate(immediate)
+    },
+  }
 }

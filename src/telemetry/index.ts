@@ -11,3 +11,4 @@ export {
 } from './metrics.ts'
 export { ObserverFailures } from './observer-failures.ts'
 export { expose, prometheusText } from './prometheus.ts'
+export { TaskLog } from './task-log.ts'

@@ -8,6 +8,8 @@ export type LogLevel = 'info' | 'warn' | 'error'
 export const LOG_EVENTS = {
   'connection.lost': { level: 'warn', message: 'the connection to an engine was lost; reconnecting' },
   'connection.restored': { level: 'info', message: 'the connection to an engine was restored' },
+  'task.failed': { level: 'warn', message: 'a background task keeps failing; it is retried with backoff' },
+  'task.recovered': { level: 'info', message: 'a background task works again' },
   'handler.failed': { level: 'error', message: 'the handler of a call failed' },
   'message.failed': { level: 'warn', message: 'the handler of a message failed; the message is retried' },
   'message.dead': { level: 'error', message: 'a message was moved to its dead-letter queue' },

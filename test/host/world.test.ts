@@ -1,6 +1,10 @@
+import { once } from 'node:events'
+import { connect, createServer } from 'node:net'
 import { performance } from 'node:perf_hooks'
-import { afterEach, describe, expect, it, vi } from 'vitest'
+import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { withTimeout } from '../../src/base/index.ts'
 import { nodeClock, nodeRandom, nodeTimers } from '../../src/host/index.ts'
+import { block } from '../block.ts'
 
 /** Vitest fakes the global clock only. */
 function fakeTime(): void {
@@ -27,6 +31,20 @@ describe("the world's timers", () => {
     await vi.waitFor(() => expect(action).toHaveBeenCalledOnce())
   })
 
+  it('fire after the input that arrived during a stall, so that an answer is not timed out', async () => {
+    const server = createServer().listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const client = connect(server.address().port, '127.0.0.1')
+    const [[peer]] = await Promise.all([once(server, 'connection'), once(client, 'connect')])
+    onTestFinished(() => void [client.destroy(), peer.destroy(), server.close()])
+    // From the check phase, the event loop comes to its timers before it reads the sockets.
+    await new Promise(setImmediate)
+    const answer = withTimeout(nodeTimers, 1, once(client, 'data').then(String), () => 'timed out')
+    peer.write('answered')
+    block(20)
+    expect(await answer).toBe('answered')
+  })
+
   it('wait for delays that setTimeout cannot', () => {
     fakeTime()
     try {
@@ -34,7 +52,8 @@ describe("the world's timers", () => {
       nodeTimers.after(2 ** 32, action)
       vi.advanceTimersByTime(2 ** 32 - 1)
       expect(action).not.toHaveBeenCalled()
-      vi.advanceTimersByTime(1)
+      // A fake immediate that a timer sets takes another millisecond.
+      vi.advanceTimersByTime(2)
       expect(action).toHaveBeenCalledOnce()
     } finally {
       vi.useRealTimers()

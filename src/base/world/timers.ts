@@ -4,6 +4,9 @@ export interface Timer {
 }
 
 export interface Timers {
-  /** Calls `action` once, not before `delayMs` milliseconds of monotonic time have passed. */
+  /**
+   * Calls `action` once, not before `delayMs` milliseconds of monotonic time have passed, and after the input that has
+   * arrived by then was read. So a stall of this process does not time out a peer that has answered.
+   */
   after(delayMs: number, action: () => void): Timer
 }
