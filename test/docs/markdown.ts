@@ -45,5 +45,5 @@ export function linkedFiles(page: string): readonly string[] {
 }
 
 export function withoutComments(code: string): string {
-  return code.replace(/\s*(\/\/|#).*$/gm, '')
+  return code.replace(/(^|\s+)(\/\/|#).*$/gm, '')
 }

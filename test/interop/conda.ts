@@ -1,28 +1,7 @@
-import { execFileSync } from 'node:child_process'
-import { existsSync } from 'node:fs'
-import { homedir } from 'node:os'
-import { join } from 'node:path'
-
-/** Engines that Debian lacks, or has only in an older version, with the versions that the tests use. */
-const VERSIONS = {
-  consul: '1.7.3',
-  'mysql-server': '9.6.0',
-  'rabbitmq-server': '4.2.5',
-  'valkey-server': '9.1.0',
-} as const
+export { condaPrefix } from './conda-packages.js'
 
 /** `debian`: MariaDB, RabbitMQ 3 and Redis. `conda`: MySQL, RabbitMQ 4 and Valkey from conda-forge. */
 export type EngineBuild = 'debian' | 'conda'
 
 /** The build that tests start unless they name one. `npm run test:deep` repeats the contracts with `conda`. */
 export const defaultBuild: EngineBuild = process.env['FENBU_ENGINES'] === 'conda' ? 'conda' : 'debian'
-
-/** Returns the directory of a conda-forge package, which micromamba installs on first use. */
-export function condaPrefix(name: keyof typeof VERSIONS): string {
-  const prefix = join(homedir(), '.cache', 'fenbu-engines', `${name}-${VERSIONS[name]}`)
-  if (!existsSync(join(prefix, 'bin'))) {
-    const args = ['create', '--yes', '--quiet', '--prefix', prefix, '--channel', 'conda-forge']
-    execFileSync('micromamba', [...args, `${name}=${VERSIONS[name]}`], { stdio: 'pipe' })
-  }
-  return prefix
-}

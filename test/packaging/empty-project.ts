@@ -1,14 +1,18 @@
 import { type SpawnSyncReturns, spawnSync } from 'node:child_process'
 import { cpSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
-import { join, relative } from 'node:path'
+import { delimiter, join, relative } from 'node:path'
 import { expect } from 'vitest'
 
-/** The environment of a user's shell: `npm run` passes its project and its settings on in variables. */
-const env = Object.fromEntries(
-  Object.entries(process.env).filter(
-    ([name]) => !/^npm_(config_(local_)?prefix|package_|lifecycle_)|^INIT_CWD$/.test(name),
-  ),
-)
+/** Variables with which `npm run` and the tests pass on their project and settings. */
+const INHERITED = /^(npm_|FENBU_|VITEST)|^(INIT_CWD|NODE_ENV|NODE_PATH)$/
+
+/** The environment of a user's shell, without the repository's commands on its PATH. */
+export const env = {
+  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !INHERITED.test(name))),
+  PATH: process.env['PATH']!.split(delimiter)
+    .filter((directory) => !directory.includes('node_modules'))
+    .join(delimiter),
+}
 
 export function attempt(command: string, args: readonly string[], cwd?: string): SpawnSyncReturns<string> {
   return spawnSync(command, args, { cwd, env, encoding: 'utf8' })
@@ -23,7 +27,7 @@ export function run(command: string, args: readonly string[], cwd?: string): str
 
 /**
  * Packs the package in `folder`, and returns the tarball's path. The steps of `prepack` run on a copy, because other tests
- * are using dist; install.deep.test.ts runs `npm pack` itself.
+ * are using dist; readme.long.test.ts runs `npm pack` itself.
  */
 export function packCopy(folder: string): string {
   const copy = join(folder, 'fenbu')
@@ -35,7 +39,7 @@ export function packCopy(folder: string): string {
   return join(copy, run('npm', ['pack', '--ignore-scripts', '--silent'], copy).trim())
 }
 
-/** Installs a tarball or a git URL into a new project below `parent`, and returns the project's directory. */
+/** Installs a tarball into a new project below `parent`, and returns the project's directory. */
 export function installInEmptyProject(parent: string, source: string): string {
   const project = mkdtempSync(join(parent, 'project-'))
   writeFileSync(join(project, 'package.json'), '{ "private": true, "type": "module" }')
@@ -51,9 +55,6 @@ export function installedFiles(project: string): string[] {
     .map((entry) => relative(directory, join(entry.parentPath, entry.name)))
     .sort()
 }
-
-/** The arguments of `npx` for the demo. `--no` forbids a download if the command is missing. */
-export const DEMO = ['--no', '--', 'fenbu', 'demo', '--orders', '30', '--exit']
 
 /** The last line of the demo's output is its result. */
 export function expectDemoSucceeded(stdout: string): void {

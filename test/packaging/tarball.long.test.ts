@@ -16,15 +16,7 @@ import { codeBlocks, linkedFiles } from '../docs/markdown.ts'
 import { runPrograms } from '../docs/run-programs.ts'
 import { effort } from '../effort.ts'
 import { openLab } from '../lab/lab-server.ts'
-import {
-  attempt,
-  DEMO,
-  expectDemoSucceeded,
-  installedFiles,
-  installInEmptyProject,
-  packCopy,
-  run,
-} from './empty-project.ts'
+import { attempt, installedFiles, installInEmptyProject, packCopy, run } from './empty-project.ts'
 import { toolChains } from './tool-chains.ts'
 
 const BIN = resolve('node_modules/.bin')
@@ -221,11 +213,5 @@ describe('the package, installed into an empty project', () => {
       stderr: expect.stringMatching(/npm i pg mysql2 nodemailer\n$/),
     })
     expect(existsSync(join(project, '.fenbu/shop'))).toBe(false)
-  })
-
-  it('runs the demo with nothing but an SQLite driver', () => {
-    symlinkSync(resolve('node_modules/libsql'), join(project, 'node_modules/libsql'))
-    onTestFinished(() => unlinkSync(join(project, 'node_modules/libsql')))
-    expectDemoSucceeded(run('npx', [...DEMO, '--port', '0', '--seed', '1'], project))
   })
 })

@@ -1,0 +1,141 @@
+// Follows the README and the getting-started guide as a new user does. The Chinese pages have the same commands
+// (translation.test.ts). The tests run in order: later ones use the tarball and the projects of earlier ones.
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { codeBlocks } from '../docs/markdown.ts'
+import { expectDemoSucceeded, installedFiles, run } from './empty-project.ts'
+import { PageCommands } from './page-commands.ts'
+
+const GUIDE = 'docs/guide/getting-started.md'
+
+const home = mkdtempSync(join(tmpdir(), 'fenbu-readme-'))
+const clone = join(home, 'fenbu')
+const projects = { tarball: join(home, 'project'), 'git URL': join(home, 'shop') }
+const commands = new PageCommands(['README.md', GUIDE], clone, {
+  XDG_CACHE_HOME: join(home, 'cache'),
+  npm_config_prefer_offline: 'true',
+})
+
+const git = (...args: string[]) => run('git', args, clone)
+const lastLine = (stdout: string) => JSON.parse(stdout.trimEnd().split('\n').at(-1)!)
+
+// The clone has the working tree as its commit, so that a change is tested before it is committed.
+beforeAll(() => {
+  const files = run('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard']).split('\0')
+  for (const file of files.filter(existsSync)) cpSync(file, join(clone, file))
+  git('init', '--quiet')
+  git('add', '--all', '--force')
+  const settings = ['user.name=test', 'user.email=test@example.com', 'commit.gpgsign=false']
+  git(...settings.flatMap((setting) => ['-c', setting]), 'commit', '--quiet', '--message', 'Working tree')
+})
+
+afterAll(() => rmSync(home, { recursive: true, force: true }))
+
+describe('in a clone that was never built', () => {
+  it('npm start runs the shop until Ctrl-C', async () => {
+    const shop = commands.start(/^npm ci && npm start$/, clone)
+    const [, url] = await shop.printed(/curl .*(http:\/\/127\.0\.0\.1:\d+)\/orders/)
+    expect(await (await fetch(url!)).text()).toContain('<html')
+    const response = await fetch(`${url}/orders`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ item: 'HHKB键盘' }),
+    })
+    expect(await response.json()).toMatchObject({ item: 'HHKB键盘', status: 'confirmed' })
+    await shop.signal('SIGINT')
+    expect(shop.stdout()).toContain('server drained')
+  })
+
+  it('the shop takes 200 orders while providers are killed, and passes its audit', async () => {
+    const result = lastLine(await commands.run(/^npm start -- /, clone))
+    expect(result).toMatchObject({ accepted: 200, failed: 0 })
+    expect(result.killed).not.toEqual([])
+    expect(lastLine(await commands.run(/^npm run shop:audit/, clone))).toMatchObject({
+      stored: 200,
+      missing: 0,
+      duplicates: 0,
+      soldPlusLeftMinusInitial: 0,
+    })
+  })
+
+  it('npm pack builds the tarball', async () => {
+    git('clean', '-dffxq')
+    expect(existsSync(join(clone, 'dist'))).toBe(false)
+    await commands.run(/npm pack/, clone)
+  })
+})
+
+describe('in an empty project', () => {
+  it('the tarball installs under strict-allow-scripts, with its script denied', async () => {
+    const { version } = JSON.parse(readFileSync('package.json', 'utf8'))
+    const allowScripts = { [`file:${clone}/fenbu-${version}.tgz`]: false }
+    mkdirSync(projects.tarball)
+    writeFileSync(join(projects.tarball, 'package.json'), JSON.stringify({ allowScripts }))
+    await commands.run(/^npm i \S+\.tgz$/, projects.tarball, { npm_config_strict_allow_scripts: 'true' })
+  })
+
+  it('the git URL installs the same files', async () => {
+    await commands.run(/^mkdir shop/, home)
+    await commands.run(/^npm init/, projects['git URL'])
+    await commands.run(/^npm i git\+/, projects['git URL'])
+    expect(installedFiles(projects['git URL'])).toEqual(installedFiles(projects.tarball))
+  })
+
+  describe.each(Object.entries(projects))('after the install from the %s', (_, project) => {
+    it("the README's example runs", async () => {
+      const example = codeBlocks('README.md').find(({ language }) => language === 'ts')!
+      writeFileSync(join(project, 'example.mts'), example.code)
+      await commands.run(/^npm i -D typescript/, project)
+      expect(await commands.run(/example\.mts/, project)).toContain("item: 'HHKB键盘'")
+    })
+
+    it('the demo runs', async () => {
+      await commands.run(/^npm i libsql/, project)
+      expectDemoSucceeded(await commands.run(/^npx fenbu demo/, project))
+    })
+
+    it('the lockfile records no install script of fenbu', () => {
+      const { packages } = JSON.parse(readFileSync(join(project, 'package-lock.json'), 'utf8'))
+      expect(packages['node_modules/fenbu']).not.toHaveProperty('hasInstallScript')
+    })
+  })
+
+  it('the getting-started guide leads to two services in separate processes', async () => {
+    const project = projects['git URL']
+    for (const { code } of codeBlocks(GUIDE).filter(({ language }) => language === 'typescript'))
+      writeFileSync(join(project, /^\/\/ (\S+)/.exec(code)![1]!), code)
+    await commands.run(/^npx tsc .* stock\.mts/, project)
+
+    const server = commands.start(/^npx fenbu server/, project)
+    await server.printed(/fenbu:\/\/127\.0\.0\.1:7430/)
+    const stock = commands.start(/^node stock/, project)
+    const order = commands.start(/^node order/, project)
+    await stock.printed(/stock is ready/)
+    await order.printed(/order is ready/)
+
+    expect(await commands.run(/^node buy/, project)).toMatch(/^order \d+ placed, 1 left\n$/)
+    await order.printed(/delivering keyboard for order \d+/)
+    expect(await commands.run(/^node buy/, project)).toBe('sold out, 1 left\n')
+
+    expect(await commands.run(/^npx fenbu services/, project)).toMatch(/order.*stock/s)
+    expect(await commands.run(/^npx fenbu describe/, project)).toContain('buy')
+    expect(JSON.parse(await commands.run(/^npx fenbu call/, project))).toMatchObject({ left: 0 })
+
+    // A second stock service has its own stock, and takes the calls when the first has stopped.
+    const second = commands.start(/^node stock/, project)
+    await second.printed(/stock is ready/)
+    expect(await stock.signal('SIGINT')).toBe(0)
+    expect(await commands.run(/^node buy/, project)).toMatch(/^order \d+ placed, 1 left\n$/)
+
+    expect(await Promise.all([second.signal('SIGINT'), order.signal('SIGINT')])).toEqual([0, 0])
+    await server.signal('SIGINT')
+    expect(existsSync(join(project, 'fenbu-data'))).toBe(true)
+  })
+})
+
+it('every command of the two pages has run, except npm test, which the gate runs itself', () => {
+  expect(commands.notRun).toEqual(['npm ci && npm test'])
+  expect(readFileSync('.ci/run', 'utf8')).toMatch(/^\s*step 'npm test' npm test$/m)
+})
