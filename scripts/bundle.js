@@ -61,5 +61,5 @@ await commonJs.write({
   comments: false,
 })
 
-const lab = await rolldown({ input: join(dist, 'models/lab/index.js'), platform: 'browser' })
+const lab = await rolldown({ input: join(root, 'build/sim/models/lab/index.js'), platform: 'browser' })
 await lab.write({ file: join(dist, 'bundles/lab.js') })

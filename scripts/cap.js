@@ -1,7 +1,7 @@
 // `npm run cap`: simulates a partition of five servers for each mode of the data sets, and shows what their clients get.
 import { readFileSync, writeFileSync } from 'node:fs'
 import { parseArgs } from 'node:util'
-import { CAP_MODES, CAP_TIMES, runCap } from '../dist/models/index.js'
+import { CAP_MODES, CAP_TIMES, runCap } from '../build/sim/models/index.js'
 import { svgPlot, textPlot } from './cap/plots.js'
 import { markdownTable, textTable } from './cap/tables.js'
 

@@ -1,7 +1,7 @@
 // `npm run explore -- --help`: checks a protocol exhaustively, within bounds.
 import { parseArgs } from 'node:util'
-import { MODELS } from '../dist/models/index.js'
-import { ClusterSystem, describePath, Explorer } from '../dist/sim/index.js'
+import { MODELS } from '../build/sim/models/index.js'
+import { ClusterSystem, describePath, Explorer } from '../build/sim/simulator/index.js'
 
 const STATES_AT_ONCE = 100
 const PROGRESS_EVERY_MS = 5_000

@@ -1,5 +1,5 @@
 // node scripts/ignore-unused.js [PACKAGE]: writes .npmignore files in dist, which keep out of the package all code and declarations
-// that no entry point, command or thread reaches, such as the simulator. `postpack` removes them again.
+// that no entry point, command or thread reaches. `postpack` removes them again.
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 

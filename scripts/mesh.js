@@ -1,6 +1,6 @@
-// Simulates the mesh of src/models and writes its figures into docs/internals/governance.md and its plots into docs/images.
+// Simulates the mesh of sim/models and writes its figures into docs/internals/governance.md and its plots into docs/images.
 import { readFileSync, writeFileSync } from 'node:fs'
-import { SCENARIOS } from '../dist/models/index.js'
+import { SCENARIOS } from '../build/sim/models/index.js'
 
 const PAGE = 'docs/internals/governance.md'
 const PLOTS = { 'twice the load': 'overload', 'mixed faults': 'bad-day' }

@@ -18,7 +18,7 @@ A control run with the same time limits and effort checks that those tests pass 
 A timeout counts as a catch only for a mutant with \`hangs: true\`.
 
 WORDS          only the mutants whose id contains them, such as raft
---area NAME    only the mutants of src/NAME; may be given several times
+--area NAME    only the mutants of src/NAME, or of sim/ if NAME is sim; may be given several times
 --id ID        only the mutant with exactly this id; may be given several times
 --self-test    runs mutants with known verdicts instead, of which five must survive
 --json         prints killed, total and the ids of the survivors as a last line of JSON

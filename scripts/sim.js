@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
 import { parseArgs } from 'node:util'
 import { isMainThread, parentPort, Worker, workerData } from 'node:worker_threads'
-import { MODELS } from '../dist/models/index.js'
+import { MODELS } from '../build/sim/models/index.js'
 import {
   describeEvent,
   PROFILES,
@@ -12,7 +12,7 @@ import {
   shortfallsOf,
   shrink,
   Tally,
-} from '../dist/sim/index.js'
+} from '../build/sim/simulator/index.js'
 
 /** Number of seeds that a worker runs between two reports. */
 const SEEDS_AT_ONCE = 20

@@ -1,5 +1,5 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
-import { dirname, join, relative } from 'node:path'
+import { basename, dirname, join, relative } from 'node:path'
 import { describe, expect, it } from 'vitest'
 
 /**
@@ -15,7 +15,6 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'consensus/raft': ['consensus'],
   'consensus/zab': ['consensus'],
   'consensus/multi-paxos': ['consensus'],
-  sim: [],
   'atomic-commit': ['consensus'],
   'coordination/core': ['consensus'],
   'mq/core': ['consensus'],
@@ -25,23 +24,6 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'registry/core': [],
   'id/core': [],
   'transaction/core': [],
-  models: [
-    'sim',
-    'consensus',
-    'consensus/paxos',
-    'consensus/raft',
-    'consensus/zab',
-    'consensus/multi-paxos',
-    'atomic-commit',
-    'coordination/core',
-    'mq/core',
-    'kv/core',
-    'rpc/core',
-    'governance/core',
-    'id/core',
-    'lock/core',
-    'transaction/core',
-  ],
 
   installation: [],
   'host/disk': ['installation'],
@@ -129,7 +111,31 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   ],
   nestjs: ['app', 'mq/client', 'rpc', 'transaction'],
   'index.ts': ['app'],
+
+  // The two directories of `sim/`.
+  simulator: [],
+  models: [
+    'simulator',
+    'consensus',
+    'consensus/paxos',
+    'consensus/raft',
+    'consensus/zab',
+    'consensus/multi-paxos',
+    'atomic-commit',
+    'coordination/core',
+    'mq/core',
+    'kv/core',
+    'governance/core',
+    'id/core',
+    'lock/core',
+    'transaction/core',
+  ],
 }
+
+/** The product, and the simulator with its models. */
+const ROOTS = ['src', 'sim']
+
+const SOURCES = ROOTS.flatMap((root) => filesBelow(root, '.ts'))
 
 const OPEN = ['base', 'bytes']
 
@@ -161,7 +167,7 @@ interface Import {
 }
 
 describe('imports', () => {
-  it.each(filesBelow('src', '.ts'))('%s imports only what its area may, through entry files', (file) => {
+  it.each(SOURCES)('%s imports only what its area may, through entry files', (file) => {
     expect(importsOf(file).flatMap((found) => objections(file, found))).toEqual([])
   })
 
@@ -182,7 +188,7 @@ describe('imports', () => {
   })
 
   it('are listed for every area', () => {
-    const areas = new Set(filesBelow('src', '.ts').map(areaOf))
+    const areas = new Set(SOURCES.map(areaOf))
     areas.delete(OUTERMOST)
     areas.delete('web.d.ts')
     expect(Object.keys(LAYERS)).toEqual(expect.arrayContaining([...areas]))
@@ -208,13 +214,15 @@ describe('what runs in virtual time', () => {
 })
 
 describe('every area', () => {
-  const folders = readdirSync('src', { withFileTypes: true }).filter((entry) => entry.isDirectory())
+  const folders = ROOTS.flatMap((root) => readdirSync(root, { withFileTypes: true }))
+    .filter((entry) => entry.isDirectory())
+    .map((entry) => join(entry.parentPath, entry.name))
 
-  it.each(folders.map((folder) => folder.name))('%s says what it is', (area) => {
-    expect(readFileSync(`src/${area}/README.md`, 'utf8').startsWith(`# ${area}\n`)).toBe(true)
+  it.each(folders)('%s says what it is', (folder) => {
+    expect(readFileSync(`${folder}/README.md`, 'utf8').startsWith(`# ${basename(folder)}\n`)).toBe(true)
   })
 
-  it.each(filesBelow('src', 'README.md'))('%s fits on a screen', (path) => {
+  it.each(ROOTS.flatMap((root) => filesBelow(root, 'README.md')))('%s fits on a screen', (path) => {
     const readme = readFileSync(path, 'utf8')
     expect(readme.trimEnd().split('\n').length).toBeLessThanOrEqual(60)
   })
@@ -226,11 +234,12 @@ function objections(file: string, { target, lazy }: Import): string[] {
   const path = join(dirname(file), target)
   const to = areaOf(path)
   if (!existsSync(path)) return [`${target} does not exist`]
+  if (file.startsWith('src/') && !path.startsWith('src/')) return [`${target} is outside the product`]
   if (to === from || to === featureOf(from)) return []
   const open = isPure(file) ? OPEN : [...OPEN, TELEMETRY]
   const allowed = from === OUTERMOST || [...(LAYERS[from] ?? []), ...open].includes(to)
   if (!allowed && !(lazy && LAZY[from]?.includes(to))) return [`${from} may not import ${to} (${target})`]
-  const entries = entryFilesOf(to)
+  const entries = entryFilesOf(path)
   return entries.includes(path) ? [] : [`${target} is inside ${to}; import ${entries.join(' or ')}`]
 }
 
@@ -259,12 +268,14 @@ function featureOf(area: string): string | undefined {
   return area.includes('/') ? area.split('/')[0] : undefined
 }
 
-function entryFilesOf(area: string): string[] {
-  return area === 'index.ts' ? ['src/index.ts'] : [`src/${area}/index.ts`, `src/${area}/internal.ts`]
+/** The entry files of the area that contains `path`. */
+function entryFilesOf(path: string): string[] {
+  const folder = `${path.split('/')[0]}/${areaOf(path)}`
+  return folder === 'src/index.ts' ? [folder] : [`${folder}/index.ts`, `${folder}/internal.ts`]
 }
 
 function isPure(file: string): boolean {
-  return /^src\/(?:base|bytes|consensus|atomic-commit|sim|models)\/|^src\/[^/]+\/core\//.test(file)
+  return /^sim\/|^src\/(?:base|bytes|consensus|atomic-commit)\/|^src\/[^/]+\/core\//.test(file)
 }
 
 function filesBelow(folder: string, extension: string): string[] {

@@ -1,3 +1,4 @@
+import { type AnyMessage, INITIAL_COUNT } from '../../sim/models/index.ts'
 import {
   type AtomicCommit,
   type Termination,
@@ -5,7 +6,6 @@ import {
   twoPhaseCommit,
 } from '../../src/atomic-commit/index.ts'
 import type { NodeId } from '../../src/consensus/index.ts'
-import { type AnyMessage, INITIAL_COUNT } from '../../src/models/index.ts'
 import type { Casting } from '../by-hand/play.ts'
 import { CommitWorld } from './commit-world.ts'
 

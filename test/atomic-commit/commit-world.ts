@@ -1,4 +1,12 @@
 import {
+  type AnyMessage,
+  CoordinatorDriver,
+  changeOf,
+  INITIAL_COUNT,
+  ParticipantDriver,
+  Stock,
+} from '../../sim/models/index.ts'
+import {
   type AtomicCommit,
   CommitInvariants,
   type CommitWrite,
@@ -7,14 +15,6 @@ import {
   type TransactionId,
 } from '../../src/atomic-commit/index.ts'
 import type { NodeId, RequestId } from '../../src/consensus/index.ts'
-import {
-  type AnyMessage,
-  CoordinatorDriver,
-  changeOf,
-  INITIAL_COUNT,
-  ParticipantDriver,
-  Stock,
-} from '../../src/models/index.ts'
 import type { Role } from '../by-hand/process.ts'
 import { type Watcher, World } from '../by-hand/world.ts'
 

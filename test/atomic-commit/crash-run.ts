@@ -1,6 +1,6 @@
+import { type AnyMessage, INITIAL_COUNT } from '../../sim/models/index.ts'
 import type { AtomicCommit, TransactionEnd } from '../../src/atomic-commit/index.ts'
 import type { NodeId, RequestId } from '../../src/consensus/index.ts'
-import { type AnyMessage, INITIAL_COUNT } from '../../src/models/index.ts'
 import { COORDINATOR, CommitWorld } from './commit-world.ts'
 
 /** A process ends and comes back. */

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { pick, seededRandom } from '../../sim/simulator/index.ts'
 import {
   type CommitWrite,
   type Coordinator,
@@ -12,7 +13,6 @@ import {
   twoPhaseCommit,
 } from '../../src/atomic-commit/index.ts'
 import type { Entry, LogIndex, NodeId, RequestId, WriteId } from '../../src/consensus/index.ts'
-import { pick, seededRandom } from '../../src/sim/index.ts'
 import { firstSeed } from '../effort.ts'
 
 const [C, A, B] = ['c', 'a', 'b'] as readonly string[] as readonly [NodeId, NodeId, NodeId]

@@ -1,6 +1,6 @@
+import type { AnyMessage } from '../../sim/models/index.ts'
 import type { AtomicCommit, CommitWrite } from '../../src/atomic-commit/index.ts'
 import type { NodeId } from '../../src/consensus/index.ts'
-import type { AnyMessage } from '../../src/models/index.ts'
 import type { HandEvent } from '../by-hand/world.ts'
 import { COORDINATOR, CommitWorld } from './commit-world.ts'
 import { CrashRun } from './crash-run.ts'

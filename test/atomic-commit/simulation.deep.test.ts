@@ -1,6 +1,13 @@
 import { describe, expect, test } from 'vitest'
-import { sharedLogModel, threePhaseCommitModel, twoPhaseCommitModel } from '../../src/models/index.ts'
-import { ClusterSystem, describePath, Explorer, randomPlan, Simulation, Tally } from '../../src/sim/index.ts'
+import { sharedLogModel, threePhaseCommitModel, twoPhaseCommitModel } from '../../sim/models/index.ts'
+import {
+  ClusterSystem,
+  describePath,
+  Explorer,
+  randomPlan,
+  Simulation,
+  Tally,
+} from '../../sim/simulator/index.ts'
 import { effort } from '../effort.ts'
 
 const SEEDS = Math.ceil(300 * effort)

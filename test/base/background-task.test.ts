@@ -1,6 +1,6 @@
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { VirtualTime } from '../../sim/simulator/index.ts'
 import { abortable, BackgroundTask, sleep } from '../../src/base/index.ts'
-import { VirtualTime } from '../../src/sim/index.ts'
 import { TaskLog, useLogger } from '../../src/telemetry/index.ts'
 
 const never = new Promise<void>(() => {})

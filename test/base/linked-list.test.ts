@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
+import { seededRandom } from '../../sim/simulator/index.ts'
 import { LinkedList, type ListNode } from '../../src/base/index.ts'
-import { seededRandom } from '../../src/sim/index.ts'
 
 it('keeps the same values in the same order as a Set, also when a node is removed twice', () => {
   const random = seededRandom('linked list')

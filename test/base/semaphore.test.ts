@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
+import { VirtualTime } from '../../sim/simulator/index.ts'
 import { Semaphore } from '../../src/base/index.ts'
-import { VirtualTime } from '../../src/sim/index.ts'
 
 it('grants its permits in the order of the requests, and skips a request that has timed out', async () => {
   const time = new VirtualTime()

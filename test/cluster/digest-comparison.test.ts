@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { VirtualTime } from '../../sim/simulator/index.ts'
 import { DigestComparison } from '../../src/cluster/peers/group/digest-comparison.ts'
-import { VirtualTime } from '../../src/sim/index.ts'
 
 function comparison(): {
   readonly time: VirtualTime

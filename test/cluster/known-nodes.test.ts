@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
+import { VirtualTime } from '../../sim/simulator/index.ts'
 import { KnownNodes } from '../../src/cluster/peers/connection/known-nodes.ts'
 import type { PeerFrameOf } from '../../src/cluster/peers/connection/peer-frames.ts'
 import type { NodeId } from '../../src/consensus/index.ts'
 import type { Connection } from '../../src/host/index.ts'
-import { VirtualTime } from '../../src/sim/index.ts'
 
 const CLOSED = {
   closed: true,

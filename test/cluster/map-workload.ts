@@ -1,5 +1,5 @@
+import { below, chance, type HistoryClient, pick } from '../../sim/simulator/index.ts'
 import { isFenbuError, type Random } from '../../src/base/index.ts'
-import { below, chance, type HistoryClient, pick } from '../../src/sim/index.ts'
 
 /** Access to a map: a client of real servers, or a server in virtual time. */
 export interface MapClient {

@@ -1,6 +1,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { expect, it, onTestFinished } from 'vitest'
+import { VirtualTime } from '../../sim/simulator/index.ts'
 import { ByteWriter } from '../../src/bytes/index.ts'
 import type { GroupOwner } from '../../src/cluster/group-peers.ts'
 import {
@@ -13,7 +14,6 @@ import { askServer, ClusterNode, networkPeers } from '../../src/cluster/peers/in
 import type { NodeId } from '../../src/consensus/index.ts'
 import { decodeRaftMessage, encodeRaftMessage } from '../../src/consensus/raft/index.ts'
 import { Listener, nodeDialWorld, nodeRandom, nodeTimers } from '../../src/host/index.ts'
-import { VirtualTime } from '../../src/sim/index.ts'
 import type { SnapshotStore } from '../../src/storage/index.ts'
 import { hostilePeers } from '../host/hostile-suite.ts'
 import { bytes, CLUSTER_ID, PeerNode } from './peer-node.ts'

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { VirtualTime } from '../../sim/simulator/index.ts'
 import { AppliedIndex } from '../../src/cluster/applied-index.ts'
 import type { GroupPeers } from '../../src/cluster/index.ts'
 import { Proposals, type ReplicaProposalEnd } from '../../src/cluster/proposals.ts'
@@ -9,7 +10,6 @@ import {
   type ProposalEnd,
   type RequestId,
 } from '../../src/consensus/index.ts'
-import { VirtualTime } from '../../src/sim/index.ts'
 
 /** A node `a` that follows or leads, and what its leader would answer. */
 function node(leader: string | undefined, epoch = 3) {

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test } from 'vitest'
-import { below, seededRandom } from '../../src/sim/index.ts'
+import { below, seededRandom } from '../../sim/simulator/index.ts'
 import { effort, firstSeed } from '../effort.ts'
 
 /** At least so many, and with all tests more as long as there is time. */

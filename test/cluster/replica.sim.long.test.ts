@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
+import { below, chance, seededRandom } from '../../sim/simulator/index.ts'
 import { isFenbuError } from '../../src/base/index.ts'
 import type { NodeId } from '../../src/consensus/index.ts'
-import { below, chance, seededRandom } from '../../src/sim/index.ts'
 import { LocalLog } from '../../src/storage/internal.ts'
 import { firstSeed } from '../effort.ts'
 import { unseededCrc } from '../storage/unseeded-crc.ts'

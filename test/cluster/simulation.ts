@@ -1,6 +1,6 @@
+import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../sim/simulator/index.ts'
 import { Replica, type ReplicaOptions } from '../../src/cluster/index.ts'
 import type { NodeId, RecoveredState, ReplicatedLog } from '../../src/consensus/index.ts'
-import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../src/sim/index.ts'
 import { SnapshotStore, WriteAheadLog, type WriteAheadLogOptions } from '../../src/storage/index.ts'
 import { LocalLog } from '../../src/storage/internal.ts'
 import { CountingMachine, type CountingOutput } from './counting-machine.ts'

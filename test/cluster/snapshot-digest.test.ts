@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
+import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../sim/simulator/index.ts'
 import { Replica } from '../../src/cluster/index.ts'
 import type { NodeId } from '../../src/consensus/index.ts'
-import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../src/sim/index.ts'
 import { SnapshotStore, WriteAheadLog } from '../../src/storage/index.ts'
 import { LocalLog } from '../../src/storage/internal.ts'
 import { CountingMachine, type CountingOutput } from './counting-machine.ts'

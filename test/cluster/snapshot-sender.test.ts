@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
+import { VirtualTime } from '../../sim/simulator/index.ts'
 import type { GroupFrame } from '../../src/cluster/peers/group/group-frames.ts'
 import { SnapshotReceiver } from '../../src/cluster/peers/group/snapshot-receiver.ts'
 import { SnapshotSender } from '../../src/cluster/peers/group/snapshot-sender.ts'
 import type { NodeId } from '../../src/consensus/index.ts'
-import { VirtualTime } from '../../src/sim/index.ts'
 import type { SnapshotStore } from '../../src/storage/index.ts'
 import { damaged } from '../../src/storage/snapshot-codec.ts'
 

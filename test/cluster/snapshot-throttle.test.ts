@@ -1,9 +1,9 @@
 import { setImmediate as settle } from 'node:timers/promises'
 import { expect, test } from 'vitest'
+import { VirtualTime } from '../../sim/simulator/index.ts'
 import { resolveReplicaOptions } from '../../src/cluster/replica-options.ts'
 import { Snapshotter } from '../../src/cluster/snapshotter.ts'
 import type { Entry } from '../../src/consensus/index.ts'
-import { VirtualTime } from '../../src/sim/index.ts'
 import type { LogStream, SnapshotStore } from '../../src/storage/index.ts'
 
 const MIB = 2 ** 20

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
+import { VirtualTime } from '../../sim/simulator/index.ts'
 import { resolveReplicaOptions } from '../../src/cluster/replica-options.ts'
 import { Snapshotter } from '../../src/cluster/snapshotter.ts'
 import type { Entry } from '../../src/consensus/index.ts'
-import { VirtualTime } from '../../src/sim/index.ts'
 import type { LogStream, SnapshotInfo, SnapshotStore } from '../../src/storage/index.ts'
 
 /** The first entry that the log has after each of seven snapshots, which are ten entries apart. */

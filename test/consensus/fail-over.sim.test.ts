@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
-import { multiPaxosModel, raftModel, zabModel } from '../../src/models/index.ts'
-import { below, type Fault, randomPlan, Simulation, seededRandom } from '../../src/sim/index.ts'
-import { WRITE_MICROS } from '../../src/sim/run/fault-decisions.ts'
+import { multiPaxosModel, raftModel, zabModel } from '../../sim/models/index.ts'
+import { below, type Fault, randomPlan, Simulation, seededRandom } from '../../sim/simulator/index.ts'
+import { WRITE_MICROS } from '../../sim/simulator/run/fault-decisions.ts'
 import { effort } from '../effort.ts'
 
 const ROUNDS = Math.ceil(40 * effort)

@@ -1,6 +1,13 @@
 import { describe, expect, test } from 'vitest'
-import { multiPaxosModel, zabDatagramsModel, zabModel } from '../../src/models/index.ts'
-import { ClusterSystem, describePath, Explorer, randomPlan, Simulation, Tally } from '../../src/sim/index.ts'
+import { multiPaxosModel, zabDatagramsModel, zabModel } from '../../sim/models/index.ts'
+import {
+  ClusterSystem,
+  describePath,
+  Explorer,
+  randomPlan,
+  Simulation,
+  Tally,
+} from '../../sim/simulator/index.ts'
 import { effort } from '../effort.ts'
 
 /** The least share of the runs in which each situation occurs; with few seeds, half of it is enough. */

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
+import { seededRandom } from '../../sim/simulator/index.ts'
 import type { FenbuError } from '../../src/base/index.ts'
 import { ByteWriter } from '../../src/bytes/index.ts'
 import type { Entry } from '../../src/consensus/index.ts'
@@ -17,7 +18,6 @@ import {
   resolveServerOptions,
   writeConnectRequest,
 } from '../../src/coordination/core/index.ts'
-import { seededRandom } from '../../src/sim/index.ts'
 import { ManualTime } from './manual-time.ts'
 import { frameOf } from './raw-client.ts'
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
+import { VirtualTime } from '../../sim/simulator/index.ts'
 import { CREATE_FLAGS, OPEN_ACL, operations as op } from '../../src/coordination/core/index.ts'
 import { Reaper } from '../../src/coordination/core/serving/reaper.ts'
-import { VirtualTime } from '../../src/sim/index.ts'
 import { MemoryCoordinator } from './memory-coordinator.ts'
 
 it('keeps a node that was written to after its end was proposed, for its whole time to live', () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { treeModel } from '../../src/models/index.ts'
-import { randomPlan, Simulation, Tally } from '../../src/sim/index.ts'
+import { treeModel } from '../../sim/models/index.ts'
+import { randomPlan, Simulation, Tally } from '../../sim/simulator/index.ts'
 import { effort, firstSeed } from '../effort.ts'
 
 /** In such a share of the runs it must happen, or the others prove little; with few seeds half of it is enough. */

@@ -11,7 +11,7 @@ export interface CodeBlock {
 
 /** Every page of documentation in the repository. */
 export function pages(): readonly string[] {
-  const roots = ['docs', 'src', 'examples', 'test', 'bench']
+  const roots = ['docs', 'src', 'sim', 'examples', 'test', 'bench']
   const below = roots.flatMap((root) =>
     readdirSync(root, { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile() && entry.name.endsWith('.md'))

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
-import { SCENARIOS, type ScenarioRow } from '../../src/models/index.ts'
+import { SCENARIOS, type ScenarioRow } from '../../sim/models/index.ts'
 import { effort } from '../effort.ts'
 
 const page = readFileSync('docs/internals/governance.md', 'utf8')

@@ -12,11 +12,11 @@ import {
 import { tmpdir } from 'node:os'
 import { basename, extname, join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { seededRandom, VirtualDisk, VirtualTime } from '../../sim/simulator/index.ts'
 import type { Files } from '../../src/base/index.ts'
 import { DiskThread } from '../../src/host/disk/disk-thread.ts'
 import { LOCK_GRACE_MS } from '../../src/host/disk/folder-lock.ts'
 import { type NodeFiles, nodeFiles } from '../../src/host/disk/index.ts'
-import { seededRandom, VirtualDisk, VirtualTime } from '../../src/sim/index.ts'
 
 let root: string
 beforeEach(() => {

@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { seededRandom } from '../../sim/simulator/index.ts'
 import { ID_FORMATS, ObjectIds, SNOWFLAKE_LAYOUT, Snowflake, UuidV7 } from '../../src/id/core/index.ts'
 import { IdSources } from '../../src/id/index.ts'
 import { StoredNumbers } from '../../src/id/stores/stored-numbers.ts'
 import { NODE_WORLD } from '../../src/id/waiting.ts'
-import { seededRandom } from '../../src/sim/index.ts'
 
 const START_MS = Date.UTC(2026, 0, 1)
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
+import { below, seededRandom } from '../../sim/simulator/index.ts'
 import { ObjectIds, splitObjectId, splitUuid, UuidV7, uuidV4 } from '../../src/id/core/index.ts'
-import { below, seededRandom } from '../../src/sim/index.ts'
 
 const T = 1_800_000_000_123
 

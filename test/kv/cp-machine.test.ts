@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
+import { load, snapshotOf } from '../../sim/models/data-sets/snapshots.ts'
+import { below, pick, seededRandom } from '../../sim/simulator/index.ts'
 import { CpMachine, Freshness } from '../../src/kv/core/index.ts'
-import { load, snapshotOf } from '../../src/models/data-sets/snapshots.ts'
-import { below, pick, seededRandom } from '../../src/sim/index.ts'
 import { ALL, applyCp, operation, writeEntry } from './cp-entries.ts'
 
 it('lists what a plain map holds, in the order of UTF-8, as it grows and shrinks', () => {

@@ -1,5 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
+import { load } from '../../sim/models/data-sets/snapshots.ts'
+import { below, seededRandom } from '../../sim/simulator/index.ts'
 import { isFenbuError } from '../../src/base/index.ts'
 import { ByteWriter } from '../../src/bytes/index.ts'
 import {
@@ -11,8 +13,6 @@ import {
   readDataFrame,
   writeDataFrame,
 } from '../../src/kv/core/index.ts'
-import { load } from '../../src/models/data-sets/snapshots.ts'
-import { below, seededRandom } from '../../src/sim/index.ts'
 import { firstSeed } from '../effort.ts'
 import { ALL, applyCp, operation } from './cp-entries.ts'
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { apDataModel, cpDataModel } from '../../src/models/index.ts'
-import { type Model, randomPlan, Simulation, Tally } from '../../src/sim/index.ts'
+import { apDataModel, cpDataModel } from '../../sim/models/index.ts'
+import { type Model, randomPlan, Simulation, Tally } from '../../sim/simulator/index.ts'
 import { effort, firstSeed } from '../effort.ts'
 
 it.each<[string, Model, string, number, string[]]>([

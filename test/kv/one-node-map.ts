@@ -1,8 +1,8 @@
 import { onTestFinished } from 'vitest'
+import { seededRandom, VirtualDisk, VirtualTime } from '../../sim/simulator/index.ts'
 import type { NodeId } from '../../src/consensus/index.ts'
 import { nodeClock, nodeTimers } from '../../src/host/index.ts'
 import { ReplicatedMap } from '../../src/kv/server/index.ts'
-import { seededRandom, VirtualDisk, VirtualTime } from '../../src/sim/index.ts'
 import { WriteAheadLog } from '../../src/storage/index.ts'
 import { LocalLog } from '../../src/storage/internal.ts'
 

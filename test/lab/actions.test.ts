@@ -1,9 +1,9 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { formatAddress, parseAddress, runScenario, SCENARIOS } from '../../src/models/lab/index.ts'
-import { planWith, play } from '../../src/models/lab/scene.ts'
-import type { UserAction, UserActionKind } from '../../src/models/lab/user-action.ts'
-import { Simulation } from '../../src/sim/index.ts'
+import { formatAddress, parseAddress, runScenario, SCENARIOS } from '../../sim/models/lab/index.ts'
+import { planWith, play } from '../../sim/models/lab/scene.ts'
+import type { UserAction, UserActionKind } from '../../sim/models/lab/user-action.ts'
+import { Simulation } from '../../sim/simulator/index.ts'
 import { scenario } from './runs.ts'
 
 const [raftScene] = scenario('raft').scenes

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
-import { parseAddress, SCENARIOS } from '../../src/models/lab/index.ts'
+import { parseAddress, SCENARIOS } from '../../sim/models/lab/index.ts'
 import { codeBlocks, linkedFiles, pages } from '../docs/markdown.ts'
 
 // test/docs/code-blocks.long.test.ts checks the flags of the commands in these pages.

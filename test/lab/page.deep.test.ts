@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process'
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core'
 import { rolldown } from 'rolldown'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { SCENARIOS } from '../../src/models/lab/index.ts'
+import { SCENARIOS } from '../../sim/models/lab/index.ts'
 import { WORDS } from '../../web/lab/page/dictionary.js'
 import { launchChromium } from '../pages/chromium.ts'
 import { LOW_CONTRAST } from '../pages/low-contrast.ts'
@@ -20,7 +20,7 @@ describe('the lab in Chromium', () => {
   beforeAll(async () => {
     browser = await launchChromium()
     lab = await openLab()
-    const build = await rolldown({ input: 'dist/models/lab/index.js', platform: 'browser' })
+    const build = await rolldown({ input: 'build/sim/models/lab/index.js', platform: 'browser' })
     bundle = (await build.generate()).output[0].code
   })
 

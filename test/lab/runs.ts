@@ -1,4 +1,4 @@
-import { runScenario, SCENARIOS } from '../../src/models/lab/index.ts'
+import { runScenario, SCENARIOS } from '../../sim/models/lab/index.ts'
 
 export function scenario(name: string) {
   return SCENARIOS.find((one) => one.name === name)!

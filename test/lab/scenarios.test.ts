@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { SCENARIOS, yAt } from '../../src/models/lab/index.ts'
+import { SCENARIOS, yAt } from '../../sim/models/lab/index.ts'
 import { WORDS } from '../../web/lab/page/dictionary.js'
 import { run as simulate } from './runs.ts'
 

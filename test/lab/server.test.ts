@@ -21,8 +21,8 @@ test.each([
   ['/?lang=zh-CN', 'text/html; charset=utf-8'],
   ['/web/lab/page/main.js', 'text/javascript; charset=utf-8'],
   ['/web/lab/page/base.css', 'text/css; charset=utf-8'],
-  ['/dist/models/lab/index.js', 'text/javascript; charset=utf-8'],
-  ['/dist/governance/core/index.js', 'text/javascript; charset=utf-8'],
+  ['/build/sim/models/lab/index.js', 'text/javascript; charset=utf-8'],
+  ['/build/src/governance/core/index.js', 'text/javascript; charset=utf-8'],
 ])('serves %s', async (path, type) => {
   const { status, headers } = await fetch(lab.url + path)
   expect([status, headers.get('content-type')]).toEqual([200, type])
@@ -36,9 +36,9 @@ test.each([
   '/web/lab/page/../../../scripts/sim.js',
   '/web/lab/page/%2e%2e%2f%2e%2e%2f%2e%2e%2fscripts%2fsim.js',
   '/dist/host/index.js',
-  '/dist/base/../host/index.js',
-  '/dist/base/%2e%2e/host/index.js',
-  '/dist/models/index.d.ts',
+  '/build/../dist/host/index.js',
+  '/build/%2e%2e/dist/host/index.js',
+  '/build/sim/models/index.d.ts',
   '/%',
 ])('serves nothing else: not %s', async (path) => {
   // Unlike fetch, this sends the path as it is.

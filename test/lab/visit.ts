@@ -18,7 +18,7 @@ export async function visitLab(
   const problems: string[] = []
   try {
     if (bundle)
-      await context.route('**/dist/models/lab/index.js', (route) =>
+      await context.route('**/build/sim/models/lab/index.js', (route) =>
         route.fulfill({ contentType: 'text/javascript', body: bundle }),
       )
     const page = await newPage(context)

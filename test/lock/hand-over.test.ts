@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
+import { seededRandom, VirtualTime } from '../../sim/simulator/index.ts'
 import type { Lease } from '../../src/lock/index.ts'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
 import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
-import { seededRandom, VirtualTime } from '../../src/sim/index.ts'
 import { SimulatedEngine } from './simulated-engine.ts'
 import { SimulatedProcess } from './simulated-process.ts'
 

@@ -1,6 +1,6 @@
+import type { VirtualTime } from '../../sim/simulator/index.ts'
 import type { Random, Timer } from '../../src/base/index.ts'
 import type { LockWorld } from '../../src/lock/world.ts'
-import type { VirtualTime } from '../../src/sim/index.ts'
 
 /** A process with clocks of its own, which can be frozen: then nothing of it runs, and it does not know. */
 export class SimulatedProcess implements LockWorld {

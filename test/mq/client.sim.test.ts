@@ -1,6 +1,13 @@
 import { afterAll, describe, expect, it } from 'vitest'
+import {
+  below,
+  chance,
+  type LinkWatcher,
+  pick,
+  seededRandom,
+  type VirtualLink,
+} from '../../sim/simulator/index.ts'
 import type { MqClient } from '../../src/mq/index.ts'
-import { below, chance, type LinkWatcher, pick, seededRandom, type VirtualLink } from '../../src/sim/index.ts'
 import { effort } from '../effort.ts'
 import { VirtualBroker } from './virtual-broker.ts'
 

@@ -1,5 +1,5 @@
 import { test } from 'vitest'
-import { pick, seededRandom } from '../../src/sim/index.ts'
+import { pick, seededRandom } from '../../sim/simulator/index.ts'
 import { effort, firstSeed } from '../effort.ts'
 import { FAULTS, survivesFaults } from './cluster-faults.ts'
 

@@ -1,3 +1,4 @@
+import { seededRandom } from '../../sim/simulator/index.ts'
 import type { FenbuError } from '../../src/base/index.ts'
 import { ByteWriter } from '../../src/bytes/index.ts'
 import type { Entry, EntryType, Epoch, LogIndex } from '../../src/consensus/index.ts'
@@ -13,7 +14,6 @@ import {
   type Peer,
   resolveBrokerOptions,
 } from '../../src/mq/core/index.ts'
-import { seededRandom } from '../../src/sim/index.ts'
 import { Client, type ClientOptions, type Transport } from './client.ts'
 import { MemoryPages } from './memory-pages.ts'
 

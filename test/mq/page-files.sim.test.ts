@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
+import { seededRandom, VirtualProcess } from '../../sim/simulator/index.ts'
 import { type PageLocation, PageMemory } from '../../src/mq/core/index.ts'
 import { PageFiles } from '../../src/mq/server/page-files.ts'
-import { seededRandom, VirtualProcess } from '../../src/sim/index.ts'
 import { SimulatedServer } from './simulated-server.ts'
 
 describe('page files', () => {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
+import { VirtualTime } from '../../sim/simulator/index.ts'
 import { FenbuError } from '../../src/base/index.ts'
 import { ReplicaAdapter } from '../../src/mq/server/replica-adapter.ts'
-import { VirtualTime } from '../../src/sim/index.ts'
 
 describe.each([
   ['CLUSTER_OVERLOADED', false],

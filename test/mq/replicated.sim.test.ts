@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { mqModel } from '../../src/models/index.ts'
-import { randomPlan, Simulation, Tally } from '../../src/sim/index.ts'
+import { mqModel } from '../../sim/models/index.ts'
+import { randomPlan, Simulation, Tally } from '../../sim/simulator/index.ts'
 import { effort } from '../effort.ts'
 
 /**

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { seededRandom } from '../../src/sim/index.ts'
+import { seededRandom } from '../../sim/simulator/index.ts'
 import { startServerProcess } from '../coordination/server-process.ts'
 import { effort, firstSeed } from '../effort.ts'
 import { type Channel, Client } from './client.ts'

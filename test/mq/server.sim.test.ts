@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, it } from 'vitest'
-import { seededRandom } from '../../src/sim/index.ts'
+import { seededRandom } from '../../sim/simulator/index.ts'
 import { effort } from '../effort.ts'
 import { SimulatedServer } from './simulated-server.ts'
 

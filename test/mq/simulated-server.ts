@@ -1,9 +1,9 @@
+import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../sim/simulator/index.ts'
 import type { Files } from '../../src/base/index.ts'
 import { ByteWriter } from '../../src/bytes/index.ts'
 import type { ConnectionHandler, Service } from '../../src/host/index.ts'
 import { frameBytes } from '../../src/mq/core/index.ts'
 import { MqServer } from '../../src/mq/server/index.ts'
-import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../src/sim/index.ts'
 import { WriteAheadLog } from '../../src/storage/index.ts'
 import { Client, type Transport } from './client.ts'
 

@@ -1,13 +1,13 @@
-import { Connection, type Service } from '../../src/host/index.ts'
-import { connectIn } from '../../src/mq/client/connect.ts'
-import type { MqClient, MqClientOptions } from '../../src/mq/index.ts'
 import {
   type LinkWatcher,
   type PipeOptions,
   seededRandom,
   type VirtualLink,
   VirtualNetwork,
-} from '../../src/sim/index.ts'
+} from '../../sim/simulator/index.ts'
+import { Connection, type Service } from '../../src/host/index.ts'
+import { connectIn } from '../../src/mq/client/connect.ts'
+import type { MqClient, MqClientOptions } from '../../src/mq/index.ts'
 import { SimulatedServer } from './simulated-server.ts'
 
 const HOST = 'broker'

@@ -8,7 +8,7 @@ const REGISTER = ['test/sim/linearizability/register.test.ts']
 export const CHECKER_MUTANTS: readonly Mutant[] = [
   {
     id: 'explorer takes bytes of one length for each other',
-    file: 'src/sim/explorer/fingerprint.ts',
+    file: 'sim/simulator/explorer/fingerprint.ts',
     find: 'for (; at < length; at++) this.#word(value[at]!)',
     replace: '',
     why: 'Whole parts of the states of a protocol would never be visited.',
@@ -17,7 +17,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'explorer distinguishes interchangeable nodes',
-    file: 'src/sim/explorer/explorer.ts',
+    file: 'sim/simulator/explorer/explorer.ts',
     find: 'this.#system.renamings(state).entries()',
     replace: 'this.#system.renamings(state).slice(0, 1).entries()',
     why: 'The same states would be visited up to n! times, and the bounds that can be afforded would shrink.',
@@ -26,7 +26,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'explorer goes deep before it goes wide',
-    file: 'src/sim/explorer/explorer.ts',
+    file: 'sim/simulator/explorer/explorer.ts',
     find: 'this.#nextLayer.push(state)',
     replace: '(this.#depth === 0 ? this.#nextLayer : this.#layer).push(state)',
     why: 'Counterexamples would be longer than necessary.',
@@ -35,7 +35,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'explorer looks at states only, not at steps',
-    file: 'src/sim/explorer/explorer.ts',
+    file: 'sim/simulator/explorer/explorer.ts',
     find: 'if (after !== undefined) reason = this.#system.stepViolation?.(before, action, after)',
     replace: '',
     why: 'A term that goes back would pass.',
@@ -44,7 +44,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'explorer leaves out what a node does in another order',
-    file: 'src/sim/explorer/covered-actions.ts',
+    file: 'sim/simulator/explorer/covered-actions.ts',
     find: '.filter((other) => nodeOf(other) !== node)',
     replace: '',
     why: 'Bugs that depend on the order of two messages would be missed.',
@@ -52,7 +52,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'explored crash loses nothing',
-    file: 'src/sim/explorer/cluster-system.ts',
+    file: 'sim/simulator/explorer/cluster-system.ts',
     find: 'this.#begin(state, node, 0, [])',
     replace: 'this.#begin(state, node, 0, state.nodes[node]!.writes)',
     why: 'A node that sends state before it is durable would pass.',
@@ -61,7 +61,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'explored connection lets messages overtake',
-    file: 'src/sim/explorer/cluster-actions.ts',
+    file: 'sim/simulator/explorer/cluster-actions.ts',
     find: 'keepsOrder ? firstOfEachLink(state.flights) : distinct(state.flights)',
     replace: 'distinct(state.flights)',
     why: 'Protocols that rely on the order of their connections would seem to be wrong.',
@@ -70,7 +70,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'explorer ignores pending writes',
-    file: 'src/sim/explorer/cluster-fingerprints.ts',
+    file: 'sim/simulator/explorer/cluster-fingerprints.ts',
     find: 'this.#addData(unit, renaming)',
     replace: '',
     why: 'States with different pending writes would be merged, and one of them never visited.',
@@ -79,7 +79,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'operation takes effect before it is asked for',
-    file: 'src/sim/linearizability/returns.ts',
+    file: 'sim/simulator/linearizability/returns.ts',
     find: 'ending[begun]!.invokedAt < last.returnedAt',
     replace: 'true',
     why: 'A value that is read before it is written would pass.',
@@ -88,7 +88,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'operation without an end takes effect twice',
-    file: 'src/sim/linearizability/search.ts',
+    file: 'sim/simulator/linearizability/search.ts',
     find: '(indeterminate & bit) === 0n ?',
     replace: 'true ?',
     why: 'A request that a retry let run twice would pass.',
@@ -97,7 +97,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'write that changes nothing now is spent at once',
-    file: 'src/sim/linearizability/register.ts',
+    file: 'sim/simulator/linearizability/register.ts',
     find: "f === 'read' ||",
     replace: "f !== 'cas' ||",
     why: 'Correct histories would be called illegal, and people would look for a bug that is not there.',
@@ -106,7 +106,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'configuration dropped for one that can do less',
-    file: 'src/sim/linearizability/findings.ts',
+    file: 'sim/simulator/linearizability/findings.ts',
     find: '(fewer & indeterminate) === fewer',
     replace: 'fewer !== undefined',
     why: 'Correct histories with lost answers would be called illegal.',
@@ -115,7 +115,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'operation that failed may have happened',
-    file: 'src/sim/history/operation.ts',
+    file: 'sim/simulator/history/operation.ts',
     find: "event.type === 'invoke' && ended.get(event)?.type !== 'fail'",
     replace: "event.type === 'invoke'",
     why: 'A write that was refused and happened all the same would pass.',
@@ -124,7 +124,7 @@ export const CHECKER_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'search that gives up calls a history legal',
-    file: 'src/sim/linearizability/linearizability.ts',
+    file: 'sim/simulator/linearizability/linearizability.ts',
     find: "if (result.verdict === 'undecided') undecided.push(entry)",
     replace: '',
     why: 'The hardest histories would silently go unchecked.',

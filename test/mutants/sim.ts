@@ -7,7 +7,7 @@ const SHRINK = ['test/sim/run/shrink.test.ts']
 export const SIM_MUTANTS: readonly Mutant[] = [
   {
     id: 'a dead process goes on until its step is over',
-    file: 'src/sim/run/node-process.ts',
+    file: 'sim/simulator/run/node-process.ts',
     find: 'this.#host.isAlive = false',
     replace: '',
     why: 'No protocol would ever be tried with a step half done.',
@@ -16,7 +16,7 @@ export const SIM_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'a partition lets one direction through',
-    file: 'src/sim/run/faults.ts',
+    file: 'sim/simulator/run/faults.ts',
     find: '    network.cut(there, here, until)\n',
     replace: '',
     why: 'Two leaders on different sides of a partition would never be tested.',
@@ -25,7 +25,7 @@ export const SIM_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'a crash loses no write',
-    file: 'src/sim/run/unit-disk.ts',
+    file: 'sim/simulator/run/unit-disk.ts',
     find: 'const kept = this.#decisions.survivors(this.#node, this.#scheduler.nowMicros, length)',
     replace: 'const kept = length',
     why: 'A node that acknowledges before its write is durable would pass.',
@@ -34,7 +34,7 @@ export const SIM_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'durable acknowledgements do not wait for the disk',
-    file: 'src/sim/run/unit-disk.ts',
+    file: 'sim/simulator/run/unit-disk.ts',
     find: 'if (write.number !== number) continue',
     replace: 'if (write.number === number) continue',
     why: 'Correct protocols would fail.',
@@ -43,7 +43,7 @@ export const SIM_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'a paused process forgets what came',
-    file: 'src/sim/run/node-process.ts',
+    file: 'sim/simulator/run/node-process.ts',
     find: 'this.#inbox.length < INBOX_MAX && this.#inbox.push(event) === 1',
     replace: 'this.#inbox.length < 1 && this.#inbox.push(event) === 1',
     why: 'A process that wakes with old messages in its buffers is how stale leaders speak.',
@@ -52,7 +52,7 @@ export const SIM_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'the monotonic clock jumps with the wall',
-    file: 'src/sim/run/node-clock.ts',
+    file: 'sim/simulator/run/node-clock.ts',
     find: 'this.#wallOffsetMs += byMs',
     replace: 'this.#shownMs += byMs',
     why: 'Nodes would be tried under what no kernel does, and not under what kernels do.',
@@ -61,7 +61,7 @@ export const SIM_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'fault decisions depend on a counter',
-    file: 'src/sim/run/fault-decisions.ts',
+    file: 'sim/simulator/run/fault-decisions.ts',
     find: '  #hash(what: number, at: number, nth: number): number {\n',
     replace:
       '  #count = 0\n  #hash(what: number, at: number, nth: number): number {\n    nth += this.#count++\n',
@@ -71,7 +71,7 @@ export const SIM_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'reduced to another violation',
-    file: 'src/sim/run/shrink.ts',
+    file: 'sim/simulator/run/shrink.ts',
     find: 'new Simulation(this.#model, plan).run().violation?.invariant !== this.#invariant',
     replace: '!new Simulation(this.#model, plan).run().violation && this.#invariant',
     why: 'The schedule would show another bug than the run that it came from.',
@@ -80,7 +80,7 @@ export const SIM_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'recovery accepted on any answer',
-    file: 'src/sim/run/simulation.ts',
+    file: 'sim/simulator/run/simulation.ts',
     find: 'if (this.#clients.hasProbed && this.cluster.isSettled(staysAway)) this.#end()',
     replace: 'if (this.#clients.hasProbed || this.cluster.isSettled(staysAway)) this.#end()',
     why: 'A protocol that stands still after a fault would pass for one that recovers.',
@@ -89,7 +89,7 @@ export const SIM_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'a misplaced write shows at once',
-    file: 'src/sim/virtual-file.ts',
+    file: 'sim/simulator/virtual-file.ts',
     find: 'this.#cached.set(bytes, offset)\n',
     replace: 'this.#cached.set(bytes, offset + this.#missBy)\n',
     why: 'Software that reads back what it wrote would notice what no software can.',

@@ -22,7 +22,7 @@ const wanted = all.filter(
   ({ id, file }) =>
     id.includes(words) &&
     (ids.length === 0 || ids.includes(id)) &&
-    (areas.length === 0 || areas.includes(file.split('/')[1])),
+    (areas.length === 0 || areas.includes(file.replace(/^src\//, '').split('/')[0])),
 )
 const problems = problemsOf(wanted)
 if (problems.length > 0) throw new Error(problems.join('\n'))

@@ -32,7 +32,8 @@ export function run(command: string, args: readonly string[], cwd?: string): str
 export function packCopy(folder: string): string {
   const copy = join(folder, 'fenbu')
   const { files } = JSON.parse(readFileSync('package.json', 'utf8'))
-  for (const path of ['package.json', 'README.md', 'LICENSE', ...files.map((path) => path.split('/*')[0])])
+  const shipped = files.map((path) => path.split('/*')[0])
+  for (const path of ['package.json', 'README.md', 'LICENSE', 'build', ...shipped])
     cpSync(path, join(copy, path), { recursive: true })
   run('node', ['scripts/bundle.js', copy])
   run('node', ['scripts/ignore-unused.js', copy])

@@ -67,7 +67,7 @@ describe('the package, installed into an empty project', () => {
 
   it('holds no tests, sources, build leftovers or simulator', () => {
     const files = installedFiles(project)
-    const unwanted = /^(test|scripts|dist\/(sim|models))\/|\.(tsbuildinfo|map)$|(?<!\.d)\.ts$/
+    const unwanted = /^(test|scripts|sim|build|dist\/(sim|models))\/|\.(tsbuildinfo|map)$|(?<!\.d)\.ts$/
     expect(files.filter((path) => unwanted.test(path))).toEqual([])
     expect(files).toEqual(
       expect.arrayContaining(['README.md', 'README.zh-CN.md', 'examples/shop/page/index.html']),
@@ -179,8 +179,8 @@ describe('the package, installed into an empty project', () => {
     onTestFinished(async () => void (await lab.close()))
     const text = async (path: string) => (await fetch(lab.url + path)).text()
     expect(await text('/')).toContain('/web/lab/page/main.js')
-    expect(await text('/web/lab/page/visit.js')).toContain('/dist/models/lab/index.js')
-    writeFileSync(join(folder, 'lab.mjs'), await text('/dist/models/lab/index.js'))
+    expect(await text('/web/lab/page/visit.js')).toContain('/build/sim/models/lab/index.js')
+    writeFileSync(join(folder, 'lab.mjs'), await text('/build/sim/models/lab/index.js'))
     const program = `
       import { runScenario, SCENARIOS } from './lab.mjs'
       const { scenes } = runScenario(SCENARIOS.find(({ name }) => name === '3pc-split'), { seed: 1, actions: [] })

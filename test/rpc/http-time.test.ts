@@ -1,8 +1,8 @@
 import { connect, type Socket } from 'node:net'
 import { describe, expect, it } from 'vitest'
+import { VirtualTime } from '../../sim/simulator/index.ts'
 import { KEEPALIVE_DEFAULTS, Provider, SERVER_LIMITS } from '../../src/rpc/index.ts'
 import { nodeRpcWorld } from '../../src/rpc/world.ts'
-import { VirtualTime } from '../../src/sim/index.ts'
 import { atEnd, gate } from './fixture.ts'
 
 /** More than the buffers between two sockets take. */

@@ -1,3 +1,10 @@
+import {
+  type PipeOptions,
+  seededRandom,
+  type VirtualLink,
+  VirtualNetwork,
+  VirtualTime,
+} from '../../sim/simulator/index.ts'
 import { Connection } from '../../src/host/index.ts'
 import { createRpcClientIn } from '../../src/rpc/client/index.ts'
 import {
@@ -8,13 +15,6 @@ import {
   type RpcClientOptions,
   SERVER_LIMITS,
 } from '../../src/rpc/index.ts'
-import {
-  type PipeOptions,
-  seededRandom,
-  type VirtualLink,
-  VirtualNetwork,
-  VirtualTime,
-} from '../../src/sim/index.ts'
 import { MemoryRegistry } from './memory-registry.ts'
 import { settle, virtualWorld } from './simulation/virtual-world.ts'
 

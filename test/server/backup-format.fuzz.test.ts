@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs'
 import { crc32 } from 'node:zlib'
 import { expect, test } from 'vitest'
+import { below, seededRandom } from '../../sim/simulator/random.ts'
 import { ByteWriter } from '../../src/bytes/index.ts'
 import { BackupEncoder, decodeBackup } from '../../src/server/backup/format.ts'
-import { below, seededRandom } from '../../src/sim/random.ts'
 import { effort, firstSeed } from '../effort.ts'
 
 const FIXTURE = readFileSync('test/server/fixtures/format-1.backup')

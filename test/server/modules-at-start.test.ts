@@ -16,7 +16,7 @@ const DIST = pathToFileURL(join(process.cwd(), 'dist/')).href
 type Modules = readonly string[]
 
 /** Areas that only clients, providers and other commands need. */
-const NOT_OF_A_SERVER = /^(?:app|rpc|registry|governance|engines|models|sim|coordination\/client)\//
+const NOT_OF_A_SERVER = /^(?:app|rpc|registry|governance|engines|coordination\/client)\//
 
 describe('fenbu server', () => {
   it('loads no client, no other verb and nothing of RPC, and less than 372 modules', async () => {

@@ -3,8 +3,8 @@ import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join, normalize } from 'node:path'
 import { expect, test } from 'vitest'
-import { MODELS } from '../../src/models/index.ts'
-import { randomPlan, Simulation } from '../../src/sim/index.ts'
+import { MODELS } from '../../sim/models/index.ts'
+import { randomPlan, Simulation } from '../../sim/simulator/index.ts'
 import { launchChromium, newPage } from '../pages/chromium.ts'
 
 const SEEDS = 20
@@ -16,8 +16,8 @@ test('a run in Chromium is the same as in Node, event by event', async () => {
     const page = await newPage(browser)
     await page.goto(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`)
     const inBrowser = await page.evaluate(`(async () => {
-      const { MODELS } = await import('/models/index.js')
-      const { randomPlan, Simulation } = await import('/sim/index.js')
+      const { MODELS } = await import('/sim/models/index.js')
+      const { randomPlan, Simulation } = await import('/sim/simulator/index.js')
       return MODELS.map((model) => Array.from({ length: ${SEEDS} }, (_, seed) =>
         new Simulation(model, randomPlan(model, 'swarm', seed)).run().digest))
     })()`)
@@ -34,13 +34,13 @@ test('a run in Chromium is the same as in Node, event by event', async () => {
   }
 })
 
-/** The compiled package as it is published, and an empty page to load it into. */
+/** The compiled simulator, and an empty page to load it into. */
 async function serveCompiled(): Promise<Server> {
   const server = createServer((request, response) => {
     const path = normalize(request.url ?? '/')
     if (path === '/') response.setHeader('content-type', 'text/html').end('<!doctype html>')
     else
-      readFile(join('dist', path)).then(
+      readFile(join('build', path)).then(
         (text) => response.setHeader('content-type', 'text/javascript').end(text),
         () => response.writeHead(404).end(),
       )

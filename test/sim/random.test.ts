@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { below, chance, pick, seededRandom } from '../../src/sim/index.ts'
+import { below, chance, pick, seededRandom } from '../../sim/simulator/index.ts'
 
 function draws(random: ReturnType<typeof seededRandom>, count: number): number[] {
   return Array.from({ length: count }, () => random.uint32())

@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import type { Files, OpenFile } from '../../src/base/index.ts'
 import {
   PAGE_BYTES,
   SECTOR_BYTES,
@@ -7,7 +6,8 @@ import {
   VirtualDisk,
   VirtualProcess,
   VirtualTime,
-} from '../../src/sim/index.ts'
+} from '../../sim/simulator/index.ts'
+import type { Files, OpenFile } from '../../src/base/index.ts'
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 

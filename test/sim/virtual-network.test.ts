@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import type { ByteStream } from '../../src/base/index.ts'
 import {
   below,
   chance,
@@ -7,7 +6,8 @@ import {
   seededRandom,
   VirtualNetwork,
   VirtualTime,
-} from '../../src/sim/index.ts'
+} from '../../sim/simulator/index.ts'
+import type { ByteStream } from '../../src/base/index.ts'
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { VirtualTime } from '../../src/sim/index.ts'
+import { VirtualTime } from '../../sim/simulator/index.ts'
 
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
+import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../sim/simulator/index.ts'
 import { isFenbuError } from '../../src/base/index.ts'
-import { seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../src/sim/index.ts'
 import { SnapshotStore, WriteAheadLog } from '../../src/storage/index.ts'
 import { encodeSegmentHeader, SECTOR_BYTES } from '../../src/storage/segment-codec.ts'
 import { encodeSnapshotHeader } from '../../src/storage/snapshot-codec.ts'

@@ -1,5 +1,4 @@
 import { expect } from 'vitest'
-import { isFenbuError } from '../../src/base/index.ts'
 import {
   below,
   chance,
@@ -8,7 +7,8 @@ import {
   VirtualDisk,
   VirtualProcess,
   VirtualTime,
-} from '../../src/sim/index.ts'
+} from '../../sim/simulator/index.ts'
+import { isFenbuError } from '../../src/base/index.ts'
 import { type LogStream, WriteAheadLog, type WriteAheadLogOptions } from '../../src/storage/index.ts'
 import { effort, firstSeed } from '../effort.ts'
 import { StreamModel, type StreamOperation } from './stream-model.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { below, seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../sim/simulator/index.ts'
 import type { SnapshotCursor } from '../../src/consensus/index.ts'
-import { below, seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../src/sim/index.ts'
 import { SnapshotStore, WriteAheadLog } from '../../src/storage/index.ts'
 import { firstSeed } from '../effort.ts'
 import { seedCount, settle } from './simulation.ts'

@@ -1,6 +1,13 @@
 import { describe, expect, test } from 'vitest'
+import {
+  below,
+  chance,
+  seededRandom,
+  VirtualDisk,
+  VirtualProcess,
+  VirtualTime,
+} from '../../sim/simulator/index.ts'
 import type { SnapshotCursor, SnapshotLoader } from '../../src/consensus/index.ts'
-import { below, chance, seededRandom, VirtualDisk, VirtualProcess, VirtualTime } from '../../src/sim/index.ts'
 import { type SnapshotInfo, SnapshotStore } from '../../src/storage/index.ts'
 import { firstSeed } from '../effort.ts'
 import { seedCount, settle } from './simulation.ts'

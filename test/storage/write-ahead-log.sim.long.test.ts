@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
+import { below, chance, pick, SECTOR_BYTES } from '../../sim/simulator/index.ts'
 import { isFenbuError } from '../../src/base/index.ts'
-import { below, chance, pick, SECTOR_BYTES } from '../../src/sim/index.ts'
 import { countUp, expectShares, forEachSeed, SMALL_LOG, StorageRun, seedCount, settle } from './simulation.ts'
 
 /** On a busy machine; alone each test takes a few seconds. */

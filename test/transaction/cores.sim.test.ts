@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
-import { barrierModel } from '../../src/models/barrier/barrier-model.ts'
-import { outboxModel, sqliteModel } from '../../src/models/files/files-model.ts'
-import { sagaModel, tccModel } from '../../src/models/saga/saga-model.ts'
-import { type Model, randomPlan, Simulation, Tally } from '../../src/sim/index.ts'
+import { barrierModel } from '../../sim/models/barrier/barrier-model.ts'
+import { outboxModel, sqliteModel } from '../../sim/models/files/files-model.ts'
+import { sagaModel, tccModel } from '../../sim/models/saga/saga-model.ts'
+import { type Model, randomPlan, Simulation, Tally } from '../../sim/simulator/index.ts'
 import { effort, firstSeed } from '../effort.ts'
 
 const SEEDS = Math.ceil(100 * effort)

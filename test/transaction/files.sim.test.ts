@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
-import { between, pick } from '../../src/sim/index.ts'
+import { between, pick } from '../../sim/simulator/index.ts'
 import { effort } from '../effort.ts'
 import { FAULTS, VirtualBank } from './virtual-bank.ts'
 

@@ -1,4 +1,4 @@
-import { SagaLedger } from '../../src/models/saga/saga-ledger.ts'
+import { SagaLedger } from '../../sim/models/saga/saga-ledger.ts'
 import type { Decision, Saga, SagaStep } from '../../src/transaction/core/index.ts'
 import type { SagaLog, WaitingSaga } from '../../src/transaction/log/saga-log.ts'
 

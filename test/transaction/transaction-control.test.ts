@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { seededRandom } from '../../src/sim/random.ts'
+import { seededRandom } from '../../sim/simulator/random.ts'
 import { splitStatements } from '../../src/transaction/resource/proxy/split-statements.ts'
 import { classify } from '../../src/transaction/resource/proxy/transaction-control.ts'
 

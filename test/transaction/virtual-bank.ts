@@ -1,5 +1,12 @@
+import {
+  between,
+  chance,
+  pick,
+  type RandomSource,
+  seededRandom,
+  VirtualTime,
+} from '../../sim/simulator/index.ts'
 import { isFenbuError, sleep } from '../../src/base/index.ts'
-import { between, chance, pick, type RandomSource, seededRandom, VirtualTime } from '../../src/sim/index.ts'
 import { SqliteDecisionLog } from '../../src/transaction/log/sqlite/decision-log.ts'
 import { resolveTransactionsOptions } from '../../src/transaction/options.ts'
 import { databasesOf } from '../../src/transaction/resource/databases.ts'

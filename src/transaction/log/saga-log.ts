@@ -10,7 +10,7 @@ export interface WaitingSaga extends Omit<Saga, 'decision'> {
 
 /**
  * The durable log of saga and TCC steps, stored beside the decisions. A write is durable when its method resolves. The
- * simulator has an in-memory equivalent in `src/models/saga`.
+ * simulator has an in-memory equivalent in `sim/models/saga`.
  */
 export interface SagaLog {
   /**

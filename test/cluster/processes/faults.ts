@@ -1,7 +1,5 @@
 import { cp, rename, rm, statfs, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import type { Random } from '../../../src/base/index.ts'
-import { connect, type KvClient } from '../../../src/kv/index.ts'
 import {
   below,
   checkLinearizability,
@@ -10,7 +8,9 @@ import {
   type Linearizability,
   mapEntry,
   pick,
-} from '../../../src/sim/index.ts'
+} from '../../../sim/simulator/index.ts'
+import type { Random } from '../../../src/base/index.ts'
+import { connect, type KvClient } from '../../../src/kv/index.ts'
 import { doSomething, KEYS, type MapClient, read } from '../map-workload.ts'
 import type { ClusterProcesses } from './cluster-processes.ts'
 

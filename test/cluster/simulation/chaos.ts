@@ -1,8 +1,15 @@
+import {
+  below,
+  checkLinearizability,
+  History,
+  mapEntry,
+  pick,
+  seededRandom,
+} from '../../../sim/simulator/index.ts'
 import type { Random } from '../../../src/base/index.ts'
 import type { MapResult } from '../../../src/kv/core/index.ts'
 import type { ReplicatedMap } from '../../../src/kv/server/index.ts'
 import type { ConsensusName } from '../../../src/server/index.ts'
-import { below, checkLinearizability, History, mapEntry, pick, seededRandom } from '../../../src/sim/index.ts'
 import { doSomething, KEYS, type MapClient, read } from '../map-workload.ts'
 import { MapNode } from './map-node.ts'
 import { VirtualCluster } from './virtual-cluster.ts'

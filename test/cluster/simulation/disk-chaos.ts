@@ -1,5 +1,5 @@
+import { below, chance, History, pick, seededRandom } from '../../../sim/simulator/index.ts'
 import type { ConsensusName } from '../../../src/server/index.ts'
-import { below, chance, History, pick, seededRandom } from '../../../src/sim/index.ts'
 import { checkAgreement, checkHistory, injectFault, pause, RECOVERY_MS, runClient } from './chaos.ts'
 import { CORRUPTIONS, RECOVERABLE_FAULTS, rotSnapshot } from './disk-faults.ts'
 import { FaultyDiskNode } from './faulty-disk-node.ts'

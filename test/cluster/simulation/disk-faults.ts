@@ -1,6 +1,6 @@
+import { below, chance, pick } from '../../../sim/simulator/index.ts'
+import { SECTOR_BYTES } from '../../../sim/simulator/virtual-file.ts'
 import type { Random } from '../../../src/base/index.ts'
-import { below, chance, pick } from '../../../src/sim/index.ts'
-import { SECTOR_BYTES } from '../../../src/sim/virtual-file.ts'
 import type { FaultyDiskNode } from './faulty-disk-node.ts'
 import type { VirtualCluster } from './virtual-cluster.ts'
 

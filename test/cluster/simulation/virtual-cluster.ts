@@ -1,6 +1,6 @@
+import { between, pick, seededRandom, VirtualNetwork, VirtualTime } from '../../../sim/simulator/index.ts'
 import type { Member, Members, NodeId } from '../../../src/consensus/index.ts'
 import type { ConsensusName } from '../../../src/server/index.ts'
-import { between, pick, seededRandom, VirtualNetwork, VirtualTime } from '../../../src/sim/index.ts'
 import {
   type addressOf,
   clientAddressOf,

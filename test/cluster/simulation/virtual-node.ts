@@ -1,3 +1,4 @@
+import { seededRandom, VirtualDisk, VirtualProcess, type VirtualTime } from '../../../sim/simulator/index.ts'
 import type { ByteStream, FenbuError, World } from '../../../src/base/index.ts'
 import type { Replica, ReplicaOptions, ReplicaPeers } from '../../../src/cluster/index.ts'
 import { networkPeers, Peers } from '../../../src/cluster/peers/index.ts'
@@ -5,7 +6,6 @@ import type { Member, Members, NodeId, RecoveredState, ReplicatedLog } from '../
 import { type Address, Connection, type Service } from '../../../src/host/index.ts'
 import { CONSENSUS_PROTOCOLS } from '../../../src/server/consensus-protocols.ts'
 import type { ConsensusName } from '../../../src/server/index.ts'
-import { seededRandom, VirtualDisk, VirtualProcess, type VirtualTime } from '../../../src/sim/index.ts'
 import { WriteAheadLog, type WriteAheadLogOptions } from '../../../src/storage/index.ts'
 
 const CLUSTER = { clusterId: 'c'.repeat(32), secret: 'the secret of the cluster' }

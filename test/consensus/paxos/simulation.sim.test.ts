@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { paxosModel } from '../../../src/models/index.ts'
+import { paxosModel } from '../../../sim/models/index.ts'
 import {
   ClusterSystem,
   describePath,
@@ -7,7 +7,7 @@ import {
   randomPlan,
   Simulation,
   Tally,
-} from '../../../src/sim/index.ts'
+} from '../../../sim/simulator/index.ts'
 import { effort } from '../../effort.ts'
 
 const SEEDS = Math.ceil(300 * effort)

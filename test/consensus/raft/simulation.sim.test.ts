@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { raftLeasesModel, raftModel } from '../../../src/models/index.ts'
+import { raftLeasesModel, raftModel } from '../../../sim/models/index.ts'
 import {
   ClusterSystem,
   describePath,
@@ -7,7 +7,7 @@ import {
   randomPlan,
   Simulation,
   Tally,
-} from '../../../src/sim/index.ts'
+} from '../../../sim/simulator/index.ts'
 import { effort } from '../../effort.ts'
 
 /** What must happen in a least share of the runs, or the others prove little; with few seeds half of it is enough. */

@@ -1,5 +1,3 @@
-import type { Random } from '../../../src/base/index.ts'
-import { CREATE_FLAGS, ERROR_CODE } from '../../../src/coordination/core/index.ts'
 import {
   below,
   chance,
@@ -9,7 +7,9 @@ import {
   mapEntry,
   pick,
   seededRandom,
-} from '../../../src/sim/index.ts'
+} from '../../../sim/simulator/index.ts'
+import type { Random } from '../../../src/base/index.ts'
+import { CREATE_FLAGS, ERROR_CODE } from '../../../src/coordination/core/index.ts'
 import { injectFault } from '../../cluster/simulation/chaos.ts'
 import { VirtualCluster } from '../../cluster/simulation/virtual-cluster.ts'
 import { TreeClient, type TreeCluster, TreeError, TreeSession } from './tree-client.ts'

@@ -1,6 +1,6 @@
+import type { VirtualTime } from '../../../sim/simulator/index.ts'
 import { FenbuError } from '../../../src/base/index.ts'
 import { currentCall } from '../../../src/rpc/index.ts'
-import type { VirtualTime } from '../../../src/sim/index.ts'
 import type { CallRecord, HandlerRun } from './call-record.ts'
 
 /** One message of a stream, in either direction, or the answer to a call. */

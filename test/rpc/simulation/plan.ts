@@ -1,5 +1,5 @@
+import { below, between, chance, pick } from '../../../sim/simulator/index.ts'
 import type { Random } from '../../../src/base/index.ts'
-import { below, between, chance, pick } from '../../../src/sim/index.ts'
 
 export type Kind = 'unary' | 'download' | 'upload' | 'chat'
 

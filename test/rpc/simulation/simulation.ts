@@ -1,9 +1,4 @@
 import { getEventListeners } from 'node:events'
-import { isFenbuError, type Timer, type Timers } from '../../../src/base/index.ts'
-import { processReceiveBudget, processSendBudget } from '../../../src/host/connection/memory-budget.ts'
-import { createRpcClientIn } from '../../../src/rpc/client/index.ts'
-import type { CallTrace, Client, RpcClient } from '../../../src/rpc/index.ts'
-import type { RpcWorld } from '../../../src/rpc/world.ts'
 import {
   chance,
   pick,
@@ -11,7 +6,12 @@ import {
   type VirtualLink,
   VirtualNetwork,
   VirtualTime,
-} from '../../../src/sim/index.ts'
+} from '../../../sim/simulator/index.ts'
+import { isFenbuError, type Timer, type Timers } from '../../../src/base/index.ts'
+import { processReceiveBudget, processSendBudget } from '../../../src/host/connection/memory-budget.ts'
+import { createRpcClientIn } from '../../../src/rpc/client/index.ts'
+import type { CallTrace, Client, RpcClient } from '../../../src/rpc/index.ts'
+import type { RpcWorld } from '../../../src/rpc/world.ts'
 import { MemoryRegistry } from '../memory-registry.ts'
 import { type CallEnd, CallRecord } from './call-record.ts'
 import { checkMessage, handlersOf, message, pauseIn, type SimulatedService } from './handlers.ts'

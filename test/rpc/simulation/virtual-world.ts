@@ -1,6 +1,6 @@
+import { seededRandom, type VirtualNetwork, type VirtualTime } from '../../../sim/simulator/index.ts'
 import type { Timers } from '../../../src/base/index.ts'
 import type { RpcWorld } from '../../../src/rpc/world.ts'
-import { seededRandom, type VirtualNetwork, type VirtualTime } from '../../../src/sim/index.ts'
 
 /** Lets everything that is ready run before time goes on. */
 export const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))

@@ -1,5 +1,5 @@
+import type { LinkWatcher, PipeWatcher } from '../../../sim/simulator/index.ts'
 import { FRAMES, type FrameName } from '../../../src/rpc/core/index.ts'
-import type { LinkWatcher, PipeWatcher } from '../../../src/sim/index.ts'
 
 /** As docs/internals/rpc.md says them; on purpose not read from the code. */
 const FRAME_COST = 64

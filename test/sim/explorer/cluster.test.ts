@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { type RegisterBug, registerModel, twoPhaseCommitModel } from '../../../src/models/index.ts'
+import { type RegisterBug, registerModel, twoPhaseCommitModel } from '../../../sim/models/index.ts'
 import {
   type Bounds,
   type ClusterState,
@@ -9,7 +9,7 @@ import {
   Explorer,
   type Fingerprint,
   type ModelTypes,
-} from '../../../src/sim/index.ts'
+} from '../../../sim/simulator/index.ts'
 import { courier } from './courier.ts'
 
 function explored<T extends ModelTypes>(model: ExploredModel<T>) {

@@ -9,7 +9,7 @@ import type {
   ModelTypes,
   Renaming,
   Run,
-} from '../../../src/sim/index.ts'
+} from '../../../sim/simulator/index.ts'
 
 /** Nodes that persist two messages per request and send both to all others. */
 interface Courier extends ModelTypes {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { describePath, type ExploredSystem, Explorer } from '../../../src/sim/index.ts'
+import { describePath, type ExploredSystem, Explorer } from '../../../sim/simulator/index.ts'
 import { twoPhaseCommit } from './two-phase-commit.ts'
 
 function explored<State, Action>(system: ExploredSystem<State, Action>, depthMax?: number) {

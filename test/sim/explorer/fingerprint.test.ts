@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { FingerprintSet } from '../../../src/sim/explorer/fingerprint-set.ts'
-import { Fingerprint, seededRandom } from '../../../src/sim/index.ts'
+import { FingerprintSet } from '../../../sim/simulator/explorer/fingerprint-set.ts'
+import { Fingerprint, seededRandom } from '../../../sim/simulator/index.ts'
 
 function fingerprintOf(...values: readonly unknown[]): string {
   const fingerprint = new Fingerprint()

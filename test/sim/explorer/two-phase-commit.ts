@@ -1,4 +1,4 @@
-import { type ExploredSystem, renamingsOf } from '../../../src/sim/index.ts'
+import { type ExploredSystem, renamingsOf } from '../../../sim/simulator/index.ts'
 
 type Manager = 'working' | 'prepared' | 'committed' | 'aborted'
 

@@ -8,7 +8,7 @@ import {
   historyToEdn,
   historyToNdjson,
   operationsOf,
-} from '../../../src/sim/index.ts'
+} from '../../../sim/simulator/index.ts'
 import { parseEdn } from './edn-parser.ts'
 
 function recorded(): History {

@@ -3,7 +3,7 @@ import {
   type Operation,
   operationsOf,
   type SequentialObject,
-} from '../../../src/sim/index.ts'
+} from '../../../sim/simulator/index.ts'
 
 /**
  * Tries every order of a few operations on one key, with each indeterminate one at any position or omitted. It shares

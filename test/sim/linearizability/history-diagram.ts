@@ -1,4 +1,4 @@
-import type { HistoryEvent, HistoryValue } from '../../../src/sim/index.ts'
+import type { HistoryEvent, HistoryValue } from '../../../sim/simulator/index.ts'
 
 /**
  * Parses a history from a diagram. Each line is a process, each pair of brackets an operation from invocation to

@@ -5,7 +5,7 @@ import {
   pick,
   register,
   seededRandom,
-} from '../../../src/sim/index.ts'
+} from '../../../sim/simulator/index.ts'
 import { effort } from '../../effort.ts'
 import { drawnHistory } from './history-diagram.ts'
 import { legalHistory } from './random-operations.ts'

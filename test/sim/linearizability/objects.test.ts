@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { checkLinearizability, fencedLock, fifoQueue, mapEntry } from '../../../src/sim/index.ts'
+import { checkLinearizability, fencedLock, fifoQueue, mapEntry } from '../../../sim/simulator/index.ts'
 import { drawnHistory } from './history-diagram.ts'
 
 describe('a key of a map', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { checkLinearizability, seededRandom } from '../../../src/sim/index.ts'
+import { checkLinearizability, seededRandom } from '../../../sim/simulator/index.ts'
 import { effort } from '../../effort.ts'
 import { isLinearizable } from './brute-force.ts'
 import { legalHistory, withOneResultChanged } from './random-operations.ts'

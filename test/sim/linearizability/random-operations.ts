@@ -1,11 +1,11 @@
-import type { Random } from '../../../src/base/index.ts'
 import {
   chance,
   type HistoryEvent,
   type HistoryValue,
   pick,
   type SequentialObject,
-} from '../../../src/sim/index.ts'
+} from '../../../sim/simulator/index.ts'
+import type { Random } from '../../../src/base/index.ts'
 
 /** An object that runs, and what its clients may ask of it. */
 export interface Sample<State = unknown> {

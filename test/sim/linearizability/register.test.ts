@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { checkLinearizability, register } from '../../../src/sim/index.ts'
+import { checkLinearizability, register } from '../../../sim/simulator/index.ts'
 import { drawnHistory } from './history-diagram.ts'
 
 describe('a register can give', () => {

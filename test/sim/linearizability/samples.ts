@@ -7,7 +7,7 @@ import {
   mapEntry,
   pick,
   register,
-} from '../../../src/sim/index.ts'
+} from '../../../sim/simulator/index.ts'
 import type { Sample } from './random-operations.ts'
 
 /** Objects that run, with so few values that each comes again and again. */

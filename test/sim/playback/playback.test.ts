@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { registerModel } from '../../../src/models/index.ts'
-import { Playback, randomPlan, Simulation } from '../../../src/sim/index.ts'
+import { registerModel } from '../../../sim/models/index.ts'
+import { Playback, randomPlan, Simulation } from '../../../sim/simulator/index.ts'
 
 const model = registerModel()
 const plan = randomPlan(model, 'swarm', 3)

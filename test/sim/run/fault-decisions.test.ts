@@ -5,7 +5,7 @@ import {
   type LinkConditions,
   LOST,
   RandomDecisions,
-} from '../../../src/sim/run/fault-decisions.ts'
+} from '../../../sim/simulator/run/fault-decisions.ts'
 
 const WILD: LinkConditions = { lost: 0.2, copied: 0.2, late: 0.2, medianMs: 1 }
 const MOMENTS = Array.from({ length: 20_000 }, (_, i) => i * 37)

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { minimize } from '../../../src/sim/run/minimize.ts'
+import { minimize } from '../../../sim/simulator/run/minimize.ts'
 
 test('what is left has exactly the items that it takes, in their order', () => {
   const cases = fc.tuple(

@@ -9,7 +9,7 @@ import {
   type Plan,
   Simulation,
   type TraceEvent,
-} from '../../../src/sim/index.ts'
+} from '../../../sim/simulator/index.ts'
 
 interface Pinger extends ModelTypes {
   message: { readonly type: 'ping' | 'pong'; readonly number: number }

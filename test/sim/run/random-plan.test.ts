@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { registerModel } from '../../../src/models/index.ts'
-import { FAULTS, type Model, PROFILES, randomPlan, SURVIVABLE } from '../../../src/sim/index.ts'
+import { registerModel } from '../../../sim/models/index.ts'
+import { FAULTS, type Model, PROFILES, randomPlan, SURVIVABLE } from '../../../sim/simulator/index.ts'
 
 const SEEDS = Array.from({ length: 150 }, (_, seed) => seed)
 const LOSES_DISK = ['wiped-disk', 'old-disk']

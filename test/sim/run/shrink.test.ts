@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { type RegisterBug, registerModel } from '../../../src/models/index.ts'
-import { type Plan, randomPlan, recordRun, Simulation, shrink } from '../../../src/sim/index.ts'
+import { type RegisterBug, registerModel } from '../../../sim/models/index.ts'
+import { type Plan, randomPlan, recordRun, Simulation, shrink } from '../../../sim/simulator/index.ts'
 
 const BUGS = ['answers early', 'claims early', 'takes any order'] as const
 

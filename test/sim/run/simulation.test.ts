@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { type Register, type RegisterBug, registerModel } from '../../../src/models/index.ts'
+import { type Register, type RegisterBug, registerModel } from '../../../sim/models/index.ts'
 import {
   type Cluster,
   type Run,
@@ -7,7 +7,7 @@ import {
   randomPlan,
   Simulation,
   type TraceEvent,
-} from '../../../src/sim/index.ts'
+} from '../../../sim/simulator/index.ts'
 import { effort } from '../../effort.ts'
 
 const SEEDS = Math.ceil(200 * effort)

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { shortfallsOf } from '../../../src/sim/index.ts'
+import { shortfallsOf } from '../../../sim/simulator/index.ts'
 
 const model = { quota: { eventsPerRun: 2_000, shares: { doubt: 0.5 } } }
 const enough = { seeds: 10, events: 20_000, coverage: { doubt: 5, restart: 1 } }

@@ -1,4 +1,4 @@
-import { entriesText } from '../../../dist/models/lab/index.js'
+import { entriesText } from '../../../build/sim/models/lab/index.js'
 import { words } from './words.js'
 
 const STORED = ['volatile', 'durable']

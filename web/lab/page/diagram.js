@@ -1,4 +1,4 @@
-import { yAt } from '../../../dist/models/lab/index.js'
+import { yAt } from '../../../build/sim/models/lab/index.js'
 import { change, draw, make } from './dom.js'
 import { words } from './words.js'
 

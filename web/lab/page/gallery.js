@@ -1,4 +1,4 @@
-import { SCENARIOS } from '../../../dist/models/lab/index.js'
+import { SCENARIOS } from '../../../build/sim/models/lab/index.js'
 import { change, find, make, repeat } from './dom.js'
 import { words } from './words.js'
 

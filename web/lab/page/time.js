@@ -1,4 +1,4 @@
-import { MESSAGE_MS } from '../../../dist/models/lab/index.js'
+import { MESSAGE_MS } from '../../../build/sim/models/lab/index.js'
 
 /** Playback speeds, in simulated ms per real second, for scenes with the usual message latency. */
 export const SPEEDS = [2, 8, 30, 150]

@@ -1,4 +1,4 @@
-import { formatAddress, parseAddress, runScenario, SCENARIOS } from '../../../dist/models/lab/index.js'
+import { formatAddress, parseAddress, runScenario, SCENARIOS } from '../../../build/sim/models/lab/index.js'
 import { showRun, showTime } from './controls.js'
 import { find } from './dom.js'
 import { showGallery, showNavigation } from './gallery.js'

@@ -1,0 +1,68 @@
+import {
+  type Frame,
+  type LiveNode,
+  type Model,
+  type ModelTypes,
+  type Plan,
+  Playback,
+} from '../../simulator/index.ts'
+import { type UserAction, withAction } from './user-action.ts'
+
+/** One simulated cluster on the lab's page: a model, its initial plan, and the presentation of its nodes and messages. */
+export interface Scene<View = unknown, T extends ModelTypes = ModelTypes> {
+  /** Selects the page's card for a node, and the nodes' names. */
+  readonly kind: string
+  readonly model: Model<T>
+  /** The plan without user actions, as plain JSON. */
+  plan(seed: number): Plan
+  view(node: LiveNode<T>): View
+  readonly labels: Labels<T>
+  /** The pairs of nodes that exchange messages. Default: all. */
+  readonly links?: readonly (readonly [number, number])[]
+  /** The nodes that accept a client request now. */
+  asks(nodes: readonly View[]): readonly number[]
+  /** The operation of client request `number`. */
+  operation(number: number): T['operation']
+  /** The moments that the page explains, in order, by the key of their caption. */
+  readonly steps?: Readonly<Record<string, Condition<View>>>
+  /** True if the model exists only in the lab, so that `npm run sim -- --replay` does not know it. */
+  readonly isLabOnly?: boolean
+}
+
+/** Short texts that are the same in every language. */
+export interface Labels<T extends ModelTypes = ModelTypes> {
+  /** The message's name in the protocol's paper, with its main arguments. Undefined for heartbeat traffic. */
+  message(message: T['message']): string | undefined
+  /** Message types that the protocol repeats with each heartbeat. */
+  readonly periodic?: readonly string[]
+  request(operation: T['operation']): string
+  /** The value of a response. Default: not shown. */
+  result?(value: unknown): string
+}
+
+/** A predicate on a frame. The method syntax lets a scene of any view type stand in a list of scenes. */
+export type Condition<View = unknown> = { holds(frame: Frame<View>): boolean }['holds']
+
+/** The scene's plan with the user's actions applied in order. */
+export function planWith<View, T extends ModelTypes>(
+  scene: Scene<View, T>,
+  seed: number,
+  actions: readonly UserAction[],
+): Plan {
+  return actions.reduce(
+    (plan, action) => withAction(plan, action, scene.operation(plan.operations.length), scene.model.chaosMs),
+    scene.plan(seed),
+  )
+}
+
+export function play<View, T extends ModelTypes>(
+  scene: Pick<Scene<View, T>, 'model' | 'view'>,
+  plan: Plan,
+): Playback<View, T> {
+  return new Playback(scene.model, plan, scene.view)
+}
+
+/** The values that clients write: the letters from a to z. */
+export function letterOf(number: number): string {
+  return String.fromCharCode(97 + (number % 26))
+}

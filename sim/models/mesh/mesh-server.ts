@@ -1,0 +1,97 @@
+import {
+  ADAPTIVE_DEFAULTS,
+  AdaptiveConcurrency,
+  type AttemptOutcome,
+} from '../../../src/governance/core/index.ts'
+import { chance, type VirtualTime } from '../../simulator/index.ts'
+import { type MeshPolicy, SERVICE_MS, type ServerFaults, WORKERS } from './mesh-options.ts'
+
+/** One attempt in flight. */
+export interface Attempt {
+  /** Time at which the client stops waiting, in ms. */
+  readonly deadlineMs: number
+  answer(outcome: AttemptOutcome): void
+}
+
+interface Work {
+  readonly attempt: Attempt
+  readonly arrivedMs: number
+}
+
+/** A splittable source of random numbers. */
+export interface SplittableRandom {
+  uint32(): number
+  split(name: string): SplittableRandom
+}
+
+/** A server with a queue, workers and injected faults. Rejections and failures use no worker. */
+export class MeshServer {
+  readonly #time: VirtualTime
+  readonly #random: SplittableRandom
+  readonly #policy: MeshPolicy
+  readonly #faults: ServerFaults
+  readonly #admission = new AdaptiveConcurrency(ADAPTIVE_DEFAULTS)
+  #queue: Work[] = []
+  #head = 0
+  #busy = 0
+
+  constructor(time: VirtualTime, random: SplittableRandom, policy: MeshPolicy, faults: ServerFaults) {
+    this.#time = time
+    this.#random = random
+    this.#policy = policy
+    this.#faults = faults
+  }
+
+  receive(attempt: Attempt): void {
+    const nowMs = this.#time.nowMs
+    if (this.#isDown(nowMs)) attempt.answer('failed')
+    else if (this.#isFaulty(nowMs) && chance(this.#random, this.#faults.failing ?? 0)) attempt.answer('error')
+    else if (this.#policy.adaptive && !this.#admission.acquire('normal')) attempt.answer('refused')
+    else {
+      this.#queue.push({ attempt, arrivedMs: nowMs })
+      this.#work()
+    }
+  }
+
+  #work(): void {
+    while (this.#busy < WORKERS && this.#head < this.#queue.length) {
+      const work = this.#queue[this.#head++]!
+      if (this.#head > 1_024 && this.#head * 2 > this.#queue.length) {
+        this.#queue = this.#queue.slice(this.#head)
+        this.#head = 0
+      }
+      if (this.#policy.deadlines && this.#time.nowMs >= work.attempt.deadlineMs) this.#ended(work, 'dropped')
+      else this.#start(work)
+    }
+  }
+
+  #start(work: Work): void {
+    this.#busy++
+    this.#time.after(this.#serviceMs(), () => {
+      this.#busy--
+      this.#ended(work, 'success')
+      work.attempt.answer(this.#isDown(this.#time.nowMs) ? 'failed' : 'ok')
+      this.#work()
+    })
+  }
+
+  #ended(work: Work, how: 'success' | 'dropped'): void {
+    if (!this.#policy.adaptive) return
+    this.#admission.onEnd(this.#time.nowMs, this.#time.nowMs - work.arrivedMs, how)
+  }
+
+  #serviceMs(): number {
+    const slowness = this.#isFaulty(this.#time.nowMs) ? (this.#faults.slowness ?? 1) : 1
+    return -Math.log(1 - this.#random.uint32() / 2 ** 32) * SERVICE_MS * slowness
+  }
+
+  #isDown(nowMs: number): boolean {
+    const { flappingMs } = this.#faults
+    return flappingMs !== undefined && this.#isFaulty(nowMs) && Math.floor(nowMs / flappingMs) % 2 === 1
+  }
+
+  #isFaulty(nowMs: number): boolean {
+    const { fromMs = 0, untilMs = Number.POSITIVE_INFINITY } = this.#faults
+    return nowMs >= fromMs && nowMs < untilMs
+  }
+}

@@ -1,0 +1,5 @@
+import type { NodeId } from '../../../src/consensus/index.ts'
+import { idOf } from '../atomic-commit/simulated-host.ts'
+
+/** The id shared by all successive coordinators. Their node is unknown, so messages to it are broadcast. */
+export const COORDINATOR: NodeId = idOf('coordinator', 0)

@@ -1,5 +1,0 @@
-import type { NodeId } from '../../consensus/index.ts'
-import { idOf } from '../atomic-commit/simulated-host.ts'
-
-/** The id shared by all successive coordinators. Their node is unknown, so messages to it are broadcast. */
-export const COORDINATOR: NodeId = idOf('coordinator', 0)
