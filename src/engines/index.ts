@@ -50,6 +50,13 @@ export {
   redisScript,
 } from './redis/redis.ts'
 export { canServeAs, type Scheme, schemeOf } from './schemes.ts'
+export {
+  classifySqlError,
+  isSqlRefusal,
+  mayBeStaleStatement,
+  type SqlErrorKind,
+  sqlErrorFromCode,
+} from './sql-errors.ts'
 export { sqliteObstacles } from './sqlite/findings.ts'
 export {
   isSqliteBroken,
