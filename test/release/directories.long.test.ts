@@ -1,5 +1,3 @@
-import { createSocket } from 'node:dgram'
-import { once } from 'node:events'
 import { join } from 'node:path'
 import { describe, it } from 'vitest'
 import { connect as connectTree } from '../../src/coordination/index.ts'
@@ -7,7 +5,8 @@ import { connect } from '../../src/index.ts'
 import { connect as connectMap } from '../../src/kv/index.ts'
 import { openRegistry } from '../../src/registry/index.ts'
 import { startServer } from '../../src/server/index.ts'
-import { RELEASES, unpack } from './fixture-directory.ts'
+import { reservePorts, unpack } from './fixture-directory.ts'
+import { RELEASES } from './released-build.js'
 import { CLUSTER_MEMBERS, CLUSTER_PORTS, REGISTRY_PORT, readTree } from './stored-state.js'
 
 // Concurrent, because the lock of the killed server names another machine and is taken over only after 5 s.
@@ -38,10 +37,7 @@ describe.concurrent.each(RELEASES)('what %s has written', (release) => {
   })
 
   it('opens whole: the directories of a cluster', async ({ expect, onTestFinished }) => {
-    const claim = createSocket('udp4')
-    onTestFinished(() => void claim.close())
-    // The ports are fixed: wait for another run on this machine that is using them.
-    await expect.poll(() => once(claim.bind(CLUSTER_PORTS[0], '127.0.0.1'), 'listening')).toEqual([])
+    await reservePorts(CLUSTER_PORTS, { expect, onTestFinished })
     const { directory, expected } = await unpack(release, 'cluster', onTestFinished)
     const cluster = { members: CLUSTER_MEMBERS.split(',') }
     await Promise.all(

@@ -1,5 +1,5 @@
 // node dying-coordinator.js PACKAGE LOG ORDERS STOCK: fills every transaction table, and kills itself between the decision
-// to commit a transfer and the first commit of a branch. A saga is unfinished then, and two events are unsent.
+// to commit a transfer and the first commit of a branch. A saga is unfinished then, and all events are unsent.
 import Sqlite from 'libsql'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
@@ -36,6 +36,7 @@ watch(Sqlite.prototype, 'prepare')
 
 const [orders, stock] = await Promise.all(urls.map(open))
 const topic = { name: 'sold', publish: () => Promise.reject(new Error('the broker is down')) }
+const orderedTopic = { ...topic, name: 'steps', ordered: true }
 const options = { log, databases: { released_orders: orders, released_stock: stock }, timeoutMs: 60_000 }
 for (const database of [orders, stock]) {
   await database.query('create table account (name varchar(16) primary key, balance int not null)')
@@ -44,9 +45,16 @@ for (const database of [orders, stock]) {
   )
 }
 for (const database of [orders, stock]) {
-  const transactions = await connect({ ...options, topics: [topic], keys: { database } })
+  const transactions = await connect({ ...options, topics: [topic, orderedTopic], keys: { database } })
   await runKeyed(transactions, database, topic, 'first result')
   await handleMessage(transactions, database)
+  await transactions.run(async (tx) => {
+    await tx.use(database)
+    await tx.publish(topic, 'delayed', { at: new Date(Date.now() + 86_400_000) })
+  })
+  await transactions.run((tx) =>
+    tx.publish(orderedTopic, database === orders ? 'created' : 'paid', { key: '订单-1' }),
+  )
   await transactions.close()
 }
 

@@ -1,13 +1,12 @@
 import { execFile } from 'node:child_process'
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 
 export const FIXTURES = join(import.meta.dirname, 'fixtures')
-
-/** The commits that have fixtures. */
-export const RELEASES = readdirSync(FIXTURES)
 
 /** Unpacks a fixture into a directory that is removed after the test. `expected` is what the release read from it. */
 export async function unpack(release, name, onTestFinished) {
@@ -16,4 +15,11 @@ export async function unpack(release, name, onTestFinished) {
   await promisify(execFile)('tar', ['-xzf', join(FIXTURES, release, `${name}.tar.gz`), '-C', directory])
   const path = join(directory, 'expected.json')
   return { directory, expected: existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : undefined }
+}
+
+/** The ports of a stored cluster are fixed. Waits until no other test on this machine uses them, as `freePort` reserves one. */
+export async function reservePorts([first], { expect, onTestFinished }) {
+  const reservation = createSocket('udp4')
+  onTestFinished(() => void reservation.close())
+  await expect.poll(() => once(reservation.bind(first, '127.0.0.1'), 'listening')).toEqual([])
 }

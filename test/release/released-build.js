@@ -1,3 +1,4 @@
+import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -9,6 +10,12 @@ import { promisify } from 'node:util'
 export const RELEASES = ['0733f47', 'cb9c403']
 
 export const LATEST_RELEASE = RELEASES.at(-1)
+
+/** The given release and all later ones. */
+export function releasesSince(commit) {
+  assert(RELEASES.includes(commit), `${commit} is not a release`)
+  return RELEASES.slice(RELEASES.indexOf(commit))
+}
 
 /** The directory of the package under test. */
 export const CURRENT = fileURLToPath(new URL('../..', import.meta.url))
@@ -37,6 +44,13 @@ export async function buildRelease(commit) {
     if (!existsSync(directory)) throw error
   }
   return directory
+}
+
+/** Builds the given releases, and returns the directory of each package by its commit, and of this one as `current`. */
+export async function buildVersions(releases = RELEASES) {
+  const builds = { current: CURRENT }
+  for (const release of releases) builds[release] = await buildRelease(release)
+  return builds
 }
 
 /** The entry points of a built package, by import specifier: the paths of their code and declarations. */

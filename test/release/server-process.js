@@ -1,6 +1,10 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { commandOf } from './released-build.js'
+
+export const SNAPSHOT_AFTER_ENTRIES = 37
 
 /** Starts `fenbu server` of a built package. `ready` resolves with its URL; `stop` waits for the process to end. */
 export function spawnServer(directory, flags, nodeFlags = []) {
@@ -22,4 +26,13 @@ export function spawnServer(directory, flags, nodeFlags = []) {
     return code
   }
   return { ready, stop, output: () => output }
+}
+
+/** Node flags that lower the snapshot threshold, which no option sets, so that a small directory has snapshots. */
+export function frequentSnapshots(directory) {
+  const options = pathToFileURL(join(directory, 'dist/cluster/replica-options.js'))
+  return [
+    '--import',
+    `data:text/javascript,(await import('${options}')).REPLICA_DEFAULTS.snapshotAfterEntries = ${SNAPSHOT_AFTER_ENTRIES}`,
+  ]
 }

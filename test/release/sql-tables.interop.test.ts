@@ -4,7 +4,8 @@ import mysql from 'mysql2/promise'
 import pg from 'pg'
 import { it, onTestFinished } from 'vitest'
 import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
-import { FIXTURES, RELEASES } from './fixture-directory.ts'
+import { FIXTURES } from './fixture-directory.ts'
+import { RELEASES } from './released-build.js'
 import { POSTGRES_IDENTITY, rowsOf } from './stored-state.js'
 import { expectTablesOpenWhole, renewRows } from './transaction-tables.ts'
 
@@ -27,5 +28,5 @@ it.each(RELEASES)('finishes the transactions that %s has left in PostgreSQL and 
     onTestFinished(() => pool.end())
     await renewRows(pool)
   }
-  await expectTablesOpenWhole(postgres.url, ...pools)
+  await expectTablesOpenWhole(release, postgres.url, ...pools)
 })

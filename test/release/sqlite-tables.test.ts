@@ -1,6 +1,7 @@
 import { it, onTestFinished } from 'vitest'
 import { openSqlite } from '../../src/transaction/index.ts'
-import { RELEASES, unpack } from './fixture-directory.ts'
+import { unpack } from './fixture-directory.ts'
+import { RELEASES } from './released-build.js'
 import { expectTablesOpenWhole, renewRows } from './transaction-tables.ts'
 
 it.each(RELEASES)('finishes the transactions that %s has left in SQLite files', async (release) => {
@@ -14,5 +15,10 @@ it.each(RELEASES)('finishes the transactions that %s has left in SQLite files', 
     await renewRows(database)
     return database
   }
-  await expectTablesOpenWhole(`sqlite:${directory}/log.db`, await open('orders'), await open('stock'))
+  await expectTablesOpenWhole(
+    release,
+    `sqlite:${directory}/log.db`,
+    await open('orders'),
+    await open('stock'),
+  )
 })

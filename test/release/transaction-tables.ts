@@ -1,9 +1,10 @@
 import { expect, onTestFinished } from 'vitest'
 import { connect, listInDoubt } from '../../src/transaction/index.ts'
+import { releasesSince } from './released-build.js'
 import { defineStep, handleMessage, rowsOf, runKeyed } from './stored-state.js'
 
 /** Checks that the current code finishes and honours all that `dying-coordinator.js` has left. */
-export async function expectTablesOpenWhole(log, orders, stock) {
+export async function expectTablesOpenWhole(release, log, orders, stock) {
   const databases = { released_orders: orders, released_stock: stock }
   const balances = async (database) =>
     Object.fromEntries(
@@ -14,13 +15,18 @@ export async function expectTablesOpenWhole(log, orders, stock) {
     expect.objectContaining({ state: 'committed' }),
   )
 
-  const events = []
-  const topic = { name: 'sold', publish: async (event) => void events.push(event) }
+  const [events, delayed, keyed] = [[], [], []]
+  const topic = { name: 'sold', publish: async (event, { at }) => void (at ? delayed : events).push(event) }
+  const orderedTopic = {
+    name: 'steps',
+    ordered: true,
+    publish: async (event, { key }) => void keyed.push([key, event]),
+  }
   for (const database of [orders, stock]) {
     const transactions = await connect({
       log,
       databases,
-      topics: [topic],
+      topics: [topic, orderedTopic],
       keys: { database },
       timeoutMs: 60_000,
     })
@@ -35,6 +41,14 @@ export async function expectTablesOpenWhole(log, orders, stock) {
   await expect.poll(() => balances(stock)).toEqual({ transfer: 110, saga: 100, keyed: 1, handled: 1 })
   await expect.poll(() => events).toEqual([{ sku: '键盘' }, { sku: '键盘' }])
   await expect.poll(() => listInDoubt({ log, databases })).toEqual([])
+  if (!releasesSince('cb9c403').includes(release)) return
+  await expect.poll(() => delayed).toEqual(['delayed', 'delayed'])
+  await expect
+    .poll(() => keyed)
+    .toEqual([
+      ['订单-1', 'created'],
+      ['订单-1', 'paid'],
+    ])
 }
 
 /** Keys and barrier rows expire, and the fixtures grow older: this dates them now. */

@@ -1,15 +1,19 @@
-// node test/release/write-fixtures.js POSTGRES_URL MARIADB_URL: lets the released commit write fixtures/COMMIT. Both URLs name
-// empty databases on the loopback, and PostgreSQL must allow prepared transactions. Needs tar, pg_dump and mariadb-dump.
+// node test/release/write-fixtures.js POSTGRES_URL MARIADB_URL REDIS_URL ETCD_URL: lets the latest release write
+// fixtures/COMMIT. The URLs name empty databases on the loopback, and PostgreSQL must allow prepared transactions. Needs tar,
+// pg_dump and mariadb-dump.
 import assert from 'node:assert/strict'
 import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
+import Sqlite from 'libsql'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
+import { writeEtcd, writeRedis } from './engine-fixtures.js'
+import { writeBackup, writeFeatures } from './feature-fixtures.js'
+import { FEATURE_SERVERS } from './feature-state.js'
 import { buildRelease, importFrom, LATEST_RELEASE } from './released-build.js'
-import { spawnServer } from './server-process.js'
+import { frequentSnapshots, spawnServer } from './server-process.js'
 import {
   CLUSTER_MEMBERS,
   CLUSTER_PORTS,
@@ -19,8 +23,8 @@ import {
   rowsOf,
 } from './stored-state.js'
 
-const [postgresUrl, mariadbUrl] = process.argv.slice(2)
-assert(mariadbUrl, 'usage: node test/release/write-fixtures.js POSTGRES_URL MARIADB_URL')
+const [postgresUrl, mariadbUrl, redisUrl, etcdUrl] = process.argv.slice(2)
+assert(etcdUrl, 'usage: node test/release/write-fixtures.js POSTGRES_URL MARIADB_URL REDIS_URL ETCD_URL')
 const release = await buildRelease(LATEST_RELEASE)
 const { connect } = await importFrom(release, 'fenbu')
 const { acl } = await importFrom(release, 'fenbu/coordination')
@@ -28,21 +32,18 @@ const target = join(import.meta.dirname, 'fixtures', LATEST_RELEASE)
 const scratch = mkdtempSync(join(tmpdir(), 'fenbu-fixtures-'))
 const bytes = (text) => new TextEncoder().encode(text)
 
-/** No option sets the snapshot threshold. With a low one, a small directory has snapshots and log entries after them. */
-const FREQUENT_SNAPSHOTS = [
-  '--import',
-  `data:text/javascript,(await import('${pathToFileURL(join(release, 'dist/cluster/replica-options.js'))}')).REPLICA_DEFAULTS.snapshotAfterEntries = 37`,
-]
-
 mkdirSync(target, { recursive: true })
 await archive('standalone', (directory) => writeStandalone(directory, 'SIGTERM'))
 await archive('killed', (directory) => writeStandalone(directory, 'SIGKILL'))
 await archive('cluster', writeCluster)
+for (const name of Object.keys(FEATURE_SERVERS))
+  await archive(`features-${name}`, (directory) => writeFeatures(release, name, directory))
+await archive('backup', (directory) => writeBackup(release, directory))
 await archive('registry-cache', writeRegistryCache)
-await archive('sqlite', (directory) =>
-  crash(['log', 'orders', 'stock'].map((name) => `sqlite:${directory}/${name}.db`)),
-)
+await archive('sqlite', writeSqlite)
 await writeDumps()
+writeFileSync(join(target, 'redis.json'), JSON.stringify(await writeRedis(release, redisUrl)))
+writeFileSync(join(target, 'etcd.json'), JSON.stringify(await writeEtcd(release, etcdUrl)))
 rmSync(scratch, { recursive: true })
 
 /** Packs what `write` leaves in a directory, with its result as `expected.json`. */
@@ -106,7 +107,11 @@ async function withTree(url, work) {
 }
 
 async function writeStandalone(directory, signal) {
-  const server = spawnServer(release, ['--port', '0', '--data', join(directory, 'data')], FREQUENT_SNAPSHOTS)
+  const server = spawnServer(
+    release,
+    ['--port', '0', '--data', join(directory, 'data')],
+    frequentSnapshots(release),
+  )
   try {
     return await withTree(await server.ready, async (app) => ({
       ...(await writeCoordination(app)),
@@ -122,7 +127,7 @@ async function writeCluster(directory) {
     spawnServer(
       release,
       ['--port', `${port}`, '--data', join(directory, `${port}`), '--cluster', CLUSTER_MEMBERS],
-      FREQUENT_SNAPSHOTS,
+      frequentSnapshots(release),
     ),
   )
   try {
@@ -163,6 +168,14 @@ async function writeRegistryCache(cacheFolder) {
   } finally {
     await server.stop()
   }
+}
+
+function writeSqlite(directory) {
+  crash(['log', 'orders', 'stock'].map((name) => `sqlite:${directory}/${name}.db`))
+  // The log stores its own path, which the test replaces.
+  const log = new Sqlite(join(directory, 'log.db'))
+  log.exec(`update fenbu_log set path = ''; vacuum; pragma wal_checkpoint(truncate)`)
+  log.close()
 }
 
 function crash(urls) {
