@@ -13,5 +13,5 @@ export const dataProtocol: PrefacedProtocol = prefacedProtocol(
   'data set',
   'FNBDATA',
   1,
-  'fenbu servers newer than 0.1.0',
+  'fenbu servers newer than release 0733f47',
 )

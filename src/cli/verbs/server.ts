@@ -290,7 +290,7 @@ function clusterOptions(flags: ServerFlags): ClusterOptions | undefined {
 
 const USER_KEYS: readonly (keyof UserDefinition)[] = ['name', 'password', 'permissions', 'tags', 'isLocal']
 
-/** Parses the file, and warns of unknown keys, which release 0.1.0 accepted. The server validates the definitions. */
+/** Parses the file, and warns of unknown keys, which release 0733f47 accepted. The server validates the definitions. */
 async function readUsers(file: string): Promise<UserDefinition[]> {
   const { readJsonFile } = await import('../json-file.ts')
   const users = (await readJsonFile('--amqp-users', file)) as UserDefinition[]
