@@ -3,11 +3,11 @@ import { expect, it, onTestFinished } from 'vitest'
 import { connect, type FencingToken } from '../../src/lock/index.ts'
 import { startEmbedded } from '../coordination/embedded-engine.ts'
 import { sharedEtcd, sharedPostgres, sharedRedis, sharedZooKeeper } from '../interop/shared-engines.ts'
-import { buildRelease, importFrom } from '../release/released-build.js'
+import { buildVersions, importFrom, RELEASES } from '../release/released-build.js'
 import { failure } from './contract.ts'
 import { redisClientOf } from './redis-client.mjs'
 
-const released = await importFrom(await buildRelease('0733f47'), 'fenbu/lock')
+const builds = await buildVersions()
 
 const onUrl = (start) => async () => {
   const { url, stop } = await start()
@@ -31,7 +31,7 @@ async function onPrefixedClient() {
   return [{ redis }, { redis }]
 }
 
-it.each([
+const ENGINES = [
   ['a fenbu server', onUrl(startEmbedded), 'released'],
   ['ZooKeeper', onUrl(sharedZooKeeper), 'released'],
   ['etcd', onUrl(sharedEtcd), 'released'],
@@ -39,21 +39,27 @@ it.each([
   ['Redis with a keyPrefix', onPrefixedClient, 'released'],
   ['PostgreSQL with the tables of the release', onOwnSchema, 'released'],
   ['PostgreSQL with the tables of this version', onUrl(sharedPostgres), 'current'],
-])('a released and a current process exclude each other on %s', async (_, start, first) => {
-  const [releasedTarget, currentTarget] = await start()
-  const both = [released.connect(releasedTarget), connect(currentTarget)]
-  for (const locks of both) onTestFinished(() => locks.close())
-  if (first === 'current') both.reverse()
-  const name = crypto.randomUUID()
-  let before: FencingToken | undefined
-  for (const [holder, other] of [both, both.toReversed(), both]) {
-    const lease = await holder.lock(name)
-    expect(await failure(other.lock(name, { timeoutMs: 0 }))).toMatchObject({ code: 'LOCK_TIMEOUT' })
-    await lease.close()
-    if (before !== undefined) {
-      expect(lease.token.domain).toBe(before.domain)
-      expect(lease.token.value).toBeGreaterThan(before.value)
+] as const
+
+it.each(RELEASES.flatMap((release) => ENGINES.map((engine) => [release, ...engine] as const)))(
+  'a %s and a current process exclude each other on %s',
+  async (release, _, start, first) => {
+    const released = await importFrom(builds[release], 'fenbu/lock')
+    const [releasedTarget, currentTarget] = await start()
+    const both = [released.connect(releasedTarget), connect(currentTarget)]
+    for (const locks of both) onTestFinished(() => locks.close())
+    if (first === 'current') both.reverse()
+    const name = crypto.randomUUID()
+    let before: FencingToken | undefined
+    for (const [holder, other] of [both, both.toReversed(), both]) {
+      const lease = await holder.lock(name)
+      expect(await failure(other.lock(name, { timeoutMs: 0 }))).toMatchObject({ code: 'LOCK_TIMEOUT' })
+      await lease.close()
+      if (before !== undefined) {
+        expect(lease.token.domain).toBe(before.domain)
+        expect(lease.token.value).toBeGreaterThan(before.value)
+      }
+      before = lease.token
     }
-    before = lease.token
-  }
-})
+  },
+)

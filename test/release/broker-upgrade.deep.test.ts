@@ -8,12 +8,13 @@ import { askServer } from '../../src/cluster/peers/index.ts'
 import { freePort } from '../free-port.ts'
 import { Client } from '../mq/client.ts'
 import { newBrokerCluster } from '../mq/cluster-broker.ts'
-import { buildRelease, CURRENT, commandOf, importFrom } from './released-build.js'
+import { buildRelease, CURRENT, commandOf, importFrom, releasesSince } from './released-build.js'
+import { startReleasedCluster } from './released-cluster.ts'
 import { spawnServer } from './server-process.js'
 
-const RELEASED = await buildRelease('0733f47')
+const WITHOUT_BROKER = await buildRelease('0733f47')
 
-it('a released cluster in which a founder was replaced gains the broker by a rolling upgrade', async () => {
+it('a cluster of 0733f47 in which an initial member was replaced gains the broker by a rolling upgrade', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'fenbu-upgrade-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   const ports = [await freePort(), await freePort(), await freePort(), await freePort(), await freePort()]
@@ -30,13 +31,13 @@ it('a released cluster in which a founder was replaced gains the broker by a rol
     promisify(execFile)(process.execPath, [commandOf(version), 'cluster', ...args, '--server', addresses[0]])
   const report = (at) => askServer(addresses[at], { ask: 'report' }, { timeoutMs: 60_000 })
 
-  await Promise.all([0, 1, 2].map((at) => start(RELEASED, at, [0, 1, 2])))
+  await Promise.all([0, 1, 2].map((at) => start(WITHOUT_BROKER, at, [0, 1, 2])))
   const members = [0, 1, 3]
-  const joined = start(RELEASED, 3, members)
+  const joined = start(WITHOUT_BROKER, 3, members)
   await expect.poll(() => report(3)).toBeDefined()
   await cluster(CURRENT, 'add', addresses[3])
   await joined
-  await cluster(RELEASED, 'remove', (await report(2)).nodeId)
+  await cluster(WITHOUT_BROKER, 'remove', (await report(2)).nodeId)
   await servers[2].stop()
 
   for (const at of members) {
@@ -46,17 +47,17 @@ it('a released cluster in which a founder was replaced gains the broker by a rol
   }
 
   const url = `fenbu://${members.map((at) => addresses[at]).join()}`
-  const mq = (await importFrom(RELEASED, 'fenbu/mq')).connect(url)
+  const mq = (await importFrom(WITHOUT_BROKER, 'fenbu/mq')).connect(url)
   onTestFinished(() => mq.close())
   await mq.queue('orders').send('after the upgrade', { timeoutMs: 60_000 })
   const groupAt = async (at) => (await report(at)).groups.find(({ name }) => name === 'mq')
   await expect
     .poll(async () => (await groupAt(3))?.voters.map(({ address }) => address).sort())
     .toEqual(members.map((at) => addresses[at]).sort())
-  expect((await cluster(RELEASED, 'status')).stdout).toMatch(/leads .*mq/)
+  expect((await cluster(WITHOUT_BROKER, 'status')).stdout).toMatch(/leads .*mq/)
 
-  // A server of the release could never vote in the broker's group.
-  start(RELEASED, 4, [0, 4]).catch(() => undefined)
+  // A server of 0733f47 could never vote in the broker's group.
+  start(WITHOUT_BROKER, 4, [0, 4]).catch(() => undefined)
   await expect.poll(() => report(4)).toBeDefined()
   await expect(cluster(CURRENT, 'add', addresses[4])).rejects.toThrow("cannot run the cluster's group")
 
@@ -67,7 +68,7 @@ it('a released cluster in which a founder was replaced gains the broker by a rol
   )
 })
 
-it('a member that is limited to coordination holds the broker back like a released one', async () => {
+it('a member that is limited to coordination holds the broker back like one of 0733f47', async () => {
   const cluster = await newBrokerCluster()
   onTestFinished(() => cluster.stop())
   await Promise.all([
@@ -80,3 +81,31 @@ it('a member that is limited to coordination holds the broker back like a releas
   await cluster.startMember(2)
   await expect.poll(() => Client.open(cluster.port).then((client) => client.close())).toBeUndefined()
 })
+
+it.each(releasesSince('cb9c403'))(
+  'a cluster of %s keeps its messages through a rolling upgrade',
+  async (release) => {
+    const { build, addresses, upgrade } = await startReleasedCluster(release)
+    const sent = []
+    /** Each version's client sends through each member, so that both versions tunnel to the leader. */
+    async function sendEverywhere() {
+      for (const version of [build, CURRENT])
+        for (const address of addresses) {
+          await using mq = (await importFrom(version, 'fenbu/mq')).connect(`fenbu://${address}`)
+          await mq.queue('orders').send(sent.length, { timeoutMs: 60_000 })
+          sent.push(sent.length)
+        }
+    }
+    await sendEverywhere()
+    for (const at of addresses.keys()) {
+      await upgrade(at)
+      await sendEverywhere()
+    }
+
+    await using mq = (await importFrom(build, 'fenbu/mq')).connect(`fenbu://${addresses.join()}`)
+    // A message that was resent during an election may arrive twice.
+    const received = new Set()
+    await mq.queue('orders').consume((number) => void received.add(number), { concurrency: 1 })
+    await expect.poll(() => [...received]).toEqual(sent)
+  },
+)

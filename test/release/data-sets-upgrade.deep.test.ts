@@ -1,42 +1,15 @@
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { expect, it, onTestFinished } from 'vitest'
+import { expect, it } from 'vitest'
 import { askServer } from '../../src/cluster/peers/index.ts'
 import { connect, connectDataSets } from '../../src/kv/index.ts'
-import { freePort } from '../free-port.ts'
-import { buildRelease, CURRENT } from './released-build.js'
-import { spawnServer } from './server-process.js'
+import { CURRENT, importFrom, releasesSince } from './released-build.js'
+import { startReleasedCluster } from './released-cluster.ts'
 
-const RELEASED = await buildRelease('0733f47')
 const timeoutMs = 60_000
 
-it('a released cluster gains data sets by a rolling upgrade, and its members meet no unknown command', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'fenbu-data-upgrade-'))
-  onTestFinished(() => rmSync(directory, { recursive: true }))
-  const ports = [await freePort(), await freePort(), await freePort()]
-  const addresses = ports.map((port) => `127.0.0.1:${port}`)
-  function start(build, at) {
-    const flags = [
-      '--port',
-      `${ports[at]}`,
-      '--data',
-      join(directory, `${at}`),
-      '--cluster',
-      addresses.join(),
-    ]
-    const server = spawnServer(build, flags)
-    onTestFinished(() => server.stop('SIGKILL'))
-    return server
-  }
-  const servers = ports.map((_, at) => start(RELEASED, at))
-  await Promise.all(servers.map(({ ready }) => ready))
+it('a cluster of 0733f47 gains data sets by a rolling upgrade, and its members receive no unknown command', async () => {
+  const { addresses, upgrade } = await startReleasedCluster('0733f47')
   await using map = connect(`fenbu://${addresses[2]}`, { timeoutMs })
   await map.put('balances', Uint8Array.of(1))
-  const upgrade = async (at) => {
-    await servers[at].stop()
-    await start(CURRENT, at).ready
-  }
 
   await upgrade(0)
   await upgrade(1)
@@ -58,3 +31,34 @@ it('a released cluster gains data sets by a rolling upgrade, and its members mee
   expect((await last.open('balances').get('alice'))?.value).toBe(1)
   expect((await map.get('balances'))?.value).toEqual(Uint8Array.of(1))
 })
+
+it.each(releasesSince('cb9c403'))(
+  'a cluster of %s replicates its data sets during a rolling upgrade',
+  async (release) => {
+    const { build, addresses, upgrade } = await startReleasedCluster(release)
+    const counter = { consistency: 'ap', type: 'counter' }
+    let writes = 0
+    async function onEveryMember(work) {
+      for (const version of [build, CURRENT])
+        for (const address of addresses) {
+          const { connectDataSets } = await importFrom(version, 'fenbu/kv')
+          await using data = connectDataSets(`fenbu://${address}`, { timeoutMs })
+          await work(data.open('balances'), data.open('visitors', counter))
+        }
+    }
+    async function writeAndRead() {
+      await onEveryMember(async (balances, visitors) => {
+        // The linearizable read waits for a leader, so the write does not meet an election.
+        expect((await balances.get('alice'))?.value ?? 0).toBe(writes)
+        await balances.put('alice', ++writes)
+        await visitors.increment()
+      })
+      await onEveryMember((_, visitors) => expect.poll(() => visitors.get()).toBe(writes))
+    }
+    await writeAndRead()
+    for (const at of addresses.keys()) {
+      await upgrade(at)
+      await writeAndRead()
+    }
+  },
+)

@@ -4,15 +4,16 @@ import { join } from 'node:path'
 import { setImmediate as tick } from 'node:timers/promises'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { freePort } from '../free-port.ts'
-import { sharedEtcd, sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
-import { buildRelease, CURRENT, importFrom } from './released-build.js'
+import { sharedConsul, sharedEtcd, sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
+import { buildVersions, CURRENT, importFrom, RELEASES, releasesSince } from './released-build.js'
 import { spawnServer } from './server-process.js'
 
-const PACKAGES = { released: await buildRelease('0733f47'), current: CURRENT }
-const DIRECTIONS = [
-  ['released', 'current'],
-  ['current', 'released'],
-]
+const PACKAGES = await buildVersions()
+const bothDirections = (releases) =>
+  releases.flatMap((release) => [
+    [release, 'current'],
+    ['current', release],
+  ])
 const SLOW_MS = 60_000
 const bytes = (text) => new TextEncoder().encode(text)
 
@@ -38,7 +39,14 @@ async function connect(version, specifier, ...args) {
 const application = (version, url) =>
   connect(version, 'fenbu', url, { timeoutMs: SLOW_MS, registry: { cacheFolder: false } })
 
-describe.each(DIRECTIONS)('a %s client and a %s provider and server', (caller, callee) => {
+async function registryOf(version, url, options = {}) {
+  const { openRegistry } = await importFrom(PACKAGES[version], 'fenbu/registry')
+  const registry = await openRegistry(url, { registerTimeoutMs: SLOW_MS, ...options })
+  onTestFinished(() => registry.close())
+  return registry
+}
+
+describe.each(bothDirections(RELEASES))('a %s client and a %s provider and server', (caller, callee) => {
   it('exchange values, metadata, typed errors, streams, callbacks and cancellations', async () => {
     const url = await server(callee).ready
     const [providerRpc, callerRpc] = await Promise.all(
@@ -110,51 +118,65 @@ describe.each(DIRECTIONS)('a %s client and a %s provider and server', (caller, c
   })
 })
 
-it("keeps a released provider and consumer working when a service's container znodes are deleted", async () => {
-  const { startServer } = await importFrom(CURRENT, 'fenbu/server')
-  const running = await startServer({ temporary: true, port: 0, coordination: { reapIntervalMs: 10 } })
-  onTestFinished(() => running.close())
-  const url = `zookeeper://127.0.0.1:${running.port}`
-  const open = async (version) => {
-    const { openRegistry } = await importFrom(PACKAGES[version], 'fenbu/registry')
+it.each(RELEASES)(
+  "keeps a provider and a consumer of %s working when a service's container znodes are deleted",
+  async (release) => {
+    const { startServer } = await importFrom(CURRENT, 'fenbu/server')
+    const running = await startServer({ temporary: true, port: 0, coordination: { reapIntervalMs: 10 } })
+    onTestFinished(() => running.close())
+    const url = `zookeeper://127.0.0.1:${running.port}`
     // Without periodic checks, which would hide a lost watch.
-    const registry = await openRegistry(url, { verifyMs: 600_000, registerTimeoutMs: SLOW_MS })
-    onTestFinished(() => registry.close())
-    return registry
-  }
-  const [current, provider, consumer] = [
-    await open('current'),
-    await open('released'),
-    await open('released'),
-  ]
-  const tree = await connect('current', 'fenbu/coordination', url)
-  const [service, providers] = ['/fenbu/services/shop', '/fenbu/services/shop/providers']
-  const register = (registry, port) => registry.register({ service: 'shop', host: '127.0.0.1', port })
-  const watch = consumer.watch('shop')
-  const ports = () => watch.current?.instances.map(({ port }) => port)
+    const open = (version) => registryOf(version, url, { verifyMs: 600_000 })
+    const [current, provider, consumer] = [await open('current'), await open(release), await open(release)]
+    const tree = await connect('current', 'fenbu/coordination', url)
+    const [service, providers] = ['/fenbu/services/shop', '/fenbu/services/shop/providers']
+    const register = (registry, port) => registry.register({ service: 'shop', host: '127.0.0.1', port })
+    const watch = consumer.watch('shop')
+    const ports = () => watch.current?.instances.map(({ port }) => port)
 
-  const first = await register(current, 7001)
-  await expect.poll(ports).toEqual([7001])
-  await first.deregister()
-  await expect.poll(() => tree.exists(service)).toBeUndefined()
-  await expect.poll(ports).toEqual([])
+    const first = await register(current, 7001)
+    await expect.poll(ports).toEqual([7001])
+    await first.deregister()
+    await expect.poll(() => tree.exists(service)).toBeUndefined()
+    await expect.poll(ports).toEqual([])
 
-  const second = await register(current, 7002)
-  const released = await register(provider, 7003)
-  await second.deregister()
-  await expect.poll(ports).toEqual([7003])
+    const second = await register(current, 7002)
+    const released = await register(provider, 7003)
+    await second.deregister()
+    await expect.poll(ports).toEqual([7003])
 
-  // The state after the provider's session has expired and the server has deleted both containers.
-  const paths = [`${providers}/${released.instance.id}`, providers, service]
-  await tree.multi(paths.map((path) => ({ type: 'delete', path })))
-  await expect.poll(() => tree.exists(paths[0])).toBeDefined()
-  await released.update({ weight: 7 })
-  await expect.poll(() => watch.current.instances).toMatchObject([{ port: 7003, weight: 7 }])
-})
+    // The state after the provider's session has expired and the server has deleted both containers.
+    const paths = [`${providers}/${released.instance.id}`, providers, service]
+    await tree.multi(paths.map((path) => ({ type: 'delete', path })))
+    await expect.poll(() => tree.exists(paths[0])).toBeDefined()
+    await released.update({ weight: 7 })
+    await expect.poll(() => watch.current.instances).toMatchObject([{ port: 7003, weight: 7 }])
+  },
+)
 
-describe('a lock that both versions contend for', () => {
+describe.each(bothDirections(releasesSince('cb9c403')))(
+  'a %s consumer and a %s provider',
+  (consumer, provider) => {
+    it.each([
+      ['Redis', sharedRedis],
+      ['etcd', sharedEtcd],
+      ['Consul', sharedConsul],
+    ])('share a registry in %s', async (_, start) => {
+      const { url } = await start()
+      const service = `shop-${consumer}-${provider}`
+      const instance = { service, host: '127.0.0.1', port: 7001, weight: 5, metadata: { 机房: '东' } }
+      const registration = await (await registryOf(provider, url)).register(instance)
+      const watch = (await registryOf(consumer, url)).watch(service)
+      await expect.poll(() => watch.current?.instances).toMatchObject([instance])
+      await registration.deregister()
+      await expect.poll(() => watch.current.instances).toEqual([])
+    })
+  },
+)
+
+describe.each(RELEASES)('a lock that %s and the current version contend for', (release) => {
   it.each([
-    ['a released server', () => server('released').ready],
+    ['a released server', () => server(release).ready],
     ['a current server', () => server('current').ready],
     ['Redis', async () => (await sharedRedis()).url],
     ['PostgreSQL', async () => (await sharedPostgres()).url],
@@ -162,7 +184,7 @@ describe('a lock that both versions contend for', () => {
   ])('has one holder at a time and growing tokens on %s', async (engine, start) => {
     const url = await start()
     const clients = await Promise.all(
-      Object.keys(PACKAGES).map((version) => connect(version, 'fenbu/lock', url)),
+      [release, 'current'].map((version) => connect(version, 'fenbu/lock', url)),
     )
     const lock = (locks, timeoutMs = SLOW_MS) => locks.lock('mixed-versions', { timeoutMs })
     // Each opens its session first, so that the short timeout below does not include loading a driver.
@@ -193,87 +215,98 @@ describe('a lock that both versions contend for', () => {
   })
 })
 
-it('upgrades a cluster one server at a time, and loses no acknowledged write, session or lock', async () => {
-  const directory = temporaryDirectory()
-  const ports = [await freePort(), await freePort(), await freePort()]
-  const addresses = ports.map((port) => `127.0.0.1:${port}`)
-  const members = addresses.join()
-  const start = (version, port) =>
-    server(version, ['--port', `${port}`, '--data', join(directory, `${port}`), '--cluster', members])
-  const servers = ports.map((port) => start('released', port))
-  await Promise.all(servers.map(({ ready }) => ready))
+it.each([
+  ...RELEASES.map((release) => ['raft', release]),
+  ...releasesSince('cb9c403').flatMap((release) => [
+    ['zab', release],
+    ['paxos', release],
+  ]),
+])(
+  'upgrades a %s cluster of %s one server at a time, and loses no acknowledged write, session or lock',
+  async (consensus, release) => {
+    const directory = temporaryDirectory()
+    const ports = [await freePort(), await freePort(), await freePort()]
+    const addresses = ports.map((port) => `127.0.0.1:${port}`)
+    const members = addresses.join()
+    // 0733f47 has only Raft, and no flag for it.
+    const cluster = ['--cluster', members, ...(consensus === 'raft' ? [] : ['--consensus', consensus])]
+    const start = (version, port) =>
+      server(version, ['--port', `${port}`, '--data', join(directory, `${port}`), ...cluster])
+    const servers = ports.map((port) => start(release, port))
+    await Promise.all(servers.map(({ ready }) => ready))
 
-  const tree = await connect('released', 'fenbu/coordination', `zookeeper://${members}`, {
-    sessionTimeoutMs: 40_000,
-  })
-  await tree.create('/ephemeral', bytes(''), { mode: 'ephemeral' })
-  const locks = await connect('released', 'fenbu/lock', `zookeeper://${members}`, { ttlMs: 40_000 })
-  const lease = await locks.lock('held', { timeoutMs: SLOW_MS })
-
-  const acknowledged = { released: [], current: [] }
-  let isWriting = true
-  const writers = Object.keys(PACKAGES).map(async (version) => {
-    const map = await connect(version, 'fenbu/kv', `fenbu://${members}`)
-    const nodes = await connect(version, 'fenbu/coordination', `zookeeper://${members}`, {
+    const tree = await connect(release, 'fenbu/coordination', `zookeeper://${members}`, {
       sessionTimeoutMs: 40_000,
     })
-    for (let number = 0; isWriting; number++) {
-      const name = `${version}-${number}`
-      const results = await Promise.allSettled([
-        map.put(name, bytes(name)),
-        nodes.create(`/${name}`, bytes(name)),
-      ])
-      // A write may fail while its server stops.
-      if (results.every(({ status }) => status === 'fulfilled')) acknowledged[version].push(name)
+    await tree.create('/ephemeral', bytes(''), { mode: 'ephemeral' })
+    const locks = await connect(release, 'fenbu/lock', `zookeeper://${members}`, { ttlMs: 40_000 })
+    const lease = await locks.lock('held', { timeoutMs: SLOW_MS })
+
+    const acknowledged = { [release]: [], current: [] }
+    let isWriting = true
+    const writers = [release, 'current'].map(async (version) => {
+      const map = await connect(version, 'fenbu/kv', `fenbu://${members}`)
+      const nodes = await connect(version, 'fenbu/coordination', `zookeeper://${members}`, {
+        sessionTimeoutMs: 40_000,
+      })
+      for (let number = 0; isWriting; number++) {
+        const name = `${version}-${number}`
+        const results = await Promise.allSettled([
+          map.put(name, bytes(name)),
+          nodes.create(`/${name}`, bytes(name)),
+        ])
+        // A write may fail while its server stops.
+        if (results.every(({ status }) => status === 'fulfilled')) acknowledged[version].push(name)
+      }
+    })
+    onTestFinished(() => {
+      isWriting = false
+    })
+    async function moreWrites() {
+      const lists = Object.values(acknowledged)
+      const before = lists.map(({ length }) => length)
+      await expect.poll(() => lists.every(({ length }, at) => length >= before[at] + 20)).toBe(true)
     }
-  })
-  onTestFinished(() => {
+
+    for (const [at, port] of ports.entries()) {
+      await moreWrites()
+      expect(await servers[at].stop()).toBe(0)
+      // For the second server, the quorum now consists of one server of each version.
+      await moreWrites()
+      await start('current', port).ready
+    }
+    await moreWrites()
     isWriting = false
-  })
-  async function moreWrites() {
-    const lists = Object.values(acknowledged)
-    const before = lists.map(({ length }) => length)
-    await expect.poll(() => lists.every(({ length }, at) => length >= before[at] + 20)).toBe(true)
-  }
+    await Promise.all(writers)
 
-  for (const [at, port] of ports.entries()) {
-    await moreWrites()
-    expect(await servers[at].stop()).toBe(0)
-    // For the second server, the quorum now consists of one server of each version.
-    await moreWrites()
-    await start('current', port).ready
-  }
-  await moreWrites()
-  isWriting = false
-  await Promise.all(writers)
-
-  expect(lease.isHeld()).toBe(true)
-  const names = Object.values(acknowledged).flat()
-  for (const address of addresses) {
-    const nodes = await connect('current', 'fenbu/coordination', `zookeeper://${address}`)
-    await nodes.sync('/')
-    const children = new Set((await nodes.children('/')).children)
-    expect(['ephemeral', ...names].filter((name) => !children.has(name))).toEqual([])
-    const map = await connect('current', 'fenbu/kv', `fenbu://${address}`)
-    for (let from = 0; from < names.length; from += 100) {
-      const batch = names.slice(from, from + 100)
-      const entries = await Promise.all(batch.map((name) => map.get(name)))
-      expect(entries.map((entry) => new TextDecoder().decode(entry?.value))).toEqual(batch)
+    expect(lease.isHeld()).toBe(true)
+    const names = Object.values(acknowledged).flat()
+    for (const address of addresses) {
+      const nodes = await connect('current', 'fenbu/coordination', `zookeeper://${address}`)
+      await nodes.sync('/')
+      const children = new Set((await nodes.children('/')).children)
+      expect(['ephemeral', ...names].filter((name) => !children.has(name))).toEqual([])
+      const map = await connect('current', 'fenbu/kv', `fenbu://${address}`)
+      for (let from = 0; from < names.length; from += 100) {
+        const batch = names.slice(from, from + 100)
+        const entries = await Promise.all(batch.map((name) => map.get(name)))
+        expect(entries.map((entry) => new TextDecoder().decode(entry?.value))).toEqual(batch)
+      }
     }
-  }
-})
+  },
+)
 
 it.each(['zab', 'paxos'])(
-  'keeps the released server away from a folder and a peer that run %s',
+  'keeps a server of 0733f47 away from a directory and a peer that run %s',
   async (consensus) => {
     const data = temporaryDirectory()
     const [port, otherPort] = [await freePort(), await freePort()]
     const flags = ['--port', `${port}`, '--data', data, '--cluster', `127.0.0.1:${port}`]
     const current = server('current', [...flags, '--consensus', consensus])
     await current.ready
-    const { startServer } = await importFrom(PACKAGES.released, 'fenbu/server')
+    const { startServer } = await importFrom(PACKAGES['0733f47'], 'fenbu/server')
     const members = [port, otherPort].map((one) => `127.0.0.1:${one}`)
-    const peer = server('released', [
+    const peer = server('0733f47', [
       '--port',
       `${otherPort}`,
       '--data',

@@ -2,7 +2,7 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { type RealMariaDb, startRealMariaDb } from '../interop/real-mariadb.ts'
-import { buildRelease, CURRENT, importFrom } from '../release/released-build.js'
+import { buildVersions, importFrom, RELEASES } from '../release/released-build.js'
 import { type BankServer, startBankServer } from './bank.ts'
 import { openFileBank } from './file-bank.ts'
 import { openMixedBank } from './mixed-bank.ts'
@@ -10,25 +10,23 @@ import { COMPENSATED, COMMITTED as CONFIRMED, openPivotShop } from './pivot-shop
 
 let server: BankServer
 let mariadb: RealMariaDb
-const builds = { current: CURRENT, released: '' }
+let builds: Record<string, string>
 beforeAll(async () => {
-  ;[server, mariadb, builds.released] = await Promise.all([
-    startBankServer(),
-    startRealMariaDb(),
-    buildRelease('0733f47'),
-  ])
+  ;[server, mariadb, builds] = await Promise.all([startBankServer(), startRealMariaDb(), buildVersions()])
 }, 600_000)
 afterAll(() => Promise.all([server?.stop(), mariadb?.stop()]))
 
 const COMMITTED = { dies: '^xa commit (?!.*one phase)', when: 'before' }
 const UNDECIDED = { dies: '^xa prepare', when: 'after', holds: 'insert into fenbu_decision' }
 
-it.each([
-  ['current', 'commits', 'released', COMMITTED, [90, 110]],
-  ['current', 'rolls back', 'released', UNDECIDED, [100, 100]],
-  ['released', 'commits', 'current', COMMITTED, [90, 110]],
-  ['released', 'rolls back', 'current', UNDECIDED, [100, 100]],
-] as const)(
+it.each(
+  RELEASES.flatMap((release) => [
+    ['current', 'commits', release, COMMITTED, [90, 110]],
+    ['current', 'rolls back', release, UNDECIDED, [100, 100]],
+    [release, 'commits', 'current', COMMITTED, [90, 110]],
+    [release, 'rolls back', 'current', UNDECIDED, [100, 100]],
+  ]),
+)(
   'a %s process %s the MariaDB branch that a %s process has left, after a restart of the server',
   async (survivor, _, crashed, plan, expected) => {
     const { urls, left, right, balances, prepared } = await openMixedBank(server, mariadb.url)
@@ -47,10 +45,12 @@ it.each([
   120_000,
 )
 
-it.each([
-  ['current', 'released'],
-  ['released', 'current'],
-] as const)(
+it.each(
+  RELEASES.flatMap((release) => [
+    ['current', release],
+    [release, 'current'],
+  ]),
+)(
   'a %s process commits the SQLite branches that a %s process has left',
   async (survivor, crashed) => {
     const { folder, log, balances, prepared } = await openFileBank()
@@ -77,12 +77,12 @@ const KILLS = [
 ] as const
 
 it.each(KILLS)(
-  'a released process settles a saga whose process was killed %s its pivot, once a current one has resolved that',
+  'a 0733f47 process settles a saga whose process was killed %s its pivot, once a current one has resolved that',
   async (when, done, purchases) => {
     const shop = await openPivotShop()
     await shop.crash(when)
     await shop.expireLeases()
-    const released = await importFrom(builds.released, 'fenbu/transaction')
+    const released = await importFrom(builds['0733f47'], 'fenbu/transaction')
     const orders = await released.openSqlite(shop.url)
     onTestFinished(() => orders.close())
     await shop.start({ databases: { orders } }, released)
@@ -96,11 +96,11 @@ it.each(KILLS)(
   120_000,
 )
 
-it.each(KILLS)(
-  'a current process settles the saga of a released process that was killed %s its commit',
-  async (when, done, purchases) => {
+it.each(RELEASES.flatMap((release) => KILLS.map((kill) => [release, ...kill] as const)))(
+  'a current process settles the saga of a %s process that was killed %s its commit',
+  async (release, when, done, purchases) => {
     const shop = await openPivotShop()
-    await shop.crash(when, builds.released)
+    await shop.crash(when, builds[release])
     await shop.expireLeases()
     await shop.logFile.query('update fenbu_saga set due_ms = 0 where decision is not null')
     await shop.start()
