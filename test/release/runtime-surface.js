@@ -25,14 +25,15 @@ async function exported() {
   return lines
 }
 
-/** The keys of the error tables, in whichever source file they are. */
+/** The keys of the error tables, in whichever source file they are. Up to cb9c403, `src` also holds the simulator. */
 function errorCodes() {
-  const sources = join(directory, 'src')
-  return readdirSync(sources, { recursive: true })
+  return readdirSync(directory)
+    .filter((name) => name === 'src' || name === 'sim')
+    .flatMap((name) =>
+      readdirSync(join(directory, name), { recursive: true }).map((path) => join(directory, name, path)),
+    )
     .filter((path) => path.endsWith('.ts'))
-    .flatMap((path) => [
-      ...readFileSync(join(sources, path), 'utf8').matchAll(/\b([A-Z][A-Z0-9_]+): \{\s*outcome:/g),
-    ])
+    .flatMap((path) => [...readFileSync(path, 'utf8').matchAll(/\b([A-Z][A-Z0-9_]+): \{\s*outcome:/g)])
     .map(([, code]) => `error ${code}`)
 }
 
