@@ -16,8 +16,8 @@ const VERSIONS = {
 export function condaPrefix(name) {
   const prefix = join(homedir(), '.cache', 'fenbu-engines', `${name}-${VERSIONS[name]}`)
   if (!existsSync(join(prefix, 'bin'))) {
-    const args = ['create', '--yes', '--quiet', '--prefix', prefix, '--channel', 'conda-forge']
-    execFileSync('micromamba', [...args, `${name}=${VERSIONS[name]}`], { stdio: 'pipe' })
+    const args = ['create', '--yes', '--prefix', prefix, '--channel', 'conda-forge']
+    execFileSync('micromamba', [...args, `${name}=${VERSIONS[name]}`], { stdio: 'pipe', encoding: 'utf8' })
   }
   return prefix
 }
