@@ -15,7 +15,6 @@ const SIMULATIONS = {
     zab: LONG,
     'multi-paxos': LONG,
     paxos: LONG,
-    'raft-leases': SEEDS,
     'zab-datagrams': LONG,
   },
   coordination: { tree: LONG },

@@ -7,7 +7,7 @@ import { outboxModel, sqliteModel } from './files/files-model.ts'
 import { mqModel } from './mq/mq-model.ts'
 import { multiPaxosModel } from './multi-paxos/multi-paxos-model.ts'
 import { paxosModel } from './paxos/paxos-model.ts'
-import { raftLeasesModel, raftModel } from './raft/raft-model.ts'
+import { raftModel } from './raft/raft-model.ts'
 import { registerModel } from './register/register.ts'
 import { sagaModel, tccModel } from './saga/saga-model.ts'
 import { sharedLogModel } from './shared-log/shared-log-model.ts'
@@ -29,7 +29,7 @@ export { SCENARIOS, type Scenario, type ScenarioRow, type Series } from './mesh/
 export { mqModel } from './mq/mq-model.ts'
 export { multiPaxosModel } from './multi-paxos/multi-paxos-model.ts'
 export { paxosModel } from './paxos/paxos-model.ts'
-export { raftLeasesModel, raftModel } from './raft/raft-model.ts'
+export { raftModel } from './raft/raft-model.ts'
 export { registerModel } from './register/register.ts'
 export type { Register, RegisterBug } from './register/register-types.ts'
 export { sharedLogModel } from './shared-log/shared-log-model.ts'
@@ -40,7 +40,6 @@ export { zabDatagramsModel, zabModel } from './zab/zab-model.ts'
 export const MODELS: readonly Model[] = [
   registerModel(),
   raftModel,
-  raftLeasesModel,
   zabModel,
   zabDatagramsModel,
   multiPaxosModel,

@@ -362,3 +362,16 @@ describe('a coordination server', () => {
     expect(server.answerWord('mntr')).toContain('zk_ignored_entries\t1\nzk_ignored_entry_version\t1\n')
   })
 })
+
+it('answers no waiting read from a snapshot whose changes the watches of its connection have missed', async () => {
+  const { log, server, peers } = await start(1)
+  const [peer] = peers as [Peer]
+  // Like a socket, which closes some time after `end`.
+  peer.end = () => undefined
+  log.heldBarriers = []
+  peer.send(op.sync, { path: '/a' }, 2)
+  peer.send(op.getData, { path: '/a', watch: false }, 3)
+  server.replaced()
+  log.heldBarriers[0]!()
+  expect(peer.answers()).toEqual([])
+})

@@ -26,9 +26,3 @@ it('keeps its guarantees to clients that move between servers, under random faul
   for (const counter of treeModel.counters)
     expect(coverage[counter], counter).toBeGreaterThanOrEqual(Math.floor((SHARES[counter]! * seeds) / 2))
 }, 600_000)
-
-it('answers no waiting read from a snapshot whose changes the watches of its connection have missed', () => {
-  expect(
-    new Simulation(treeModel, randomPlan(treeModel, 'swarm', 53_409_910)).run().violation,
-  ).toBeUndefined()
-})

@@ -468,4 +468,13 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
     why: 'An address that is given one permission would lose those of its network.',
     tests: ['test/coordination/ip-grants.test.ts'],
   },
+  {
+    id: 'waiting read answered after a snapshot replaced the tree',
+    file: 'src/coordination/core/serving/client-connection.ts',
+    find: ' || this.#isDismissed) return false',
+    replace: ') return false',
+    why: 'A client would see changed data before the event of its watch.',
+    tests: ['test/coordination/proposals.test.ts'],
+    title: 'answers no waiting read from a snapshot',
+  },
 ]

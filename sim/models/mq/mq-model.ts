@@ -3,9 +3,6 @@ import { ELECTION_TIMEOUT_MS, randomRaftSettings } from '../raft/raft-settings.t
 import { MqCluster } from './mq-cluster.ts'
 import type { MqOperation, MqSettings, MqTypes } from './mq-types.ts'
 
-/** One clock a tenth too fast and another a tenth too slow: 1.1 to 0.9. */
-const LEASE_CLOCK_DRIFT_PERCENT = 23
-
 /** One broker, or three replicated by Raft, with publishers and consumers that reconnect. */
 export const mqModel: Model<MqTypes> = {
   name: 'mq',
@@ -39,12 +36,12 @@ export const mqModel: Model<MqTypes> = {
 }
 
 function randomSettings(random: RandomSource, nodes: number): MqSettings {
-  const raft = randomRaftSettings(random, nodes, LEASE_CLOCK_DRIFT_PERCENT)
+  const raft = randomRaftSettings(random, nodes)
   return {
     ...raft,
     founders: nodes,
     unrest: 0,
-    options: { ...raft.options, maxUncommittedBytes: 100_000 },
+    options: { ...raft.options, preVote: true, maxUncommittedBytes: 100_000 },
     maxEntryBytes: pick(random, [400, 100_000]),
     isQuorum: chance(random, 0.5),
     isTransactional: chance(random, 0.3),

@@ -9,6 +9,7 @@ import { OwnRequests } from '../replicated-log/own-requests.ts'
 import { BrokerLogMachine } from './broker-log-machine.ts'
 import type { Ledger } from './ledger.ts'
 import { ModelConsumer } from './model-consumer.ts'
+import { ModelLease } from './model-lease.ts'
 import { DEAD_LETTERS, ModelPublisher } from './model-publisher.ts'
 import type { MqOperation, MqSettings, MqTypes } from './mq-types.ts'
 
@@ -41,14 +42,15 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
   readonly #isTransactional: boolean
   readonly #log: BrokerLog
   readonly #own = new OwnRequests()
-  /** Client requests that wait for the lease check. */
+  /** Client requests that wait for a valid lease. */
   readonly #inbox: Asked[] = []
+  #lease: ModelLease | undefined
   #serving: Serving | undefined
   /** True if a change that this broker relies on was not committed. */
   #hasFailed = false
   /** The log end when this node last stopped serving. Entries up to it may still commit in the same epoch. */
   #left = { epoch: 0, index: 0 }
-  /** True while a lease check is pending or the log rejects proposals. Both are retried by the next tick. */
+  /** True while the log rejects proposals. The next tick tries again. */
   #isWaiting = false
 
   constructor(
@@ -145,10 +147,9 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
       const isLeader = leader === id
       if (this.#serving && (!isLeader || this.#hasFailed || this.#serving.epoch !== epoch))
         this.#stopServing()
-      if (!isLeader || this.#isWaiting || this.#isIdle) return
+      if (!isLeader || !this.#holdsLease(epoch) || this.#isWaiting || this.#isIdle) return
       if (this.#serving === undefined && this.#left.epoch === epoch && this.appliedIndex < this.#left.index)
         return
-      if (!this.#holdsLease()) return
       if (this.#serving === undefined) this.#serve(epoch)
       this.#work()
     }
@@ -159,17 +160,16 @@ export class MqNode implements ModelNode<MqTypes>, EntryLog {
     return !this.#serving.publisher.hasInput && !this.#serving.consumer.hasInput
   }
 
-  /** True only if the read succeeds at once. A later answer may be stale, so it only triggers another check. */
-  #holdsLease(): boolean {
-    let isSure = false
-    const request = this.#own.add((outcome) => {
-      isSure = outcome === 'executed'
-      if (isSure) this.#isWaiting = false
+  /** Renews this leader's lease if that is due, and returns whether it is valid. */
+  #holdsLease(epoch: number): boolean {
+    const nowMs = this.#host.monotonicMs
+    if (this.#lease?.epoch !== epoch) this.#lease = new ModelLease(epoch, nowMs)
+    this.#lease.renewIfDue(nowMs, (ended) => {
+      const request = this.#own.add((outcome) => ended(outcome === 'executed'))
+      this.#log.read(request, '')
+      this.#own.poll()
     })
-    this.#isWaiting = true
-    this.#log.read(request, '')
-    this.#own.poll()
-    return isSure
+    return this.#lease.isHeld(nowMs)
   }
 
   #serve(epoch: number): void {

@@ -38,7 +38,7 @@ export const raftModel: ExploredModel<RaftTypes> = {
     'entries read back',
     'unknown outcome',
   ],
-  settings: (random, nodes) => randomRaftSettings(random, nodes, 0),
+  settings: randomRaftSettings,
   operation: randomOperation,
   probe: { f: 'put', key: 'probe', value: 'probe' },
   begin: (run) => new RaftCluster(run),
@@ -52,24 +52,6 @@ export const raftModel: ExploredModel<RaftTypes> = {
     goals: ['election'],
   },
 }
-
-/** The Raft model with lease reads, which are correct while clocks stay within the configured drift. */
-export const raftLeasesModel: ExploredModel<RaftTypes> = {
-  ...raftModel,
-  name: 'raft-leases',
-  about: 'raft with lease reads and 10 % clock drift',
-  profiles: {
-    swarm: {
-      about: 'swarm without frozen clocks',
-      faults: SURVIVABLE.filter((kind) => kind !== 'frozen-clock'),
-      demands: 'progress',
-    },
-  },
-  settings: (random, nodes) => randomRaftSettings(random, nodes, LEASE_CLOCK_DRIFT_PERCENT),
-}
-
-/** One clock a tenth too fast and another a tenth too slow: 1.1 to 0.9. */
-const LEASE_CLOCK_DRIFT_PERCENT = 23
 
 function randomOperation(
   random: RandomSource,

@@ -16,11 +16,7 @@ export interface RaftSettings {
 }
 
 /** Uses small limits, so that runs reach them. */
-export function randomRaftSettings(
-  random: RandomSource,
-  nodes: number,
-  leaseClockDriftPercent: number,
-): RaftSettings {
+export function randomRaftSettings(random: RandomSource, nodes: number): RaftSettings {
   const unrest = pick(random, [0, 0, 0.05, 0.2])
   return {
     nodes,
@@ -31,8 +27,7 @@ export function randomRaftSettings(
       electionTimeoutMs: ELECTION_TIMEOUT_MS,
       heartbeatMs: 50,
       // Without PreVote, a node that missed its removal may keep deposing leaders.
-      preVote: unrest > 0 || leaseClockDriftPercent > 0 || pick(random, [true, false]),
-      leaseClockDriftPercent,
+      preVote: unrest > 0 || pick(random, [true, false]),
       maxMessageBytes: pick(random, [1, 300, 100_000]),
       maxInflightMessages: pick(random, [1, 4, 64]),
       maxInflightBytes: pick(random, [500, 100_000]),

@@ -15,7 +15,7 @@ export const sharedLogModel: Model<SharedLogTypes> = {
   recoveryMs: 15_000,
   transport: 'connections',
   counters: ['election', 'decision taken over', 'late decision refused', 'doubt'],
-  settings: (random, nodes) => ({ ...randomRaftSettings(random, nodes, 0), founders: nodes, unrest: 0 }),
+  settings: (random, nodes) => ({ ...randomRaftSettings(random, nodes), founders: nodes, unrest: 0 }),
   operation: (random) => ({ ...randomTransfer(random), takesOver: chance(random, 0.1) }),
   probe: { ...PROBE, takesOver: true },
   begin: (run) => new SharedLogCluster(run),

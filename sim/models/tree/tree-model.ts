@@ -40,7 +40,7 @@ export const treeModel: Model<TreeTypes> = {
 
 function randomSettings(random: RandomSource, nodes: number): TreeSettings {
   return {
-    ...randomRaftSettings(random, nodes, pick(random, [0, 10])),
+    ...randomRaftSettings(random, nodes),
     founders: nodes,
     unrest: 0,
     sessionTickMs: pick(random, [50, 200]),

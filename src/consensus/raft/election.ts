@@ -40,7 +40,7 @@ export class Election {
     this.#granted = [state.id]
     if (this.#hasMajority()) this.#timeoutMs = 0
     this.#granted = []
-    // Before a restart, the node may have granted a lease to a leader.
+    // Leader stickiness also holds across a restart: the node may have been in contact with a leader just before.
     this.#leaderContactMs = isFirstStart ? Number.NEGATIVE_INFINITY : 0
   }
 
@@ -83,13 +83,13 @@ export class Election {
 
   /**
    * Shortens the election timeout when the connection to the leader breaks, as it does at once on a crash. The
-   * remaining time lets a live leader reconnect. With lease reads, the full timeout applies.
+   * remaining time lets a live leader reconnect.
    */
   lostLeader(): void {
-    const { electionTimeoutMs, heartbeatMs, leaseClockDriftPercent } = this.#state.options
+    const { electionTimeoutMs, heartbeatMs } = this.#state.options
     // Every failed reconnect is reported again; only the first report counts.
     const isKnown = this.#leaderContactMs === Number.NEGATIVE_INFINITY
-    if (this.#phase !== 'follower' || isKnown || leaseClockDriftPercent > 0) return
+    if (this.#phase !== 'follower' || isKnown) return
     this.#leaderContactMs = Number.NEGATIVE_INFINITY
     this.#timerStartMs = this.#state.clock.awakeMs
     this.#timeoutMs = heartbeatMs + (this.#randomTimeoutMs() - electionTimeoutMs) / 4

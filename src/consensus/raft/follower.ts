@@ -80,13 +80,12 @@ export class Follower {
     if (!isStored && matchIndex <= this.#storedIndex) return
     this.#storedIndex = matchIndex
     this.#isAckDue = !isStored
-    const { leaseGrantMs } = this.#state
     out.sendAfter(written, leader, {
       type: 'AppendEntriesAck',
       claim: 'durable',
       term,
       round: this.#round,
-      leaseGrantMs,
+      leaseGrantMs: 0,
       matchIndex,
     })
   }
@@ -161,7 +160,7 @@ export class Follower {
    * delay reads.
    */
   #ackHeartbeat(from: NodeId, isNewRound: boolean, out: RaftOutput): void {
-    const { term, leaseGrantMs } = this.#state
-    if (isNewRound) out.sendNow(from, { type: 'HeartbeatAck', term, round: this.#round, leaseGrantMs })
+    const { term } = this.#state
+    if (isNewRound) out.sendNow(from, { type: 'HeartbeatAck', term, round: this.#round, leaseGrantMs: 0 })
   }
 }

@@ -4,7 +4,6 @@ import { rejectProposal } from '../common/proposals.ts'
 import { ReadBatches } from '../common/read-batches.ts'
 import { encodeMembers } from '../members-codec.ts'
 import type { Entry, EntryType, Epoch, LogIndex, NodeId, RequestId } from '../replicated-log.ts'
-import { Lease } from './lease.ts'
 import type { MembersTarget } from './membership/members-change.ts'
 import { MembersChanger } from './membership/members-changer.ts'
 import type { NodeState, RaftOutput } from './node-state.ts'
@@ -28,7 +27,6 @@ export class Leader {
   readonly #state: NodeState
   readonly replication: Replication
   #members: MembersChanger
-  #lease: Lease
   #reads: ReadBatches<RequestId | RemoteReads>
   /**
    * Index of the term's no-op entry. The leader knows the commit index only once this entry is committed (Raft thesis
@@ -44,7 +42,6 @@ export class Leader {
     this.#state = state
     this.replication = replication
     this.#members = new MembersChanger(state, replication)
-    this.#lease = new Lease(state.options.leaseClockDriftPercent)
     this.#reads = new ReadBatches()
     this.#firstIndex = state.log.lastIndex + 1
     this.#leaseMsBefore = state.log.lastLeaseMs
@@ -56,20 +53,16 @@ export class Leader {
     return this.#stepDownReason
   }
 
-  /** True if the leader gave up its lease for a transfer that failed. Only a new term can bring a new lease. */
-  get needsNewTerm(): boolean {
-    return this.#lease.isGivenUp && this.#transfer === undefined
-  }
-
   start(out: RaftOutput): void {
     this.#state.proposals.abandonTruncated(this.#state.log, out)
     this.#append('empty', new Uint8Array(0))
-    this.#heartbeat(out)
+    this.replication.heartbeat(out)
   }
 
   tick(out: RaftOutput): void {
     const { clock, options } = this.#state
-    if (clock.monotonicMs - this.replication.heartbeatSentMs >= options.heartbeatMs) this.#heartbeat(out)
+    if (clock.monotonicMs - this.replication.heartbeatSentMs >= options.heartbeatMs)
+      this.replication.heartbeat(out)
     this.replication.self.lastAckMs = clock.awakeMs
     // Check quorum (§6.2): the majority may have elected another leader that this node cannot reach.
     if (clock.awakeMs - this.replication.reached(lastAckMs) >= options.electionTimeoutMs)
@@ -113,17 +106,12 @@ export class Leader {
     this.#confirm(out)
   }
 
-  /**
-   * Serves a read at once under a valid lease, otherwise after a majority has acknowledged a heartbeat (ReadIndex,
-   * §6.4).
-   */
+  /** Serves a read after a majority has acknowledged a heartbeat (ReadIndex, §6.4). */
   read(read: RequestId | RemoteReads, out: RaftOutput): void {
     if (this.#reads.size >= this.#state.options.maxWaitingReads) {
       if (typeof read === 'number') out.readRejected(read, 'too many pending reads')
       else out.dropped('too many pending reads')
-    } else if (this.#isEstablished && this.#lease.isHeld(this.#state.clock.monotonicMs))
-      this.#answer(read, this.#state.commitIndex, out)
-    else {
+    } else {
       this.#reads.add(read)
       this.#requestReadIndex(out)
     }
@@ -172,7 +160,6 @@ export class Leader {
   clone(state: NodeState): Leader {
     const copy = new Leader(state, this.replication.clone(state))
     copy.#members = this.#members.clone(state, copy.replication)
-    copy.#lease = this.#lease.clone()
     copy.#reads = this.#reads.clone()
     copy.#firstIndex = this.#firstIndex
     copy.#leaseMsBefore = this.#leaseMsBefore
@@ -198,12 +185,6 @@ export class Leader {
     }
     this.#state.append(entry)
     return entry
-  }
-
-  #heartbeat(out: RaftOutput): void {
-    const { clock, options } = this.#state
-    this.replication.heartbeat(out)
-    this.#lease.requestRenewal(this.replication.round, clock.monotonicMs, options.electionTimeoutMs)
   }
 
   /**
@@ -247,29 +228,18 @@ export class Leader {
 
   #sendTimeoutNow(peer: Progress, out: RaftOutput): void {
     if (peer.matchIndex < this.#state.log.lastIndex) return
-    this.#lease.giveUp()
     out.sendNow(peer.id, { type: 'TimeoutNow', term: this.#state.term })
   }
 
   #requestReadIndex(out: RaftOutput): void {
     if (!this.#reads.isDue || !this.#isEstablished) return
-    this.#heartbeat(out)
+    this.replication.heartbeat(out)
     this.#reads.request(this.replication.round, this.#state.commitIndex)
     this.#confirm(out)
   }
 
-  /**
-   * Renews the lease and serves reads once a majority has acknowledged a heartbeat round: no other leader existed when
-   * it was sent.
-   */
+  /** Serves reads once a majority has acknowledged a heartbeat round: no other leader existed when it was sent. */
   #confirm(out: RaftOutput): void {
-    const { round: leaseRound } = this.#lease
-    if (leaseRound !== undefined) {
-      const leaseGrantMs = this.replication.reached((member) =>
-        member.round >= leaseRound ? member.leaseGrantMs : 0,
-      )
-      if (leaseGrantMs > 0) this.#lease.renew(leaseGrantMs)
-    }
     const { requestId: question, readIndex } = this.#reads
     if (question === undefined || this.replication.reached(round) < question) return
     for (const read of this.#reads.takeRequested()) this.#answer(read, readIndex, out)

@@ -54,13 +54,6 @@ export class NodeState extends LogState<ResolvedRaftOptions> {
     return this.configuration.latest.members
   }
 
-  /** Lease that this node grants the leader: the time for which it votes for no other node (§6.4.1). */
-  get leaseGrantMs(): number {
-    const { leaseClockDriftPercent, electionTimeoutMs } = this.options
-    // Without a durable hard state, a restart would look like a first start and ignore the lease.
-    return leaseClockDriftPercent > 0 && this.isHardStateDurable ? electionTimeoutMs : 0
-  }
-
   enterTerm(term: number, votedFor: NodeId | undefined): void {
     assert(term > this.#term, `term ${term} follows ${this.#term}`)
     this.#term = term

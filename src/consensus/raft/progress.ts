@@ -20,7 +20,6 @@ export class Progress {
   round = 0
   /** Time of its last response, in `awakeMs`. */
   lastAckMs: number
-  leaseGrantMs = 0
   /** Highest commit index sent to it. */
   sentCommitIndex = 0
   /** First index of the entries being read from disk for it; 0 if there are none. */
@@ -113,7 +112,6 @@ export class Progress {
     copy.#state = this.#state
     copy.matchIndex = this.matchIndex
     copy.round = this.round
-    copy.leaseGrantMs = this.leaseGrantMs
     copy.sentCommitIndex = this.sentCommitIndex
     copy.readingFrom = this.readingFrom
     copy.#isProbing = this.#isProbing

@@ -11,7 +11,7 @@
 //   §4.2.3, §9.6  disruptive servers, pre-vote   election.ts, sender-rules.ts
 //   §5            snapshots                      replication.ts, follower.ts
 //   §6.2          a leader without a majority    leader.ts
-//   §6.4          reads, leases                  leader.ts, lease.ts, ../common/follower-reads.ts
+//   §6.4          reads                          leader.ts, ../common/follower-reads.ts
 //   §10.2         batching and pipelining        replication.ts, progress.ts
 //   figure 3.2    safety properties              invariants.ts
 
@@ -99,7 +99,7 @@ export class Raft implements ReplicatedLog<RaftMessage> {
     switch (input.type) {
       case 'tick':
         state.clock.advance(input.now)
-        if (this.#leader) this.#tickLeader(this.#leader, out)
+        if (this.#leader) this.#leader.tick(out)
         else this.#tickFollower(out)
         break
       case 'propose':
@@ -211,12 +211,6 @@ export class Raft implements ReplicatedLog<RaftMessage> {
     this.#state.save(out)
     this.#state.deliver(out)
     this.#state.reportMembers(out)
-  }
-
-  #tickLeader(leader: Leader, out: RaftOutput): void {
-    leader.tick(out)
-    if (leader.needsNewTerm && leader.stepDownReason === undefined && this.#election.mayCampaign)
-      this.#campaign(true, out)
   }
 
   #tickFollower(out: RaftOutput): void {

@@ -32,8 +32,6 @@ export class Replication {
   ) {
     this.#state = state
     this.self = self
-    // A leader votes for no other node.
-    this.self.leaseGrantMs = state.options.electionTimeoutMs
     this.#peers = peers
     this.updatePeers(state.log.lastIndex + 1)
   }
@@ -138,7 +136,6 @@ export class Replication {
       peer.lastAckMs = clock.awakeMs
       peer.round = Math.max(peer.round, answer.round)
       if (answer.type === 'AppendEntriesReject') this.#rejected(peer, answer, out)
-      else peer.leaseGrantMs = answer.leaseGrantMs
       if (answer.type === 'AppendEntriesAck') peer.stored(answer.matchIndex, log.baseIndex)
       return peer
     }

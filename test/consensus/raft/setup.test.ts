@@ -15,7 +15,6 @@ test.each([
     '4 times heartbeatMs',
   ],
   ['a misspelled option', { options: { heartBeatMs: 50 } as object }, 'heartBeatMs'],
-  ['leases without PreVote', { options: { preVote: false, leaseClockDriftPercent: 5 } }, 'preVote'],
 ])('a node does not start with %s', (_what, wrong, message) => {
   expect(() => new Raft({ ...setup, ...wrong }, NOTHING_RECOVERED)).toThrow(message)
 })

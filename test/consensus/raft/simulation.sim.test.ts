@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { raftLeasesModel, raftModel } from '../../../sim/models/index.ts'
+import { raftModel } from '../../../sim/models/index.ts'
 import {
   ClusterSystem,
   describePath,
@@ -23,7 +23,6 @@ const SHARES: Readonly<Record<string, number>> = {
 describe('Election Safety, nothing lost, a linearizable map, and progress after healing', () => {
   test.each([
     ['raft swarm', raftModel, 'swarm', 200],
-    ['raft-leases swarm', raftLeasesModel, 'swarm', 50],
     ['raft lost-disks', raftModel, 'lost-disks', 50],
   ] as const)('%s', (_title, model, profile, runs) => {
     const seeds = Math.ceil(runs * effort)
