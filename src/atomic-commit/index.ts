@@ -22,7 +22,6 @@ export {
   encodeDecisionEntry,
 } from './coordinator/decision-log.ts'
 export { COMMIT_ERRORS, type CommitErrorCode } from './errors.ts'
-export { CommitInvariants } from './invariants.ts'
 export type { CommitMessage } from './messages.ts'
 export type { CoordinatorOptions, ParticipantOptions } from './options.ts'
 export type {
@@ -37,6 +36,7 @@ export type { CoordinatorRecord, ParticipantRecord } from './records.ts'
 export { renewed } from './renewed.ts'
 export type { ThreePhaseMessage } from './three-phase/messages.ts'
 export type { Termination } from './three-phase/termination.ts'
+export { quorumOf } from './three-phase/termination.ts'
 export { threePhaseCommit } from './three-phase/three-phase-commit.ts'
 export {
   parseTransactionId,

@@ -1,6 +1,8 @@
+export { firstMismatch } from './common/entry-log.ts'
 export type { FixedGroupSetup } from './common/fixed-group-state.ts'
 export type { LogOptions } from './common/log-options.ts'
 export type { LogFingerprint } from './common/log-state.ts'
+export { reachedByQuorum } from './common/quorum.ts'
 export { CONSENSUS_ERRORS, type ConsensusErrorCode, consensusError } from './errors.ts'
 export { type Member, type Members, NO_MEMBERS } from './members.ts'
 export { decodeMembers, encodeMembers } from './members-codec.ts'

@@ -1,3 +1,4 @@
+import { CommitInvariants } from '../../sim/models/atomic-commit/invariants.ts'
 import {
   type AnyMessage,
   CoordinatorDriver,
@@ -6,13 +7,12 @@ import {
   ParticipantDriver,
   Stock,
 } from '../../sim/models/index.ts'
-import {
-  type AtomicCommit,
-  CommitInvariants,
-  type CommitWrite,
-  type CoordinatorRecord,
-  type ParticipantRecord,
-  type TransactionId,
+import type {
+  AtomicCommit,
+  CommitWrite,
+  CoordinatorRecord,
+  ParticipantRecord,
+  TransactionId,
 } from '../../src/atomic-commit/index.ts'
 import type { NodeId, RequestId } from '../../src/consensus/index.ts'
 import type { Role } from '../by-hand/process.ts'

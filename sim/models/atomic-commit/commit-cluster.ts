@@ -1,9 +1,4 @@
-import {
-  type AtomicCommit,
-  CommitInvariants,
-  type CoordinatorRecord,
-  type ParticipantRecord,
-} from '../../../src/atomic-commit/index.ts'
+import type { AtomicCommit, CoordinatorRecord, ParticipantRecord } from '../../../src/atomic-commit/index.ts'
 import type { RequestId } from '../../../src/consensus/index.ts'
 import type { ExploredCluster, Fingerprint, Host, Run } from '../../simulator/index.ts'
 import { CommitDisk } from './commit-disk.ts'
@@ -11,6 +6,7 @@ import type { CommitTypes, Envelope } from './commit-model.ts'
 import { type CommitEnvironment, CommitNode } from './commit-node.ts'
 import { CoordinatorDriver } from './coordinator-driver.ts'
 import type { AnyMessage } from './driver.ts'
+import { CommitInvariants } from './invariants.ts'
 import { ParticipantDriver } from './participant-driver.ts'
 import { idOf, SimulatedHost } from './simulated-host.ts'
 import { INITIAL_COUNT, Stock } from './stock.ts'

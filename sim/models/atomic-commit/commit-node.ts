@@ -1,13 +1,9 @@
-import type {
-  CommitInvariants,
-  CoordinatorRecord,
-  ParticipantRecord,
-  TransactionId,
-} from '../../../src/atomic-commit/index.ts'
+import type { CoordinatorRecord, ParticipantRecord, TransactionId } from '../../../src/atomic-commit/index.ts'
 import type { RequestId, WriteId } from '../../../src/consensus/index.ts'
 import type { Host, ModelNode } from '../../simulator/index.ts'
 import type { CommitTypes, Envelope } from './commit-model.ts'
 import type { CoordinatorDriver } from './coordinator-driver.ts'
+import type { CommitInvariants } from './invariants.ts'
 import type { ParticipantDriver } from './participant-driver.ts'
 import { SIDES, SimulatedHost } from './simulated-host.ts'
 import type { Transfer } from './transfer.ts'

@@ -1,6 +1,5 @@
 import {
   type Branch,
-  type CommitInvariants,
   type CommitWrite,
   type Coordinator,
   type CoordinatorInput,
@@ -12,6 +11,7 @@ import {
 } from '../../../src/atomic-commit/index.ts'
 import type { NodeId, RequestId, WriteId } from '../../../src/consensus/index.ts'
 import type { AnyMessage, Driver, DriverHost } from './driver.ts'
+import type { CommitInvariants } from './invariants.ts'
 
 /** Drives a coordinator, and plays an application that commits each transaction as soon as it has begun. */
 export class CoordinatorDriver implements Driver<CoordinatorRecord>, CoordinatorOutput<AnyMessage> {

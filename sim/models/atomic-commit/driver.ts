@@ -1,6 +1,5 @@
 import type {
   Branch,
-  CommitInvariants,
   CommitWrite,
   ThreePhaseMessage,
   TransactionEnd,
@@ -8,6 +7,7 @@ import type {
   TwoPhaseMessage,
 } from '../../../src/atomic-commit/index.ts'
 import type { NodeId, RequestId, WriteId } from '../../../src/consensus/index.ts'
+import type { CommitInvariants } from './invariants.ts'
 
 /** A message of 2PC or 3PC. */
 export type AnyMessage = TwoPhaseMessage | ThreePhaseMessage

@@ -1,5 +1,4 @@
 import type {
-  CommitInvariants,
   CommitWrite,
   Decision,
   Participant,
@@ -10,6 +9,7 @@ import type {
 } from '../../../src/atomic-commit/index.ts'
 import type { NodeId, WriteId } from '../../../src/consensus/index.ts'
 import type { AnyMessage, Driver, DriverHost } from './driver.ts'
+import type { CommitInvariants } from './invariants.ts'
 import type { Stock } from './stock.ts'
 
 /** Drives a participant, with a stock as its data. */

@@ -4,7 +4,6 @@ import {
   decodeVoteRun,
   epochOf,
   MultiPaxos,
-  MultiPaxosInvariants,
   type MultiPaxosMessage,
   type MultiPaxosOptions,
 } from '../../../src/consensus/multi-paxos/index.ts'
@@ -14,6 +13,7 @@ import { LogCluster } from '../replicated-log/log-cluster.ts'
 import { LogDisk } from '../replicated-log/log-disk.ts'
 import type { LogTypes } from '../replicated-log/log-types.ts'
 import { nodeId } from '../replicated-log/node-ids.ts'
+import { MultiPaxosInvariants } from './invariants.ts'
 
 export type MultiPaxosSettings = FixedGroupSettings<MultiPaxosOptions>
 export type MultiPaxosTypes = LogTypes<MultiPaxosMessage, MultiPaxosSettings>

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../../src/consensus/index.ts'
-import { PaxosInvariants, type PaxosMessage } from '../../../src/consensus/paxos/index.ts'
+import type { PaxosMessage } from '../../../src/consensus/paxos/index.ts'
 import type { Call, ExploredCluster, Fingerprint, Host, Run } from '../../simulator/index.ts'
+import { PaxosInvariants } from './invariants.ts'
 import { PaxosDisk } from './paxos-disk.ts'
 import type { PaxosTypes } from './paxos-model.ts'
 import { idOf, PaxosNode, type PaxosWatcher } from './paxos-node.ts'

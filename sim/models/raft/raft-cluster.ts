@@ -5,13 +5,14 @@ import {
   type NodeId,
   type RecoveredState,
 } from '../../../src/consensus/index.ts'
-import { Raft, RaftInvariants, type RaftMessage } from '../../../src/consensus/raft/index.ts'
+import { Raft, type RaftMessage } from '../../../src/consensus/raft/index.ts'
 import type { Host, Run } from '../../simulator/index.ts'
 import { LogCluster } from '../replicated-log/log-cluster.ts'
 import { LogDisk } from '../replicated-log/log-disk.ts'
 import type { LogTypes } from '../replicated-log/log-types.ts'
 import { nodeId, nodeNumber } from '../replicated-log/node-ids.ts'
 import { DiskView } from './disk-view.ts'
+import { RaftInvariants } from './invariants.ts'
 import { fingerprintHardState } from './raft-fingerprints.ts'
 import { firstMembers, type RaftSettings } from './raft-settings.ts'
 

@@ -1,6 +1,5 @@
 import {
   type Branch,
-  type CommitInvariants,
   type CommitWrite,
   type CoordinatorRecord,
   encodeDecisionEntry,
@@ -14,6 +13,7 @@ import type { Host } from '../../simulator/index.ts'
 import { COORDINATOR_TIMES } from '../atomic-commit/commit-cluster.ts'
 import { CoordinatorDriver } from '../atomic-commit/coordinator-driver.ts'
 import type { AnyMessage, DriverHost } from '../atomic-commit/driver.ts'
+import type { CommitInvariants } from '../atomic-commit/invariants.ts'
 import { OUTCOMES } from '../atomic-commit/simulated-host.ts'
 import { COORDINATOR } from './coordinator-id.ts'
 

@@ -1,17 +1,12 @@
 import type { NodeId, RecoveredState } from '../../../src/consensus/index.ts'
-import {
-  decodeZabEpochs,
-  Zab,
-  type ZabDiskView,
-  ZabInvariants,
-  type ZabMessage,
-} from '../../../src/consensus/zab/index.ts'
+import { decodeZabEpochs, Zab, type ZabDiskView, type ZabMessage } from '../../../src/consensus/zab/index.ts'
 import type { Host, Run } from '../../simulator/index.ts'
 import { type FixedGroupSettings, fixedGroupSetup } from '../replicated-log/fixed-group-model.ts'
 import { LogCluster } from '../replicated-log/log-cluster.ts'
 import { LogDisk } from '../replicated-log/log-disk.ts'
 import type { LogTypes } from '../replicated-log/log-types.ts'
 import { nodeId, nodeNumber } from '../replicated-log/node-ids.ts'
+import { ZabInvariants } from './invariants.ts'
 
 export type ZabTypes = LogTypes<ZabMessage, FixedGroupSettings>
 

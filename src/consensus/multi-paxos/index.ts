@@ -1,5 +1,4 @@
 export { epochOf } from './ballot.ts'
-export { MultiPaxosInvariants } from './invariants.ts'
 export { MULTI_PAXOS_MESSAGES, type MultiPaxosMessage, multiPaxosCodec } from './messages.ts'
 export { MultiPaxos, type MultiPaxosSetup, type MultiPaxosStatus } from './multi-paxos.ts'
 export type { MultiPaxosOptions } from './options.ts'

@@ -7,7 +7,7 @@
 //   §2.5  stable storage           paxos-state.ts, votes.ts
 //   §3    no-ops and the window α  candidate.ts, leader.ts
 //         primary order            primary-order.ts
-//         safety properties        invariants.ts
+//         safety properties        sim/models/multi-paxos/invariants.ts
 
 import { unreachable } from '../../base/index.ts'
 import { type FixedGroupSetup, fixedGroup } from '../common/fixed-group-state.ts'

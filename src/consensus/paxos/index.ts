@@ -1,6 +1,6 @@
 export type { AcceptorState } from './acceptor.ts'
-export { type Ballot, compareBallots } from './ballot.ts'
-export { PaxosInvariants } from './invariants.ts'
+export { type Ballot, compareBallots, NO_BALLOT } from './ballot.ts'
 export type { Accepted, PaxosMessage } from './messages.ts'
 export type { PaxosOptions } from './options.ts'
 export { Paxos, type PaxosInput, type PaxosOutput, type PaxosSetup, type PaxosWrite } from './paxos.ts'
+export { isMajority } from './proposer.ts'

@@ -1,6 +1,7 @@
 export { decodeHardState, encodeHardState, type HardState } from './hard-state.ts'
-export { type DurableView, RaftInvariants, type RaftView } from './invariants.ts'
+export { votingGroups } from './membership/configuration.ts'
 export type { RaftOptions } from './options.ts'
 export { Raft, type RaftSetup } from './raft.ts'
+export type { DurableView, RaftView } from './views.ts'
 export { decodeRaftMessage, encodeRaftMessage } from './wire/message-codec.ts'
 export { RAFT_MESSAGES, type RaftMessage } from './wire/messages.ts'

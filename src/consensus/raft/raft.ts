@@ -13,7 +13,7 @@
 //   §6.2          a leader without a majority    leader.ts
 //   §6.4          reads                          leader.ts, ../common/follower-reads.ts
 //   §10.2         batching and pipelining        replication.ts, progress.ts
-//   figure 3.2    safety properties              invariants.ts
+//   figure 3.2    safety properties              sim/models/raft/invariants.ts
 
 import { invalidOption, stringOption, unreachable, wholeNumberOption } from '../../base/index.ts'
 import { FollowerReads } from '../common/follower-reads.ts'
@@ -32,13 +32,13 @@ import type {
 } from '../replicated-log.ts'
 import { Election } from './election.ts'
 import { Follower } from './follower.ts'
-import type { RaftView } from './invariants.ts'
 import { Leader } from './leader.ts'
 import { allMembers } from './membership/configuration.ts'
 import { violatedRule } from './membership/members-change.ts'
 import { NodeState, type RaftOutput } from './node-state.ts'
 import { type RaftOptions, resolveRaftOptions } from './options.ts'
 import { senderProblem } from './sender-rules.ts'
+import type { RaftView } from './views.ts'
 import { messageProblem } from './wire/message-rules.ts'
 import type { RaftMessage } from './wire/messages.ts'
 

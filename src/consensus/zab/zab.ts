@@ -4,7 +4,7 @@
 //   1  discovery          leader.ts, follower.ts: CEPOCH, NEWEPOCH, ACKEPOCH
 //   2  synchronization    follower-handler.ts, follower.ts, zxid.ts: DIFF, TRUNC, SNAP, NEWLEADER, ACKLD, UPTODATE
 //   3  broadcast          leader.ts, follower-handler.ts, follower.ts: PROPOSE, ACK, COMMIT
-//      safety properties  invariants.ts
+//      safety properties  sim/models/zab/invariants.ts
 
 import { unreachable } from '../../base/index.ts'
 import { type FixedGroupSetup, fixedGroup } from '../common/fixed-group-state.ts'
@@ -24,9 +24,9 @@ import type {
 } from '../replicated-log.ts'
 import { Election } from './election.ts'
 import { type EpochPhase, Follower } from './follower.ts'
-import type { ZabView } from './invariants.ts'
 import { Leader } from './leader.ts'
 import { type ServerState, type ZabMessage, zabMessageProblem } from './messages.ts'
+import type { ZabView } from './views.ts'
 import { type ZabOutput, ZabState } from './zab-state.ts'
 
 export type ZabSetup = FixedGroupSetup<LogOptions>

@@ -1,5 +1,6 @@
+import { PaxosInvariants } from '../../../sim/models/paxos/invariants.ts'
 import type { NodeId, RequestId } from '../../../src/consensus/index.ts'
-import { PaxosInvariants, type PaxosMessage, type PaxosOptions } from '../../../src/consensus/paxos/index.ts'
+import type { PaxosMessage, PaxosOptions } from '../../../src/consensus/paxos/index.ts'
 import type { Casting } from '../../by-hand/play.ts'
 import { World } from '../../by-hand/world.ts'
 import { PaxosDriver, paxosRole, shownBallot, textOf } from './paxos-driver.ts'

@@ -1,10 +1,10 @@
+import type { PaxosInvariants } from '../../../sim/models/paxos/invariants.ts'
 import type { Instant, NodeId, RequestId, WriteId } from '../../../src/consensus/index.ts'
 import {
   type Ballot,
   compareBallots,
   Paxos,
   type PaxosInput,
-  type PaxosInvariants,
   type PaxosMessage,
   type PaxosOptions,
   type PaxosOutput,

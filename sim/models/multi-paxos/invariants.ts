@@ -1,7 +1,5 @@
-import type { Entry, NodeId } from '../replicated-log.ts'
-import type { MultiPaxosMessage } from './messages.ts'
-import type { Ballots } from './paxos-state.ts'
-import type { Vote, VoteRun } from './votes.ts'
+import type { Entry, NodeId } from '../../../src/consensus/index.ts'
+import type { Ballots, MultiPaxosMessage, Vote, VoteRun } from '../../../src/consensus/multi-paxos/index.ts'
 
 /** The votes of one ballot in one slot. */
 interface Tally extends Vote {

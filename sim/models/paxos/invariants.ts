@@ -1,7 +1,11 @@
-import type { NodeId } from '../index.ts'
-import type { AcceptorState } from './acceptor.ts'
-import { type Ballot, compareBallots, NO_BALLOT } from './ballot.ts'
-import { isMajority } from './proposer.ts'
+import type { NodeId } from '../../../src/consensus/index.ts'
+import {
+  type AcceptorState,
+  type Ballot,
+  compareBallots,
+  isMajority,
+  NO_BALLOT,
+} from '../../../src/consensus/paxos/index.ts'
 
 /** The value and the acceptances of one ballot. */
 interface Vote {

@@ -1,25 +1,10 @@
-import { type EntryLog, firstMismatch } from '../common/entry-log.ts'
-import { reachedByQuorum } from '../common/quorum.ts'
-import type { Members } from '../members.ts'
-import type { NodeId } from '../replicated-log.ts'
-import { type Configuration, votingGroups } from './membership/configuration.ts'
-import type { NodeState } from './node-state.ts'
-import type { RaftMessage } from './wire/messages.ts'
-
-/** The state of a node that the invariant checker may read. */
-export interface RaftView extends Pick<NodeState, 'id' | 'term' | 'leader' | 'commitIndex'> {
-  readonly log: Pick<EntryLog, 'baseIndex' | 'lastIndex' | 'epochAt'>
-  readonly configuration: Pick<Configuration, 'latest' | 'committed'>
-}
-
-/** The durable state of a node, read from its disk. */
-export interface DurableView {
-  readonly term: number
-  readonly votedFor: NodeId | undefined
-  readonly lastIndex: number
-  /** Whether this entry is in the log or in a snapshot. */
-  has(index: number, epoch: number): boolean
-}
+import { firstMismatch, type Members, type NodeId, reachedByQuorum } from '../../../src/consensus/index.ts'
+import {
+  type DurableView,
+  type RaftMessage,
+  type RaftView,
+  votingGroups,
+} from '../../../src/consensus/raft/index.ts'
 
 interface Commit {
   /** Term of the leader that committed the entry; it may be later than the entry's own term. */

@@ -1,9 +1,15 @@
-import type { NodeId } from '../consensus/index.ts'
-import type { Decision, Enlisted, Vote } from './atomic-commit.ts'
-import type { TransactionEnd } from './coordinator/coordinator.ts'
-import type { CoordinatorRecord, ParticipantRecord } from './records.ts'
-import { quorumOf } from './three-phase/termination.ts'
-import { parseTransactionId, type TransactionId } from './transaction-id.ts'
+import {
+  type CoordinatorRecord,
+  type Decision,
+  type Enlisted,
+  type ParticipantRecord,
+  parseTransactionId,
+  quorumOf,
+  type TransactionEnd,
+  type TransactionId,
+  type Vote,
+} from '../../../src/atomic-commit/index.ts'
+import type { NodeId } from '../../../src/consensus/index.ts'
 
 /** The observed history of one transaction. Each number is a bit set of participants. */
 interface Facts {

@@ -1,23 +1,5 @@
-import { type EntryLog, firstMismatch } from '../common/entry-log.ts'
-import type { NodeId } from '../replicated-log.ts'
-import type { ZabMessage } from './messages.ts'
-import type { ZabEpochs } from './zab-state.ts'
-
-/** The state of a node that the invariant checker may read. */
-export interface ZabView extends ZabEpochs {
-  readonly id: NodeId
-  readonly leader: NodeId | undefined
-  readonly commitIndex: number
-  readonly group: { readonly ids: readonly NodeId[] }
-  readonly log: Pick<EntryLog, 'baseIndex' | 'lastIndex' | 'epochAt'>
-}
-
-/** The durable state of a node, read from its disk. */
-export interface ZabDiskView extends ZabEpochs {
-  readonly lastIndex: number
-  /** Whether this transaction is in the log or in a snapshot. */
-  has(index: number, epoch: number): boolean
-}
+import { firstMismatch, type NodeId } from '../../../src/consensus/index.ts'
+import type { ZabDiskView, ZabEpochs, ZabMessage, ZabView } from '../../../src/consensus/zab/index.ts'
 
 /** An established epoch. */
 interface Leadership {

@@ -1,0 +1,19 @@
+import type { EntryLog } from '../common/entry-log.ts'
+import type { NodeId } from '../replicated-log.ts'
+import type { Configuration } from './membership/configuration.ts'
+import type { NodeState } from './node-state.ts'
+
+/** The state of a node that the invariant checker may read. */
+export interface RaftView extends Pick<NodeState, 'id' | 'term' | 'leader' | 'commitIndex'> {
+  readonly log: Pick<EntryLog, 'baseIndex' | 'lastIndex' | 'epochAt'>
+  readonly configuration: Pick<Configuration, 'latest' | 'committed'>
+}
+
+/** The durable state of a node, read from its disk. */
+export interface DurableView {
+  readonly term: number
+  readonly votedFor: NodeId | undefined
+  readonly lastIndex: number
+  /** Whether this entry is in the log or in a snapshot. */
+  has(index: number, epoch: number): boolean
+}
