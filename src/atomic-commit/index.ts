@@ -31,7 +31,7 @@ export type {
   ParticipantStart,
   ParticipantStatus,
 } from './participant/participant.ts'
-export { coordinatorRecords, participantRecords, type RecordCodec } from './record-codec.ts'
+export { coordinatorRecords, type RecordCodec } from './record-codec.ts'
 export type { CoordinatorRecord, ParticipantRecord } from './records.ts'
 export { renewed } from './renewed.ts'
 export type { ThreePhaseMessage } from './three-phase/messages.ts'

@@ -1,13 +1,12 @@
 import { ByteReader, ByteWriter } from '../bytes/index.ts'
 import type { NodeId } from '../consensus/index.ts'
-import type { Enlisted } from './atomic-commit.ts'
 import { commitError } from './errors.ts'
-import type { CoordinatorRecord, ParticipantRecord } from './records.ts'
+import type { CoordinatorRecord } from './records.ts'
 import type { TransactionId } from './transaction-id.ts'
 
-// Encoding of log records. Each write is one unit: the format version (1 byte), then its records. A record is its code
-// (1 byte) followed by its fields in table order. Strings, bytes and lists have a LEB128 length prefix; counters are 8
-// bytes, big-endian.
+// Encoding of the coordinator's log records. Each write is one unit: the format version (1 byte), then its records. A
+// record is its code (1 byte) followed by its fields in table order. Strings and lists have a LEB128 length prefix;
+// counters are 8 bytes, big-endian.
 
 const VERSION = 1
 
@@ -39,18 +38,14 @@ const counter: Field<number> = {
   read: (reader) => reader.counter(),
 }
 
-const bytes: Field<Uint8Array> = {
-  write(writer, value) {
-    writer.varint(value.length)
-    writer.bytes(value)
-  },
-  read: (reader) => reader.bytes(reader.varint()).slice(),
-}
-
 /** A branded string. Only branded values are written, so the cast on reading is safe. */
 function text<Name extends string>(): Field<Name> {
   return {
-    write: (writer, value) => bytes.write(writer, encoder.encode(value)),
+    write(writer, value) {
+      const bytes = encoder.encode(value)
+      writer.varint(bytes.length)
+      writer.bytes(bytes)
+    },
     read: (reader) => reader.utf8(reader.varint()) as Name,
   }
 }
@@ -72,28 +67,12 @@ function list<Item>(item: Field<Item>): Field<readonly Item[]> {
 
 const transaction = text<TransactionId>()
 const node = text<NodeId>()
-const enlisted: Field<Enlisted> = {
-  write(writer, value) {
-    node.write(writer, value.node)
-    counter.write(writer, value.incarnation)
-  },
-  read: (reader) => ({ node: node.read(reader), incarnation: counter.read(reader) }),
-}
 
 export const coordinatorRecords: RecordCodec<CoordinatorRecord> = codecOf<CoordinatorRecord>({
   epoch: { code: 1, fields: { epoch: counter } },
   precommit: { code: 2, fields: { transaction, participants: list(node) } },
   commit: { code: 3, fields: { transaction, participants: list(node) } },
   end: { code: 4, fields: { transaction } },
-})
-
-export const participantRecords: RecordCodec<ParticipantRecord> = codecOf<ParticipantRecord>({
-  prepared: { code: 1, fields: { transaction, participants: list(enlisted), undo: bytes, redo: bytes } },
-  precommitted: { code: 2, fields: { transaction } },
-  preaborted: { code: 3, fields: { transaction } },
-  committed: { code: 4, fields: { transaction } },
-  aborted: { code: 5, fields: { transaction } },
-  ended: { code: 6, fields: { transaction } },
 })
 
 function codecOf<Any extends { readonly type: string }>(table: Table<Any>): RecordCodec<Any> {

@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { coordinatorRecords, participantRecords, type RecordCodec } from '../../src/atomic-commit/index.ts'
+import { coordinatorRecords, type RecordCodec } from '../../src/atomic-commit/index.ts'
 import { isFenbuError } from '../../src/base/index.ts'
 import { effort } from '../effort.ts'
 
@@ -8,10 +8,8 @@ const RUNS = { numRuns: Math.ceil(500 * effort) }
 
 const counter = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER })
 const text = fc.string({ unit: 'grapheme' })
-const bytes = fc.uint8Array()
-const enlisted = fc.record({ node: text, incarnation: counter })
 
-const coordinatorRecord: fc.Arbitrary<unknown> = fc.oneof(
+const record: fc.Arbitrary<unknown> = fc.oneof(
   fc.record({ type: fc.constant('epoch'), epoch: counter }),
   fc.record({
     type: fc.constantFrom('precommit', 'commit'),
@@ -21,24 +19,9 @@ const coordinatorRecord: fc.Arbitrary<unknown> = fc.oneof(
   fc.record({ type: fc.constant('end'), transaction: text }),
 )
 
-const participantRecord: fc.Arbitrary<unknown> = fc.oneof(
-  fc.record({
-    type: fc.constant('prepared'),
-    transaction: text,
-    participants: fc.array(enlisted),
-    undo: bytes,
-    redo: bytes,
-  }),
-  fc.record({
-    type: fc.constantFrom('precommitted', 'preaborted', 'committed', 'aborted', 'ended'),
-    transaction: text,
-  }),
-)
+describe('the records of a coordinator', () => {
+  const codec = coordinatorRecords as RecordCodec<unknown>
 
-describe.each([
-  ['a coordinator', coordinatorRecords as RecordCodec<unknown>, coordinatorRecord],
-  ['a participant', participantRecords as RecordCodec<unknown>, participantRecord],
-] as const)('the records of %s', (_, codec, record) => {
   test('are read as they were written', () => {
     fc.assert(
       fc.property(fc.array(record), (records) => {

@@ -8,12 +8,11 @@ import {
   OPEN_ACL,
   type Operation,
   operations,
-  replyHeader,
   type Stat,
   watcherEvent,
-  zxidToBigint,
 } from '../../src/coordination/core/index.ts'
 import { type MemoryConnection, MemoryCoordinator } from './memory-coordinator.ts'
+import { replyHeader, zxidToBigint } from './reference-codecs.ts'
 import { type ModelEvent, type ModelWrite, TreeModel } from './tree-model.ts'
 
 const NAMES = ['alice', 'bob'] as const

@@ -22,8 +22,8 @@ import {
   ZXID_ZERO,
   zxidAfter,
   zxidFromBigint,
-  zxidToBigint,
 } from '../../src/coordination/core/index.ts'
+import { zxidToBigint } from './reference-codecs.ts'
 
 describe('paths', () => {
   test('that are allowed', () => {

@@ -6,13 +6,12 @@ import {
   OPEN_ACL,
   operations,
   readConnectRequest,
-  replyHeader,
   watcherEvent,
   writeConnectRequest,
   writeConnectResponse,
-  zxidToBigint,
 } from '../../src/coordination/core/index.ts'
 import { type MemoryConnection, MemoryCoordinator, passwordOf } from './memory-coordinator.ts'
+import { replyHeader, zxidToBigint } from './reference-codecs.ts'
 
 const NO_DATA = new Uint8Array(0)
 const create = (path: string, flags = 0) => ({ path, data: NO_DATA, acl: OPEN_ACL, flags })

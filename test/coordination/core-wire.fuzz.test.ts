@@ -11,12 +11,11 @@ import {
   OPERATIONS,
   readConnectRequest,
   readConnectResponse,
-  replyHeader,
-  requestHeader,
   watcherEvent,
 } from '../../src/coordination/core/index.ts'
 import { valuesOf } from './arbitraries.ts'
 import { encoded, MemoryCoordinator } from './memory-coordinator.ts'
+import { replyHeader, requestHeader } from './reference-codecs.ts'
 
 const records: readonly [string, JuteType<unknown>][] = [
   ['request header', requestHeader],

@@ -12,13 +12,13 @@ import {
   operations,
   readConnectRequest,
   readConnectResponse,
-  requestHeader,
   stat,
   writeConnectRequest,
   writeConnectResponse,
   writeEventFrame,
 } from '../../src/coordination/core/index.ts'
 import { decoded, encoded } from './memory-coordinator.ts'
+import { requestHeader } from './reference-codecs.ts'
 
 /** Bytes from hex, spaces ignored. */
 function bytes(hex: string): Uint8Array {

@@ -1,17 +1,12 @@
 import { connect as connectTcp, type Socket } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { ByteReader, ByteWriter } from '../../src/bytes/index.ts'
-import {
-  operations,
-  readConnectResponse,
-  replyHeader,
-  requestHeader,
-  writeConnectRequest,
-} from '../../src/coordination/core/index.ts'
+import { operations, readConnectResponse, writeConnectRequest } from '../../src/coordination/core/index.ts'
 import { firstSeed } from '../effort.ts'
 import { type RealZooKeeper, startRealZooKeeper } from '../interop/real-zookeeper.ts'
 import { encoded, type MemoryConnection, MemoryCoordinator } from './memory-coordinator.ts'
 import { described, randomFrom, randomPacket } from './random-requests.ts'
+import { replyHeader, requestHeader } from './reference-codecs.ts'
 
 const REQUESTS = Number(process.env['FENBU_REQUESTS'] ?? 3_000)
 

@@ -7,11 +7,11 @@ import {
   type JuteType,
   OPEN_ACL,
   operations,
-  replyHeader,
   type Stat,
   watcherEvent,
 } from '../../src/coordination/core/index.ts'
 import { encoded } from './memory-coordinator.ts'
+import { replyHeader } from './reference-codecs.ts'
 
 const NO_BYTES = new Uint8Array(0)
 /** Watches are said to be as old as one of the first so many transactions. */

@@ -5,10 +5,10 @@ import {
   OPEN_ACL,
   operations,
   PERMISSION,
-  replyHeader,
   watcherEvent,
 } from '../../src/coordination/core/index.ts'
 import { type MemoryConnection, MemoryCoordinator, passwordOf } from './memory-coordinator.ts'
+import { replyHeader } from './reference-codecs.ts'
 
 /**
  * Runs a scenario: blocks of commands, each followed by `----` and everything it must print, to a blank line.

@@ -81,10 +81,6 @@ export {
   beginReply,
   endReply,
   RESERVED_XID,
-  type ReplyHeader,
-  type RequestHeader,
-  replyHeader,
-  requestHeader,
 } from './wire/headers.ts'
 export type { JuteRecord, JuteType, JuteVector } from './wire/jute.ts'
 export { type Stat, stat } from './wire/stat.ts'
@@ -97,4 +93,4 @@ export {
   watcherEvent,
   writeEventFrame,
 } from './wire/watch-event.ts'
-export { nextZxid, ZXID_ZERO, type Zxid, zxidAfter, zxidFromBigint, zxidToBigint } from './zxid.ts'
+export { nextZxid, ZXID_ZERO, type Zxid, zxidAfter, zxidFromBigint } from './zxid.ts'

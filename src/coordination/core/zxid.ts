@@ -24,10 +24,6 @@ export function zxidAfter(a: Zxid, b: Zxid): boolean {
   return a.epoch > b.epoch || (a.epoch === b.epoch && a.counter > b.counter)
 }
 
-export function zxidToBigint(zxid: Zxid): bigint {
-  return (BigInt(zxid.epoch) << 32n) | BigInt(zxid.counter)
-}
-
 /** From the signed 64 bits of the wire; a negative value comes before every transaction. */
 export function zxidFromBigint(value: bigint): Zxid {
   if (value <= 0n) return ZXID_ZERO

@@ -1,31 +1,9 @@
 import type { ByteWriter } from '../../../bytes/index.ts'
 import type { Zxid } from '../zxid.ts'
-import { boolean, int, type JuteRecord, long, record } from './jute.ts'
+import { boolean, int, type JuteRecord, record } from './jute.ts'
 
 /** Reserved xids, which identify the kind of packet. */
 export const RESERVED_XID = { NOTIFICATION: -1, PING: -2, AUTH: -4, SET_WATCHES: -8 } as const
-
-export interface RequestHeader {
-  readonly xid: number
-  /** An operation's code. */
-  readonly type: number
-}
-
-export const requestHeader: JuteRecord<RequestHeader> = record('RequestHeader', { xid: int, type: int })
-
-export interface ReplyHeader {
-  readonly xid: number
-  /** The last transaction the server had applied; 0 in an auth reply, -1 in an event and after a bad op code. */
-  readonly zxid: bigint
-  /** The body follows only if this is 0. */
-  readonly error: number
-}
-
-export const replyHeader: JuteRecord<ReplyHeader> = record('ReplyHeader', {
-  xid: int,
-  zxid: long,
-  error: int,
-})
 
 /** Opens a reply frame: length and error are filled in by `endReply`, with the position returned here. */
 export function beginReply(writer: ByteWriter, xid: number, zxid: Zxid): number {
