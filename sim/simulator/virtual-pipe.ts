@@ -1,6 +1,6 @@
 import { assert, type Random, type Timer } from '../../src/base/index.ts'
+import { later } from './later.ts'
 import { below, between, chance } from './random.ts'
-import { later } from './virtual-stream.ts'
 import type { VirtualTime } from './virtual-time.ts'
 
 /** The receiving end of a pipe. */

@@ -1,4 +1,5 @@
 import type { ByteStream, StreamEvent } from '../../src/base/index.ts'
+import { later } from './later.ts'
 import type { PipeReader, VirtualPipe } from './virtual-pipe.ts'
 
 type Listener = (value: never) => void
@@ -138,8 +139,3 @@ export class VirtualStream implements ByteStream, PipeReader {
 
 /** Fill byte that exposes code which keeps a chunk without copying it. */
 const SCRIBBLE = 0xa5
-
-/** Runs the action after the caller has returned, as Node does with callbacks. */
-export function later(action: () => void): void {
-  void Promise.resolve().then(action)
-}

@@ -1,11 +1,5 @@
-export {
-  type AtomicCommit,
-  type CommitWrite,
-  type Decision,
-  type Enlisted,
-  RECOVERED,
-  type Vote,
-} from './atomic-commit.ts'
+export type { AtomicCommit } from './atomic-commit.ts'
+export { type CommitWrite, type Decision, type Enlisted, RECOVERED, type Vote } from './commit-types.ts'
 export type {
   Branch,
   Coordinator,

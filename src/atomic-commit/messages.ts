@@ -1,4 +1,4 @@
-import type { Enlisted } from './atomic-commit.ts'
+import type { Enlisted } from './commit-types.ts'
 import type { TransactionId } from './transaction-id.ts'
 
 /**

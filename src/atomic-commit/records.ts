@@ -1,5 +1,5 @@
 import type { NodeId } from '../consensus/index.ts'
-import type { Enlisted } from './atomic-commit.ts'
+import type { Enlisted } from './commit-types.ts'
 import type { TransactionId } from './transaction-id.ts'
 
 /** The coordinator's log records. A transaction without a record is presumed aborted. */

@@ -4,6 +4,7 @@ export type { LogOptions } from './common/log-options.ts'
 export type { LogFingerprint } from './common/log-state.ts'
 export { reachedByQuorum } from './common/quorum.ts'
 export { CONSENSUS_ERRORS, type ConsensusErrorCode, consensusError } from './errors.ts'
+export type { NodeId } from './members.ts'
 export { type Member, type Members, NO_MEMBERS } from './members.ts'
 export { decodeMembers, encodeMembers } from './members-codec.ts'
 export { NOTHING_RECOVERED, type RecoveredState } from './recovered-state.ts'
@@ -19,7 +20,6 @@ export type {
   LogStatus,
   LogWrite,
   Message,
-  NodeId,
   ProposalEnd,
   ReplicatedLog,
   RequestId,

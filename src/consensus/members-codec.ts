@@ -1,6 +1,5 @@
 import { ByteReader, ByteWriter } from '../bytes/index.ts'
-import type { Member, Members } from './members.ts'
-import type { NodeId } from './replicated-log.ts'
+import type { Member, Members, NodeId } from './members.ts'
 
 // Encoding of a membership configuration, used in entries, the hard state and messages:
 //

@@ -1,4 +1,6 @@
-import type { NodeId } from './replicated-log.ts'
+import type { Brand } from '../base/index.ts'
+
+export type NodeId = Brand<string, 'NodeId'>
 
 /** One node of a consensus group. */
 export interface Member {

@@ -1,5 +1,5 @@
 import type { Brand } from '../base/index.ts'
-import type { Member, Members } from './members.ts'
+import type { Member, Members, NodeId } from './members.ts'
 
 /** Position of an entry, counted from 1 without gaps. */
 export type LogIndex = Brand<number, 'LogIndex'>
@@ -8,7 +8,6 @@ export type LogIndex = Brand<number, 'LogIndex'>
  * the value keeps its epoch, so it is not a Paxos ballot.
  */
 export type Epoch = Brand<number, 'Epoch'>
-export type NodeId = Brand<string, 'NodeId'>
 /** Identifies a proposal or read of this node. The host increments it and never reuses one. */
 export type RequestId = Brand<number, 'RequestId'>
 /** Identifies a `persist` call. The log increments it. */

@@ -1,11 +1,12 @@
 import type { CoordinatorRecord, ParticipantRecord, TransactionId } from '../../../src/atomic-commit/index.ts'
 import type { RequestId, WriteId } from '../../../src/consensus/index.ts'
 import type { Host, ModelNode } from '../../simulator/index.ts'
-import type { CommitTypes, Envelope } from './commit-model.ts'
+import type { CommitTypes, Envelope } from './commit-types.ts'
 import type { CoordinatorDriver } from './coordinator-driver.ts'
 import type { CommitInvariants } from './invariants.ts'
+import { SIDES } from './node-ids.ts'
 import type { ParticipantDriver } from './participant-driver.ts'
-import { SIDES, SimulatedHost } from './simulated-host.ts'
+import { SimulatedHost } from './simulated-host.ts'
 import type { Transfer } from './transfer.ts'
 
 /** The parts of the run that a node uses. */

@@ -2,21 +2,14 @@ import type { CommitWrite, TransactionEnd, TransactionId } from '../../../src/at
 import type { NodeId, RequestId, WriteId } from '../../../src/consensus/index.ts'
 import type { Host } from '../../simulator/index.ts'
 import type { CommitUnit } from './commit-disk.ts'
-import type { CommitTypes } from './commit-model.ts'
+import type { CommitTypes } from './commit-types.ts'
 import type { AnyMessage, Driver, DriverHost } from './driver.ts'
-
-export const SIDES = ['coordinator', 'participant'] as const
-export type Side = (typeof SIDES)[number]
+import { idOf, SIDES, type Side } from './node-ids.ts'
 
 /** The client's outcome for each transaction outcome. */
 export const OUTCOMES = { committed: 'executed', aborted: 'not-executed', unknown: 'unknown' } as const
 /** Upper bound on the duration of a branch's work, in ms. */
 const WORK_MS = 16
-
-/** `c0` is the coordinator on node 0, and `p0` its participant. */
-export function idOf(side: Side, node: number): NodeId {
-  return `${side[0]}${node}` as NodeId
-}
 
 /** Connects a driver to the simulator. Both roles of a node share one disk, with separate write numbers. */
 export class SimulatedHost<Record extends CommitUnit['records'][number]> implements DriverHost<Record> {

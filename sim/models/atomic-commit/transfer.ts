@@ -1,6 +1,6 @@
 import type { Branch } from '../../../src/atomic-commit/index.ts'
 import { below, type RandomSource } from '../../simulator/index.ts'
-import { idOf } from './simulated-host.ts'
+import { idOf } from './node-ids.ts'
 import { changeOf } from './stock.ts'
 
 /** Moves stock from one node to the following ones. A node that gets 0 is read-only. */

@@ -1,11 +1,11 @@
 import { assert } from '../../../src/base/index.ts'
 import type { ModelDisk } from '../../simulator/index.ts'
-import type { BarrierTypes, Commit } from './barrier-types.ts'
+import type { BarrierUnit, Commit } from './barrier-call.ts'
 
 const MARKS = ['action', 'confirm', 'cancel', 'handled', 'message', 'other message']
 
 /** The committed barrier rows of one database. */
-export class BarrierTable implements ModelDisk<BarrierTypes['unit']> {
+export class BarrierTable implements ModelDisk<BarrierUnit> {
   /** Creation time by row, oldest first. */
   readonly #madeMs: Map<number, number>
   readonly #committed: (commit: Commit) => void
@@ -19,7 +19,7 @@ export class BarrierTable implements ModelDisk<BarrierTypes['unit']> {
     return this.#madeMs.has(row)
   }
 
-  write(unit: BarrierTypes['unit']): void {
+  write(unit: BarrierUnit): void {
     if (unit.type === 'sweep') this.#sweep(unit.beforeMs)
     else {
       for (const mark of unit.marks) this.#madeMs.set(rowOf(unit.call.subject, mark), unit.atMs)

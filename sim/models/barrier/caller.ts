@@ -1,12 +1,6 @@
 import { below, between, chance, type Host, type RandomSource } from '../../simulator/index.ts'
-import {
-  type BarrierAnswer,
-  type BarrierCall,
-  type BarrierOp,
-  type BarrierTypes,
-  type CallSequence,
-  RETENTION_MS,
-} from './barrier-types.ts'
+import type { BarrierCall, BarrierOp } from './barrier-call.ts'
+import { type BarrierAnswer, type BarrierTypes, type CallSequence, RETENTION_MS } from './barrier-types.ts'
 
 /** Number of subjects for which each request runs its sequence. */
 const SUBJECTS = 3

@@ -1,11 +1,6 @@
 import type { Run } from '../../simulator/index.ts'
-import {
-  type BarrierAnswer,
-  type BarrierCall,
-  type BarrierOp,
-  type Commit,
-  RETENTION_MS,
-} from './barrier-types.ts'
+import type { BarrierCall, BarrierOp, Commit } from './barrier-call.ts'
+import { type BarrierAnswer, RETENTION_MS } from './barrier-types.ts'
 
 interface Subject {
   /** Time of its first commit. The barrier deduplicates for `RETENTION_MS` from then on. */

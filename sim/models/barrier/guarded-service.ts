@@ -5,8 +5,9 @@ import {
   messageVerdict,
 } from '../../../src/transaction/core/index.ts'
 import { between, chance, type Host, type RandomSource, type Run } from '../../simulator/index.ts'
+import type { BarrierCall } from './barrier-call.ts'
 import { type BarrierTable, rowOf } from './barrier-table.ts'
-import { type BarrierAnswer, type BarrierCall, type BarrierTypes, RETENTION_MS } from './barrier-types.ts'
+import { type BarrierAnswer, type BarrierTypes, RETENTION_MS } from './barrier-types.ts'
 
 interface Transaction {
   readonly from: number

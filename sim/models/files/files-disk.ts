@@ -1,6 +1,10 @@
 import type { ModelDisk } from '../../simulator/index.ts'
-import { FILES, PROCESSES } from './files-types.ts'
 import type { Tables } from './tables.ts'
+
+/** Data files per machine; the first has the outbox. Each process also has a file for its decision log. */
+export const FILES = 3
+
+export const PROCESSES = 2
 
 /** The contents of a file after `commits` commits. */
 export interface Contents {

@@ -1,13 +1,7 @@
 import { below, chance, type Model, pick, type RandomSource } from '../../simulator/index.ts'
 import { FilesCluster } from './files-cluster.ts'
-import {
-  FILES,
-  type FilesSettings,
-  type FilesTypes,
-  PROCESSES,
-  type Sale,
-  type SaleBatch,
-} from './files-types.ts'
+import { FILES, PROCESSES } from './files-disk.ts'
+import type { FilesSettings, FilesTypes, Sale, SaleBatch } from './files-types.ts'
 
 const SALES_MAX = 4
 const FAULT_KINDS = ['kill', 'kill', 'kill', 'freeze', 'full disk', 'failed sync'] as const

@@ -1,9 +1,6 @@
 import type { ModelTypes } from '../../simulator/index.ts'
 import type { FilesDisk, FilesUnit } from './files-disk.ts'
 
-/** Data files per machine; the first has the outbox. Each process also has a file for its decision log. */
-export const FILES = 3
-export const PROCESSES = 2
 /** The node that acts as the broker. */
 export const BROKER = 0
 

@@ -1,5 +1,6 @@
 import { type ModelNode, pick } from '../../simulator/index.ts'
-import { type Envelope, type FilesTypes, PROCESSES, type SaleBatch } from './files-types.ts'
+import { PROCESSES } from './files-disk.ts'
+import type { Envelope, FilesTypes, SaleBatch } from './files-types.ts'
 import type { Machine } from './machine.ts'
 import { ShopProcess } from './shop-process.ts'
 

@@ -3,8 +3,8 @@ import type { PaxosMessage } from '../../../src/consensus/paxos/index.ts'
 import type { Call, ExploredCluster, Fingerprint, Host, Run } from '../../simulator/index.ts'
 import { PaxosInvariants } from './invariants.ts'
 import { PaxosDisk } from './paxos-disk.ts'
-import type { PaxosTypes } from './paxos-model.ts'
 import { idOf, PaxosNode, type PaxosWatcher } from './paxos-node.ts'
+import type { PaxosTypes } from './paxos-types.ts'
 
 /** One run: the nodes, and the invariants of each decision. */
 export class PaxosCluster implements ExploredCluster<PaxosTypes>, PaxosWatcher {

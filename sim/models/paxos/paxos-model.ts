@@ -1,27 +1,6 @@
-import type { PaxosMessage, PaxosOptions } from '../../../src/consensus/paxos/index.ts'
-import type { ExploredModel, ModelTypes } from '../../simulator/index.ts'
+import type { ExploredModel } from '../../simulator/index.ts'
 import { PaxosCluster } from './paxos-cluster.ts'
-import type { PaxosDisk, PaxosUnit } from './paxos-disk.ts'
-
-export interface PaxosTypes extends ModelTypes {
-  message: PaxosEnvelope
-  unit: PaxosUnit
-  disk: PaxosDisk
-  operation: Proposal
-  /** The options of every node; null for the defaults. */
-  settings: PaxosOptions | null
-}
-
-export interface PaxosEnvelope {
-  readonly type: PaxosMessage['type']
-  readonly decision: number
-  readonly message: PaxosMessage
-}
-
-export interface Proposal {
-  readonly decision: number
-  readonly value: string
-}
+import type { PaxosTypes } from './paxos-types.ts'
 
 /** Number of clients that propose different values for each decision. */
 const RIVALS = 4

@@ -9,7 +9,7 @@ import {
   type PaxosWrite,
 } from '../../../src/consensus/paxos/index.ts'
 import type { Host, ModelNode } from '../../simulator/index.ts'
-import type { PaxosEnvelope, PaxosTypes, Proposal } from './paxos-model.ts'
+import type { PaxosEnvelope, PaxosTypes, Proposal } from './paxos-types.ts'
 
 /** Observes a node for the invariant checks. */
 export interface PaxosWatcher {

@@ -1,7 +1,7 @@
 import type { RaftMessage } from '../../../src/consensus/raft/index.ts'
 import type { Fingerprint, Renaming } from '../../simulator/index.ts'
+import type { LogUnit, SnapshotMessage } from '../replicated-log/log-disk.ts'
 import { fingerprintEntries } from '../replicated-log/log-disk.ts'
-import type { LogUnit, SnapshotMessage } from '../replicated-log/log-types.ts'
 import { nodeNumber } from '../replicated-log/node-ids.ts'
 import { readHardState } from './disk-view.ts'
 

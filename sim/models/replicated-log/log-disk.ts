@@ -7,7 +7,22 @@ import type {
   SnapshotPosition,
 } from '../../../src/consensus/index.ts'
 import type { ExploredDisk, Fingerprint, Renaming } from '../../simulator/index.ts'
-import type { LogUnit, SnapshotMessage } from './log-types.ts'
+
+/** A snapshot transfer, with the protocol's accompanying message. */
+export interface SnapshotMessage<M extends Message> {
+  readonly type: 'snapshot'
+  readonly offer: M
+  readonly snapshot: SnapshotPosition
+  readonly state: unknown
+}
+
+/** One atomic write of a node. */
+export type LogUnit =
+  | { readonly type: 'write'; readonly write: LogWrite }
+  /** Stores a snapshot and compacts the log up to it. */
+  | { readonly type: 'snapshot'; readonly snapshot: SnapshotPosition; readonly state: unknown }
+  /** Discards the log after a received snapshot. A crash may come between the two writes. */
+  | { readonly type: 'reset' }
 
 const NO_SNAPSHOT = { index: 0, epoch: 0, leaseMs: 0 } as unknown as SnapshotPosition
 

@@ -16,9 +16,9 @@ import type {
   WriteId,
 } from '../../../src/consensus/index.ts'
 import type { Fingerprint, Host, ModelNode, Renaming } from '../../simulator/index.ts'
-import type { LogDisk } from './log-disk.ts'
+import type { LogDisk, SnapshotMessage } from './log-disk.ts'
 import type { LogMachine } from './log-machine.ts'
-import type { LogOperation, LogTypes, SnapshotMessage } from './log-types.ts'
+import type { LogOperation, LogTypes } from './log-types.ts'
 import { encodeCommand } from './map-machine.ts'
 import { memberOf, nodeId, nodeNumber } from './node-ids.ts'
 import { NodePrint } from './node-print.ts'

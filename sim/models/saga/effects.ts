@@ -1,5 +1,5 @@
 import { type Decision, PIVOT_NUMBER, type StepOperation } from '../../../src/transaction/core/index.ts'
-import type { StepCall, StepUnit } from './saga-types.ts'
+import type { StepCall, StepUnit } from './saga-units.ts'
 
 interface Step {
   /** The operations executed, in order. */

@@ -11,7 +11,8 @@ import {
 import { chance, type Host, type ModelNode, type RandomSource, seededRandom } from '../../simulator/index.ts'
 import { Provider } from './provider.ts'
 import type { SagaDisk } from './saga-disk.ts'
-import type { LogRequest, LogResult, Order, SagaTypes, StepCall } from './saga-types.ts'
+import type { Order, SagaTypes } from './saga-types.ts'
+import type { LogRequest, LogResult, StepCall } from './saga-units.ts'
 
 /** Time after which a request counts as lost. */
 const TIMEOUT_MS = 150

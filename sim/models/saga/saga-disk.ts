@@ -1,7 +1,7 @@
 import { type Decision, isPivot, type StepOperation } from '../../../src/transaction/core/index.ts'
 import type { ModelDisk } from '../../simulator/index.ts'
 import { SagaLedger } from './saga-ledger.ts'
-import type { LogResult, LogUnit, StepUnit } from './saga-types.ts'
+import type { LogResult, LogUnit, StepUnit } from './saga-units.ts'
 
 /** Duration of the work lease for confirming or compensating a transaction. */
 const LEASE_MS = 400

@@ -1,6 +1,6 @@
-import type { Decision, Saga, SagaStep, StepOperation } from '../../../src/transaction/core/index.ts'
 import type { ModelTypes } from '../../simulator/index.ts'
 import type { SagaDisk } from './saga-disk.ts'
+import type { LogRequest, LogResult, LogUnit, StepCall, StepUnit } from './saga-units.ts'
 
 export interface SagaTypes extends ModelTypes {
   message: AskLog | LogAnswer | CallStep | ResolvePivot | StepAnswer
@@ -29,34 +29,6 @@ export interface Order {
   readonly pauseMs?: number
 }
 
-export type LogRequest =
-  | { readonly type: 'add'; readonly gid: string; readonly steps: readonly SagaStep[] }
-  | {
-      readonly type: 'decide'
-      readonly gid: string
-      readonly decision: Decision
-      readonly steps: readonly SagaStep[] | undefined
-    }
-  | { readonly type: 'take'; readonly names: readonly string[] }
-  | {
-      readonly type: 'postpone'
-      readonly saga: Pick<Saga, 'gid' | 'attempt' | 'decision'>
-      readonly left: readonly SagaStep[]
-      readonly delayMs: number
-    }
-  | { readonly type: 'forget'; readonly gid: string }
-
-/** The result of a request to the saga log. */
-export interface LogResult {
-  /** Whether a step was added. */
-  readonly isAdded: boolean
-  readonly decision: Decision | undefined
-  /** Transactions whose work lease the caller now holds. */
-  readonly claimed: readonly Saga[]
-  /** Undecided transactions that seem abandoned. */
-  readonly left: readonly string[]
-}
-
 /** A request to the log. It is accepted at most once, and only by the incarnation named in `connection`. */
 export interface AskLog {
   readonly type: 'ask'
@@ -71,13 +43,6 @@ export interface LogAnswer {
   readonly connection: number
   /** Undefined if the request was refused. */
   readonly result: LogResult | undefined
-}
-
-/** Identifies one operation of one step. */
-export interface StepCall {
-  readonly gid: string
-  readonly number: number
-  readonly operation: StepOperation
 }
 
 export interface CallStep extends StepCall {
@@ -96,16 +61,5 @@ export interface ResolvePivot {
 export interface StepAnswer {
   readonly type: 'called'
   readonly id: number
-  readonly isDone: boolean
-}
-
-export interface LogUnit {
-  readonly question: LogRequest
-  readonly nowMs: number
-}
-
-/** One transaction of a provider's database. */
-export interface StepUnit extends StepCall {
-  readonly marks: readonly StepOperation[]
   readonly isDone: boolean
 }

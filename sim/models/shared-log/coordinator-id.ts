@@ -1,5 +1,5 @@
 import type { NodeId } from '../../../src/consensus/index.ts'
-import { idOf } from '../atomic-commit/simulated-host.ts'
+import { idOf } from '../atomic-commit/node-ids.ts'
 
 /** The id shared by all successive coordinators. Their node is unknown, so messages to it are broadcast. */
 export const COORDINATOR: NodeId = idOf('coordinator', 0)

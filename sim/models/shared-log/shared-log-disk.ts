@@ -1,7 +1,6 @@
 import type { ModelDisk } from '../../simulator/index.ts'
 import type { CommitDisk, CommitUnit } from '../atomic-commit/commit-disk.ts'
-import type { LogDisk } from '../replicated-log/log-disk.ts'
-import type { LogUnit } from '../replicated-log/log-types.ts'
+import type { LogDisk, LogUnit } from '../replicated-log/log-disk.ts'
 
 /** The durable state of one node: its replica of the shared log and its participant's records. */
 export class SharedLogDisk implements ModelDisk<LogUnit | CommitUnit> {

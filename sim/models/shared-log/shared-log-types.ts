@@ -2,10 +2,11 @@ import type { Outcome } from '../../../src/base/index.ts'
 import type { RaftMessage } from '../../../src/consensus/raft/index.ts'
 import type { ModelTypes } from '../../simulator/index.ts'
 import type { CommitUnit } from '../atomic-commit/commit-disk.ts'
-import type { Envelope } from '../atomic-commit/commit-model.ts'
+import type { Envelope } from '../atomic-commit/commit-types.ts'
 import type { Transfer } from '../atomic-commit/transfer.ts'
 import type { RaftSettings } from '../raft/raft-settings.ts'
-import type { LogTypes, LogUnit } from '../replicated-log/log-types.ts'
+import type { LogUnit } from '../replicated-log/log-disk.ts'
+import type { LogTypes } from '../replicated-log/log-types.ts'
 import type { SharedLogDisk } from './shared-log-disk.ts'
 
 /** A proposal forwarded to the log's leader, or its result. Neither is retransmitted. */

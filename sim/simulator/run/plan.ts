@@ -1,5 +1,5 @@
+import type { Fault } from './fault.ts'
 import type { LinkConditions } from './fault-decisions.ts'
-import type { Fault } from './faults.ts'
 import type { DecisionList } from './recorded-decisions.ts'
 
 /** The complete input of a run, as plain JSON. The same plan gives the same run. */

@@ -1,4 +1,4 @@
-import type { FaultKind } from './faults.ts'
+import type { FaultKind } from './fault.ts'
 
 /** A set of fault kinds, and the guarantee that a protocol must keep under them. */
 export interface Profile {

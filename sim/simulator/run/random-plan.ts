@@ -1,8 +1,9 @@
 import { assert } from '../../../src/base/index.ts'
 import type { Model } from '../model.ts'
 import { below, chance, pick, type RandomSource, seededRandom } from '../random.ts'
+import type { Fault, FaultKind } from './fault.ts'
 import { CALM } from './fault-decisions.ts'
-import { FAULTS, type Fault, type FaultKind, type FaultScope } from './faults.ts'
+import { FAULTS, type FaultScope } from './faults.ts'
 import type { Plan, PlannedOperation } from './plan.ts'
 import { PROFILES, type Profile } from './profile.ts'
 

@@ -1,6 +1,6 @@
 import type { Model } from '../model.ts'
+import type { Fault, FaultKind } from './fault.ts'
 import { CALM, RandomDecisions } from './fault-decisions.ts'
-import type { Fault, FaultKind } from './faults.ts'
 import type { Plan, PlannedOperation } from './plan.ts'
 import { RecordedDecisions, ReplayedDecisions } from './recorded-decisions.ts'
 import { Simulation } from './simulation.ts'

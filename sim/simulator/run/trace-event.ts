@@ -1,5 +1,5 @@
 import { type Outcome, unreachable } from '../../../src/base/index.ts'
-import type { Fault } from './faults.ts'
+import type { Fault } from './fault.ts'
 
 /** An observable event of a run. */
 export type TraceEvent =

@@ -1,6 +1,6 @@
 import { assert } from '../../base/index.ts'
 import type { NodeId, WriteId } from '../../consensus/index.ts'
-import { RECOVERED } from '../atomic-commit.ts'
+import { RECOVERED } from '../commit-types.ts'
 import type { CommitMessage } from '../messages.ts'
 import type { CoordinatorRecord } from '../records.ts'
 import { renewed } from '../renewed.ts'

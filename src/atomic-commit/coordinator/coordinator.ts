@@ -1,5 +1,5 @@
 import type { Message, NodeId, RequestId, WriteId } from '../../consensus/index.ts'
-import type { CommitMachine, CommitOutput, Enlisted } from '../atomic-commit.ts'
+import type { CommitMachine, CommitOutput, Enlisted } from '../commit-types.ts'
 import type { CoordinatorOptions } from '../options.ts'
 import type { CoordinatorRecord } from '../records.ts'
 import type { TransactionId } from '../transaction-id.ts'

@@ -1,5 +1,5 @@
 import type { NodeId, RequestId } from '../../consensus/index.ts'
-import type { Vote } from '../atomic-commit.ts'
+import type { Vote } from '../commit-types.ts'
 import type { CommitMessage } from '../messages.ts'
 import type { CoordinatorOptions } from '../options.ts'
 import { renewed } from '../renewed.ts'

@@ -1,5 +1,5 @@
 import type { NodeId, WriteId } from '../../consensus/index.ts'
-import { RECOVERED } from '../atomic-commit.ts'
+import { RECOVERED } from '../commit-types.ts'
 import type { CommitMessage } from '../messages.ts'
 import type { ParticipantRecord } from '../records.ts'
 import { msUntil, type Retry, retryAfter, retryNow } from '../retry.ts'

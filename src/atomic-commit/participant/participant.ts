@@ -1,5 +1,5 @@
 import type { Message, NodeId, WriteId } from '../../consensus/index.ts'
-import type { CommitMachine, CommitOutput, Decision, Vote } from '../atomic-commit.ts'
+import type { CommitMachine, CommitOutput, Decision, Vote } from '../commit-types.ts'
 import type { ParticipantOptions } from '../options.ts'
 import type { ParticipantRecord } from '../records.ts'
 import type { TransactionId } from '../transaction-id.ts'

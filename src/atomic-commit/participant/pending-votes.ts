@@ -1,5 +1,5 @@
 import type { NodeId } from '../../consensus/index.ts'
-import { type Enlisted, RECOVERED, type Vote } from '../atomic-commit.ts'
+import { type Enlisted, RECOVERED, type Vote } from '../commit-types.ts'
 import type { CommitMessage } from '../messages.ts'
 import { parseTransactionId, type TransactionId } from '../transaction-id.ts'
 import type { FinishedTransactions, Tombstone } from './finished-transactions.ts'

@@ -1,5 +1,5 @@
 import type { NodeId, WriteId } from '../../consensus/index.ts'
-import { type Decision, RECOVERED } from '../atomic-commit.ts'
+import { type Decision, RECOVERED } from '../commit-types.ts'
 import type {
   Coordinator,
   CoordinatorInput,

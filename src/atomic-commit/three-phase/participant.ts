@@ -1,5 +1,5 @@
 import type { NodeId } from '../../consensus/index.ts'
-import { RECOVERED } from '../atomic-commit.ts'
+import { RECOVERED } from '../commit-types.ts'
 import { concerns, isInDoubt } from '../participant/branches.ts'
 import type {
   Participant,

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../consensus/index.ts'
-import type { Vote } from '../atomic-commit.ts'
+import type { Vote } from '../commit-types.ts'
 import type {
   Coordinator,
   CoordinatorInput,

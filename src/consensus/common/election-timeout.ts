@@ -1,4 +1,4 @@
-import type { NodeId } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
 
 /**
  * A randomized election timeout between `electionTimeoutMs` and twice that, to avoid split votes (Raft thesis §3.4). It

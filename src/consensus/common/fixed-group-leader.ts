@@ -1,13 +1,5 @@
-import type {
-  Entry,
-  EntryType,
-  Epoch,
-  LogIndex,
-  LogOutput,
-  Message,
-  NodeId,
-  RequestId,
-} from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
+import type { Entry, EntryType, Epoch, LogIndex, LogOutput, Message, RequestId } from '../replicated-log.ts'
 import { entryBytes } from './entry-log.ts'
 import type { FixedGroupState } from './fixed-group-state.ts'
 import type { ReadRequest } from './follower-reads.ts'

@@ -1,7 +1,7 @@
 import { assert, invalidOption, stringOption, wholeNumberOption } from '../../base/index.ts'
-import type { Member, Members } from '../members.ts'
+import type { Member, Members, NodeId } from '../members.ts'
 import type { RecoveredState } from '../recovered-state.ts'
-import type { LocalOutput, NodeId, SnapshotPosition } from '../replicated-log.ts'
+import type { LocalOutput, SnapshotPosition } from '../replicated-log.ts'
 import type { LogOptions } from './log-options.ts'
 import { type About, LogState } from './log-state.ts'
 

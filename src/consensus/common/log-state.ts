@@ -1,4 +1,5 @@
 import { assert } from '../../base/index.ts'
+import type { NodeId } from '../members.ts'
 import type { RecoveredState } from '../recovered-state.ts'
 import type {
   Entry,
@@ -6,7 +7,6 @@ import type {
   LocalOutput,
   LogIndex,
   LogWrite,
-  NodeId,
   SnapshotPosition,
   WriteId,
 } from '../replicated-log.ts'

@@ -1,4 +1,4 @@
-import type { NodeId } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
 
 // A ballot is a positive integer, and 0 is below every ballot. The members own the ballots in turn, by rank: with three
 // members the first owns 1, 4, 7 and so on. So no two nodes use the same ballot.

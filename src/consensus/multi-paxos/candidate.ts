@@ -1,5 +1,6 @@
 import { assert } from '../../base/index.ts'
-import type { Entry, NodeId } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
+import type { Entry } from '../replicated-log.ts'
 import type { MultiPaxosMessageOf } from './messages.ts'
 import { WINDOW_SLOTS_MAX } from './options.ts'
 import type { PaxosOutput, PaxosState } from './paxos-state.ts'

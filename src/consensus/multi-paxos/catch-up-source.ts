@@ -1,4 +1,5 @@
-import type { Entry, NodeId } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
+import type { Entry } from '../replicated-log.ts'
 import type { PaxosOutput, PaxosState } from './paxos-state.ts'
 
 /** Sends chosen entries to peers that are behind: from memory, from disk, or as a snapshot. */

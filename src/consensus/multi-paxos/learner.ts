@@ -1,5 +1,6 @@
 import { entryBytes } from '../common/entry-log.ts'
-import type { Entry, Epoch, NodeId, SnapshotPosition } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
+import type { Entry, Epoch, SnapshotPosition } from '../replicated-log.ts'
 import type { Acceptor } from './acceptor.ts'
 import type { PaxosOutput, PaxosState } from './paxos-state.ts'
 import { inPrimaryOrder } from './primary-order.ts'

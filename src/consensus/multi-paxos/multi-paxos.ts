@@ -14,13 +14,13 @@ import { type FixedGroupSetup, fixedGroup } from '../common/fixed-group-state.ts
 import { FollowerReads } from '../common/follower-reads.ts'
 import type { LogFingerprint } from '../common/log-state.ts'
 import { rejectProposal } from '../common/proposals.ts'
+import type { NodeId } from '../members.ts'
 import { NOTHING_RECOVERED, type RecoveredState } from '../recovered-state.ts'
 import type {
   Epoch,
   LogIndex,
   LogInput,
   LogStatus,
-  NodeId,
   ReplicatedLog,
   SnapshotPosition,
 } from '../replicated-log.ts'

@@ -1,4 +1,4 @@
-import type { NodeId } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
 
 /**
  * A proposal number. Ballots are unique: they include the node id, and a node derives its next round from its

@@ -1,4 +1,4 @@
-import type { NodeId } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
 import { type Ballot, compareBallots } from './ballot.ts'
 import type { Accepted } from './messages.ts'
 

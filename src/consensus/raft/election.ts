@@ -1,7 +1,7 @@
 import { randomizedTimeoutMs } from '../common/election-timeout.ts'
 import type { About } from '../common/log-state.ts'
 import { reachedByQuorum } from '../common/quorum.ts'
-import type { NodeId } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
 import { votingGroups } from './membership/configuration.ts'
 import type { NodeState, RaftOutput } from './node-state.ts'
 import type { RaftMessageOf } from './wire/messages.ts'

@@ -1,5 +1,6 @@
 import { assert } from '../../base/index.ts'
-import type { NodeId, SnapshotPosition } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
+import type { SnapshotPosition } from '../replicated-log.ts'
 import type { NodeState, RaftOutput } from './node-state.ts'
 import type { RaftMessageOf } from './wire/messages.ts'
 

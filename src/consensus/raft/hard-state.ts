@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter } from '../../bytes/index.ts'
 import { consensusError } from '../errors.ts'
+import type { NodeId } from '../members.ts'
 import { readMembers, writeMembers } from '../members-codec.ts'
-import type { NodeId } from '../replicated-log.ts'
 import type { MembersAt } from './membership/configuration.ts'
 
 /**

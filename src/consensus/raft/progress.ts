@@ -1,5 +1,6 @@
 import { entryBytes } from '../common/entry-log.ts'
-import type { Entry, NodeId } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
+import type { Entry } from '../replicated-log.ts'
 import type { ResolvedRaftOptions } from './options.ts'
 
 /**

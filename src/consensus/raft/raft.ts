@@ -19,6 +19,7 @@ import { invalidOption, stringOption, unreachable, wholeNumberOption } from '../
 import { FollowerReads } from '../common/follower-reads.ts'
 import type { About, LogFingerprint } from '../common/log-state.ts'
 import { rejectProposal } from '../common/proposals.ts'
+import type { NodeId } from '../members.ts'
 import { type Members, NO_MEMBERS } from '../members.ts'
 import { NOTHING_RECOVERED, type RecoveredState } from '../recovered-state.ts'
 import type {
@@ -26,7 +27,6 @@ import type {
   LogIndex,
   LogInput,
   LogStatus,
-  NodeId,
   ReplicatedLog,
   SnapshotPosition,
 } from '../replicated-log.ts'

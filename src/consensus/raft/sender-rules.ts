@@ -1,4 +1,4 @@
-import type { NodeId } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
 import type { NodeState } from './node-state.ts'
 import type { RaftMessage } from './wire/messages.ts'
 

@@ -1,5 +1,5 @@
 import type { EntryLog } from '../common/entry-log.ts'
-import type { NodeId } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
 import type { Configuration } from './membership/configuration.ts'
 import type { NodeState } from './node-state.ts'
 

@@ -1,4 +1,4 @@
-import type { NodeId } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
 import type { ServerState, ZabMessageOf } from './messages.ts'
 import type { ZabOutput, ZabState } from './zab-state.ts'
 import { compareHistories, type HistorySummary } from './zxid.ts'

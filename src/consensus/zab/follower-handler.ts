@@ -1,5 +1,6 @@
 import { entryBytes, fitting } from '../common/entry-log.ts'
-import type { Entry, NodeId } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
+import type { Entry } from '../replicated-log.ts'
 import type { ZabOutput, ZabState } from './zab-state.ts'
 import { commonPrefix, type Zxid } from './zxid.ts'
 

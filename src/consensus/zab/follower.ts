@@ -1,4 +1,5 @@
-import type { NodeId, SnapshotPosition } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
+import type { SnapshotPosition } from '../replicated-log.ts'
 import type { ZabMessageOf } from './messages.ts'
 import type { ZabOutput, ZabState } from './zab-state.ts'
 import { describeHistory } from './zxid.ts'

@@ -1,5 +1,5 @@
 import type { EntryLog } from '../common/entry-log.ts'
-import type { NodeId } from '../replicated-log.ts'
+import type { NodeId } from '../members.ts'
 import type { ZabEpochs } from './zab-state.ts'
 
 /** The state of a node that the invariant checker may read. */

@@ -12,13 +12,13 @@ import { FollowerReads } from '../common/follower-reads.ts'
 import { type LogOptions, resolveLogOptions } from '../common/log-options.ts'
 import type { LogFingerprint } from '../common/log-state.ts'
 import { rejectProposal } from '../common/proposals.ts'
+import type { NodeId } from '../members.ts'
 import { NOTHING_RECOVERED, type RecoveredState } from '../recovered-state.ts'
 import type {
   Epoch,
   LogIndex,
   LogInput,
   LogStatus,
-  NodeId,
   ReplicatedLog,
   SnapshotPosition,
 } from '../replicated-log.ts'

@@ -1,5 +1,5 @@
 import { createTransport } from 'nodemailer'
-import type { NotificationChannel } from './notifications.ts'
+import type { NotificationChannel } from './channel.ts'
 
 /**
  * Sends notifications through the SMTP server of the URL. The shop has no customer addresses, so all mail goes to the

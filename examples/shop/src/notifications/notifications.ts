@@ -1,21 +1,7 @@
 import { open } from 'node:fs/promises'
 import type { OrderEvent } from '../domain/topics.ts'
 import type { RunFolder } from '../run/run-folder.ts'
-
-/** A notification to a customer. */
-export interface Notification {
-  /** Stable across redeliveries of the same event. */
-  readonly id: string
-  readonly subject: string
-  readonly text: string
-}
-
-/** A channel for notifications: a log file or a mail server. */
-export interface NotificationChannel {
-  /** Resolves when the channel has accepted the notification. */
-  send(notification: Notification): Promise<void>
-  close(): Promise<void>
-}
+import type { Notification, NotificationChannel } from './channel.ts'
 
 export function notificationOf({ id, item, quantity, stage, reason }: OrderEvent): Notification {
   const subject = stage === 'shipped' ? `Order ${id} has shipped` : `Order ${id} was rejected`

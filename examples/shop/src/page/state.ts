@@ -1,7 +1,9 @@
 import type { Stage } from '../domain/services.ts'
-import type { ProcessState } from '../supervisor/supervised-process.ts'
 import type { CallTraceView } from '../telemetry/call-trace.ts'
 import type { GovernanceStats } from '../telemetry/governance-stats.ts'
+
+/** `down`: killed, and not started again yet. */
+export type ProcessState = 'starting' | 'up' | 'frozen' | 'draining' | 'down'
 
 /** The state of the page: the body of `GET /state`, and of each event of `GET /events`. */
 export interface ShopState {

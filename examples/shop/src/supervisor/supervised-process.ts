@@ -3,6 +3,7 @@ import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import type { ChildMessage, Ready, SupervisorMessage } from '../child/role.ts'
+import type { ProcessState } from '../page/state.ts'
 import type { CallTraceView } from '../telemetry/call-trace.ts'
 
 export interface SupervisedOptions {
@@ -31,9 +32,6 @@ export interface Death {
   readonly signal: NodeJS.Signals | null
   readonly exitCode: number | null
 }
-
-/** `down`: killed, and not started again yet. */
-export type ProcessState = 'starting' | 'up' | 'frozen' | 'draining' | 'down'
 
 /**
  * A child process that is restarted whenever it exits, until it is drained or fails to start at all. It never outlives

@@ -1,4 +1,4 @@
-import type { CommitTypes, Envelope } from '../../atomic-commit/commit-model.ts'
+import type { CommitTypes, Envelope } from '../../atomic-commit/commit-types.ts'
 import type { Labels } from '../scene.ts'
 
 /** The names that the literature on atomic commit uses. */

@@ -1,10 +1,7 @@
 import type { Termination } from '../../../../src/atomic-commit/index.ts'
 import type { Fault, Model, Plan } from '../../../simulator/index.ts'
-import {
-  type CommitTypes,
-  threePhaseCommitModel,
-  twoPhaseCommitModel,
-} from '../../atomic-commit/commit-model.ts'
+import { threePhaseCommitModel, twoPhaseCommitModel } from '../../atomic-commit/commit-model.ts'
+import type { CommitTypes } from '../../atomic-commit/commit-types.ts'
 import { calmPlan, cuts, firstFrame, justAfter, steadyPlan, withFaults, withRequests } from '../plans.ts'
 import type { Condition, Scene } from '../scene.ts'
 import { client, happens, receives, sends } from '../steps.ts'

@@ -1,7 +1,7 @@
 import type { LiveNode } from '../../../simulator/index.ts'
 import type { CommitUnit } from '../../atomic-commit/commit-disk.ts'
-import type { CommitTypes } from '../../atomic-commit/commit-model.ts'
 import type { CommitNode } from '../../atomic-commit/commit-node.ts'
+import type { CommitTypes } from '../../atomic-commit/commit-types.ts'
 
 /** The displayed state of a coordinator or participant. */
 export interface CommitView {

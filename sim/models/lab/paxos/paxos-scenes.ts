@@ -1,6 +1,7 @@
 import type { PaxosOptions } from '../../../../src/consensus/paxos/index.ts'
 import type { PlannedOperation } from '../../../simulator/index.ts'
-import { type PaxosTypes, paxosModel } from '../../paxos/paxos-model.ts'
+import { paxosModel } from '../../paxos/paxos-model.ts'
+import type { PaxosTypes } from '../../paxos/paxos-types.ts'
 import { calmPlan, cuts, MESSAGE_MS, type Setup, steadyPlan, withFaults, withRequests } from '../plans.ts'
 import { letterOf, type Scene } from '../scene.ts'
 import { client, receives, sends } from '../steps.ts'

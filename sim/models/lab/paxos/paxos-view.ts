@@ -1,7 +1,7 @@
 import type { Ballot } from '../../../../src/consensus/paxos/index.ts'
 import type { LiveNode } from '../../../simulator/index.ts'
-import type { PaxosTypes } from '../../paxos/paxos-model.ts'
 import type { PaxosNode } from '../../paxos/paxos-node.ts'
+import type { PaxosTypes } from '../../paxos/paxos-types.ts'
 import type { Labels } from '../scene.ts'
 
 /** The displayed state of a node of single-decree Paxos. */

@@ -1,5 +1,4 @@
-import type { Member, Members } from '../../members.ts'
-import type { NodeId } from '../../replicated-log.ts'
+import type { Member, Members, NodeId } from '../../members.ts'
 
 export interface MembersAt {
   /** Index of the configuration entry; 0 for the bootstrap configuration. */

@@ -1,6 +1,5 @@
-import type { Member, Members } from '../../members.ts'
+import type { Member, Members, NodeId } from '../../members.ts'
 import { MEMBER_TEXT_BYTES_MAX, MEMBERS_MAX } from '../../members-codec.ts'
-import type { NodeId } from '../../replicated-log.ts'
 
 /** The requested configuration. */
 export type MembersTarget = Pick<Members, 'voters' | 'learners'>
