@@ -1,14 +1,15 @@
 import { constants } from 'node:os'
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   checkFunction,
   checkKnownOptions,
   invalidOption,
   shownError,
+  sleep,
   TIMER_MS_MAX,
   textsOption,
   wholeNumberOption,
 } from '../base/index.ts'
+import { nodeTimers } from '../host/index.ts'
 import { closeAll } from './close-all.ts'
 
 export interface CloseOnSignalOptions {
@@ -90,18 +91,18 @@ export class SignalShutdown {
 
   async #shutDown(): Promise<void> {
     running.add(this)
-    if (this.#delayMs > 0) await sleep(this.#delayMs)
-    const timer = setTimeout(() => {
+    if (this.#delayMs > 0) await sleep(nodeTimers, this.#delayMs)
+    const timer = nodeTimers.after(this.#timeoutMs, () => {
       report(`it did not finish within ${this.#timeoutMs} ms (timeoutMs of ${WHERE})`)
       process.exit()
-    }, this.#timeoutMs)
+    })
     const { onDrain, onClosed } = this.#options
     const draining = [() => this.#app.drain(), async () => onDrain?.()].map((step) => closeAll([step]))
     const failures = [
       ...(await Promise.all(draining)).flat(),
       ...(await closeAll([() => this.#app.close(), async () => onClosed?.()])),
     ]
-    clearTimeout(timer)
+    timer.cancel()
     for (const failure of new Set(failures)) report(shownError(failure))
     running.delete(this)
     if (running.size === 0) process.exit()

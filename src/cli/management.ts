@@ -1,4 +1,5 @@
-import { urlOption, withoutCredentials } from '../base/index.ts'
+import { runWithTimeout, urlOption, withoutCredentials } from '../base/index.ts'
+import { nodeTimers } from '../host/index.ts'
 import { cliError } from './errors.ts'
 
 /** The default port of RabbitMQ's management plugin, with the default user. */
@@ -25,22 +26,17 @@ export async function fetchList<Reply>(
   const authorization = `Basic ${Buffer.from(login).toString('base64')}`
   const failed = (why: string, cause?: unknown): Error =>
     cliError('CLI_MANAGEMENT_FAILED', `cannot list the ${what} of ${target.origin}: ${why}`, { cause })
-  let response: Response
-  let body: string
-  try {
-    response = await fetch(new URL(`/api/${what}?${new URLSearchParams(query)}`, target.origin), {
-      headers: { authorization },
-      redirect: 'error',
-      signal: AbortSignal.timeout(timeoutMs),
-    })
-    body = await response.text()
-  } catch (cause) {
-    if ((cause as Error).name !== 'TimeoutError') throw failed('the connection failed', cause)
-    throw failed(
-      `no complete response within ${timeoutMs} ms; a long list needs a higher --timeout-ms`,
-      cause,
-    )
-  }
+  const timedOut = (): Error =>
+    failed(`no complete response within ${timeoutMs} ms; a long list needs a higher --timeout-ms`)
+  const { response, body } = await runWithTimeout(nodeTimers, { timeoutMs, timedOut }, async (signal) => {
+    try {
+      const list = new URL(`/api/${what}?${new URLSearchParams(query)}`, target.origin)
+      const response = await fetch(list, { headers: { authorization }, redirect: 'error', signal })
+      return { response, body: await response.text() }
+    } catch (cause) {
+      throw failed('the connection failed', cause)
+    }
+  })
   if (!response.ok) throw failed(`${response.status} ${body.slice(0, 200)}`)
   try {
     return JSON.parse(body) as Reply

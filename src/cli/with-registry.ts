@@ -6,7 +6,7 @@ export async function withRegistry(
   url: string,
   timeoutMs: number,
   tls: TlsOptions | undefined,
-  use: (registry: Registry, signal: AbortSignal) => Promise<void>,
+  use: (registry: Registry) => Promise<void>,
   isDubbo = false,
 ): Promise<void> {
   const open = isDubbo
@@ -15,7 +15,7 @@ export async function withRegistry(
   const registry = await open(url, { cacheFolder: false, ...(tls && { tls }) })
   try {
     await registry.ready({ timeoutMs })
-    await use(registry, AbortSignal.timeout(timeoutMs))
+    await use(registry)
   } finally {
     await registry.close()
   }

@@ -392,16 +392,8 @@ export class Replica<Output> implements AsyncClosable {
     return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() }
   }
 
-  /**
-   * A late timer means that the process was stalled or busy. Messages that arrived meanwhile are read before the tick.
-   */
   #awaitTick(): void {
-    const { clock, timers } = this.#setup.world
-    const dueMs = clock.monotonicMs() + this.#options.tickMs
-    this.#tick = timers.after(this.#options.tickMs, () => {
-      if (clock.monotonicMs() - dueMs < this.#options.tickMs) this.#tickNow()
-      else this.#tick = timers.after(0, () => this.#tickNow())
-    })
+    this.#tick = this.#setup.world.timers.after(this.#options.tickMs, () => this.#tickNow())
   }
 
   #tickNow(): void {

@@ -1,4 +1,4 @@
-import type { Timers } from '../base/index.ts'
+import { type Timers, withTimeout } from '../base/index.ts'
 
 /** Snapshot bytes allowed per byte of new entries, so the log grows by an eighth of the state during a snapshot. */
 const BYTES_PER_LOG_BYTE = 8
@@ -47,11 +47,10 @@ export class SnapshotThrottle {
   }
 
   async #awaitCredit(): Promise<void> {
-    const timer = this.#timers.after(WAIT_MS_MAX, () => this.#wake?.())
-    await new Promise<void>((resolve) => {
+    const woken = new Promise<void>((resolve) => {
       this.#wake = resolve
     })
-    timer.cancel()
+    await withTimeout(this.#timers, WAIT_MS_MAX, woken, () => undefined)
     this.#wake = undefined
   }
 }

@@ -17,16 +17,17 @@ export class Alarm {
 
   /** Replaces the deadline. Infinity disables the alarm. */
   setAt(dueMs: number): void {
+    const nowMs = this.#clock.monotonicMs()
+    // A due timer waits for pending input. If that input replaced it each time, the alarm would never ring.
+    if (this.#dueMs <= nowMs && dueMs <= nowMs) return
     this.#timer?.cancel()
     this.#timer = undefined
     this.#dueMs = dueMs
     if (dueMs === Number.POSITIVE_INFINITY) return
-    const delayMs = Math.max(0, Math.ceil(dueMs - this.#clock.monotonicMs()))
-    // A late timer fires before the event loop reads the sockets. Wait for that, so that no peer is timed out by our
-    // delay.
+    const delayMs = Math.max(0, Math.ceil(dueMs - nowMs))
     this.#timer = this.#timers.after(delayMs, () => {
       this.#dueMs = Number.POSITIVE_INFINITY
-      setImmediate(() => this.#ring())
+      this.#ring()
     })
   }
 

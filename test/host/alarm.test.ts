@@ -1,4 +1,4 @@
-import { expect, it } from 'vitest'
+import { expect, it, vi } from 'vitest'
 import { Alarm } from '../../src/host/index.ts'
 
 it('an alarm that rang can be set to a later time than it rang for', async () => {
@@ -22,4 +22,17 @@ it('an alarm that rang can be set to a later time than it rang for', async () =>
   set[0]!.action()
   await rang
   expect(set.map(({ dueMs }) => dueMs)).toEqual([10, 30])
+})
+
+it('an alarm that is due keeps its timer if pending input sets another deadline that has passed', () => {
+  let nowMs = 0
+  const cancel = vi.fn()
+  const timers = { after: () => ({ cancel }) }
+  const alarm = new Alarm({ monotonicMs: () => nowMs }, timers, () => {})
+  alarm.setAt(10)
+  nowMs = 15
+  alarm.setAt(12)
+  expect(cancel).not.toHaveBeenCalled()
+  alarm.setAt(20)
+  expect(cancel).toHaveBeenCalledOnce()
 })

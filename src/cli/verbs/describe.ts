@@ -45,8 +45,8 @@ export function describeCommand(): Command {
 
 async function describe(service: string, flags: DescribeFlags): Promise<void> {
   const tls = readTls(flags)
-  await withRegistry(flags.registry, flags.timeoutMs, tls, async (registry, signal) => {
-    const instances = await oneOfEach(registry, service, signal)
+  await withRegistry(flags.registry, flags.timeoutMs, tls, async (registry) => {
+    const instances = await oneOfEach(registry, service, flags.timeoutMs)
     if (instances.length === 0)
       throw cliError(
         'CLI_NO_INSTANCES',
@@ -66,11 +66,11 @@ async function describe(service: string, flags: DescribeFlags): Promise<void> {
 async function oneOfEach(
   registry: Registry,
   service: string,
-  signal: AbortSignal,
+  timeoutMs: number,
 ): Promise<readonly Instance[]> {
   const watch = registry.watch(service)
   try {
-    const { instances } = await watch.ready({ signal })
+    const { instances } = await watch.ready({ timeoutMs })
     const usable = instances.filter(({ state }) => state === 'up')
     return [...new Map(usable.map((one) => [`${one.group} ${one.version}`, one])).values()]
   } finally {

@@ -1,4 +1,5 @@
-import { setTimeout as sleep } from 'node:timers/promises'
+import { sleep, withTimeout } from '../../base/index.ts'
+import { nodeTimers } from '../../host/index.ts'
 import { mqClientError } from '../../mq/client/internal.ts'
 import { mqError } from '../../mq/core/index.ts'
 import type { Channel, MessageProperties, MqClient, ReceivedMessage } from '../../mq/index.ts'
@@ -152,7 +153,7 @@ export class Transfer {
   async #copy(message: Delivered): Promise<void> {
     const { queue, properties } = await this.#plan.copyOf(message)
     const nowMs = performance.now()
-    if (this.#nextMs > nowMs) await sleep(this.#nextMs - nowMs)
+    if (this.#nextMs > nowMs) await sleep(nodeTimers, this.#nextMs - nowMs)
     // Makes up for a late timer, but not for a long stall.
     this.#nextMs = Math.max(this.#nextMs || nowMs, nowMs - IDLE_MS) + 1_000 / this.#plan.rate
     this.#copies.publish(queue, message.body, properties, () => {
@@ -195,13 +196,10 @@ export class Transfer {
 
   /** Resolves with true after the next delivery, confirm or failure, or with false after `timeoutMs`. */
   #changed(timeoutMs: number): Promise<boolean> {
-    return new Promise((resolve) => {
-      const timer = setTimeout(resolve, timeoutMs, false)
-      this.#wake = () => {
-        clearTimeout(timer)
-        resolve(true)
-      }
+    const changed = new Promise<boolean>((resolve) => {
+      this.#wake = () => resolve(true)
     })
+    return withTimeout(nodeTimers, timeoutMs, changed, () => false)
   }
 
   #fail(error: unknown): void {

@@ -1,6 +1,6 @@
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError, sleep } from '../../base/index.ts'
+import { nodeTimers } from '../../host/index.ts'
 import { parseMqUrl } from '../../mq/client/internal.ts'
 import { fetchList } from '../management.ts'
 import { wholeNumber } from '../numbers.ts'
@@ -117,7 +117,7 @@ async function watch(names: readonly string[], flags: WatchFlags): Promise<void>
           throw error
         printMessage(error.message)
       })
-      if (left > 1) await sleep(intervalMs, undefined, { signal: stopping.signal }).catch(() => undefined)
+      if (left > 1) await sleep(nodeTimers, intervalMs, stopping.signal).catch(() => undefined)
     }
   }).finally(() => {
     process.off('SIGINT', stop)

@@ -58,9 +58,9 @@ export function servicesCommand(): Command {
 }
 
 async function list(service: string | undefined, flags: ServicesFlags): Promise<void> {
-  const print = async (registry: Registry, signal: AbortSignal): Promise<void> => {
+  const print = async (registry: Registry): Promise<void> => {
     const { after, limit, timeoutMs } = flags
-    const all = service === undefined ? await registry.services({ signal }) : [service]
+    const all = service === undefined ? await registry.services({ timeoutMs }) : [service]
     const remaining = all.filter((name) => after === undefined || name > after)
     const names = remaining.slice(0, limit)
     const lists: InstanceList[] = []

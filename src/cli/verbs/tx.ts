@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { Command, Option } from 'commander'
-import { normalizeUrl } from '../../base/index.ts'
+import { normalizeUrl, sleep } from '../../base/index.ts'
 import type { CoordinationClient } from '../../engines/index.ts'
+import { nodeTimers } from '../../host/index.ts'
 import type { DatabaseHandle, InDoubt, Transactions } from '../../transaction/index.ts'
 import { cliError } from '../errors.ts'
 import { wholeNumber } from '../numbers.ts'
@@ -305,7 +305,7 @@ async function resolve(targets: Targets, flags: ResolveFlags): Promise<void> {
       const now = await left()
       if (now.length === 0) break
       if (performance.now() > untilMs) throw notResolved(now, transactions)
-      await sleep(POLL_INTERVAL_MS)
+      await sleep(nodeTimers, POLL_INTERVAL_MS)
     }
     const unknown = rollBackUnknown ? await transaction.rollBackUnknown(targets) : 0
     const after = await transaction.listInDoubt(targets)

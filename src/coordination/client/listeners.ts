@@ -1,3 +1,5 @@
+import { callListener } from '../../base/index.ts'
+
 /** A set of application listeners, called in the order of their registration. */
 export class Listeners<Event> {
   readonly #listeners = new Set<(event: Event) => void>()
@@ -11,19 +13,5 @@ export class Listeners<Event> {
 
   notify(event: Event): void {
     for (const listener of [...this.#listeners]) callListener(listener, event)
-  }
-}
-
-/**
- * Calls an application's listener. Its error is rethrown as an uncaught exception, so that it cannot break the
- * connection.
- */
-export function callListener<Event>(listener: (event: Event) => void, event: Event): void {
-  try {
-    listener(event)
-  } catch (error) {
-    queueMicrotask(() => {
-      throw error
-    })
   }
 }

@@ -1,3 +1,4 @@
+import { abortable } from '../../base/index.ts'
 import { type Address, dial, formatAddress, type Protocol } from '../../host/index.ts'
 import { coordinationError } from '../core/index.ts'
 import type { ResolvedClientOptions } from './options.ts'
@@ -66,18 +67,12 @@ export async function fourLetterWord(
     connection: { handshakeTimeoutMs: timeoutMs, maxFrameBytes: ANSWER_BYTES_MAX },
   })
   const chunks: Uint8Array[] = []
-  return await new Promise<string>((resolve, reject) => {
-    const abort = (): void => {
-      connection.destroy()
-      reject(signal?.reason)
-    }
-    signal?.addEventListener('abort', abort, { once: true })
+  const answer = new Promise<string>((resolve, reject) => {
     connection.start({
       frame: (bytes, start, end) => {
         chunks.push(new Uint8Array(bytes.subarray(start, end)))
       },
       closed: (reason) => {
-        signal?.removeEventListener('abort', abort)
         const text = Buffer.concat(chunks).toString('utf8')
         if (text === '') reject(reason)
         else resolve(text)
@@ -85,4 +80,5 @@ export async function fourLetterWord(
     })
     connection.writer.utf8(word)
   })
+  return await abortable(answer, signal).finally(() => connection.destroy())
 }

@@ -10,19 +10,12 @@ const LINGER_MS = 1_000
  */
 export function linger(socket: ByteStream, takenBytes: () => number, upkeep: Timers): void {
   let before = takenBytes()
-  let closed = false
-  // Checks after the poll phase, because this process itself may have been delayed.
-  const scheduleCheck = (): void => void setImmediate(check)
   const check = (): void => {
     const now = takenBytes()
-    if (closed) return
     if (now === before) socket.destroy()
-    else timer = upkeep.after(LINGER_MS, scheduleCheck)
+    else timer = upkeep.after(LINGER_MS, check)
     before = now
   }
-  let timer = upkeep.after(LINGER_MS, scheduleCheck)
-  socket.once('close', () => {
-    closed = true
-    timer.cancel()
-  })
+  let timer = upkeep.after(LINGER_MS, check)
+  socket.once('close', () => timer.cancel())
 }

@@ -1,6 +1,7 @@
 import { isIP, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import {
+  abortableWait,
   type ByteStream,
   checkKnownOptions,
   type StreamEvent,
@@ -93,42 +94,30 @@ interface Attempt {
 /** Resolves on `event`; on anything else the socket is closed before the promise is rejected. */
 function connected(socket: ByteStream, attempt: Attempt): Promise<Connection> {
   const { world, limitMs, signal, target } = attempt
-  return new Promise((resolve, reject) => {
-    const finish = (): void => {
-      watchdog.stop()
-      signal?.removeEventListener('abort', onAbort)
-      socket.off('error', onError)
-      socket.off('close', onClose)
-    }
-    const fail = (error: unknown): void => {
-      finish()
-      socket.on('error', () => socket.destroy())
-      socket.destroy()
-      reject(error)
-    }
-    const onAbort = (): void => fail(signal?.reason)
-    const onError = (cause: Error): void =>
-      fail(hostError('HOST_CONNECT_FAILED', `${target}: ${describeConnectFailure(cause)}`, { cause }))
-    const onClose = (): void => fail(hostError('HOST_CONNECT_FAILED', `${target}: closed by the peer`))
+  return abortableWait(signal, (resolve, reject) => {
+    let connection: Connection | undefined
+    const fail = (why: string, cause?: Error): void =>
+      reject(hostError('HOST_CONNECT_FAILED', `${target}: ${why}`, cause && { cause }))
+    const onError = (cause: Error): void => fail(describeConnectFailure(cause), cause)
+    const onClose = (): void => fail('closed by the peer')
     const onTimeout = (): void =>
-      fail(hostError('HOST_CONNECT_TIMEOUT', `${target}: no connection within ${limitMs} ms`))
+      reject(hostError('HOST_CONNECT_TIMEOUT', `${target}: no connection within ${limitMs} ms`))
     const watchdog = Watchdog.ofHandshake(world, limitMs, () => socket.bytesRead, onTimeout)
-    signal?.addEventListener('abort', onAbort, { once: true })
     socket.on('error', onError)
     socket.on('close', onClose)
     socket.once(attempt.event, () => {
-      if (isOwnPeer(socket)) {
-        fail(
-          hostError(
-            'HOST_CONNECT_FAILED',
-            `${target}: nothing listens there; the socket connected to itself`,
-          ),
-        )
-        return
-      }
-      finish()
-      resolve(attempt.made())
+      if (isOwnPeer(socket)) return fail('nothing listens there; the socket connected to itself')
+      connection = attempt.made()
+      resolve(connection)
     })
+    return () => {
+      watchdog.stop()
+      socket.off('error', onError)
+      socket.off('close', onClose)
+      if (connection) return
+      socket.on('error', () => socket.destroy())
+      socket.destroy()
+    }
   })
 }
 

@@ -1,5 +1,5 @@
 import { resolve, sep } from 'node:path'
-import { setTimeout as delay, setImmediate as inNextTurn } from 'node:timers/promises'
+import { setImmediate as inNextTurn } from 'node:timers/promises'
 import {
   type AsyncClosable,
   assert,
@@ -7,8 +7,10 @@ import {
   type FolderLock,
   fileError,
   type OpenFile,
+  sleep,
   stringOption,
 } from '../../base/index.ts'
+import { nodeTimers } from '../world.ts'
 import { DirectWrites } from './direct-writes.ts'
 import { DiskThread, type Failure, typedError } from './disk-thread.ts'
 import { LOCK_GRACE_MS } from './folder-lock.ts'
@@ -175,7 +177,7 @@ async function acquireLock(thread: DiskThread, folder: string, lifeline: string)
   const verdict = await probeLiveness(folder, found.lifeline)
   if (verdict !== 'unknown') found = await thread.run('lock', folder, lifeline, { ...found, verdict })
   for (let watchedMs = LOCK_POLL_MS; typeof found !== 'string'; watchedMs += LOCK_POLL_MS) {
-    await delay(LOCK_POLL_MS)
+    await sleep(nodeTimers, LOCK_POLL_MS)
     const hasExpired = watchedMs >= LOCK_GRACE_MS
     found = await thread.run('lock', folder, lifeline, { ...found, verdict: hasExpired ? 'dead' : 'unknown' })
   }

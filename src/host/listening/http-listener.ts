@@ -1,11 +1,12 @@
 import { createServer, type IncomingMessage, type RequestListener, type ServerResponse } from 'node:http'
 import { createServer as createTlsServer, Server as TlsServer } from 'node:https'
 import type { Server, Socket } from 'node:net'
-import { wholeNumberOption } from '../../base/index.ts'
+import { wholeNumberOption, withTimeout } from '../../base/index.ts'
 import type { Address } from '../address.ts'
 import { peerCertificate } from '../certificate-reader.ts'
 import type { PeerCertificate } from '../peer-certificate.ts'
 import { serverTlsMaterial, type TlsOptions } from '../tls.ts'
+import { nodeTimers } from '../world.ts'
 import { Admission, peerShareOf } from './admission.ts'
 import { type ListenerCloseOptions, listen } from './listener.ts'
 import { checkExposure, LISTENER_DEFAULTS } from './listener-options.ts'
@@ -107,18 +108,13 @@ export class HttpListener {
   }
 
   async #close(drainTimeoutMs: number): Promise<void> {
-    const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    // Connections become idle one after the other.
-    const idle = setInterval(() => this.#server.closeIdleConnections(), 50)
-    const cut = setTimeout(() => {
+    const closed = new Promise<boolean>((resolve) => this.#server.close(() => resolve(true)))
+    const cut = nodeTimers.after(drainTimeoutMs, () => {
       for (const socket of this.#admission.sockets) socket.destroy()
-    }, drainTimeoutMs)
-    try {
-      await closed
-    } finally {
-      clearInterval(idle)
-      clearTimeout(cut)
-    }
+    })
+    // Connections become idle one after the other.
+    while (!(await withTimeout(nodeTimers, 50, closed, () => false))) this.#server.closeIdleConnections()
+    cut.cancel()
   }
 }
 

@@ -6,6 +6,7 @@ import type { ConnectionOptions } from '../connection/options.ts'
 import { hostError } from '../errors.ts'
 import type { Protocol } from '../protocol.ts'
 import type { TlsOptions } from '../tls.ts'
+import { nodeTimers } from '../world.ts'
 import { Acceptor, type ListenerStatistics } from './acceptor.ts'
 import { type ListenerOptions, resolveListenerOptions } from './listener-options.ts'
 
@@ -83,12 +84,12 @@ export class Listener {
   async #drain(limitMs: number): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()))
     this.#acceptor.drain()
-    const cut = setTimeout(() => this.#acceptor.abort(), limitMs)
+    const cut = nodeTimers.after(limitMs, () => this.#acceptor.abort())
     try {
       await closed
       await this.#acceptor.empty()
     } finally {
-      clearTimeout(cut)
+      cut.cancel()
     }
   }
 }

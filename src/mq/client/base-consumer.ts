@@ -1,5 +1,5 @@
 import { AsyncResource } from 'node:async_hooks'
-import type { FenbuError, Timers } from '../../base/index.ts'
+import { type FenbuError, withTimeout } from '../../base/index.ts'
 import type { FieldTable } from '../core/index.ts'
 import type { BrokerLink } from './broker-link.ts'
 import type { Delivery } from './delivery.ts'
@@ -42,7 +42,6 @@ export abstract class BaseConsumer implements ConnectionListener {
   protected readonly processor: DeliveryProcessor
   /** The broker's last refusal, until a consumer has been accepted again. */
   protected refusal: FenbuError | undefined
-  readonly #timers: Timers
   #closing: Promise<void> | undefined
   #isClosing = false
   /** Number of promises given to `track` that are pending. */
@@ -54,7 +53,6 @@ export abstract class BaseConsumer implements ConnectionListener {
     this.queue = setup.queue
     this.setup = setup
     this.dependencies = dependencies
-    this.#timers = dependencies.world.timers
     this.processor = new DeliveryProcessor(setup, dependencies, () => this.held())
     this.started = new Promise((resolve, reject) => {
       this.#started = (error) => {
@@ -168,14 +166,12 @@ export abstract class BaseConsumer implements ConnectionListener {
 
   /** Resolves when no delivery is being processed, or after `timeoutMs`. */
   #drain(timeoutMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.#timers.after(timeoutMs, resolve)
+    const idle = new Promise<void>((resolve) => {
       this.#idle = () => {
-        if (this.running + this.#pending > 0) return
-        timer.cancel()
-        resolve()
+        if (this.running + this.#pending === 0) resolve()
       }
       this.#idle()
     })
+    return withTimeout(this.dependencies.world.timers, timeoutMs, idle, () => undefined)
   }
 }

@@ -1,4 +1,10 @@
-import { checkKnownOptions, checkOptions, shownError, wholeNumberOption } from '../../base/index.ts'
+import {
+  checkKnownOptions,
+  checkOptions,
+  shownError,
+  wholeNumberOption,
+  withTimeout,
+} from '../../base/index.ts'
 import { isLogging, log, warn } from '../../telemetry/index.ts'
 import type { MessageProperties } from '../core/index.ts'
 import type { BaseConsumer, BaseConsumerSetup } from './base-consumer.ts'
@@ -180,19 +186,15 @@ export class ClientCore {
     // A handler that is still running may make the client's first request.
     if (setup.isReplyConsumer ? !this.#takesReplies : this.#stopping) throw closedError()
     const consumer = this.#consumer(setup, resolved, options.onDead ?? warnOfDead(setup.queue))
-    const onAbort = (): void => consumer.refused(signal?.reason)
-    const late = (): void => consumer.refused(this.consuming.unreachable(timeoutMs))
-    const timer = this.world.timers.after(timeoutMs, late)
-    signal?.addEventListener('abort', onAbort, { once: true })
+    const timedOut = (): never => {
+      throw this.consuming.unreachable(timeoutMs)
+    }
     try {
       this.consuming.open()
-      await consumer.started
+      await withTimeout(this.world.timers, timeoutMs, consumer.started, timedOut, signal)
     } catch (error) {
       await this.#end(consumer)
       throw error
-    } finally {
-      timer.cancel()
-      signal?.removeEventListener('abort', onAbort)
     }
     return this.#handle(where, consumer, kind, { concurrency: size.concurrency, prefetch: options.prefetch })
   }

@@ -1,4 +1,4 @@
-import { isFenbuError, shownError, type Timers } from '../../base/index.ts'
+import { backoffMs, isFenbuError, shownError, sleep, type Timers } from '../../base/index.ts'
 import type { Delivery } from './delivery.ts'
 import { HEADER, withHeaders } from './message-headers.ts'
 import type { Publisher } from './publisher.ts'
@@ -49,11 +49,7 @@ export class FailedMessages {
    */
   async dispose(delivery: Delivery, failure: Failure, onHeld: () => void): Promise<Disposition | undefined> {
     try {
-      for (
-        let backoffMs = BACKOFF_MS_MIN;
-        delivery.canSettle;
-        backoffMs = Math.min(2 * backoffMs, BACKOFF_MS_MAX)
-      ) {
+      for (let failures = 0; delivery.canSettle; failures++) {
         try {
           return await this.#publishFailure(delivery, failure)
         } catch (error) {
@@ -62,7 +58,8 @@ export class FailedMessages {
           this.#held.set(delivery, error)
           if (isFirst && this.#held.size === 1) this.#warn(this.problem!)
           if (isFirst) onHeld()
-          await this.#sleep(backoffMs, delivery.channelClosed)
+          const delayMs = backoffMs(BACKOFF_MS_MIN, BACKOFF_MS_MAX, failures)
+          await sleep(this.#timers, delayMs, delivery.channelClosed).catch(() => undefined)
         }
       }
       return undefined
@@ -113,17 +110,5 @@ export class FailedMessages {
       // The target queue was deleted; the next publish declares it again.
       await this.#publisher.send(message)
     }
-  }
-
-  #sleep(ms: number, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = (): void => {
-        timer.cancel()
-        signal.removeEventListener('abort', wake)
-        resolve()
-      }
-      const timer = this.#timers.after(ms, wake)
-      signal.addEventListener('abort', wake)
-    })
   }
 }

@@ -1,4 +1,4 @@
-import type { FenbuError } from '../../base/index.ts'
+import { type FenbuError, onAbort, withTimeout } from '../../base/index.ts'
 import { Alarm } from '../../host/index.ts'
 import { mqError } from '../core/index.ts'
 import type { BrokerLink } from './broker-link.ts'
@@ -90,7 +90,7 @@ export class Publisher implements ConnectionListener {
         else reject(error)
       })
       if (this.#bytes + message.cost > this.#limits.maxWaitingBytes) throw this.#bufferFull(message)
-      const unwatch = signal && whenAborted(signal, () => message.settle(signal.reason))
+      const unwatch = signal && onAbort(signal, () => message.settle(signal.reason))
       this.#deadline.setBy(message.dueMs)
       this.#bytes += message.cost
       this.#messages++
@@ -104,11 +104,10 @@ export class Publisher implements ConnectionListener {
   async close(timeoutMs: number): Promise<void> {
     this.#isClosed = true
     if (this.#messages > 0) {
-      const timer = this.#world.timers.after(timeoutMs, () => this.#giveUp())
-      await new Promise<void>((resolve) => {
+      const drained = new Promise<void>((resolve) => {
         this.#drained = resolve
       })
-      timer.cancel()
+      await withTimeout(this.#world.timers, timeoutMs, drained, () => this.#giveUp())
     }
     this.#deadline.setAt(Number.POSITIVE_INFINITY)
   }
@@ -297,10 +296,4 @@ export class Publisher implements ConnectionListener {
       ...(cause && { cause }),
     })
   }
-}
-
-/** Returns a function that removes the listener. */
-function whenAborted(signal: AbortSignal, action: () => void): () => void {
-  signal.addEventListener('abort', action, { once: true })
-  return () => signal.removeEventListener('abort', action)
 }

@@ -1,4 +1,4 @@
-import type { FenbuError, Timer } from '../../base/index.ts'
+import { boundedWait, type FenbuError, type Timer } from '../../base/index.ts'
 import { type Address, dial, HostRotation, type Protocol, type TlsOptions } from '../../host/index.ts'
 import { ConnectionLog } from '../../telemetry/index.ts'
 import { frameBytes } from '../core/index.ts'
@@ -123,19 +123,12 @@ export class RecoveringConnection {
     signal?.throwIfAborted()
     if (this.#isClosed) throw closedError()
     this.open()
+    const timedOut = (): FenbuError => this.unreachable(timeoutMs)
     if (!this.#isOpen)
-      await new Promise<void>((resolve, reject) => {
-        const end = (settle: () => void): void => {
-          this.#waiters.delete(waiter)
-          timer.cancel()
-          signal?.removeEventListener('abort', onAbort)
-          settle()
-        }
-        const waiter = { opened: () => end(resolve), failed: (error: FenbuError) => end(() => reject(error)) }
-        const onAbort = (): void => end(() => reject(signal?.reason))
-        const timer = this.#world.timers.after(timeoutMs, () => waiter.failed(this.unreachable(timeoutMs)))
-        signal?.addEventListener('abort', onAbort, { once: true })
+      await boundedWait<void>(this.#world.timers, { timeoutMs, signal, timedOut }, (opened, failed) => {
+        const waiter = { opened, failed }
         this.#waiters.add(waiter)
+        return () => this.#waiters.delete(waiter)
       })
     return this.#link!
   }

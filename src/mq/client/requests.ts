@@ -66,7 +66,7 @@ export class Requests {
             `${destination.name}: no reply within ${timeoutMs} ms (timeoutMs, default mq.sendTimeoutMs)`,
           ),
         )
-      const timer = this.#core.world.timers.after(timeoutMs, () => setImmediate(late))
+      const timer = this.#core.world.timers.after(timeoutMs, late)
       const onAbort = (): void => failed(signal?.reason)
       signal?.addEventListener('abort', onAbort, { once: true })
       this.#waiting.set(messageId, { answered, failed, format })

@@ -1,5 +1,12 @@
 import { crc32 } from 'node:zlib'
-import { type FenbuError, type Files, isFenbuError, type OpenFile, type World } from '../../base/index.ts'
+import {
+  type FenbuError,
+  type Files,
+  isFenbuError,
+  type OpenFile,
+  sleep,
+  type World,
+} from '../../base/index.ts'
 import { mqError, PAGE_BYTES_MAX, type PageLocation, type PageOwner, type PageStore } from '../core/index.ts'
 import type { DiskMonitor } from './disk-monitor.ts'
 
@@ -256,7 +263,7 @@ export class PageFiles implements PageStore {
       this.#isFull = true
       this.#foundFull()
       this.onShortage(true)
-      await new Promise<void>((resolve) => void this.#timers.after(RETRY_MS, resolve))
+      await sleep(this.#timers, RETRY_MS)
     }
   }
 

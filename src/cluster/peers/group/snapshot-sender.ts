@@ -1,4 +1,4 @@
-import { assert, type OpenFile, sleep, type Timers } from '../../../base/index.ts'
+import { assert, type OpenFile, sleep, type Timers, withTimeout } from '../../../base/index.ts'
 import type { NodeId } from '../../../consensus/index.ts'
 import type { SnapshotStore } from '../../../storage/index.ts'
 import type { GroupFrame, GroupFrameOf } from './group-frames.ts'
@@ -113,14 +113,13 @@ export class SnapshotSender {
     frame: GroupFrame,
     onResponse: (answer?: GroupFrame) => void,
   ): Promise<GroupFrame | undefined> {
-    return new Promise((resolve) => {
-      const timeout = this.#timers.after(RESPONSE_TIMEOUT_MS, () => resolve(undefined))
+    const response = new Promise<GroupFrame | undefined>((resolve) => {
       const answered = (answer?: GroupFrame): void => {
-        timeout.cancel()
         onResponse(answer)
         resolve(answer)
       }
       if (!this.#ask(to, frame, answered)) answered()
     })
+    return withTimeout(this.#timers, RESPONSE_TIMEOUT_MS, response, () => undefined)
   }
 }

@@ -1,4 +1,4 @@
-import { type Clock, TIMER_MS_MAX, type Timers } from '../../../base/index.ts'
+import { boundedWait, type Clock, onAbort, TIMER_MS_MAX, type Timers } from '../../../base/index.ts'
 import { type ByteReader, ByteWriter } from '../../../bytes/index.ts'
 import { Alarm, type Connection, nodeClock, nodeTimers } from '../../../host/index.ts'
 import {
@@ -24,7 +24,6 @@ import { encodeRequest, type Request } from '../request.ts'
 import type { CoordinationUrl } from '../url.ts'
 import { Watches } from '../watch/watches.ts'
 import { Authentication } from './authentication.ts'
-import { boundedWait } from './bounded-wait.ts'
 import { ATTEMPT_TIMEOUT_MS_MAX, Connector } from './connector.ts'
 import { type LinkOutput, ServerLink } from './server-link.ts'
 import {
@@ -127,12 +126,12 @@ export class ClientSession {
 
   /** Resolves once a session is connected. */
   ready(options: CallOptions = {}): Promise<void> {
-    return this.#wait('ready', options, (end) => {
+    return this.#wait('ready', options, (resolve, reject) => {
       const checkState = (): void => {
-        if (this.state === 'connected') end()
-        else if (this.state === 'closed') end(callErrors.closed('ready'))
+        if (this.state === 'connected') resolve()
+        else if (this.state === 'closed') reject(callErrors.closed('ready'))
       }
-      const stops = [this.onState(checkState), this.#refusals.add(end)]
+      const stops = [this.onState(checkState), this.#refusals.add(reject)]
       checkState()
       return () => {
         for (const stop of stops) stop()
@@ -142,16 +141,17 @@ export class ClientSession {
 
   /** Resolves once a server has accepted the credentials; from then on every connection has them. */
   addAuth(credential: Credential, options: CallOptions = {}): Promise<void> {
-    return this.#wait('addAuth', options, (end) => {
+    return this.#wait('addAuth', options, (resolve, reject) => {
       if (this.#isClosed) throw callErrors.closed('addAuth')
       let isAccepted = false
       const link = this.#machine.joined ? this.#link : undefined
       const forget = this.#authentication.add(credential, link, (error) => {
         isAccepted = error === undefined
-        end(error)
+        if (isAccepted) resolve()
+        else reject(error)
       })
       const stop = this.onState((state) => {
-        if (state === 'closed') end(callErrors.closed('addAuth'))
+        if (state === 'closed') reject(callErrors.closed('addAuth'))
       })
       return () => {
         stop()
@@ -163,11 +163,11 @@ export class ClientSession {
   #wait(
     what: string,
     { timeoutMs: askedMs, signal }: CallOptions,
-    begin: (end: (error?: unknown) => void) => () => void,
+    begin: (resolve: () => void, reject: (error: unknown) => void) => () => void,
   ): Promise<void> {
     const timeoutMs = resolveCallTimeout(askedMs, this.#options.callTimeoutMs)
     const timedOut = (): Error => this.#unreachable(what, timeoutMs)
-    return boundedWait(this.#timers, { timeoutMs, signal, timedOut }, begin)
+    return boundedWait<void>(this.#timers, { timeoutMs, signal, timedOut }, begin)
   }
 
   /** True after `close`, or after the session was lost with `renewSession` off. */
@@ -325,12 +325,11 @@ export class ClientSession {
 
   /** Registers a persistent watch, which lasts until it is ended or `signal` aborts. */
   watch(watch: PersistentWatch, signal: AbortSignal | undefined): void {
-    const abort = (): void => {
+    const removeListener = onAbort(signal, (reason) => {
       this.unwatch(watch)
-      watch.ended(signal?.reason)
-    }
-    signal?.addEventListener('abort', abort, { once: true })
-    this.watches.addPersistent(watch, () => signal?.removeEventListener('abort', abort))
+      watch.ended(reason)
+    })
+    this.watches.addPersistent(watch, removeListener)
     if (this.watches.replaces(watch)) this.#setWatches(watch.path)
   }
 

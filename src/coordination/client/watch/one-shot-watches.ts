@@ -1,5 +1,5 @@
+import { callListener } from '../../../base/index.ts'
 import type { Paths, WatchEvent, WatchListener } from '../../core/index.ts'
-import { callListener } from '../listeners.ts'
 import type { WatchedPath } from './watch-batches.ts'
 
 /**

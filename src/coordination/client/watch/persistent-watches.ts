@@ -1,5 +1,5 @@
+import { callListener } from '../../../base/index.ts'
 import type { Paths, PersistentWatch, WatchEvent } from '../../core/index.ts'
-import { callListener } from '../listeners.ts'
 import type { WatchBatch, WatchedPath } from './watch-batches.ts'
 
 const KINDS = ['persistent', 'recursive'] as const

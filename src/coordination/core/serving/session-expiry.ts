@@ -119,7 +119,7 @@ export class SessionExpiry {
   #arm(): void {
     this.#dueMs = this.#world.clock.monotonicMs() + this.#tickMs
     this.#timer = this.#world.timers.after(this.#tickMs, () => {
-      // A zero timer lets the event loop read the sockets before the tick.
+      // The simulator resumes a stalled process with its events in order of arrival. A zero timer puts the tick last.
       this.#timer = this.#world.timers.after(0, () => this.#tick())
     })
   }
