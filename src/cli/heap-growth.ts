@@ -1,4 +1,7 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { BackgroundTask, type TaskWorld } from '../base/index.ts'
+import { nodeTaskWorld } from '../host/index.ts'
+import { TaskLog } from '../telemetry/index.ts'
 
 /** The largest growth factor that V8 picks by itself: the heap may grow to four times its live size. */
 const GROWING_PERCENT = 300
@@ -14,14 +17,20 @@ const POLL_INTERVAL_MS = 1_000
  * The flag affects the whole process, so only `fenbu server` sets it. A value passed to Node on the command line is
  * kept.
  */
-export function tuneHeapGrowth(): void {
+export function tuneHeapGrowth(world: TaskWorld = nodeTaskWorld): void {
   if (process.execArgv.some((flag) => /^--heap.growing.percent/.test(flag))) return
   let percent = 0
-  const adjust = (): void => {
+  const run = async (): Promise<void> => {
     const wanted = getHeapStatistics().used_heap_size < SMALL_HEAP_BYTES ? GROWING_PERCENT : 0
     if (wanted !== percent) setFlagsFromString(`--heap-growing-percent=${wanted}`)
     percent = wanted
   }
-  adjust()
-  setInterval(adjust, POLL_INTERVAL_MS).unref()
+  new BackgroundTask(world, {
+    run,
+    timeoutMs: POLL_INTERVAL_MS,
+    intervalMs: POLL_INTERVAL_MS,
+    backoffMs: POLL_INTERVAL_MS,
+    backoffMsMax: POLL_INTERVAL_MS,
+    reporter: new TaskLog('tuning of heap growth'),
+  }).wake()
 }

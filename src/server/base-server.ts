@@ -5,6 +5,7 @@ import {
   type HttpListener,
   Listener,
   type ListenerOptions,
+  nodeTaskWorld,
   type Service,
   type TlsOptions,
 } from '../host/index.ts'
@@ -137,8 +138,8 @@ export abstract class BaseServer implements FenbuServer {
         freeBytes: await this.folder.files.freeBytes(LOG_FOLDER),
         reserveBytes,
       }
-    this.#watch = new ServerWatch(this.#state, measure)
-    await this.#watch.poll()
+    this.#watch = new ServerWatch(nodeTaskWorld, this.#state, measure)
+    await this.#watch.start()
   }
 
   protected readonly diskSpace = (): DiskSpace | undefined => this.#watch?.disk

@@ -1,11 +1,11 @@
-import type { Timer } from '../base/index.ts'
+import { abortable, BackgroundTask, type TaskWorld } from '../base/index.ts'
 import type { GroupReport, NodeReport } from '../cluster/peers/index.ts'
 import type { DiskSpace } from '../coordination/server/index.ts'
-import { nodeUnrefTimers } from '../host/index.ts'
-import { log } from '../telemetry/index.ts'
+import { log, TaskLog } from '../telemetry/index.ts'
 import type { ServerState } from './server-state.ts'
 
 const POLL_MS = 500
+const POLL_TIMEOUT_MS = 10_000
 
 /** The resources of a server, each with true if it is exhausted. */
 export function alarmsOf({ disk, coordination, dataSets }: ServerState): Readonly<Record<string, boolean>> {
@@ -27,40 +27,55 @@ export class ServerWatch {
   readonly #measure: () => Promise<DiskSpace>
   /** The last logged value of each subject. */
   readonly #logged = new Map<string, unknown>()
-  #timer: Timer | undefined
-  #polling: Promise<void> | undefined
-  #isClosed = false
+  readonly #task: BackgroundTask
+  #measuring: Promise<void> | undefined
 
-  constructor(state: () => ServerState, measure: () => Promise<DiskSpace>) {
+  constructor(world: TaskWorld, state: () => ServerState, measure: () => Promise<DiskSpace>) {
     this.#state = state
     this.#measure = measure
-  }
-
-  /** Polls now, and then at intervals. Never rejects. */
-  poll(): Promise<void> {
-    if (this.#isClosed) return Promise.resolve()
-    this.#timer?.cancel()
-    this.#polling ??= this.#poll().finally(() => {
-      this.#polling = undefined
-      if (!this.#isClosed) this.#timer = nodeUnrefTimers.after(POLL_MS, () => void this.poll())
+    this.#task = new BackgroundTask(world, {
+      run: (signal) => this.#poll(signal),
+      timeoutMs: POLL_TIMEOUT_MS,
+      intervalMs: POLL_MS,
+      // The leaders and members are logged even while the disk cannot be measured.
+      backoffMs: 2 * POLL_MS,
+      backoffMsMax: 2 * POLL_MS,
+      reporter: new TaskLog('measurement of free disk space'),
     })
-    return this.#polling
   }
 
-  async close(): Promise<void> {
-    this.#isClosed = true
-    this.#timer?.cancel()
-    await this.#polling
+  /** Starts to poll, and resolves after the first measurement. Never rejects. */
+  async start(): Promise<void> {
+    this.#task.wake()
+    await this.#measuring?.catch(() => undefined)
   }
 
-  async #poll(): Promise<void> {
+  close(): Promise<void> {
+    return this.#task.stop()
+  }
+
+  async #poll(signal: AbortSignal): Promise<void> {
+    // A disk operation cannot be cancelled, so the next run waits for the same one.
+    this.#measuring ??= this.#measureDisk().finally(() => {
+      this.#measuring = undefined
+    })
+    try {
+      await abortable(this.#measuring, signal)
+    } finally {
+      if (!signal.aborted) this.#logChanges()
+    }
+  }
+
+  async #measureDisk(): Promise<void> {
     try {
       this.disk = await this.#measure()
     } catch (error) {
-      if (this.disk) log('warning', { problem: 'free disk space cannot be measured', error })
       this.disk = undefined
+      throw error
     }
-    if (this.#isClosed) return
+  }
+
+  #logChanges(): void {
     const state = this.#state()
     for (const [resource, isRaised] of Object.entries(alarmsOf(state)))
       if (this.#changed(`alarm ${resource}`, isRaised, false))

@@ -36,7 +36,7 @@ it('counts messages for queues, the overview and Prometheus, and keeps the total
     expect(metrics).toContain(`rabbitmq_global_messages_${name}_total{protocol="amqp091"} ${count}\n`)
 })
 
-it('computes a rate from the last two samples', () => {
+it('computes a rate from the last two samples', async () => {
   let [nowMs, sample] = [0, () => undefined]
   const after = (_ms, run) => {
     sample = run
@@ -49,7 +49,9 @@ it('computes a rate from the last two samples', () => {
     { state: { hosts } },
   )
   const rate = () => rates.of([counters], ({ publish }) => publish)
-  const rateAfter = (ms, messages) => {
+  const rateAfter = async (ms, messages) => {
+    // The task sets its next timer once the run has ended.
+    await new Promise(setImmediate)
     nowMs += ms
     counters.publish += messages
     sample()
@@ -57,5 +59,7 @@ it('computes a rate from the last two samples', () => {
   }
   counters.publish = 1_000
   rates.start()
-  expect([rate(), rateAfter(5_000, 12), rateAfter(8_000, 80), rateAfter(5_000, 0)]).toEqual([0, 2.4, 10, 0])
+  expect([rate(), await rateAfter(5_000, 12), await rateAfter(8_000, 80), await rateAfter(5_000, 0)]).toEqual(
+    [0, 2.4, 10, 0],
+  )
 })

@@ -6,18 +6,19 @@ import { expect, test } from 'vitest'
 const PROGRAM = `
 import { cachedDataVersionTag } from 'node:v8'
 import { tuneHeapGrowth } from '${new URL('../../dist/cli/heap-growth.js', import.meta.url)}'
-let look = () => {}
-globalThis.setInterval = (action) => ({ unref: () => (look = action) })
+let lastTimer = () => {}
+const timers = { after: (_ms, action) => ((lastTimer = action), { cancel() {} }) }
+const poll = () => new Promise(setImmediate).then(() => lastTimer())
 const own = cachedDataVersionTag()
 const hasRoom = () => cachedDataVersionTag() !== own
-tuneHeapGrowth()
+tuneHeapGrowth({ clock: { monotonicMs: () => 0 }, timers })
 const small = hasRoom()
 let ballast = Array.from({ length: 128 }, () => new Array(2 ** 17).fill(0.5))
-look()
+await poll()
 const large = hasRoom()
 ballast = undefined
 gc()
-look()
+await poll()
 console.log(JSON.stringify({ small, large, smallAgain: hasRoom() }))`
 
 test.each([

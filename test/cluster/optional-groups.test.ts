@@ -2,10 +2,11 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { seededRandom, VirtualTime } from '../../sim/simulator/index.ts'
 import { storedGroups } from '../../src/cluster/peers/index.ts'
 import { storeGroups } from '../../src/cluster/peers/optional/groups-file.ts'
 import { OptionalGroups } from '../../src/cluster/peers/optional/optional-groups.ts'
-import { nodeTimers } from '../../src/host/index.ts'
+import { nodeTaskWorld } from '../../src/host/index.ts'
 import { openDataFolder } from '../../src/server/data-folder.ts'
 
 async function newFolder() {
@@ -20,12 +21,19 @@ async function newFolder() {
 
 /** Servers that reach each other by function calls. A member without a server is one of the first release. */
 function clusterOf(...ids) {
-  const cluster = { ids, servers: new Map(), opened: new Map(), beforeReturn: async (_from) => undefined }
+  const cluster = {
+    ids,
+    world: nodeTaskWorld,
+    problems: [],
+    servers: new Map(),
+    opened: new Map(),
+    beforeReturn: async (_from) => undefined,
+  }
   const start = async (id, files?) => {
     const groups = new OptionalGroups({
       nodeId: id,
       files: files ?? (await newFolder()).files,
-      timers: nodeTimers,
+      world: cluster.world,
       supported: ['mq'],
       members: () => ({ voters: cluster.ids.map((id) => ({ id, address: id })), outgoing: [], learners: [] }),
       readBarrier: async () => undefined,
@@ -35,6 +43,7 @@ function clusterOf(...ids) {
         await cluster.beforeReturn(id)
         return { optionalGroups }
       },
+      warn: (problem) => void cluster.problems.push(problem),
       failed: (error) => expect.unreachable(String(error)),
     })
     onTestFinished(() => groups.close())
@@ -90,6 +99,24 @@ test('a membership change during the creation does not lead to two lists of init
   await a.refresh()
   await b.refresh()
   expect(Object.fromEntries(cluster.opened)).toEqual({ a: 'a,b,c', b: 'a,b,c' })
+})
+
+test('an attempt that does not end in time is reported, and polling goes on after it', async () => {
+  const time = new VirtualTime()
+  const cluster = clusterOf('a', 'b')
+  cluster.world = { clock: time.clock, timers: time.timers, random: seededRandom('groups') }
+  await cluster.start('a')
+  const resume = await new Promise((stalled) => {
+    cluster.beforeReturn = () => new Promise(stalled)
+    cluster.open('a')
+  })
+  time.runNext()
+  expect(cluster.problems).toEqual([expect.stringMatching(/^cannot create the groups mq: .* 30000 ms/)])
+  cluster.beforeReturn = () => undefined
+  await cluster.start('b')
+  resume()
+  await time.run(() => new Promise(setImmediate), 1)
+  await expect.poll(() => cluster.opened.get('a')).toBe('a,b')
 })
 
 test('a stored group opens without any other member', async () => {

@@ -216,13 +216,14 @@ export class ClusterNode implements AsyncClosable {
     return new OptionalGroups({
       ...groups,
       nodeId: identity.nodeId,
-      timers: world.timers,
+      world,
       members: () => first().status().members,
       readBarrier: () => first().readBarrier(),
       reportOf: async ({ id, address }) => {
         const answer = await this.#fetchReport(address)
         return answer instanceof Error || answer.nodeId !== id ? undefined : answer
       },
+      warn: (problem) => this.#warn(problem),
       failed: (cause) =>
         onFailure?.(
           isFenbuError(cause)

@@ -1,7 +1,8 @@
-import { type FenbuError, shown, type Timer, type World } from '../../base/index.ts'
+import { abortable, BackgroundTask, type FenbuError, shown, type World } from '../../base/index.ts'
 import { Replica, type ReplicaPeers, type StoredGroup } from '../../cluster/index.ts'
 import type { RecoveredState, ReplicatedLog } from '../../consensus/index.ts'
 import { SnapshotStore, type WriteAheadLog } from '../../storage/index.ts'
+import { TaskLog } from '../../telemetry/index.ts'
 import {
   type ApType,
   CpMachine,
@@ -34,6 +35,8 @@ const UNREADABLE = 'an entry that this version cannot read'
 const COMMAND_BYTES = 4_096
 /** Poll interval of the leader for expired keys, in ms. */
 const EXPIRY_POLL_MS = 50
+const EXPIRY_BACKOFF_MS_MAX = 500
+const EXPIRY_TIMEOUT_MS = 30_000
 /** Longest time without an entry while any key has a TTL, in ms. A restart or an election loses this much of its time. */
 const CLOCK_ENTRY_MS = 5_000
 /** Time for which a request for changes waits for one, in ms. */
@@ -57,18 +60,25 @@ export class CpReplica {
   readonly #proposer: Proposer<WriteResult | undefined>
   readonly #freshness = new Freshness()
   readonly #watches: Waiters
+  readonly #expiry: BackgroundTask
   #replica!: Replica<CpOutput>
   #appliedMs: number
   /** Last index of the log at start-up, until a read barrier succeeds. Before it is applied, stored keys can be missing. */
   #recoveredIndex = 0
-  #timer: Timer | undefined
-  #isClosed = false
 
   private constructor(world: World) {
     this.#world = world
     this.#proposer = new Proposer(() => this.#replica, world.random.split(DATA_GROUP))
     this.#watches = new Waiters(world.timers)
     this.#appliedMs = world.clock.monotonicMs()
+    this.#expiry = new BackgroundTask(world, {
+      run: (signal) => this.#expire(signal),
+      timeoutMs: EXPIRY_TIMEOUT_MS,
+      intervalMs: EXPIRY_POLL_MS,
+      backoffMs: EXPIRY_POLL_MS,
+      backoffMsMax: EXPIRY_BACKOFF_MS_MAX,
+      reporter: new TaskLog('expiry of keys in CP data sets'),
+    })
   }
 
   /** Rejects with `CLUSTER_…`, `STORAGE_…` or `FILE_…` if the data cannot be used. */
@@ -96,7 +106,7 @@ export class CpReplica {
       ...(peers && { peers }),
     })
     cp.#recoveredIndex = cp.#replica.status().lastIndex
-    cp.#scheduleExpiry()
+    cp.#expiry.schedule(EXPIRY_POLL_MS)
     return cp
   }
 
@@ -146,8 +156,7 @@ export class CpReplica {
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true
-    this.#timer?.cancel()
+    void this.#expiry.stop()
     this.#watches.close()
     await this.#replica.close()
   }
@@ -172,20 +181,16 @@ export class CpReplica {
     this.#freshness.confirmed(beganMs)
   }
 
-  #scheduleExpiry(): void {
-    if (this.#isClosed) return
-    const again = (): void => this.#scheduleExpiry()
-    this.#timer = this.#world.timers.after(EXPIRY_POLL_MS, () => {
-      const dueInMs = this.machine.nextExpiryInMs
-      const idleMs = this.#world.clock.monotonicMs() - this.#appliedMs
-      if (dueInMs === undefined || idleMs < Math.min(dueInMs, CLOCK_ENTRY_MS)) again()
-      else if (this.#replica.status().role !== 'leader') again()
-      else
-        this.#proposer.propose(
-          COMMAND_BYTES,
-          (entry, ticket) => cpCommandCodec.write(entry, { type: 'clock', ticket }),
-          { changed: again, failed: again },
-        )
-    })
+  /** Has the leader advance the replicated clock once a key is due. */
+  async #expire(signal: AbortSignal): Promise<void> {
+    const dueInMs = this.machine.nextExpiryInMs
+    const idleMs = this.#world.clock.monotonicMs() - this.#appliedMs
+    if (dueInMs === undefined || idleMs < Math.min(dueInMs, CLOCK_ENTRY_MS)) return
+    if (this.#replica.status().role !== 'leader') return
+    const applied = this.#proposer.execute(COMMAND_BYTES, (entry, ticket) =>
+      cpCommandCodec.write(entry, { type: 'clock', ticket }),
+    )
+    // A clock entry that is applied late only expires keys that are due.
+    await abortable(applied, signal)
   }
 }

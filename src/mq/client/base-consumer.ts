@@ -1,5 +1,12 @@
 import { AsyncResource } from 'node:async_hooks'
-import { type FenbuError, withTimeout } from '../../base/index.ts'
+import {
+  BackgroundTask,
+  type FenbuError,
+  isFenbuError,
+  onAbort,
+  shownError,
+  withTimeout,
+} from '../../base/index.ts'
 import type { FieldTable } from '../core/index.ts'
 import type { BrokerLink } from './broker-link.ts'
 import type { Delivery } from './delivery.ts'
@@ -9,6 +16,7 @@ import {
   DeliveryProcessor,
   type ProcessorSetup,
 } from './delivery-processor.ts'
+import { mqClientError } from './errors.ts'
 import { type ConnectionListener, closedError } from './recovering-connection.ts'
 import type { Declaration } from './topology.ts'
 
@@ -23,6 +31,13 @@ export interface BaseConsumerSetup extends ProcessorSetup {
 
 /** Time that `close` allows for copies and markers after the handlers have finished or were abandoned, in ms. */
 const SETTLE_TIMEOUT_MS = 2_000
+/** Delay before consuming again after the broker closed the channel or refused the consumer, in ms. */
+const RESUBSCRIBE_DELAY_MS = 1_000
+/**
+ * Time limit for a consumer's requests to a broker that still sends heartbeats, in ms. It is long, because after a
+ * reconnect the declarations of all consumers run one at a time.
+ */
+export const REQUESTS_TIMEOUT_MS = 300_000
 /** Handlers run outside the async context (call, transaction) in which the connection happened to be opened. */
 const HANDLERS = new AsyncResource('FenbuHandlers')
 
@@ -42,6 +57,7 @@ export abstract class BaseConsumer implements ConnectionListener {
   protected readonly processor: DeliveryProcessor
   /** The broker's last refusal, until a consumer has been accepted again. */
   protected refusal: FenbuError | undefined
+  readonly #subscription: BackgroundTask
   #closing: Promise<void> | undefined
   #isClosing = false
   /** Number of promises given to `track` that are pending. */
@@ -63,6 +79,16 @@ export abstract class BaseConsumer implements ConnectionListener {
       }
     })
     this.started.catch(() => undefined)
+    this.#subscription = new BackgroundTask(dependencies.world, {
+      run: (signal) => this.#subscribe(signal),
+      timeoutMs: REQUESTS_TIMEOUT_MS,
+      backoffMs: RESUBSCRIBE_DELAY_MS,
+      backoffMsMax: 2 * RESUBSCRIBE_DELAY_MS,
+      reporter: {
+        failed: (error) => this.refused(isFenbuError(error) ? error : this.#unanswered(error)),
+        recovered: () => undefined,
+      },
+    })
   }
 
   get counters(): ConsumerCounters {
@@ -77,7 +103,9 @@ export abstract class BaseConsumer implements ConnectionListener {
     return problem ? `not connected: ${problem}` : 'not connected'
   }
 
-  abstract opened(link: BrokerLink): void
+  opened(): void {
+    this.#subscription.wake()
+  }
 
   refused(reason: FenbuError): void {
     this.refusal = reason
@@ -115,6 +143,8 @@ export abstract class BaseConsumer implements ConnectionListener {
     return !this.#isClosing && !this.isPaused && this.running < this.setup.concurrency
   }
 
+  /** Declares the queues and consumes from them. Rejects with `MQ_…`. */
+  protected abstract subscribe(link: BrokerLink): Promise<void>
   /** Starts as many deliveries as there are free slots. */
   protected abstract dispatch(): void
   /** Applies `isPaused` and the prefetch limit at the broker. Never rejects: a new channel applies them too. */
@@ -130,6 +160,19 @@ export abstract class BaseConsumer implements ConnectionListener {
   protected accepted(): void {
     this.refusal = undefined
     this.#started()
+  }
+
+  /** Handles a channel that has closed, or a consumer that the broker has refused. */
+  protected resubscribeLater(link: BrokerLink, reason: FenbuError): void {
+    if (link.isClosed || this.#isClosing) return
+    link.topology.forget(this.setup.declaration)
+    this.refused(reason)
+    this.#subscription.schedule(RESUBSCRIBE_DELAY_MS)
+  }
+
+  /** Drops the link at the deadline of a background run, because AMQP cannot cancel a request. */
+  protected dropOnAbort(link: BrokerLink, signal: AbortSignal): void {
+    onAbort(signal, (reason) => link.drop(this.#unanswered(reason)))
   }
 
   /** Processes a delivery in a free slot, and calls `ended` before the next one starts. */
@@ -152,7 +195,28 @@ export abstract class BaseConsumer implements ConnectionListener {
     })
   }
 
+  async #subscribe(signal: AbortSignal): Promise<void> {
+    const { link } = this.dependencies.connection
+    if (link === undefined || link.isClosed) return
+    this.dropOnAbort(link, signal)
+    // The queues may have been deleted since they were last declared.
+    link.topology.forget(this.setup.declaration)
+    try {
+      await this.subscribe(link)
+      this.accepted()
+    } catch (error) {
+      // The connection reports its own loss, and the next one wakes the task.
+      if (!link.isClosed) throw error
+    }
+  }
+
+  #unanswered(cause: unknown): FenbuError {
+    const what = `queue "${this.queue}": a request of the consumer got no answer: ${shownError(cause)}`
+    return mqClientError('MQ_CONNECTION_LOST', what, { cause })
+  }
+
   async #close(timeoutMs: number): Promise<void> {
+    void this.#subscription.finish()
     this.processor.stop()
     this.dependencies.connection.removeListener(this)
     this.#started(closedError())

@@ -20,9 +20,6 @@ export interface ConsumerChannelEvents {
   closed(reason: FenbuError): void
 }
 
-/** Delay before consuming again after the broker closed the channel or refused the consumer, in ms. */
-export const RESUBSCRIBE_DELAY_MS = 1_000
-
 /** Opens a channel for a consumer of `queue`. It closes itself if the broker cancels the consumer. Rejects with `MQ_…`. */
 export async function openConsumerChannel(
   link: BrokerLink,

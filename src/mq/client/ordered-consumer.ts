@@ -1,8 +1,9 @@
-import type { FenbuError, Timer } from '../../base/index.ts'
+import { BackgroundTask, type FenbuError } from '../../base/index.ts'
+import { TaskLog } from '../../telemetry/index.ts'
 import { mqError } from '../core/index.ts'
-import { BaseConsumer, type BaseConsumerSetup } from './base-consumer.ts'
+import { BaseConsumer, type BaseConsumerSetup, REQUESTS_TIMEOUT_MS } from './base-consumer.ts'
 import type { BrokerLink } from './broker-link.ts'
-import { type ConsumerChannel, openConsumerChannel, RESUBSCRIBE_DELAY_MS } from './consumer-channel.ts'
+import { type ConsumerChannel, openConsumerChannel } from './consumer-channel.ts'
 import type { Delivery } from './delivery.ts'
 import type { ConsumerDependencies } from './delivery-processor.ts'
 import { KeyQueues } from './key-queues.ts'
@@ -41,8 +42,7 @@ export class OrderedConsumer extends BaseConsumer {
   #link: BrokerLink | undefined
   /** Round-robin cursor over the partitions. */
   #next = 0
-  #balanceTimer: Timer | undefined
-  #resubscribeTimer: Timer | undefined
+  readonly #balancing: BackgroundTask
 
   constructor(setup: BaseConsumerSetup, dependencies: ConsumerDependencies, partitions: readonly string[]) {
     super(setup, dependencies)
@@ -56,19 +56,23 @@ export class OrderedConsumer extends BaseConsumer {
     })
     this.#partitions = partitions.map(idle)
     this.#membership = idle(membersName(setup.queue))
+    const { clock, upkeep: timers, random } = dependencies.world
+    this.#balancing = new BackgroundTask(
+      { clock, timers, random },
+      {
+        run: (signal) => this.#balance(signal),
+        timeoutMs: REQUESTS_TIMEOUT_MS,
+        backoffMs: BALANCE_MS,
+        backoffMsMax: 2 * BALANCE_MS,
+        reporter: new TaskLog(`balancing of the partitions of queue "${setup.queue}"`),
+      },
+    )
   }
 
-  opened(link: BrokerLink): void {
-    // The queues may have been deleted since they were last declared.
-    link.topology.forget(this.setup.declaration)
-    link.topology
-      .declare(this.setup.declaration)
-      .then(async () => {
-        this.#link = link
-        await Promise.all(this.#all.map((partition) => this.#subscribe(link, partition)))
-        this.accepted()
-      })
-      .catch((error: FenbuError) => this.#resubscribeLater(link, error))
+  protected async subscribe(link: BrokerLink): Promise<void> {
+    await link.topology.declare(this.setup.declaration)
+    this.#link = link
+    await Promise.all(this.#all.map((partition) => this.#subscribe(link, partition)))
   }
 
   protected dispatch(): void {
@@ -95,8 +99,7 @@ export class OrderedConsumer extends BaseConsumer {
   }
 
   protected stop(): Promise<void> {
-    this.#balanceTimer?.cancel()
-    this.#resubscribeTimer?.cancel()
+    void this.#balancing.finish()
     return this.renew()
   }
 
@@ -130,7 +133,7 @@ export class OrderedConsumer extends BaseConsumer {
   async #rejoin(partition: Partition): Promise<void> {
     const link = this.#link
     if (link === undefined || link.isClosed) return
-    await this.#subscribe(link, partition).catch((error: FenbuError) => this.#resubscribeLater(link, error))
+    await this.#subscribe(link, partition).catch((error: FenbuError) => this.resubscribeLater(link, error))
   }
 
   /** Starts or continues a hand-over. The end of the partition's last handler calls it again. */
@@ -145,17 +148,7 @@ export class OrderedConsumer extends BaseConsumer {
     Object.assign(partition, { current: undefined, isActive: false, isLeaving: false })
     partition.keys.dropLost()
     if (isLeaving && reason.code === 'MQ_CLOSED') void this.#rejoin(partition)
-    else this.#resubscribeLater(link, reason)
-  }
-
-  #resubscribeLater(link: BrokerLink, reason: FenbuError): void {
-    if (link.isClosed || this.isClosing) return
-    this.refused(reason)
-    this.#resubscribeTimer ??= this.dependencies.world.timers.after(RESUBSCRIBE_DELAY_MS, () => {
-      this.#resubscribeTimer = undefined
-      const { link: now } = this.dependencies.connection
-      if (now) this.opened(now)
-    })
+    else this.resubscribeLater(link, reason)
   }
 
   #received(partition: Partition, delivery: Delivery): void {
@@ -167,31 +160,22 @@ export class OrderedConsumer extends BaseConsumer {
         `queue "${queue}": the broker delivered more messages than the prefetch limit of ${this.setup.prefetch}`,
       )
     keys.add(delivery)
+    if (!partition.isActive) this.#balancing.schedule(BALANCE_MS)
     partition.isActive = true
-    this.#balanceLater()
     this.dispatch()
   }
 
-  #balanceLater(): void {
-    if (this.isClosing) return
-    this.#balanceTimer ??= this.dependencies.world.upkeep.after(BALANCE_MS, () => {
-      // A failure closes the channel, which is handled there.
-      void this.#balance()
-        .catch(() => undefined)
-        .then(() => {
-          this.#balanceTimer = undefined
-          if (this.#active.length > 1) this.#balanceLater()
-        })
-    })
-  }
-
-  async #balance(): Promise<void> {
+  /** Hands over the partitions beyond this process's share. Returns the delay before the next check, if it needs one. */
+  async #balance(signal: AbortSignal): Promise<number | undefined> {
     const { queue, current } = this.#membership
-    if (current === undefined || this.#active.length < 2) return
+    if (this.#active.length < 2) return undefined
+    if (current === undefined) return BALANCE_MS
+    this.dropOnAbort(this.#link!, signal)
     const { consumerCount } = await current.channel.call('queue.declare', { queue, passive: true })
     const share = Math.ceil(this.#partitions.length / Math.max(1, consumerCount))
     const busiestFirst = this.#active.sort((a, b) => b.keys.running - a.keys.running)
     for (const partition of busiestFirst.slice(share)) void this.#leave(partition)
+    return BALANCE_MS
   }
 
   get #all(): readonly Partition[] {

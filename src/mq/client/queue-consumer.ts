@@ -1,8 +1,8 @@
-import type { FenbuError, Timer } from '../../base/index.ts'
+import type { FenbuError } from '../../base/index.ts'
 import { type FieldTable, mqError } from '../core/index.ts'
 import { BaseConsumer } from './base-consumer.ts'
 import type { BrokerLink } from './broker-link.ts'
-import { type ConsumerChannel, openConsumerChannel, RESUBSCRIBE_DELAY_MS } from './consumer-channel.ts'
+import { type ConsumerChannel, openConsumerChannel } from './consumer-channel.ts'
 import type { Delivery } from './delivery.ts'
 
 /** Number of held messages from which the consumer asks for no more. */
@@ -20,14 +20,6 @@ export class QueueConsumer extends BaseConsumer {
   #renewals = 0
   /** Sum of the prefetch limits of all consumers that the current channel has had. */
   #allowance = 0
-  #resubscribeTimer: Timer | undefined
-
-  opened(link: BrokerLink): void {
-    this.#subscribe(link).then(
-      () => this.accepted(),
-      (error: FenbuError) => this.#resubscribeLater(link, error),
-    )
-  }
 
   protected dispatch(): void {
     while (this.hasFreeSlot && this.#ready.length > 0) this.run(this.#ready.shift()!)
@@ -39,7 +31,6 @@ export class QueueConsumer extends BaseConsumer {
   }
 
   protected stop(): Promise<void> {
-    this.#resubscribeTimer?.cancel()
     return this.renew()
   }
 
@@ -63,15 +54,13 @@ export class QueueConsumer extends BaseConsumer {
     if (blocking.length >= this.setup.prefetch && held.length < HELD_MAX) void this.renew()
   }
 
-  async #subscribe(link: BrokerLink): Promise<void> {
-    // The queue may have been deleted since it was last declared.
-    link.topology.forget(this.setup.declaration)
+  protected async subscribe(link: BrokerLink): Promise<void> {
     await link.topology.declare(this.setup.declaration)
     const current = await openConsumerChannel(link, this.queue, this.dependencies, this.processor, {
       received: (delivery) => this.#received(delivery),
       closed: (reason) => {
         this.#ready = this.#ready.filter((delivery) => delivery.canSettle)
-        this.#resubscribeLater(link, reason)
+        this.resubscribeLater(link, reason)
       },
     })
     this.#current = current
@@ -99,17 +88,6 @@ export class QueueConsumer extends BaseConsumer {
       )
     }
     await Promise.all(calls)
-  }
-
-  /** The connection is open, but the broker closed the channel or refused the consumer. */
-  #resubscribeLater(link: BrokerLink, reason: FenbuError): void {
-    if (link.isClosed || this.isClosing) return
-    link.topology.forget(this.setup.declaration)
-    this.refused(reason)
-    this.#resubscribeTimer ??= this.dependencies.world.timers.after(RESUBSCRIBE_DELAY_MS, () => {
-      this.#resubscribeTimer = undefined
-      if (!link.isClosed && !this.isClosing) this.opened(link)
-    })
   }
 
   #received(delivery: Delivery): void {

@@ -1,7 +1,9 @@
-import type { FenbuError, Timer, World } from '../../base/index.ts'
+import { abortable, BackgroundTask, type FenbuError, type World } from '../../base/index.ts'
+import { TaskLog } from '../../telemetry/index.ts'
 
 /** Poll interval while disk space is low, in ms. */
 const POLL_MS = 1_000
+const POLL_TIMEOUT_MS = 10_000
 /** Free space is measured again after the broker has written this fraction of the reserve. */
 const POLL_AFTER_RESERVE_SHARE = 1 / 128
 /** Hysteresis: a shortage ends when this fraction of the reserve is free in addition. */
@@ -14,7 +16,7 @@ export interface DiskShortage {
 }
 
 export interface DiskMonitorSetup {
-  readonly world: Pick<World, 'files' | 'timers'>
+  readonly world: World
   readonly folder: string
   /** Free bytes that the broker must leave to the other users of the log. */
   readonly reserveBytes: number
@@ -33,15 +35,26 @@ export class DiskMonitor {
   /** Undefined if the last measurement found enough space. */
   shortage: DiskShortage | undefined
   readonly #setup: DiskMonitorSetup
+  readonly #task: BackgroundTask
   #freeBytes = Number.POSITIVE_INFINITY
   /** Since the last measurement began. */
   #writtenBytes = 0
   #polling: Promise<void> | undefined
-  #timer: Timer | undefined
   #isClosed = false
 
   constructor(setup: DiskMonitorSetup) {
     this.#setup = setup
+    this.#task = new BackgroundTask(setup.world, {
+      run: async (signal) => {
+        // A disk operation cannot be cancelled. After a timeout, the next run waits for the same one.
+        await abortable(this.poll(), signal)
+        return this.shortage ? POLL_MS : undefined
+      },
+      timeoutMs: POLL_TIMEOUT_MS,
+      backoffMs: POLL_MS,
+      backoffMsMax: POLL_MS,
+      reporter: new TaskLog('disk monitor of the broker'),
+    })
   }
 
   /** Whether only the reserve was left at the last measurement. */
@@ -51,7 +64,7 @@ export class DiskMonitor {
 
   wrote(bytes: number): void {
     this.#writtenBytes += bytes
-    if (this.#writtenBytes >= this.#setup.reserveBytes * POLL_AFTER_RESERVE_SHARE) void this.poll()
+    if (this.#writtenBytes >= this.#setup.reserveBytes * POLL_AFTER_RESERVE_SHARE) this.#task.wake()
   }
 
   /** Measures free space now. Never rejects. */
@@ -67,13 +80,12 @@ export class DiskMonitor {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#timer?.cancel()
+    await this.#task.stop()
     await this.#polling
   }
 
   async #measure(): Promise<void> {
     const { world, folder, reserveBytes, pendingBytes, measured } = this.#setup
-    this.#timer?.cancel()
     this.#writtenBytes = 0
     this.#freeBytes = await world.files.freeBytes(folder)
     if (this.#isClosed) return
@@ -82,7 +94,7 @@ export class DiskMonitor {
     const freeBytes = this.#freeBytes
     this.shortage = freeBytes < neededBytes ? { freeBytes, reserveBytes: neededBytes } : undefined
     if (!this.shortage) return measured(undefined)
-    this.#timer = world.timers.after(POLL_MS, () => void this.poll())
+    this.#task.schedule(POLL_MS)
     measured(`${world.files.fullPath(folder)} has ${this.#freeBytes} bytes free and needs ${neededBytes}`)
   }
 }

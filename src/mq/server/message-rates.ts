@@ -1,4 +1,5 @@
-import type { Timer, World } from '../../base/index.ts'
+import { BackgroundTask, type TaskWorld } from '../../base/index.ts'
+import { TaskLog } from '../../telemetry/index.ts'
 import { type Broker, COUNTER_NAMES, deliveriesOf, MessageCounters, sumOfCounters } from '../core/index.ts'
 
 /** Interval of the samples, as in RabbitMQ. */
@@ -7,27 +8,35 @@ const ZERO = new MessageCounters()
 
 /** Message rates, from periodic samples of the counters of all queues and virtual hosts. */
 export class MessageRates {
-  readonly #world: Pick<World, 'clock' | 'timers'>
+  readonly #world: TaskWorld
+  readonly #task: BackgroundTask
   readonly #broker: Broker
   /** Counters that are still zero have no entry. */
   readonly #samples = new WeakMap<MessageCounters, { totals: MessageCounters; increase: MessageCounters }>()
   #sampledMs: number | undefined
   /** Converts an increase between the last two samples to a rate. */
   #perSecond = 0
-  #timer: Timer | undefined
 
-  constructor(world: Pick<World, 'clock' | 'timers'>, broker: Broker) {
+  constructor(world: TaskWorld, broker: Broker) {
     this.#world = world
     this.#broker = broker
+    this.#task = new BackgroundTask(world, {
+      run: async () => this.#sampleAll(),
+      timeoutMs: SAMPLE_MS,
+      intervalMs: SAMPLE_MS,
+      backoffMs: SAMPLE_MS,
+      backoffMsMax: SAMPLE_MS,
+      reporter: new TaskLog('sampling of message rates'),
+    })
   }
 
   /** Takes the first sample, unless sampling has begun. */
   start(): void {
-    if (this.#timer === undefined) this.#sampleAll()
+    if (this.#sampledMs === undefined) this.#task.wake()
   }
 
   stop(): void {
-    this.#timer?.cancel()
+    void this.#task.stop()
   }
 
   /** Returns the summed increase per second between the last two samples. It is zero until there are two. */
@@ -44,7 +53,6 @@ export class MessageRates {
       this.#sample(host.counters)
       for (const queue of host.queues.values()) this.#sample(queue.counters)
     }
-    this.#timer = this.#world.timers.after(SAMPLE_MS, () => this.#sampleAll())
   }
 
   #sample(counters: MessageCounters): void {

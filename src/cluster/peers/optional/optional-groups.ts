@@ -1,4 +1,11 @@
-import { backoffMs, type Files, isFenbuError, type Timer, type Timers } from '../../../base/index.ts'
+import {
+  BackgroundTask,
+  backoffMs,
+  type Files,
+  isFenbuError,
+  shownError,
+  type TaskWorld,
+} from '../../../base/index.ts'
 import type { Member, Members, NodeId } from '../../../consensus/index.ts'
 import type { NodeName, NodeReport } from '../admin.ts'
 import { type CreatedGroups, storedGroups, storeGroups } from './groups-file.ts'
@@ -15,7 +22,7 @@ export interface OptionalGroupsReport {
 export interface OptionalGroupsSetup {
   readonly nodeId: NodeId
   readonly files: Files
-  readonly timers: Timers
+  readonly world: TaskWorld
   readonly supported: readonly string[]
   /** The cluster's members as this server knows them. */
   members(): Members
@@ -23,6 +30,9 @@ export interface OptionalGroupsSetup {
   readBarrier(): Promise<unknown>
   /** Returns undefined if the member does not respond. */
   reportOf(member: Member): Promise<NodeReport | undefined>
+  /** Reports an attempt that has not ended in time. */
+  warn(problem: string): void
+  /** Reports a failure after which the server must stop. */
   failed(error: unknown): void
 }
 
@@ -32,6 +42,7 @@ export type OpenGroup = (firstMembers: Members | undefined) => Promise<void>
 const POLL_MS_MIN = 25
 const POLL_MS_MAX = 1_000
 const POLLS_PER_DOUBLING = 4
+const POLL_TIMEOUT_MS = 30_000
 
 /**
  * Creates the groups that not every version runs, once all members support them. All servers must start a group with
@@ -43,6 +54,7 @@ export class OptionalGroups {
   /** Resolves once the stored groups are read. No report may be sent before. */
   readonly loaded: Promise<void>
   readonly #setup: OptionalGroupsSetup
+  readonly #task: BackgroundTask
   /** The groups that this server is to open, until their opening begins. */
   readonly #pending = new Map<string, OpenGroup>()
   readonly #opening: Promise<void>[] = []
@@ -51,8 +63,7 @@ export class OptionalGroups {
   #created: CreatedGroups = {}
   #creatingFrom: string | undefined
   #attempts: Promise<unknown>
-  #isPolling = false
-  #nextPoll: Timer | undefined
+  #polls = 0
   #isClosed = false
 
   constructor(setup: OptionalGroupsSetup) {
@@ -61,6 +72,19 @@ export class OptionalGroups {
       this.#created = created
     })
     this.#attempts = this.loaded.catch(setup.failed)
+    this.#task = new BackgroundTask(setup.world, {
+      run: () => this.#poll(),
+      timeoutMs: POLL_TIMEOUT_MS,
+      backoffMs: POLL_MS_MIN,
+      backoffMsMax: POLL_MS_MAX,
+      reporter: {
+        failed: (error) =>
+          setup.warn(
+            `cannot create the groups ${[...this.#pending.keys()].join(', ')}: ${shownError(error)}`,
+          ),
+        recovered: () => undefined,
+      },
+    })
   }
 
   /** Names of the groups that exist. */
@@ -84,7 +108,8 @@ export class OptionalGroups {
   /** Calls `open` once the group exists. Returns at once. */
   openWhenSupported(name: string, open: OpenGroup): void {
     this.#pending.set(name, open)
-    if (!this.#isPolling) this.#poll(0)
+    this.#polls = 0
+    this.#task.wake()
   }
 
   /** Opens the groups that another member has created by now, and waits until they are open. */
@@ -96,18 +121,20 @@ export class OptionalGroups {
   /** Opens no further group, and waits for those that are being opened. */
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#nextPoll?.cancel()
+    void this.#task.finish()
     await Promise.all(this.#opening)
   }
 
-  #poll(polls: number): void {
-    const { timers, failed } = this.#setup
-    this.#isPolling = true
-    this.#attempt().then(() => {
-      this.#isPolling = this.#pending.size > 0 && !this.#isClosed
-      const delayMs = backoffMs(POLL_MS_MIN, POLL_MS_MAX, polls / POLLS_PER_DOUBLING)
-      if (this.#isPolling) this.#nextPoll = timers.after(delayMs, () => this.#poll(polls + 1))
-    }, failed)
+  /** Returns the delay before the next poll. The time limits of the read barrier and of the reports end an attempt. */
+  async #poll(): Promise<number | undefined> {
+    try {
+      await this.#attempt()
+    } catch (error) {
+      this.#setup.failed(error)
+      return undefined
+    }
+    if (this.#pending.size === 0) return undefined
+    return backoffMs(POLL_MS_MIN, POLL_MS_MAX, this.#polls++ / POLLS_PER_DOUBLING)
   }
 
   /** Attempts run one at a time, because they share `#creatingFrom`. */

@@ -1,7 +1,8 @@
-import { type FenbuError, sleep, type Timer } from '../../../base/index.ts'
+import { BackgroundTask, type FenbuError, sleep } from '../../../base/index.ts'
 import type { ClusterNode, Tunnels } from '../../../cluster/peers/index.ts'
 import type { LogOptions, Member, Members } from '../../../consensus/index.ts'
 import type { Connection, ConnectionHandler, Service } from '../../../host/index.ts'
+import { TaskLog } from '../../../telemetry/index.ts'
 import { mqError, type Peer, type ReplyErrorCode, resolveBrokerOptions } from '../../core/index.ts'
 import type { BrokerInstance } from '../broker-instance.ts'
 import type { BrokerStatistics } from '../broker-statistics.ts'
@@ -43,10 +44,11 @@ export class ClusterBroker {
   readonly #tunnels: Tunnels
   /** The clients that wait for a route or are relayed. */
   readonly #clients = new Set<RoutedClient>()
+  /** Waiting clients must time out before the group exists and has ticks of its own. */
+  readonly #routing: BackgroundTask
   #member: BrokerReplica | undefined
   #leaderSeenMs = 0
   #routedMs = 0
-  #poll: Timer | undefined
   #isClosing = false
 
   /** Throws `OPTION_…`. */
@@ -54,6 +56,16 @@ export class ClusterBroker {
     resolveBrokerOptions(setup.options)
     this.#setup = setup
     this.#tunnels = setup.node.peers.tunnels(amqpTunnel)
+    this.#routing = new BackgroundTask(setup.world, {
+      run: async () => {
+        this.#routeAll()
+        return this.#member === undefined && this.#clients.size > 0 ? POLL_MS : undefined
+      },
+      timeoutMs: WAIT_MS_MAX,
+      backoffMs: POLL_MS,
+      backoffMsMax: WAIT_MS_MAX,
+      reporter: new TaskLog('routing of clients that wait for the broker'),
+    })
   }
 
   /** The AMQP service, for a dedicated or a shared listener. */
@@ -135,7 +147,7 @@ export class ClusterBroker {
 
   async close(): Promise<void> {
     this.#isClosing = true
-    this.#poll?.cancel()
+    void this.#routing.stop()
     await this.#member?.close()
   }
 
@@ -144,19 +156,9 @@ export class ClusterBroker {
       arrived: (client) => {
         this.#clients.add(client)
         this.#route(client, this.#otherLeader())
-        this.#pollUntilOpen()
+        if (this.#member === undefined) this.#routing.schedule(POLL_MS)
       },
       left: (client) => void this.#clients.delete(client),
-    })
-  }
-
-  /** Waiting clients must time out before the group exists and has ticks of its own. */
-  #pollUntilOpen(): void {
-    if (this.#member || this.#clients.size === 0 || this.#isClosing) return
-    this.#poll ??= this.#setup.world.timers.after(POLL_MS, () => {
-      this.#poll = undefined
-      this.#routeAll()
-      this.#pollUntilOpen()
     })
   }
 
