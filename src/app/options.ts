@@ -3,6 +3,7 @@ import {
   checkKnownOptions,
   invalidOption,
   stringOption,
+  TIMER_MS_MAX,
   wholeNumberOption,
 } from '../base/index.ts'
 import type { TlsOptions } from '../engines/index.ts'
@@ -100,8 +101,6 @@ export const CONNECT_DEFAULTS: ResolvedConnectOptions = {
   registry: {},
 }
 
-const DURATION_MS_MAX = 2 ** 31 - 1
-
 export function resolveConnectOptions(options: ConnectOptions = {}): ResolvedConnectOptions {
   const where = 'connect'
   const d = CONNECT_DEFAULTS
@@ -109,7 +108,7 @@ export function resolveConnectOptions(options: ConnectOptions = {}): ResolvedCon
   checkKnownOptions(where, options, [...known, 'governance', 'compression'])
   const compression = options.compression === undefined ? {} : { compression: options.compression }
   const duration = (name: 'timeoutMs' | 'sessionTimeoutMs'): number =>
-    wholeNumberOption(where, name, options[name], d[name], 1, DURATION_MS_MAX)
+    wholeNumberOption(where, name, options[name], d[name], 1, TIMER_MS_MAX)
   return {
     name: options.name === undefined ? undefined : stringOption(where, 'name', options.name, ''),
     logger: options.logger,

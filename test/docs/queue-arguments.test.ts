@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import { expect, it } from 'vitest'
-import { QUEUE_ARGUMENTS } from '../../src/mq/core/queue-arguments/index.ts'
+import { QUEUE_ARGUMENTS } from '../../src/mq/core/queue/queue-arguments.ts'
 
 it('every argument of a queue has its line in docs/reference/compatibility.md', () => {
   const page = readFileSync('docs/reference/compatibility.md', 'utf8')

@@ -245,7 +245,7 @@ export const MQ_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'mq accepts a dead-letter exchange name longer than a short string',
-    file: 'src/mq/core/queue-arguments/queue-argument.ts',
+    file: 'src/mq/core/queue/queue-arguments.ts',
     find: ' || new TextEncoder().encode(value).length > SHORT_STRING_BYTES_MAX',
     replace: '',
     why: 'The first dead letter crashes the broker.',

@@ -2,6 +2,7 @@ import {
   checkKnownOptions,
   checkOptions,
   shownError,
+  TIMER_MS_MAX,
   wholeNumberOption,
   withTimeout,
 } from '../../base/index.ts'
@@ -23,7 +24,7 @@ import {
   type SendOptions,
 } from './message-options.ts'
 import { type MessageSpans, messageSpans } from './message-spans.ts'
-import { DURATION_MS_MAX, type ResolvedMqClientOptions } from './options.ts'
+import type { ResolvedMqClientOptions } from './options.ts'
 import { OrderedConsumer } from './ordered-consumer.ts'
 import type { Target } from './outgoing-message.ts'
 import { Publisher } from './publisher.ts'
@@ -164,7 +165,7 @@ export class ClientCore {
   timeoutMs(where: string, options: { readonly timeoutMs?: number }): number {
     checkOptions(where, options)
     const { timeoutMs } = options
-    return wholeNumberOption(where, 'timeoutMs', timeoutMs, this.#options.sendTimeoutMs, 1, DURATION_MS_MAX)
+    return wholeNumberOption(where, 'timeoutMs', timeoutMs, this.#options.sendTimeoutMs, 1, TIMER_MS_MAX)
   }
 
   /** Resolves once the broker has accepted the consumer. */

@@ -5,13 +5,14 @@ import {
   invalidOption,
   isStandardSchema,
   type StandardSchema,
+  TIMER_MS_MAX,
   wholeNumberOption,
 } from '../../base/index.ts'
 import type { FieldValue, MessageProperties } from '../core/index.ts'
 import { jsonCodec, type MessageCodec } from './codec.ts'
 import type { MessageContext } from './delivery.ts'
 import { KEY_AND_DELAY_OPTIONS, type KeyAndDelayOptions } from './key-and-delay.ts'
-import { DURATION_MS_MAX, shortText } from './options.ts'
+import { shortText } from './options.ts'
 
 /** Options for all messages of a queue or topic. */
 export interface MessageOptions<Body = unknown> {
@@ -121,7 +122,7 @@ export function applySendOptions(where: string, options: SendOptions, properties
   if (headers !== undefined) properties.headers = new Map(Object.entries(headers))
   if (priority !== undefined) properties.priority = wholeNumberOption(where, 'priority', priority, 0, 0, 255)
   if (expiresMs !== undefined)
-    properties.expiration = String(wholeNumberOption(where, 'expiresMs', expiresMs, 0, 0, DURATION_MS_MAX))
+    properties.expiration = String(wholeNumberOption(where, 'expiresMs', expiresMs, 0, 0, TIMER_MS_MAX))
 }
 
 /** The properties of a consumer that its size depends on. */
@@ -161,6 +162,6 @@ export function resolveRetryDelays(where: string, options: ConsumeOptions): read
     throw invalidOption(where, 'retryDelaysMs', retryDelaysMs, `a list of at most ${RETRIES_MAX} delays`)
   if (onDead !== undefined) checkFunction(where, 'onDead', onDead)
   return retryDelaysMs.map((delayMs, at) =>
-    wholeNumberOption(where, `retryDelaysMs[${at}]`, delayMs, 0, 1, DURATION_MS_MAX),
+    wholeNumberOption(where, `retryDelaysMs[${at}]`, delayMs, 0, 1, TIMER_MS_MAX),
   )
 }

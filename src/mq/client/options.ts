@@ -1,4 +1,10 @@
-import { checkKnownOptions, invalidOption, stringOption, wholeNumberOption } from '../../base/index.ts'
+import {
+  checkKnownOptions,
+  invalidOption,
+  stringOption,
+  TIMER_MS_MAX,
+  wholeNumberOption,
+} from '../../base/index.ts'
 import { checkClientTls, type TlsOptions } from '../../host/index.ts'
 import { loadUrlTls, type UrlParameters } from './url-parameters.ts'
 
@@ -57,7 +63,6 @@ export const MQ_CLIENT_DEFAULTS: ResolvedMqClientOptions = {
 }
 
 const WHERE = 'mq'
-export const DURATION_MS_MAX: number = 2 ** 31 - 1
 /** Maximum length of an AMQP short string. */
 const NAME_BYTES_MAX = 255
 
@@ -79,12 +84,12 @@ export function resolveMqClientOptions(
   return {
     name: options.name === undefined ? undefined : shortText('name', options.name),
     tls,
-    sendTimeoutMs: number('sendTimeoutMs', 1, DURATION_MS_MAX),
+    sendTimeoutMs: number('sendTimeoutMs', 1, TIMER_MS_MAX),
     maxUnconfirmedBytes: number('maxUnconfirmedBytes', 1),
     maxWaitingBytes: number('maxWaitingBytes', 1),
-    drainTimeoutMs: number('drainTimeoutMs', 0, DURATION_MS_MAX),
+    drainTimeoutMs: number('drainTimeoutMs', 0, TIMER_MS_MAX),
     heartbeatSeconds: number('heartbeatSeconds', 0, 0xffff),
-    reconnectDelayMsMax: number('reconnectDelayMsMax', 1, DURATION_MS_MAX),
+    reconnectDelayMsMax: number('reconnectDelayMsMax', 1, TIMER_MS_MAX),
   }
 }
 

@@ -4,6 +4,7 @@ import {
   checkKnownOptions,
   checkOptions,
   invalidOption,
+  TIMER_MS_MAX,
   wholeNumberOption,
 } from '../../base/index.ts'
 import { Batcher, type BatchHandler, type BatchOptions } from './batcher.ts'
@@ -17,7 +18,7 @@ import {
   resolveMessageOptions,
   type SendOptions,
 } from './message-options.ts'
-import { DURATION_MS_MAX, shortText } from './options.ts'
+import { shortText } from './options.ts'
 import type { Destination, Target } from './outgoing-message.ts'
 import type { MessageHandler } from './queue.ts'
 import { type LayoutOptions, partitionCount, QueueLayout, type WhenFull } from './queue-layout.ts'
@@ -172,7 +173,7 @@ export class TopicHandle<Event> implements Topic<Event> {
       `${this.name}:${shortText('subscriber', subscriber)}`,
       SUFFIX_BYTES_MAX,
     )
-    const expires = wholeNumberOption(where, 'expiresMs', expiresMs, 0, 1, DURATION_MS_MAX)
+    const expires = wholeNumberOption(where, 'expiresMs', expiresMs, 0, 1, TIMER_MS_MAX)
     if (expires > 0 && this.ordered)
       throw invalidOption(where, 'expiresMs', expiresMs, 'none, because it is ordered')
     const layout = new QueueLayout(

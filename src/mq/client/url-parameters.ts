@@ -1,6 +1,6 @@
 import { createPrivateKey } from 'node:crypto'
 import { readFileSync } from 'node:fs'
-import { invalidOption, optionError, shown, shownError } from '../../base/index.ts'
+import { invalidOption, optionError, shown, shownError, TIMER_MS_MAX } from '../../base/index.ts'
 import type { TlsOptions, TlsVerification } from '../../host/index.ts'
 import { FRAME_BYTES_MIN } from '../core/index.ts'
 
@@ -28,7 +28,6 @@ export interface UrlTls {
 }
 
 const WHERE = 'mq: url'
-const TIMEOUT_MS_MAX = 2 ** 31 - 1
 const MECHANISMS: readonly AuthMechanism[] = ['PLAIN', 'AMQPLAIN', 'EXTERNAL']
 /** amqplib's spellings. */
 const ALIASES = new Map([
@@ -67,10 +66,10 @@ export function parseUrlParameters(pairs: readonly (readonly [string, string])[]
     const name = values.has('password') ? '(write an & in the password as %26)' : shown(unknown)
     throw optionError('OPTION_INVALID', `${WHERE}: unknown parameter ${name}; use ${NAMES.join(', ')}`)
   }
-  const timeoutMs = integer(values, 'connection_timeout', 1, TIMEOUT_MS_MAX)
+  const timeoutMs = integer(values, 'connection_timeout', 1, TIMER_MS_MAX)
   return {
     heartbeatSeconds: integer(values, 'heartbeat', 1, 0xffff),
-    connectTimeoutMs: timeoutMs === 0 ? TIMEOUT_MS_MAX : timeoutMs,
+    connectTimeoutMs: timeoutMs === 0 ? TIMER_MS_MAX : timeoutMs,
     channelMax: integer(values, 'channel_max', 2, 0xffff),
     frameMax: integer(values, 'frame_max', FRAME_BYTES_MIN, 0xffff_ffff),
     mechanisms: pairs.filter(([name]) => name === 'auth_mechanism').map(([, value]) => mechanismOf(value)),

@@ -30,8 +30,8 @@ export {
   resolveBrokerOptions,
 } from './options.ts'
 export { Queue } from './queue/queue.ts'
+export { readQueueSettings } from './queue/queue-arguments.ts'
 export type { QueueDeclaration } from './queue/queue-declaration.ts'
-export { readQueueSettings } from './queue-arguments/index.ts'
 export type { Exchange, ExchangeDeclaration } from './topology/exchange.ts'
 export type { Changed } from './topology/topology-changes.ts'
 export { VirtualHost } from './topology/virtual-host.ts'

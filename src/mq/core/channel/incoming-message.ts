@@ -1,7 +1,7 @@
 import { ByteReader, readText } from '../../../bytes/index.ts'
 import { mqError } from '../errors.ts'
 import { copyBytes, MESSAGE_FLAG, MESSAGE_HEAD_BYTES, setMessageHead, setUint32, uint32 } from '../message.ts'
-import { DURATION_MS_MAX } from '../queue-arguments/queue-argument.ts'
+import { DURATION_MS_MAX } from '../queue/queue-arguments.ts'
 import { EMPTY_TABLE, type FieldTable, readTable } from '../wire/field-table.ts'
 import { FRAME_END, FRAME_HEAD_BYTES, FRAME_TYPE } from '../wire/frame.ts'
 import { checkProperties, PROPERTY_FLAG, propertyAt } from '../wire/properties.ts'

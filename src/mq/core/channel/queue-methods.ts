@@ -1,7 +1,7 @@
 import { mqError } from '../errors.ts'
 import type { Queue } from '../queue/queue.ts'
+import { QUEUE_ARGUMENTS, readQueueSettings } from '../queue/queue-arguments.ts'
 import type { QueueDeclaration } from '../queue/queue-declaration.ts'
-import { QUEUE_ARGUMENTS, readQueueSettings } from '../queue-arguments/index.ts'
 import type { Binding } from '../topology/binding.ts'
 import { DIRECT_REPLY_TO } from '../topology/direct-replies.ts'
 import type { FieldTable } from '../wire/field-table.ts'

@@ -1,6 +1,6 @@
 import type { Queue } from '../queue/queue.ts'
 import type { QueueDeclaration } from '../queue/queue-declaration.ts'
-import type { QueueSettings } from '../queue-arguments/queue-argument.ts'
+import type { QueueSettings } from '../queue/queue-settings.ts'
 import type { Strictness } from '../strictness.ts'
 import { type FieldTable, type FieldValue, isFloatField, isSameValue } from '../wire/field-table.ts'
 import type { Channel } from './channel.ts'

@@ -1,6 +1,6 @@
 import { bodyBytes } from '../message.ts'
-import type { QueueSettings } from '../queue-arguments/queue-argument.ts'
 import type { Levels } from './levels.ts'
+import type { QueueSettings } from './queue-settings.ts'
 
 /** Checks a queue's length limits against its ready messages and those still in flight through the log. */
 export class Capacity {

@@ -2,16 +2,16 @@ import { Backlog } from '../backlog/backlog.ts'
 import type { Sharing } from '../backlog/sharing.ts'
 import { priorityOf, timeOf } from '../message.ts'
 import { MessageCounters } from '../message-counters.ts'
-import { readQueueSettings } from '../queue-arguments/index.ts'
-import type { QueueSettings } from '../queue-arguments/queue-argument.ts'
 import type { IncomingBindings } from '../topology/binding.ts'
 import type { FieldTable } from '../wire/field-table.ts'
 import { Capacity } from './capacity.ts'
 import type { Consumer } from './consumer.ts'
 import { ConsumerList } from './consumer-list.ts'
 import { Levels } from './levels.ts'
+import { readQueueSettings } from './queue-arguments.ts'
 import type { QueueContext, Removal } from './queue-context.ts'
 import type { QueueDeclaration } from './queue-declaration.ts'
+import type { QueueSettings } from './queue-settings.ts'
 
 /** Number of messages that one queue may process per tick, so that sockets and other queues are not starved. */
 const WORK_PER_TICK = 2000

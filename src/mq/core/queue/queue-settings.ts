@@ -1,15 +1,11 @@
-import type { FenbuError } from '../../../base/index.ts'
 import type { Backlog } from '../backlog/backlog.ts'
-import { mqError } from '../errors.ts'
-import type { QueueDeclaration } from '../queue/queue-declaration.ts'
-import type { FieldValue } from '../wire/field-table.ts'
 
 /** Returns true if this number of ready messages, with this total body size, exceeds a length limit. */
-export type Limit = (messages: number, bodyBytes: number) => boolean
+type Limit = (messages: number, bodyBytes: number) => boolean
 
 /**
  * The combined effect of a queue's arguments. `Queue` reads only these settings and knows no argument names, so most
- * new arguments need only their own file.
+ * new arguments need only a row in `QUEUE_ARGUMENTS`.
  */
 export interface QueueSettings {
   /** Message TTL, in ms. */
@@ -58,35 +54,3 @@ export const QUEUE_SETTINGS_DEFAULTS: Readonly<QueueSettings> = {
   beforeDelivery: undefined,
   type: 'classic',
 }
-
-/** One argument of `queue.declare`. */
-export interface QueueArgument {
-  readonly name: string
-  /**
-   * Applies the value to the settings. Throws `MQ_PRECONDITION_FAILED` if it is invalid, in general or for this queue.
-   */
-  read(value: FieldValue, settings: QueueSettings, queue: QueueDeclaration): void
-}
-
-export function invalidArgument(name: string, value: FieldValue, allowed: string): FenbuError {
-  const shown = typeof value === 'object' ? 'a value of another type' : `'${String(value)}'`
-  return mqError('MQ_PRECONDITION_FAILED', `invalid arg '${name}': ${shown}; allowed: ${allowed}`)
-}
-
-export function wholeNumber(name: string, value: FieldValue, min: number, max: number): number {
-  if (typeof value !== 'number' || !Number.isInteger(value) || value < min || value > max)
-    throw invalidArgument(name, value, `an integer from ${min} to ${max}`)
-  return value
-}
-
-/** Validates an exchange name or routing key, which must fit the short string of a message. */
-export function shortText(name: string, value: FieldValue): string {
-  if (typeof value !== 'string' || new TextEncoder().encode(value).length > SHORT_STRING_BYTES_MAX)
-    throw invalidArgument(name, value, `a string of up to ${SHORT_STRING_BYTES_MAX} bytes`)
-  return value
-}
-
-const SHORT_STRING_BYTES_MAX = 255
-
-/** Longest TTL of a message or a queue: ten years, as in RabbitMQ. */
-export const DURATION_MS_MAX = 315_360_000_000
