@@ -4,47 +4,14 @@ import type { LimitStore } from '../governance/index.ts'
 import type { IdSources } from '../id/index.ts'
 import type { DataSets } from '../kv/internal.ts'
 import type { FencedLease, Lease, Locks } from '../lock/index.ts'
-import type { MqClient, MqClientStatus } from '../mq/client/index.ts'
-import type { Registry, RegistryStatus } from '../registry/index.ts'
-import type { MethodGovernance, ProvidedMethodStatus, RpcClient, RpcServer } from '../rpc/index.ts'
+import type { MqClient } from '../mq/client/index.ts'
+import type { Registry } from '../registry/index.ts'
+import type { RpcClient, RpcServer } from '../rpc/index.ts'
 import type { SessionData, Sessions, SessionsOptions } from '../session/index.ts'
 import type { Transactions } from '../transaction/index.ts'
 import type { AppHealth, HealthOptions } from './health.ts'
 import type { CloseOnSignalOptions } from './signal-shutdown.ts'
-
-/** Snapshot of an application's state and of its engines. */
-export interface AppStatus {
-  readonly name: string | undefined
-  /** Undefined if the application has no coordination engine. */
-  readonly coordination:
-    | { readonly url: string; readonly state: 'connected' | 'suspended' | 'down' }
-    | undefined
-  readonly registry: RegistryStatus
-  /** State of the message client; undefined if the application has no broker. */
-  readonly mq: MqClientStatus | undefined
-  /** The RPC server; undefined before the first `provide`. */
-  readonly provider:
-    | {
-        readonly address: string
-        /** Address of the HTTP-JSON endpoint, if there is one. */
-        readonly http: string | undefined
-        readonly inFlight: number
-      }
-    | undefined
-  readonly governance: {
-    /** Rules in force; undefined if there is no rule source or it has not delivered any yet. */
-    readonly rules: { readonly source: string; readonly version: number } | undefined
-    /**
-     * Methods that this application has called: circuit breakers, avoided instances, retry budgets and bulkhead
-     * permits.
-     */
-    readonly called: readonly MethodGovernance[]
-    /** Methods of this application that have been called. */
-    readonly provided: readonly ProvidedMethodStatus[]
-  }
-  /** Human-readable problems, such as `registry: starting on the cached list`. Empty if there are none. */
-  readonly notes: readonly string[]
-}
+import type { AppStatus } from './status.ts'
 
 /**
  * A connected application: the client of each module, and shortcuts to their most common methods. Creating a handle

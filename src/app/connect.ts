@@ -19,13 +19,8 @@ import { EmbeddedServers } from './embedded-servers.ts'
 import { targetsOfEnvironment } from './environment.ts'
 import { appError } from './errors.ts'
 import { type ConnectOptions, type ResolvedConnectOptions, resolveConnectOptions } from './options.ts'
-import {
-  isOutsideTree,
-  openAppLimitStore,
-  openAppRegistry,
-  openRegistryRules,
-  registryTls,
-} from './registry-engines.ts'
+import { openAppLimitStore, openAppRegistry, openRegistryRules, registryTls } from './registry-engines.ts'
+import { isOutsideTree } from './registry-targets.ts'
 import { AppSessions } from './sessions.ts'
 import { type ConnectTargets, type LockLeaseOf, type ResolvedTargets, resolveTargets } from './targets.ts'
 import { openTransactions } from './transactions.ts'

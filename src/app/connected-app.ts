@@ -16,7 +16,7 @@ import {
 } from '../rpc/index.ts'
 import { runningCall } from '../rpc/internal.ts'
 import type { Transactions } from '../transaction/index.ts'
-import type { App, AppStatus } from './app.ts'
+import type { App } from './app.ts'
 import { closeAll } from './close-all.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
 import { appError } from './errors.ts'
@@ -27,7 +27,14 @@ import type { ResolvedConnectOptions } from './options.ts'
 import { untilListed } from './own-instance.ts'
 import type { AppSessions } from './sessions.ts'
 import { type CloseOnSignalOptions, SignalShutdown } from './signal-shutdown.ts'
-import { coordinationStatus, notesOn, notesOnLimits, notesOnMq, notesOnRules } from './status.ts'
+import {
+  type AppStatus,
+  coordinationStatus,
+  notesOn,
+  notesOnLimits,
+  notesOnMq,
+  notesOnRules,
+} from './status.ts'
 import type { AppTransactions } from './transactions.ts'
 
 /** The engines that connect() opened. */

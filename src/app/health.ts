@@ -1,5 +1,5 @@
 import { checkKnownOptions, invalidOption } from '../base/index.ts'
-import type { AppStatus } from './app.ts'
+import type { AppStatus } from './status.ts'
 
 const ENGINES = ['coordination', 'registry', 'mq'] as const
 

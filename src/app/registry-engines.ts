@@ -1,9 +1,10 @@
-import { schemeOf, type TlsOptions } from '../engines/index.ts'
+import type { TlsOptions } from '../engines/index.ts'
 import { type LimitStore, openLimitStore, type RuleSource, rulesFromUrl } from '../governance/index.ts'
 import type { Registry } from '../registry/index.ts'
 import { openRegistries } from '../registry/internal.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
 import type { ResolvedConnectOptions } from './options.ts'
+import { isOutsideTree } from './registry-targets.ts'
 import type { ResolvedTargets } from './targets.ts'
 
 /** Opens the registries as one. Clients of the same ZooKeeper URL share a connection and a session. */
@@ -47,11 +48,6 @@ export async function openAppLimitStore(
   if (limits === undefined) return undefined
   const tls = registries.includes(limits) ? registryTls(limits, options) : tlsOf(limits, options)
   return openLimitStore(await embedded.resolve(limits), { ...tls, ...options.limits })
-}
-
-/** True for Redis, etcd and Consul. */
-export function isOutsideTree(registry: string): boolean {
-  return !['zookeeper', 'fenbu', 'embedded', 'static'].includes(schemeOf(registry, 'registry'))
 }
 
 /** The TLS options of a registry, for the other connections to its engine. */

@@ -1,6 +1,5 @@
 import { normalizeUrl } from '../base/index.ts'
 import { canServeAs, schemeOf } from '../engines/index.ts'
-import { isOutsideTree } from './registry-engines.ts'
 
 /** The engines of the capabilities that an application gets from its registry, unless it names others. */
 export interface RegistryTargets {
@@ -41,4 +40,9 @@ export function registryTargets(
 export function lockOfRegistry([url, ...more]: readonly string[]): string | undefined {
   const isUsable = url !== undefined && more.length === 0 && isOutsideTree(url)
   return isUsable && canServeAs(schemeOf(url, 'registry'), 'lock') ? url : undefined
+}
+
+/** True for Redis, etcd and Consul. */
+export function isOutsideTree(registry: string): boolean {
+  return !['zookeeper', 'fenbu', 'embedded', 'static'].includes(schemeOf(registry, 'registry'))
 }

@@ -2,7 +2,41 @@ import type { CoordinationClient } from '../coordination/client/index.ts'
 import type { LimitStore, RuleSource } from '../governance/index.ts'
 import type { MqClientStatus } from '../mq/client/index.ts'
 import type { RegistryStatus } from '../registry/index.ts'
-import type { AppStatus } from './app.ts'
+import type { MethodGovernance, ProvidedMethodStatus } from '../rpc/index.ts'
+
+/** Snapshot of an application's state and of its engines. */
+export interface AppStatus {
+  readonly name: string | undefined
+  /** Undefined if the application has no coordination engine. */
+  readonly coordination:
+    | { readonly url: string; readonly state: 'connected' | 'suspended' | 'down' }
+    | undefined
+  readonly registry: RegistryStatus
+  /** State of the message client; undefined if the application has no broker. */
+  readonly mq: MqClientStatus | undefined
+  /** The RPC server; undefined before the first `provide`. */
+  readonly provider:
+    | {
+        readonly address: string
+        /** Address of the HTTP-JSON endpoint, if there is one. */
+        readonly http: string | undefined
+        readonly inFlight: number
+      }
+    | undefined
+  readonly governance: {
+    /** Rules in force; undefined if there is no rule source or it has not delivered any yet. */
+    readonly rules: { readonly source: string; readonly version: number } | undefined
+    /**
+     * Methods that this application has called: circuit breakers, avoided instances, retry budgets and bulkhead
+     * permits.
+     */
+    readonly called: readonly MethodGovernance[]
+    /** Methods of this application that have been called. */
+    readonly provided: readonly ProvidedMethodStatus[]
+  }
+  /** Human-readable problems, such as `registry: starting on the cached list`. Empty if there are none. */
+  readonly notes: readonly string[]
+}
 
 export function coordinationStatus(url: string, client: CoordinationClient): AppStatus['coordination'] {
   const { state } = client

@@ -19,9 +19,10 @@ export { Admission as SocketAdmission, peerShareOf } from './listening/admission
 export { HttpListener, type HttpListenerOptions } from './listening/http-listener.ts'
 export { Listener, type ListenerCloseOptions } from './listening/listener.ts'
 export { checkExposure, LISTENER_DEFAULTS, type ListenerOptions } from './listening/listener-options.ts'
+export type { Service } from './listening/service.ts'
 export type { PeerCertificate } from './peer-certificate.ts'
 export { type PrefacedProtocol, prefacedProtocol } from './prefaced-protocol.ts'
-export type { ConnectionHandler, Protocol, Service } from './protocol.ts'
+export type { ConnectionHandler, Protocol } from './protocol.ts'
 export { checkClientTls, type TlsOptions } from './tls.ts'
 export {
   type ConnectionWorld,

@@ -1,5 +1,4 @@
 import type { FenbuError } from '../base/index.ts'
-import type { Connection } from './connection/connection.ts'
 
 /** The framing of a protocol. */
 export interface Protocol {
@@ -31,15 +30,4 @@ export interface ConnectionHandler {
   drain?(): void
   /** The connection is gone; `reason.code` says why. */
   closed(reason: FenbuError): void
-}
-
-/** A protocol that a listener serves, with the factory of its handlers. */
-export interface Service {
-  readonly protocol: Protocol
-  /**
-   * True if the first bytes of a connection belong to this protocol, undefined if more are needed. Required only if the
-   * port serves several protocols.
-   */
-  recognises?(bytes: Uint8Array): boolean | undefined
-  accept(connection: Connection): ConnectionHandler
 }

@@ -13,13 +13,13 @@ import type { WriteAheadLog } from '../storage/index.ts'
 import { isLogging, log } from '../telemetry/index.ts'
 import { type BackupSource, backupService } from './backup/service.ts'
 import type { DataFolder } from './data-folder.ts'
+import type { FenbuServer } from './fenbu-server.ts'
 import type { ServerIdentity } from './identity.ts'
 import { LOG_FOLDER } from './open-log.ts'
 import type { ResolvedServerOptions } from './options.ts'
 import type { ServerCertificates } from './renewed-tls.ts'
 import type { FeatureState, ServerState } from './server-state.ts'
 import { ServerWatch } from './server-watch.ts'
-import type { FenbuServer } from './start-server.ts'
 
 /**
  * The life cycle that standalone servers and cluster members share: one data folder, one log, the ports, and shutdown.

@@ -5,7 +5,6 @@ import { clusterError } from '../errors.ts'
 import { type AdminOptions, openAdminSession } from './connection/admin-session.ts'
 import { peerProtocol } from './connection/peer-frames.ts'
 import type { PeerStatus } from './connection/peers.ts'
-import type { OptionalGroupsReport } from './optional/optional-groups.ts'
 
 /** A member's id and address. */
 export interface NodeName {
@@ -34,6 +33,18 @@ export interface NodeReport {
   readonly refused?: Readonly<Record<string, number>>
   readonly optionalGroups?: OptionalGroupsReport
 }
+
+/** The optional groups of one server, as its report announces them. Absent in the report of the first release. */
+export interface OptionalGroupsReport {
+  /** Names of the groups that this server can run. */
+  readonly supported: readonly string[]
+  readonly created: CreatedGroups
+  /** Ids of the members from which this server is creating groups at this moment. */
+  readonly creatingFrom?: string
+}
+
+/** The initial members of each optional group, by group name. */
+export type CreatedGroups = Readonly<Record<string, readonly NodeName[]>>
 
 /** One replicated log, as this server sees it. */
 export interface GroupReport {

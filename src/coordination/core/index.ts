@@ -9,10 +9,11 @@ export {
 export { CoordinationMachine } from './machine.ts'
 export type { PersistentWatchOptions } from './operations/add-watch.ts'
 export { OPERATIONS, operationByCode } from './operations/by-code.ts'
-export { type Change, Changes } from './operations/changes.ts'
+export { Changes } from './operations/changes.ts'
 export { ANY_WATCH } from './operations/check-watches.ts'
 export {
   type CallOptions,
+  type Change,
   type ClientCall,
   type ClientWatch,
   checkedAcl,

@@ -4,12 +4,13 @@ import type { ByteStream } from '../../base/index.ts'
 import { Connection } from '../connection/connection.ts'
 import { socketPair } from '../connection/socket-pair.ts'
 import { hostError } from '../errors.ts'
-import type { Protocol, Service } from '../protocol.ts'
+import type { Protocol } from '../protocol.ts'
 import { serverTlsMaterial, type TlsOptions } from '../tls.ts'
 import { Admission } from './admission.ts'
 import type { ResolvedListenerOptions } from './listener-options.ts'
 import { PendingConnection } from './pending-connection.ts'
 import { recogniseService } from './recognise.ts'
+import type { Service } from './service.ts'
 
 export interface ListenerStatistics {
   /** Sockets accepted so far. */

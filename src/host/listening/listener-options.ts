@@ -12,9 +12,9 @@ import {
   resolveConnectionOptions,
 } from '../connection/options.ts'
 import { hostError } from '../errors.ts'
-import type { Service } from '../protocol.ts'
 import type { TlsOptions } from '../tls.ts'
 import { peerShareOf } from './admission.ts'
+import type { Service } from './service.ts'
 
 export interface ListenerOptions {
   /** Default 127.0.0.1. Anything wider needs client certificates, `authenticated`, or `insecure`. */

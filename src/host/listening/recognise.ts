@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import type { Service } from '../protocol.ts'
+import type { Service } from './service.ts'
 
 /** Most bytes that are read to identify a protocol. */
 const RECOGNISE_BYTES_MAX = 64

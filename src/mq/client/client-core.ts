@@ -10,7 +10,6 @@ import { isLogging, log, warn } from '../../telemetry/index.ts'
 import type { MessageProperties } from '../core/index.ts'
 import type { BaseConsumer, BaseConsumerSetup } from './base-consumer.ts'
 import type { Batcher } from './batcher.ts'
-import type { BrokerLink } from './broker-link.ts'
 import type { Delivery, MessageContext } from './delivery.ts'
 import { IsolationMutex } from './isolation.ts'
 import { type KeyAndDelay, resolveKeyAndDelay } from './key-and-delay.ts'
@@ -31,7 +30,7 @@ import { Publisher } from './publisher.ts'
 import { QueueConsumer } from './queue-consumer.ts'
 import type { QueueLayout } from './queue-layout.ts'
 import { type ConnectionSetup, closedError, RecoveringConnection } from './recovering-connection.ts'
-import type { Declaration } from './topology.ts'
+import type { Declaration, TopologyLink } from './topology.ts'
 import type { MqUrl } from './url.ts'
 import type { MqClientWorld } from './world.ts'
 
@@ -153,7 +152,7 @@ export class ClientCore {
   }
 
   /** Warns, once, if a replicated queue has been declared on a standalone fenbu server. */
-  readonly onReplicated = (where: string, { replicas }: BrokerLink): void => {
+  readonly onReplicated = (where: string, { replicas }: TopologyLink): void => {
     if (replicas !== 1 || this.#hasWarnedOfOneCopy) return
     this.#hasWarnedOfOneCopy = true
     warn(

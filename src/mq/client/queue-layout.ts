@@ -7,11 +7,10 @@ import {
   wholeNumberOption,
 } from '../../base/index.ts'
 import { EMPTY_TABLE, type FieldTable, type FieldValue, mqError } from '../core/index.ts'
-import type { BrokerLink } from './broker-link.ts'
 import { mqClientError } from './errors.ts'
 import { HEADER } from './message-headers.ts'
 import { membersName, partitionName, SLOTS } from './partitions.ts'
-import { type Declaration, durableExchange, durableQueue, type Step } from './topology.ts'
+import { type Declaration, durableExchange, durableQueue, type Step, type TopologyLink } from './topology.ts'
 
 /** Options that determine how a queue or subscription is declared. All its users must give the same ones. */
 export interface LayoutOptions {
@@ -56,7 +55,7 @@ export interface LayoutSetup {
   /** The allowed values of `whenFull`; the first is the default. */
   readonly whenFull: readonly WhenFull[]
   /** Called whenever replicated queues have been declared. */
-  readonly onReplicated: (where: string, link: BrokerLink) => void
+  readonly onReplicated: (where: string, link: TopologyLink) => void
 }
 
 const PARTITIONS_DEFAULT = 8

@@ -1,7 +1,6 @@
 import type { FenbuError } from '../../base/index.ts'
 import { EMPTY_TABLE, type FieldTable, type FieldValue } from '../core/index.ts'
-import type { BrokerLink } from './broker-link.ts'
-import type { Channel } from './channel.ts'
+import type { Channel, ChannelHandlers } from './channel.ts'
 import type { CallableMethod, GivenFields } from './methods.ts'
 
 /** One idempotent declare or bind method. */
@@ -16,7 +15,13 @@ export interface Declaration {
   readonly steps: readonly Step[]
   /** Translates the broker's refusal to declare `queue`. */
   readonly explain?: (error: FenbuError, queue: string) => FenbuError
-  readonly onDeclared?: (link: BrokerLink) => void
+  readonly onDeclared?: (link: TopologyLink) => void
+}
+
+/** The part of a `BrokerLink` that declarations use. */
+export interface TopologyLink {
+  readonly replicas: number | undefined
+  channel(handlers: ChannelHandlers): Promise<Channel>
 }
 
 /** Declares a queue that survives a broker restart. */
@@ -53,14 +58,14 @@ export function waitingQueueArguments(
  * does not close a publisher's or consumer's.
  */
 export class Topology {
-  readonly #link: BrokerLink
+  readonly #link: TopologyLink
   readonly #declared = new Map<string, Promise<void>>()
   readonly #completed = new Set<string>()
   #channel: Channel | undefined
   /** Declarations run one at a time, because a refusal would fail all that are pending on the channel. */
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor(link: BrokerLink) {
+  constructor(link: TopologyLink) {
     this.#link = link
   }
 

@@ -2,8 +2,8 @@ import { type FileHandle, open } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { isFenbuError, shownError } from '../../base/index.ts'
 import { serverError } from '../errors.ts'
-import type { BackupProgress, BackupSummary, ProgressOptions } from './api.ts'
 import { type BackupRecord, decodeBackup, type Manifest } from './format.ts'
+import type { BackupProgress, BackupSummary, ProgressOptions } from './types.ts'
 
 /** Reads a whole backup file and passes its records to `take`. Rejects with `SERVER_BACKUP_INVALID`. */
 export async function readBackupFile(

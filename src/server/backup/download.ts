@@ -17,10 +17,10 @@ import {
 import { type AdminOptions, openAdminSession } from '../../cluster/peers/index.ts'
 import { syncNames } from '../data-folder.ts'
 import { serverError } from '../errors.ts'
-import type { BackupOptions, BackupSummary } from './api.ts'
 import { isSystemError, readBackupFile } from './backup-file.ts'
 import { ask, REQUEST } from './requests.ts'
 import { backupProtocol } from './service.ts'
+import type { BackupOptions, BackupSummary } from './types.ts'
 
 const WHERE = 'createBackup'
 const NAMES: readonly (keyof BackupOptions)[] = [

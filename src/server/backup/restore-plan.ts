@@ -3,7 +3,7 @@ import { booleanOption, checkKnownOptions, invalidOption, wholeNumberOption } fr
 import { formatAddress, parseAddress } from '../../host/index.ts'
 import type { ConsensusName } from '../cluster-options.ts'
 import { CONSENSUS_PROTOCOLS } from '../consensus-protocols.ts'
-import type { RestoreOptions } from './api.ts'
+import type { RestoreOptions } from './types.ts'
 
 /** The checked options of a restore. */
 export interface RestorePlan {

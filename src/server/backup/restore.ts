@@ -3,12 +3,12 @@ import { nodeClock } from '../../host/index.ts'
 import { newIdentity, type ServerIdentity } from '../identity.ts'
 import { restoredLog } from '../restoration.ts'
 import { withLedger } from '../restore-ledger.ts'
-import type { RestoreOptions, RestoreResult } from './api.ts'
 import { readBackupFile } from './backup-file.ts'
 import { IdCounters } from './id-counters.ts'
 import { planRestore } from './restore-plan.ts'
 import { RestoreTarget } from './restore-target.ts'
 import { stage } from './stage.ts'
+import type { RestoreOptions, RestoreResult } from './types.ts'
 
 /**
  * Implementation of `restoreBackup`. The backup is verified, all directories are staged, and the ledger is written,

@@ -18,9 +18,9 @@ import { serverError } from '../errors.ts'
 import { replaceIdentity, type ServerIdentity } from '../identity.ts'
 import { LOG_FOLDER } from '../open-log.ts'
 import type { restoredLog } from '../restoration.ts'
-import type { BackupSummary, ProgressOptions } from './api.ts'
 import { readBackupFile } from './backup-file.ts'
 import type { IdCounters } from './id-counters.ts'
+import type { BackupSummary, ProgressOptions } from './types.ts'
 
 export interface StageSetup {
   readonly backup: BackupSummary

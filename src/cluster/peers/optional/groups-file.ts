@@ -2,10 +2,7 @@
 import { type Files, isFenbuError } from '../../../base/index.ts'
 import { crc32 } from '../../../bytes/index.ts'
 import { clusterError } from '../../errors.ts'
-import type { NodeName } from '../admin.ts'
-
-/** The initial members of each optional group, by group name. */
-export type CreatedGroups = Readonly<Record<string, readonly NodeName[]>>
+import type { CreatedGroups } from '../admin.ts'
 
 const FILE = 'groups.json'
 const TEMPORARY = 'groups.json.new'

@@ -7,17 +7,8 @@ import {
   type TaskWorld,
 } from '../../../base/index.ts'
 import type { Member, Members, NodeId } from '../../../consensus/index.ts'
-import type { NodeName, NodeReport } from '../admin.ts'
-import { type CreatedGroups, storedGroups, storeGroups } from './groups-file.ts'
-
-/** The optional groups of one server, as its report announces them. Absent in the report of the first release. */
-export interface OptionalGroupsReport {
-  /** Names of the groups that this server can run. */
-  readonly supported: readonly string[]
-  readonly created: CreatedGroups
-  /** Ids of the members from which this server is creating groups at this moment. */
-  readonly creatingFrom?: string
-}
+import type { CreatedGroups, NodeName, NodeReport, OptionalGroupsReport } from '../admin.ts'
+import { storedGroups, storeGroups } from './groups-file.ts'
 
 export interface OptionalGroupsSetup {
   readonly nodeId: NodeId

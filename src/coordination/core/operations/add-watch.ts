@@ -2,8 +2,8 @@ import { booleanOption } from '../../../base/index.ts'
 import { isTooDeepForRecursiveWatch, type WatchKind } from '../watches.ts'
 import { ERROR_CODE } from '../wire/error-code.ts'
 import { int, type JuteRecord, record, ustring } from '../wire/jute.ts'
-import { type Change, Changes } from './changes.ts'
-import type { CallOptions, ClientMethod } from './client-call.ts'
+import { Changes } from './changes.ts'
+import type { CallOptions, Change, ClientMethod } from './client-call.ts'
 import type { ReadOperation } from './operation.ts'
 
 export interface AddWatchRequest {

@@ -1,15 +1,5 @@
 import type { AsyncClosable } from '../../../base/index.ts'
-import type { WatchEvent } from './client-call.ts'
-
-/** An event of a persistent watch. */
-export interface Change {
-  /**
-   * `missed` means that events may have been lost, because the connection was down or the reader fell behind. Read the
-   * node again, and its descendants for a recursive watch.
-   */
-  readonly type: WatchEvent['type'] | 'missed'
-  readonly path: string
-}
+import type { Change } from './client-call.ts'
 
 /** Limit on unread changes. On overflow they are all replaced by a single `missed`. */
 export const CHANGES_MAX = 10_000

@@ -1,7 +1,6 @@
 // The types with which an operation defines its client method, and the options and checks that these methods share.
 import { checkFunction, invalidOption, wholeNumberOption } from '../../../base/index.ts'
 import type { Acl } from '../wire/acl.ts'
-import type { Change } from './changes.ts'
 import type { Operation } from './operation.ts'
 import { ANY_VERSION } from './requests.ts'
 
@@ -103,6 +102,16 @@ export interface CallOptions {
 
 export interface WatchEvent {
   readonly type: 'created' | 'deleted' | 'data-changed' | 'children-changed'
+  readonly path: string
+}
+
+/** An event of a persistent watch. */
+export interface Change {
+  /**
+   * `missed` means that events may have been lost, because the connection was down or the reader fell behind. Read the
+   * node again, and its descendants for a recursive watch.
+   */
+  readonly type: WatchEvent['type'] | 'missed'
   readonly path: string
 }
 

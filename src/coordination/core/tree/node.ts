@@ -1,7 +1,6 @@
 import { type ByteWriter, crc32 } from '../../../bytes/index.ts'
 import { mix, mixCounter } from '../hash.ts'
 import type { SessionState } from '../session.ts'
-import type { SessionTable } from '../session-table.ts'
 import type { Stamp } from '../stamp.ts'
 import { STAT_BYTES, STAT_OFFSET } from '../wire/stat.ts'
 import type { Zxid } from '../zxid.ts'
@@ -26,7 +25,7 @@ export interface ExpiryPolicy {
 export interface NodeContext {
   readonly table: NodeTable
   readonly acls: AclTable
-  readonly sessions: Pick<SessionTable, 'get'>
+  readonly sessions: { get(high: number, low: number): SessionState | undefined }
   /** By node id. */
   readonly expiring: ReadonlyMap<number, ExpiryPolicy>
 }

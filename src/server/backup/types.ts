@@ -1,0 +1,84 @@
+// The options and results of the public functions of backups.
+import type { TlsOptions } from '../../host/index.ts'
+import type { ConsensusName } from '../cluster-options.ts'
+
+/** The progress of one phase of a backup or a restore. */
+export interface BackupProgress {
+  readonly phase: 'copying' | 'verifying' | 'restoring'
+  readonly doneBytes: number
+  /** Undefined while a backup is being copied. */
+  readonly totalBytes: number | undefined
+}
+
+export interface ProgressOptions {
+  readonly onProgress?: (progress: BackupProgress) => void
+  /** Aborting removes what was written so far, and rejects with the signal's reason. */
+  readonly signal?: AbortSignal
+}
+
+/** Options of `createBackup`. */
+export interface BackupOptions extends ProgressOptions {
+  /** `host:port` of a standalone server, or of members of one cluster, which are tried in order. */
+  readonly servers: readonly string[]
+  /** The credentials of the cluster's members. For a standalone server, `secret` is its `adminSecret`. */
+  readonly credentials?: {
+    readonly secret?: string
+    readonly certificateName?: string
+    readonly tls?: TlsOptions
+  }
+  /** Time limit for each response, in ms. The first one waits for the server's snapshots. Default 120 000. */
+  readonly timeoutMs?: number
+  /** Replaces an existing file once the new backup is verified. Default false. */
+  readonly force?: boolean
+}
+
+/** A verified backup file. */
+export interface BackupSummary {
+  /** Absolute path. */
+  readonly file: string
+  readonly bytes: number
+  /** Start of the backup by the server's clock, in ISO 8601. Everything acknowledged before is included. */
+  readonly createdAt: string
+  readonly serverVersion: string
+  readonly clusterId: string
+  /** Absent for the backup of a standalone server. */
+  readonly consensus?: ConsensusName
+  /** The replica groups in the backup: `coordination`, `kv`, `mq`, `data` and `data-ap`, as far as the server ran them. */
+  readonly groups: readonly string[]
+  /** Data that may be missing: the AP writes of members that did not respond. */
+  readonly warnings: readonly string[]
+}
+
+/** Options of `restoreBackup`. */
+export interface RestoreOptions extends ProgressOptions {
+  /** The data directories to create: one for a standalone server, or one for each address of `cluster`. */
+  readonly data: readonly string[]
+  /** `host:port` of the members of the new cluster. Without it the result is a standalone server. */
+  readonly cluster?: readonly string[]
+  /** The consensus protocol of the new cluster. Default: that of the backup, or `raft`. */
+  readonly consensus?: ConsensusName
+  /** Directory that records the restores, so that each issues higher tokens and ids than all earlier ones. */
+  readonly ledger: string
+  /** Creates the ledger. For the first restore only. Default false. */
+  readonly newLedger?: boolean
+  /**
+   * Number of ids that each `segment` and `strict` counter skips. It must exceed the number issued since the backup.
+   * Default 1 000 000 000; 0 leaves the counters as they are.
+   */
+  readonly idGap?: number
+  /** Replaces the data of a server in the directories. Default false. */
+  readonly force?: boolean
+}
+
+/** The outcome of `restoreBackup`. */
+export interface RestoreResult {
+  readonly backup: BackupSummary
+  /** The new cluster id. */
+  readonly clusterId: string
+  /** Absent for a standalone server. */
+  readonly consensus?: ConsensusName
+  /** Each directory's absolute path and, in a cluster, the address at which it must be started. */
+  readonly servers: readonly { readonly data: string; readonly nodeId: string; readonly address?: string }[]
+  /** Number of id counters that were advanced by `idGap`. */
+  readonly idCounters: number
+}
