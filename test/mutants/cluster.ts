@@ -236,8 +236,8 @@ export const CLUSTER_MUTANTS: readonly Mutant[] = [
   {
     id: 'cluster: an answer to a snapshot is waited for without end',
     file: 'src/cluster/peers/group/snapshot-sender.ts',
-    find: 'this.#timers.after(RESPONSE_TIMEOUT_MS, () => resolve(undefined))',
-    replace: 'this.#timers.after(RESPONSE_TIMEOUT_MS, () => undefined)',
+    find: 'withTimeout(this.#timers, RESPONSE_TIMEOUT_MS, response, () => undefined)',
+    replace: 'response',
     why: 'A server that is offered a snapshot while it starts would never come back.',
     tests: ['test/cluster/snapshot-sender.test.ts'],
   },

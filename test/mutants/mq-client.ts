@@ -90,8 +90,8 @@ export const MQ_CLIENT_MUTANTS: readonly Mutant[] = [
   {
     id: 'mq client republishes a refused copy without backoff',
     file: 'src/mq/client/failed-messages.ts',
-    find: 'await this.#sleep(backoffMs, ',
-    replace: 'await this.#sleep(100, ',
+    find: 'await sleep(this.#timers, delayMs, ',
+    replace: 'await sleep(this.#timers, 100, ',
     why: 'Held messages flood a broker that refuses their copies.',
     tests: CLIENT,
     title: 'with backoff',
