@@ -33,3 +33,14 @@ export interface Engine extends AsyncClosable {
   /** Releases this handle. A shared connection closes with its last handle. */
   close(): Promise<void>
 }
+
+/** The health of an engine that is up if `probe` resolves. */
+export async function healthOf(probe: () => Promise<unknown>): Promise<EngineHealth> {
+  const startMs = performance.now()
+  try {
+    await probe()
+    return { state: 'up', roundTripMs: performance.now() - startMs, problem: undefined }
+  } catch (error) {
+    return { state: 'down', roundTripMs: undefined, problem: String(error) }
+  }
+}

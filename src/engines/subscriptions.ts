@@ -1,7 +1,15 @@
+import { BackgroundTask, type TaskWorld } from '../base/index.ts'
+import { nodeTaskWorld } from '../host/index.ts'
+import { TaskLog } from '../telemetry/index.ts'
+
 /** Interval at which an idle subscriber connection is probed, in ms. */
 const PROBE_INTERVAL_MS = 5_000
-/** Delay before lost subscriptions are re-created, in ms. */
+/** Delay before lost subscriptions are re-created, which is also the initial backoff, and the longest backoff, in ms. */
 const RESUBSCRIBE_DELAY_MS = 250
+const BACKOFF_MS_MAX = 2_000
+/** Subscriptions that one run re-creates, and its deadline in ms. */
+const CHANNELS_PER_RUN = 100
+const RUN_TIMEOUT_MS = 30_000
 
 /** The commands of one engine. Both have a time limit, and subscribing twice is the same as subscribing once. */
 export interface SubscriptionCommands {
@@ -24,10 +32,19 @@ interface Channel {
 export class Subscriptions {
   readonly #commands: SubscriptionCommands
   readonly #channels = new Map<string, Channel>()
-  #timer: NodeJS.Timeout | undefined
+  readonly #task: BackgroundTask
+  /** Counts the lost connections. */
+  #losses = 0
 
-  constructor(commands: SubscriptionCommands) {
+  constructor(commands: SubscriptionCommands, world: TaskWorld = nodeTaskWorld) {
     this.#commands = commands
+    this.#task = new BackgroundTask(world, {
+      run: (signal) => this.#refresh(signal),
+      timeoutMs: RUN_TIMEOUT_MS,
+      backoffMs: RESUBSCRIBE_DELAY_MS,
+      backoffMsMax: BACKOFF_MS_MAX,
+      reporter: new TaskLog('renewal of channel subscriptions'),
+    })
   }
 
   /** Resolves, once the server has confirmed the subscription, with a function that ends it. */
@@ -38,7 +55,7 @@ export class Subscriptions {
       isLost: false,
     }
     this.#channels.set(name, channel)
-    if (this.#timer === undefined) this.#schedule(PROBE_INTERVAL_MS)
+    this.#task.schedule(PROBE_INTERVAL_MS)
     // A wrapper of its own, so that the same function added twice is called twice and removed once.
     const own = (): void => listener()
     channel.listeners.add(own)
@@ -65,41 +82,31 @@ export class Subscriptions {
   /** Reports that the connection was lost or replaced. */
   lost(): void {
     for (const channel of this.#channels.values()) channel.isLost = true
-    this.#schedule(RESUBSCRIBE_DELAY_MS)
+    this.#losses++
+    this.#task.schedule(RESUBSCRIBE_DELAY_MS)
   }
 
   close(): void {
     this.#channels.clear()
-    clearTimeout(this.#timer)
-    this.#timer = undefined
-  }
-
-  #schedule(delayMs: number): void {
-    clearTimeout(this.#timer)
-    this.#timer =
-      this.#channels.size === 0 ? undefined : setTimeout(() => void this.#refresh(), delayMs).unref()
+    void this.#task.stop()
   }
 
   /** Re-creates the lost subscriptions, or probes the connection if there are none. */
-  async #refresh(): Promise<void> {
-    const timer = this.#timer
+  async #refresh(signal: AbortSignal): Promise<number | undefined> {
+    const losses = this.#losses
     const all = [...this.#channels]
     const lost = all.filter(([, { isLost }]) => isLost)
-    let delayMs = PROBE_INTERVAL_MS
-    for (const [name, channel] of lost.length > 0 ? lost : all.slice(0, 1)) {
+    for (const [name, channel] of lost.length > 0 ? lost.slice(0, CHANNELS_PER_RUN) : all.slice(0, 1)) {
+      signal.throwIfAborted()
       if (this.#channels.get(name) !== channel) continue
-      try {
-        await this.#commands.subscribe(name)
-      } catch {
-        delayMs = RESUBSCRIBE_DELAY_MS
-        break
-      }
-      // Lost again or closed meanwhile: a later run takes over.
-      if (this.#timer !== timer) return
+      await this.#commands.subscribe(name)
+      // The connection was lost again, and `lost` has scheduled the next run.
+      if (this.#losses !== losses) return undefined
       if (!channel.isLost) continue
       channel.isLost = false
       this.notify(name)
     }
-    if (this.#timer === timer) this.#schedule(delayMs)
+    if (lost.length > CHANNELS_PER_RUN) return 0
+    return this.#channels.size > 0 ? PROBE_INTERVAL_MS : undefined
   }
 }

@@ -1,6 +1,7 @@
-import { withoutCredentials } from '../../base/index.ts'
-import { formatAddress, type TlsOptions } from '../../host/index.ts'
-import type { Engine, EngineCallOptions, EngineHealth } from '../engine.ts'
+import { type BackgroundTask, onAbort, withoutCredentials } from '../../base/index.ts'
+import { formatAddress, nodeTimers, type TlsOptions } from '../../host/index.ts'
+import { TaskLog } from '../../telemetry/index.ts'
+import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { engineUrl, invalidEngineUrl } from '../engine-url.ts'
 import { engineError } from '../errors.ts'
 import { parseHosts } from '../hosts.ts'
@@ -63,7 +64,7 @@ class Consul implements ConsulEngine {
   readonly #calls: HttpClient
   /** Blocking queries hold their connections for long, so they have a pool of their own. */
   readonly #queries: HttpClient
-  readonly #watches = new Set<AbortController>()
+  readonly #watches = new Set<BackgroundTask>()
   /** The requests in flight, all of which lead to the current agent. */
   readonly #inFlight = new Set<AbortController>()
   /** Counts the moves to the next agent. */
@@ -88,14 +89,13 @@ class Consul implements ConsulEngine {
   }
 
   watch(path: string, listener: (index: bigint | undefined) => void): () => void {
-    const watch = new AbortController()
-    this.#watches.add(watch)
     const query = async (parameters: string, options: EngineCallOptions): Promise<bigint> =>
       (await this.#request(this.#queries, 'GET', `${path}&${parameters}`, undefined, options)).index
-    void keepQuerying(query, listener, watch.signal)
+    const watch = keepQuerying(query, listener, new TaskLog(`watch on ${this.url}`))
+    this.#watches.add(watch)
     return () => {
       this.#watches.delete(watch)
-      watch.abort()
+      void watch.stop()
     }
   }
 
@@ -112,19 +112,14 @@ class Consul implements ConsulEngine {
     return `Consul ${body?.Config?.Version ?? 'of unknown version'}`
   }
 
-  async health(options?: EngineCallOptions): Promise<EngineHealth> {
-    const startMs = performance.now()
-    try {
-      await this.ready(options)
-      return { state: 'up', roundTripMs: performance.now() - startMs, problem: undefined }
-    } catch (error) {
-      return { state: 'down', roundTripMs: undefined, problem: String(error) }
-    }
+  health(options?: EngineCallOptions): Promise<EngineHealth> {
+    return healthOf(() => this.ready(options))
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    for (const each of [...this.#watches, ...this.#inFlight]) each.abort()
+    for (const watch of this.#watches) void watch.stop()
+    for (const request of this.#inFlight) request.abort()
     this.#calls.close()
     this.#queries.close()
   }
@@ -144,9 +139,10 @@ class Consul implements ConsulEngine {
     signal?.throwIfAborted()
     const [limit, at] = [new AbortController(), this.#at]
     const host = this.#hosts[at % this.#hosts.length]!
-    const abort = (): void => limit.abort()
-    const timer = setTimeout(() => limit.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs)
-    signal?.addEventListener('abort', abort)
+    const timer = nodeTimers.after(timeoutMs, () =>
+      limit.abort(new Error(`no answer within ${timeoutMs} ms`)),
+    )
+    const removeListener = onAbort(signal, () => limit.abort())
     this.#inFlight.add(limit)
     let refusal: string
     try {
@@ -168,8 +164,8 @@ class Consul implements ConsulEngine {
       const details = { cause, outcome: 'unknown' } as const
       throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer: ${String(cause)}`, details)
     } finally {
-      clearTimeout(timer)
-      signal?.removeEventListener('abort', abort)
+      timer.cancel()
+      removeListener()
       this.#inFlight.delete(limit)
     }
     throw engineError('ENGINE_REFUSED', `${this.url} refuses ${path.replace(/\?.*/s, '')}: ${refusal}`)

@@ -1,7 +1,8 @@
 import type { IncomingMessage } from 'node:http'
-import { isFenbuError, withoutCredentials } from '../../base/index.ts'
-import { formatAddress, type TlsOptions } from '../../host/index.ts'
-import type { Engine, EngineCallOptions, EngineHealth } from '../engine.ts'
+import { type BackgroundTask, isFenbuError, withoutCredentials } from '../../base/index.ts'
+import { formatAddress, nodeTimers, type TlsOptions } from '../../host/index.ts'
+import { TaskLog } from '../../telemetry/index.ts'
+import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { engineUrl } from '../engine-url.ts'
 import { engineError } from '../errors.ts'
 import { parseHosts } from '../hosts.ts'
@@ -70,7 +71,7 @@ class Etcd implements EtcdEngine {
   /** The namespace with a slash behind it; undefined if there is none. */
   readonly #prefix: Buffer | undefined
   readonly #gateway: HttpClient
-  readonly #watches = new Set<AbortController>()
+  readonly #watches = new Set<BackgroundTask>()
   /** The open watch streams, all of which lead to the current server. */
   readonly #streams = new Set<AbortController>()
   /** Counts the moves to the next server. */
@@ -103,18 +104,18 @@ class Etcd implements EtcdEngine {
   }
 
   watch(keys: EtcdKeys, fromRevision: bigint, listener: EtcdListener): () => void {
-    const watch = new AbortController()
-    this.#watches.add(watch)
-    void keepWatching(
+    const log = new TaskLog(`watch on ${this.url}`)
+    const watch = keepWatching(
       (request, signal) => this.#stream(request, signal),
       keys,
       fromRevision,
       listener,
-      watch.signal,
+      log,
     )
+    this.#watches.add(watch)
     return () => {
       this.#watches.delete(watch)
-      watch.abort()
+      void watch.stop()
     }
   }
 
@@ -127,18 +128,12 @@ class Etcd implements EtcdEngine {
     return `etcd ${version}`
   }
 
-  async health(options?: EngineCallOptions): Promise<EngineHealth> {
-    const startMs = performance.now()
-    try {
-      await this.ready(options)
-      return { state: 'up', roundTripMs: performance.now() - startMs, problem: undefined }
-    } catch (error) {
-      return { state: 'down', roundTripMs: undefined, problem: String(error) }
-    }
+  health(options?: EngineCallOptions): Promise<EngineHealth> {
+    return healthOf(() => this.ready(options))
   }
 
   async close(): Promise<void> {
-    for (const watch of this.#watches) watch.abort()
+    for (const watch of this.#watches) void watch.stop()
     this.#gateway.close()
   }
 
@@ -173,7 +168,9 @@ class Etcd implements EtcdEngine {
     exchange: (signal: AbortSignal) => Promise<Result>,
   ): Promise<Result> {
     const [limit, at] = [new AbortController(), this.#at]
-    const timer = setTimeout(() => limit.abort(new Error(`no answer within ${timeoutMs} ms`)), timeoutMs)
+    const timer = nodeTimers.after(timeoutMs, () =>
+      limit.abort(new Error(`no answer within ${timeoutMs} ms`)),
+    )
     try {
       return await exchange(signal ? AbortSignal.any([signal, limit.signal]) : limit.signal)
     } catch (error) {
@@ -181,7 +178,7 @@ class Etcd implements EtcdEngine {
       if (isFenbuError(error, 'ENGINE_UNREACHABLE') && !signal?.aborted) this.#failOverFrom(at)
       throw error
     } finally {
-      clearTimeout(timer)
+      timer.cancel()
     }
   }
 

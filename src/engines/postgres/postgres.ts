@@ -2,7 +2,7 @@ import { Socket } from 'node:net'
 import { shownError, sleep, withoutCredentials } from '../../base/index.ts'
 import { nodeTimers } from '../../host/index.ts'
 import { loadPg } from '../driver.ts'
-import type { Engine, EngineCallOptions, EngineHealth } from '../engine.ts'
+import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { engineError } from '../errors.ts'
 import { Subscriptions } from '../subscriptions.ts'
 import { withinTime } from '../time-limit.ts'
@@ -249,14 +249,8 @@ class Postgres implements PostgresEngine {
     return `PostgreSQL ${row!.server_version}`
   }
 
-  async health(options?: EngineCallOptions): Promise<EngineHealth> {
-    const startMs = performance.now()
-    try {
-      await this.ready(options)
-      return { state: 'up', roundTripMs: performance.now() - startMs, problem: undefined }
-    } catch (error) {
-      return { state: 'down', roundTripMs: undefined, problem: String(error) }
-    }
+  health(options?: EngineCallOptions): Promise<EngineHealth> {
+    return healthOf(() => this.ready(options))
   }
 
   async close(): Promise<void> {

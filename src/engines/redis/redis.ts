@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { withoutCredentials } from '../../base/index.ts'
 import { keepAlive, type TlsOptions } from '../../host/index.ts'
-import type { Engine, EngineCallOptions, EngineHealth } from '../engine.ts'
+import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { engineError } from '../errors.ts'
 import { Subscriptions } from '../subscriptions.ts'
 import { TimeLimitError, withinTime } from '../time-limit.ts'
@@ -14,8 +14,8 @@ import {
   warnIfSelectFailed,
 } from './connection.ts'
 import { redisSetting } from './findings.ts'
+import { SocketCorker } from './socket-corker.ts'
 import { checkRedisDatabase } from './url.ts'
-import { WriteBatcher } from './write-batcher.ts'
 
 const CALL_TIMEOUT_MS = 5_000
 
@@ -90,7 +90,7 @@ class Redis implements RedisEngine {
     unsubscribe: async (channel) =>
       this.#subscriber.isOpen && this.#send(this.#subscriber, (client) => client.unsubscribe(channel)),
   })
-  readonly #writes = new WriteBatcher()
+  readonly #corker = new SocketCorker()
   /** Number of commands that await their reply. */
   #inFlight = 0
   #isClosed = false
@@ -183,14 +183,8 @@ class Redis implements RedisEngine {
     return Object.values(reply as object).at(-1)
   }
 
-  async health(options: EngineCallOptions = {}): Promise<EngineHealth> {
-    const startMs = performance.now()
-    try {
-      await this.ready(options)
-      return { state: 'up', roundTripMs: performance.now() - startMs, problem: undefined }
-    } catch (error) {
-      return { state: 'down', roundTripMs: undefined, problem: String(error) }
-    }
+  health(options?: EngineCallOptions): Promise<EngineHealth> {
+    return healthOf(() => this.ready(options))
   }
 
   async close(): Promise<void> {
@@ -214,7 +208,7 @@ class Redis implements RedisEngine {
     if (this.#isClosed) throw engineError('ENGINE_CLOSED', `the connection to ${this.url} was closed`)
     const client = connection.client()
     // A lone command is written at once.
-    if (this.#inFlight++ > 0) this.#writes.hold(client)
+    if (this.#inFlight++ > 0) this.#corker.hold(client)
     try {
       return await withinTime(this.#inDatabase(client, command), { timeoutMs, signal })
     } catch (cause) {

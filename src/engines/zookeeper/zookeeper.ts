@@ -7,7 +7,7 @@ import {
 } from '../../coordination/client/index.ts'
 import { checkClientTls } from '../../host/index.ts'
 import { ConnectionLog } from '../../telemetry/index.ts'
-import type { Engine, EngineCallOptions, EngineHealth } from '../engine.ts'
+import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { engineError } from '../errors.ts'
 import { sharedClient } from './shared-client.ts'
 
@@ -78,13 +78,7 @@ class SharedZooKeeper implements ZooKeeperEngine {
   async health(options: EngineCallOptions = {}): Promise<EngineHealth> {
     if (this.client.state === 'suspended')
       return { state: 'degraded', roundTripMs: undefined, problem: 'the connection is lost' }
-    const startMs = performance.now()
-    try {
-      await this.client.exists('/', callOptions(options))
-      return { state: 'up', roundTripMs: performance.now() - startMs, problem: undefined }
-    } catch (error) {
-      return { state: 'down', roundTripMs: undefined, problem: String(error) }
-    }
+    return await healthOf(() => this.client.exists('/', callOptions(options)))
   }
 
   close(): Promise<void> {

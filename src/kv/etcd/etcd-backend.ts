@@ -1,6 +1,7 @@
-import { isFenbuError, onAbort, shown, sleep } from '../../base/index.ts'
+import { abortableWait, BackgroundTask, isFenbuError, shown, sleep } from '../../base/index.ts'
 import { type EtcdEngine, openEtcd } from '../../engines/index.ts'
-import { nodeClock, nodeTimers, type TlsOptions } from '../../host/index.ts'
+import { nodeClock, nodeTaskWorld, nodeTimers, type TlsOptions } from '../../host/index.ts'
+import { TaskLog } from '../../telemetry/index.ts'
 import {
   compareKeys,
   type KeyRange,
@@ -38,6 +39,8 @@ const ATTEMPT_MS = 2_000
  * watch past the revisions of other keys, which etcd may compact.
  */
 const MARKER_AFTER_MS = 60_000
+/** Initial backoff after a failed write of the marker, in ms. */
+const MARKER_BACKOFF_MS = 5_000
 
 /** CP data sets on etcd 3.4 or later. A TTL is a lease, and an atomic write is a transaction. */
 export class EtcdBackend implements DataBackend {
@@ -111,20 +114,21 @@ export class EtcdBackend implements DataBackend {
   changes(name: string, prefix: string, afterVersion: number, call: Call): Promise<Page> {
     const root = rootOf(name)
     const signal = AbortSignal.any([this.#closing.signal, ...(call.signal ? [call.signal] : [])])
-    return new Promise((resolve, reject) => {
-      const marker = setInterval(
-        () => this.#call('kv/put', { key: base64(root) }, call, false).catch(() => undefined),
-        MARKER_AFTER_MS,
-      )
-      let forgetSignal = (): void => undefined
-      const end = (): void => {
-        clearInterval(marker)
-        stop()
-        forgetSignal()
-      }
+    const marker = new BackgroundTask(nodeTaskWorld, {
+      run: async (run) => {
+        const limits = { timeoutMs: call.timeoutMs, signal: AbortSignal.any([run, signal]) }
+        await this.#call('kv/put', { key: base64(root) }, limits, false)
+      },
+      // The call's own timeout comes first, and moves the engine to the next server.
+      timeoutMs: call.timeoutMs + ATTEMPT_MS,
+      intervalMs: MARKER_AFTER_MS,
+      backoffMs: MARKER_BACKOFF_MS,
+      backoffMsMax: MARKER_AFTER_MS,
+      reporter: new TaskLog(`progress marker of the data set ${name}`),
+    })
+    return abortableWait(signal, (resolve, reject) => {
       const keys = { key: base64(root), range_end: endOf(root) }
       const stop = this.#etcd.watch(keys, BigInt(afterVersion + 1), (events) => {
-        end()
         const changes = events.map(({ kv }) => recordOf(name, kv))
         const version = changes.at(-1)?.version
         if (version === undefined) return reject(compacted(name, afterVersion))
@@ -132,10 +136,11 @@ export class EtcdBackend implements DataBackend {
         const records = changes.filter(({ key }) => key !== '' && key.startsWith(prefix))
         resolve({ records, hasMore: false, version })
       })
-      forgetSignal = onAbort(signal, (reason) => {
-        end()
-        reject(reason)
-      })
+      marker.schedule(MARKER_AFTER_MS)
+      return () => {
+        stop()
+        void marker.finish()
+      }
     })
   }
 

@@ -12,7 +12,7 @@ interface Corkable {
  * Sends the commands of one tick with few system calls, by corking the client's socket. `ioredis` writes each command
  * by itself, which costs more than the rest of a call, in this process and in the server. The order of commands does not change.
  */
-export class WriteBatcher {
+export class SocketCorker {
   #corked: Corkable | undefined
   #commands = 0
 
