@@ -2,13 +2,15 @@ import { createHash, randomBytes } from 'node:crypto'
 import { mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
-import { TIMER_MS_MAX } from '../base/index.ts'
+import type { BackgroundTask } from '../base/index.ts'
 import { type CachedLists, type CacheOwner, decodeCache, encodeCache, type Instance } from './core/index.ts'
 import { registryError } from './errors.ts'
-import { Repeater } from './repeater.ts'
+import { registryTask } from './registry-task.ts'
 
 /** Shortest interval between two writes, in ms. */
 const WRITE_GAP_MS = 200
+/** Longest backoff after a failed write, in ms. */
+const WRITE_BACKOFF_MS_MAX = 60_000
 /** Services in the file. Beyond that, the least recently changed ones are dropped. */
 const SERVICES_MAX = 256
 
@@ -32,13 +34,15 @@ export class CacheFile {
   readonly #folder: string
   /** Lists seen by this process, least recently changed first. An empty list removes its service from the file. */
   readonly #own = new Map<string, readonly Instance[]>()
-  readonly #repeater: Repeater
+  readonly #task: BackgroundTask
   /** Lists loaded from the file, for services that this process has not seen. */
   #loaded = new Map<string, readonly Instance[]>()
   #filled = false
   #unwritten = false
   /** The damaged content that was already reported, since each write reads the file again. */
   #damagedText: string | undefined
+  /** Operations whose failure was reported since the last successful write. Their retries are not reported. */
+  readonly #failing = new Set<string>()
 
   private constructor(folder: string, owner: CacheOwner, onError: CacheErrorListener) {
     const hash = createHash('sha256').update(`${owner.registry}\n${owner.app}`).digest('hex').slice(0, 16)
@@ -46,7 +50,12 @@ export class CacheFile {
     this.#owner = owner
     this.#onError = onError
     this.path = join(folder, `${encodeURIComponent(owner.app).slice(0, 60)}-${hash}.json`)
-    this.#repeater = new Repeater(() => this.#write(), WRITE_GAP_MS)
+    this.#task = registryTask({
+      run: (signal) => this.#write(signal),
+      failed: (error) => this.#failed('write', error),
+      gapMs: WRITE_GAP_MS,
+      backoffMsMax: WRITE_BACKOFF_MS_MAX,
+    })
   }
 
   /** Reads the file if there is one; a damaged one is reported and ignored. */
@@ -79,12 +88,12 @@ export class CacheFile {
       this.#own.delete(oldest)
     }
     this.#unwritten = true
-    this.#repeater.kick()
+    this.#task.wake()
   }
 
   async close(): Promise<void> {
-    await this.#repeater.stop()
-    if (this.#unwritten) await this.#write()
+    await this.#task.finish()
+    if (this.#unwritten) await this.#write().catch((error: unknown) => this.#failed('write', error))
   }
 
   async #read(): Promise<CachedLists | undefined> {
@@ -113,23 +122,28 @@ export class CacheFile {
     }
   }
 
-  async #write(): Promise<number> {
+  /** A system call cannot be cancelled, so after the deadline the write ends when its current call returns. */
+  async #write(signal?: AbortSignal): Promise<undefined> {
     const temporary = `${this.path}.${process.pid}.${randomBytes(4).toString('hex')}`
     this.#unwritten = false
     try {
       const lists = newest(await this.#read(), this.#own)
       await mkdir(this.#folder, { recursive: true, mode: 0o700 })
       await writeFile(temporary, encodeCache(this.#owner, lists), { mode: 0o600 })
+      signal?.throwIfAborted()
       await rename(temporary, this.path)
-      this.#onError(undefined)
     } catch (cause) {
-      this.#failed('write', cause)
+      this.#unwritten = true
       await rm(temporary, { force: true }).catch((error: unknown) => this.#failed('remove', error))
+      throw cause
     }
-    return TIMER_MS_MAX
+    this.#failing.clear()
+    this.#onError(undefined)
   }
 
   #failed(what: string, cause: unknown): void {
+    if (this.#failing.has(what)) return
+    this.#failing.add(what)
     const why = cause instanceof Error ? cause.message : String(cause)
     this.#onError(
       registryError('REGISTRY_CACHE_FAILED', `cannot ${what} the cache file ${this.path}: ${why}`, { cause }),

@@ -16,8 +16,8 @@ export interface RegistryDriver {
   onState(listener: () => void): () => void
   ready(options: WaitOptions & { readonly timeoutMs: number }): Promise<void>
   services(options: WaitOptions): Promise<readonly string[]>
-  /** Creates the handle of an own record, without I/O. `onChange` requests a repair. */
-  record(instance: Instance, onChange: () => void): OwnRecord
+  /** Creates the handle of an own record, without I/O. `onChange` requests a repair; `ended` aborts on deregistration. */
+  record(instance: Instance, onChange: () => void, ended: AbortSignal): OwnRecord
   /** Creates the reader of a service, without I/O. */
   reader(service: string, events: ReaderEvents): ListReader
   /** True for an error that a retry cannot cure, such as missing permissions. */
@@ -49,7 +49,7 @@ export interface ReaderEvents {
 /** Reads the instances of one service. `read` is never called concurrently. */
 export interface ListReader {
   /** Returns all instances, sorted by id. A `decisive` read confirms a loss, so it must not be stale. */
-  read(decisive: boolean): Promise<readonly Instance[]>
+  read(decisive: boolean, signal: AbortSignal): Promise<readonly Instance[]>
   /** Reports that the connection was lost, so that the next read relies on no earlier one. */
   disturbed(): void
 }

@@ -1,4 +1,5 @@
-import { checkWaitOptions, TIMER_MS_MAX } from '../base/index.ts'
+import { checkWaitOptions, TIMER_MS_MAX, type Timer } from '../base/index.ts'
+import { nodeTimers } from '../engines/index.ts'
 import type { CacheFile } from './cache-file.ts'
 import type { Instance, InstanceDescription } from './core/index.ts'
 import { registryError } from './errors.ts'
@@ -10,7 +11,6 @@ import { OwnRegistration } from './own-registration.ts'
 import type { Registration, RegistryStatus, ServiceWatch, WaitOptions } from './registry.ts'
 import type { RegistryContext } from './registry-context.ts'
 import { ServiceSubscription } from './service-subscription.ts'
-import { withinTime } from './time-limit.ts'
 
 /** The registry on any engine. Everything that differs between engines is in its `RegistryDriver`. */
 export class EngineRegistry implements RegistryPart {
@@ -22,7 +22,7 @@ export class EngineRegistry implements RegistryPart {
   /** Cleanups that run in the background; `close` awaits them. */
   readonly #ending = new Set<Promise<void>>()
   readonly #unsubscribe: () => void
-  #cacheTimer: NodeJS.Timeout | undefined
+  readonly #cacheTimer: Timer | undefined
   /** True once `cacheTimeoutMs` has passed, from when cached lists may be used. */
   #cacheTimedOut = false
   #closing: Promise<void> | undefined
@@ -32,7 +32,7 @@ export class EngineRegistry implements RegistryPart {
     this.#orphans = new OrphanedRecords(context)
     this.#cache = cache
     this.#unsubscribe = context.driver.onState(() => this.#onState())
-    if (cache) this.#cacheTimer = setTimeout(() => this.#onCacheTimeout(), context.options.cacheTimeoutMs)
+    this.#cacheTimer = cache && nodeTimers.after(context.options.cacheTimeoutMs, () => this.#onCacheTimeout())
   }
 
   async register(description: InstanceDescription, options: WaitOptions = {}): Promise<Registration> {
@@ -50,17 +50,14 @@ export class EngineRegistry implements RegistryPart {
       this.#registrations.delete(registration),
     )
     this.#registrations.add(registration)
-    try {
-      await withinTime(
-        { signal: options.signal, timeoutMs },
-        (limit) => registration.confirmed(limit),
-        (cause) =>
-          registryError(
-            'REGISTRY_UNREACHABLE',
-            `${url} did not confirm the registration of ${instance.service} within ${timeoutMs} ms; it is withdrawn`,
-            { cause: this.#context.problemOf(registration) ?? cause },
-          ),
+    const timedOut = (): Error =>
+      registryError(
+        'REGISTRY_UNREACHABLE',
+        `${url} did not confirm the registration of ${instance.service} within ${timeoutMs} ms; it is withdrawn`,
+        { cause: this.#context.problemOf(registration) },
       )
+    try {
+      await registration.confirmed(options.signal, timeoutMs, timedOut)
       return registration
     } catch (error) {
       this.#finishInBackground(registration.deregister())
@@ -153,7 +150,7 @@ export class EngineRegistry implements RegistryPart {
 
   #onState(): void {
     if (this.#context.driver.state === 'connected') {
-      for (const registration of this.#registrations) registration.kick()
+      for (const registration of this.#registrations) registration.wake()
       for (const subscription of this.#subscriptions.values()) subscription.connected()
     } else for (const subscription of this.#subscriptions.values()) subscription.disturbed()
   }
@@ -175,7 +172,7 @@ export class EngineRegistry implements RegistryPart {
   }
 
   async #close(): Promise<void> {
-    clearTimeout(this.#cacheTimer)
+    this.#cacheTimer?.cancel()
     this.#unsubscribe()
     for (const subscription of this.#subscriptions.values()) subscription.list.close()
     for (const registration of this.#registrations) this.#finishInBackground(registration.deregister())

@@ -1,3 +1,4 @@
+import { nodeTimers } from '../engines/index.ts'
 import { allDone } from './all-done.ts'
 import {
   departedIds,
@@ -120,17 +121,17 @@ export class MergedRegistry implements Registry {
       if (list.current?.source !== source || !sameList(list.current.instances, instances))
         list.publish(instances, source)
     }
-    const timer = setTimeout(() => {
+    const timer = nodeTimers.after(this.#firstListTimeoutMs, () => {
       waitsForAll = false
       merge()
-    }, this.#firstListTimeoutMs)
+    })
     for (const watch of watches) {
       watch.subscribe(merge)
       watch.ready().catch((error: unknown) => list.fail(error))
     }
     merge()
     const stop = (): void => {
-      clearTimeout(timer)
+      timer.cancel()
       for (const watch of watches) watch.close()
     }
     this.#watched.set(service, { list, stop })

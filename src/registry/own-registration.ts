@@ -1,7 +1,6 @@
-import { randomBytes } from 'node:crypto'
-import { sleep } from '../base/index.ts'
+import { type BackgroundTask, backoffMs, boundedWait, runWithTimeout, sleep } from '../base/index.ts'
 import { nodeTimers } from '../engines/index.ts'
-import { type Instance, type InstanceChange, retryDelayMs } from './core/index.ts'
+import type { Instance, InstanceChange } from './core/index.ts'
 import type { OwnRecord } from './driver.ts'
 import { registryError } from './errors.ts'
 import { timeoutOption } from './options.ts'
@@ -9,12 +8,17 @@ import type { OrphanedRecords } from './orphaned-records.ts'
 import { changedInstance } from './own-instance.ts'
 import type { Registration, WaitOptions } from './registry.ts'
 import type { RegistryContext } from './registry-context.ts'
-import { Repeater } from './repeater.ts'
-import { withinTime } from './time-limit.ts'
-import { Waiter } from './waiter.ts'
+import { BACKOFF_MS, BACKOFF_MS_MAX, registryTask } from './registry-task.ts'
 
 /** Time for consumers to see the draining state, in multiples of `coalesceMs`. */
 const DRAIN_READS = 2
+
+/** A caller that waits until the change with this generation was read back. */
+interface Confirmation {
+  readonly generation: number
+  resolve(): void
+  reject(error: unknown): void
+}
 
 /**
  * A self-healing registration. It has its record checked and repaired on every connection, new session and change, and
@@ -24,15 +28,13 @@ export class OwnRegistration implements Registration {
   instance: Instance
   readonly #context: RegistryContext
   readonly #record: OwnRecord
-  readonly #repeater: Repeater
-  /** Callers that wait for a change to be read back, with the generation of that change. */
-  readonly #waiters = new Map<Waiter<void>, number>()
+  readonly #task: BackgroundTask
+  readonly #waiters = new Set<Confirmation>()
   #wanted: Instance
   /** Counts the changes of `#wanted`. */
   #generation = 1
-  #attempt = 0
   #verifiedSession: bigint | undefined
-  /** Cancels the repair in flight on deregistration. */
+  /** Aborts on deregistration. */
   readonly #end = new AbortController()
   #leaving: Promise<void> | undefined
   readonly #orphans: OrphanedRecords
@@ -42,11 +44,16 @@ export class OwnRegistration implements Registration {
     this.instance = instance
     this.#wanted = instance
     this.#context = context
-    this.#record = context.driver.record(instance, () => this.kick())
+    this.#record = context.driver.record(instance, () => this.wake(), this.#end.signal)
     this.#orphans = orphans
     this.#left = left
-    this.#repeater = new Repeater(() => this.#check())
-    this.#repeater.kick()
+    this.#task = registryTask({
+      run: (signal) => this.#repair(signal),
+      failed: (error) => this.#failed(error),
+      // A repair also renews the lease.
+      backoffMsMax: Math.min(BACKOFF_MS_MAX, context.driver.repairIntervalMs),
+    })
+    this.#task.wake()
   }
 
   /** True if the record was read back in the current session. */
@@ -56,22 +63,24 @@ export class OwnRegistration implements Registration {
   }
 
   /** Triggers a check, after a change of the connection or the session. */
-  kick(): void {
-    this.#repeater.kick()
+  wake(): void {
+    this.#task.wake()
   }
 
   /** Resolves once the current desired state was read back. */
-  confirmed(signal: AbortSignal): Promise<void> {
-    const waiter = new Waiter<void>(signal, (settled) => this.#waiters.delete(settled))
-    if (!signal.aborted) this.#waiters.set(waiter, this.#generation)
-    return waiter.promise
+  confirmed(signal: AbortSignal | undefined, timeoutMs: number, timedOut: () => Error): Promise<void> {
+    return boundedWait<void>(nodeTimers, { signal, timeoutMs, timedOut }, (resolve, reject) => {
+      const waiter = { generation: this.#generation, resolve, reject }
+      this.#waiters.add(waiter)
+      return () => this.#waiters.delete(waiter)
+    })
   }
 
   async update(change: InstanceChange, options: WaitOptions = {}): Promise<void> {
     if (this.#leaving) throw this.#deregistered()
     this.#wanted = changedInstance(this.#wanted, change)
     this.#generation++
-    this.#repeater.kick()
+    this.#task.wake()
     await this.#confirmedInTime(options)
   }
 
@@ -83,35 +92,23 @@ export class OwnRegistration implements Registration {
   async #confirmedInTime({ signal, timeoutMs }: WaitOptions): Promise<void> {
     const { options, url } = this.#context
     const limitMs = timeoutOption('update', timeoutMs, options.changeTimeoutMs)
-    await withinTime(
-      { signal, timeoutMs: limitMs },
-      (limit) => this.confirmed(limit),
-      (cause) =>
-        registryError(
-          'REGISTRY_UNREACHABLE',
-          `${url} did not confirm a change of ${this.#record.name} within ${limitMs} ms; it is made when the registry is back`,
-          { cause },
-        ),
-    )
+    const timedOut = (): Error =>
+      registryError(
+        'REGISTRY_UNREACHABLE',
+        `${url} did not confirm a change of ${this.#record.name} within ${limitMs} ms; it is made when the registry is back`,
+        { cause: this.#context.problemOf(this) },
+      )
+    await this.confirmed(signal, limitMs, timedOut)
   }
 
-  async #check(): Promise<number> {
+  async #repair(signal: AbortSignal): Promise<number> {
     const generation = this.#generation
     const wanted = this.#wanted
-    const { repairIntervalMs } = this.#context.driver
-    try {
-      const session = await this.#record.repair(wanted, this.#end.signal)
-      this.#attempt = 0
-      this.#verifiedSession = session
-      this.instance = wanted
-      this.#context.recovered(this)
-      for (const [waiter, awaited] of [...this.#waiters]) if (awaited <= generation) waiter.resolve()
-      return repairIntervalMs
-    } catch (error) {
-      // A check that the deregistration has cancelled says nothing about the record, which must still drain.
-      if (!this.#end.signal.aborted) this.#failed(error)
-      return Math.min(repairIntervalMs, retryDelayMs(this.#attempt++, randomBytes(4).readUInt32BE()))
-    }
+    this.#verifiedSession = await this.#record.repair(wanted, signal)
+    this.instance = wanted
+    this.#context.recovered(this)
+    for (const waiter of this.#waiters) if (waiter.generation <= generation) waiter.resolve()
+    return this.#context.driver.repairIntervalMs
   }
 
   #failed(cause: unknown): void {
@@ -129,8 +126,8 @@ export class OwnRegistration implements Registration {
   async #leave(): Promise<void> {
     try {
       this.#refuseWaiters(this.#deregistered())
-      this.#end.abort(this.#deregistered())
-      await this.#repeater.stop()
+      this.#end.abort()
+      await this.#task.stop(this.#deregistered())
       await this.#remove()
     } finally {
       this.#verifiedSession = undefined
@@ -143,42 +140,49 @@ export class OwnRegistration implements Registration {
     const { driver, options, url } = this.#context
     // Without a session there is no record.
     if (driver.session === undefined) return
-    const signal = AbortSignal.timeout(options.changeTimeoutMs)
+    const timeoutMs = options.changeTimeoutMs
+    const timedOut = (): Error => new Error(`no answer within ${timeoutMs} ms`)
+    try {
+      await runWithTimeout(nodeTimers, { timeoutMs, timedOut }, (signal) => this.#drainAndRemove(signal))
+    } catch (error) {
+      this.#orphans.add(this.#record)
+      throw registryError(
+        'REGISTRY_UNREACHABLE',
+        `${url} did not confirm the removal of ${this.#record.name} within ${timeoutMs} ms; it is removed when the registry is back, or ends with the session`,
+        { cause: driver.isRefusal(error) ? error : (this.#context.problemOf(this) ?? error) },
+      )
+    }
+  }
+
+  async #drainAndRemove(signal: AbortSignal): Promise<void> {
     if (this.#verifiedSession !== undefined && this.#wanted.state === 'up')
       await this.#announceDraining(signal)
     for (let attempt = 0; ; attempt++) {
       try {
-        await this.#record.remove(signal)
-        return
-      } catch (cause) {
-        if (signal.aborted || driver.isRefusal(cause)) {
-          this.#orphans.add(this.#record)
-          throw registryError(
-            'REGISTRY_UNREACHABLE',
-            `${url} did not confirm the removal of ${this.#record.name} within ${options.changeTimeoutMs} ms; it is removed when the registry is back, or ends with the session`,
-            { cause },
-          )
-        }
-        await sleep(nodeTimers, retryDelayMs(attempt, randomBytes(4).readUInt32BE()))
+        return await this.#record.remove(signal)
+      } catch (error) {
+        if (signal.aborted || this.#context.driver.isRefusal(error)) throw error
+        this.#context.report(this, error)
+        await sleep(nodeTimers, backoffMs(BACKOFF_MS, BACKOFF_MS_MAX, attempt, Math.random()), signal)
       }
     }
   }
 
   /** Shows the instance as draining, so that consumers accept its removal at once and not after the grace period. */
   async #announceDraining(signal: AbortSignal): Promise<void> {
-    const { options } = this.#context
     try {
       await this.#record.write({ ...this.#wanted, state: 'draining' }, signal)
     } catch (error) {
+      signal.throwIfAborted()
       // The removal that follows will hit the same problem and report it.
       this.#context.report(this, error)
       return
     }
-    await sleep(nodeTimers, options.coalesceMs * DRAIN_READS)
+    await sleep(nodeTimers, this.#context.options.coalesceMs * DRAIN_READS, signal)
   }
 
   #refuseWaiters(error: unknown): void {
-    for (const waiter of [...this.#waiters.keys()]) waiter.reject(error)
+    for (const waiter of this.#waiters) waiter.reject(error)
   }
 
   #deregistered(): Error {

@@ -1,10 +1,9 @@
-import { checkFunction, checkWaitOptions } from '../base/index.ts'
+import { boundedWait, callListener, checkFunction, checkWaitOptions } from '../base/index.ts'
+import { nodeTimers } from '../engines/index.ts'
 import type { Instance, InstanceList, ListSource } from './core/index.ts'
 import { registryError } from './errors.ts'
 import { timeoutOption } from './options.ts'
 import type { ServiceWatch, WaitOptions } from './registry.ts'
-import { withinTime } from './time-limit.ts'
-import { Waiter } from './waiter.ts'
 
 /**
  * The newest list of one service, and its watches. Lists are complete, so a slow iterator skips to the newest one and
@@ -61,9 +60,9 @@ class Watch implements ServiceWatch {
   readonly #onClose: () => void
   readonly #listeners = new Set<(list: InstanceList) => void>()
   /** Waiting for the first list. */
-  readonly #waiters = new Set<Waiter<InstanceList>>()
-  /** Shared by all callers without a signal, because an outage can leave very many calls waiting. */
-  #shared: Waiter<InstanceList> | undefined
+  readonly #waiters = new Set<{ resolve(list: InstanceList): void; reject(error: unknown): void }>()
+  /** Shared by all callers without a signal and a timeout, because an outage can leave very many calls waiting. */
+  #shared: Promise<InstanceList> | undefined
   /** Iterators that have seen the newest list and wait for the next, or the end. */
   #wakeups: (() => void)[] = []
   #refused: unknown
@@ -79,23 +78,17 @@ class Watch implements ServiceWatch {
   }
 
   ready(options?: WaitOptions): Promise<InstanceList> {
-    return options === undefined ? this.#wait(undefined) : this.#readyWithin(options)
+    if (options !== undefined) return this.#readyWithin(options)
+    if (this.#closed || this.current !== undefined || this.#refused !== undefined) return this.#wait()
+    this.#shared ??= this.#wait()
+    return this.#shared
   }
 
   async #readyWithin(options: WaitOptions): Promise<InstanceList> {
     checkWaitOptions('ready', options)
     const { signal, timeoutMs } = options
-    if (timeoutMs === undefined) return await this.#wait(signal)
-    const limits = { signal, timeoutMs: timeoutOption('ready', timeoutMs, timeoutMs) }
-    return withinTime(
-      limits,
-      (limit) => this.#wait(limit),
-      (cause) =>
-        registryError('REGISTRY_UNREACHABLE', `there was no list within ${timeoutMs} ms`, {
-          cause,
-          outcome: 'not-executed',
-        }),
-    )
+    if (signal === undefined && timeoutMs === undefined) return await this.ready()
+    return await this.#wait(signal, timeoutOption('ready', timeoutMs, Number.POSITIVE_INFINITY))
   }
 
   subscribe(listener: (list: InstanceList) => void): () => void {
@@ -117,61 +110,45 @@ class Watch implements ServiceWatch {
 
   deliver(list: InstanceList): void {
     this.#refused = undefined
-    for (const waiter of [...this.#waiters]) waiter.resolve(list)
-    for (const listener of [...this.#listeners]) notify(listener, list)
+    this.#shared = undefined
+    for (const waiter of this.#waiters) waiter.resolve(list)
+    for (const listener of [...this.#listeners]) callListener(listener, list)
     this.#wake()
   }
 
   refuse(error: unknown): void {
     this.#refused = error
-    for (const waiter of [...this.#waiters]) waiter.reject(error)
+    for (const waiter of this.#waiters) waiter.reject(error)
   }
 
   close(): void {
     if (this.#closed) return
     this.#closed = true
     this.#listeners.clear()
-    for (const waiter of [...this.#waiters])
+    for (const waiter of this.#waiters)
       waiter.reject(registryError('REGISTRY_CLOSED', 'the watch was closed before the registry answered'))
     this.#wake()
     this.#onClose()
   }
 
-  #wait(signal: AbortSignal | undefined): Promise<InstanceList> {
-    if (signal === undefined && this.#shared !== undefined) return this.#shared.promise
-    const waiter = new Waiter<InstanceList>(signal, (settled) => this.#forget(settled))
-    if (signal?.aborted) return waiter.promise
-    if (this.#closed) waiter.reject(registryError('REGISTRY_CLOSED', 'this watch was closed'))
-    else if (this.current !== undefined) waiter.resolve(this.current)
-    else if (this.#refused !== undefined) waiter.reject(this.#refused)
-    else this.#remember(waiter, signal === undefined)
-    return waiter.promise
-  }
-
-  #remember(waiter: Waiter<InstanceList>, shared: boolean): void {
-    this.#waiters.add(waiter)
-    if (shared) this.#shared = waiter
-  }
-
-  #forget(waiter: Waiter<InstanceList>): void {
-    this.#waiters.delete(waiter)
-    if (this.#shared === waiter) this.#shared = undefined
+  #wait(signal?: AbortSignal, timeoutMs: number = Number.POSITIVE_INFINITY): Promise<InstanceList> {
+    const timedOut = (): Error =>
+      registryError('REGISTRY_UNREACHABLE', `there was no list within ${timeoutMs} ms`, {
+        outcome: 'not-executed',
+      })
+    return boundedWait<InstanceList>(nodeTimers, { signal, timeoutMs, timedOut }, (resolve, reject) => {
+      const waiter = { resolve, reject }
+      if (this.#closed) reject(registryError('REGISTRY_CLOSED', 'this watch was closed'))
+      else if (this.current !== undefined) resolve(this.current)
+      else if (this.#refused !== undefined) reject(this.#refused)
+      else this.#waiters.add(waiter)
+      return () => this.#waiters.delete(waiter)
+    })
   }
 
   #wake(): void {
     const wakeups = this.#wakeups
     this.#wakeups = []
     for (const wake of wakeups) wake()
-  }
-}
-
-/** Rethrows a listener's error as an uncaught exception, so that the other listeners still get the list. */
-function notify(listener: (list: InstanceList) => void, list: InstanceList): void {
-  try {
-    listener(list)
-  } catch (error) {
-    queueMicrotask(() => {
-      throw error
-    })
   }
 }

@@ -1,15 +1,9 @@
-import { randomBytes } from 'node:crypto'
-import {
-  type Instance,
-  ListGuard,
-  type ListGuardOutput,
-  type ListSource,
-  retryDelayMs,
-} from './core/index.ts'
+import type { BackgroundTask } from '../base/index.ts'
+import { type Instance, ListGuard, type ListGuardOutput, type ListSource } from './core/index.ts'
 import type { ListReader } from './driver.ts'
 import { registryError } from './errors.ts'
 import type { RegistryContext } from './registry-context.ts'
-import { Repeater } from './repeater.ts'
+import { registryTask } from './registry-task.ts'
 import { ServiceList } from './service-list.ts'
 
 /**
@@ -21,14 +15,13 @@ export class ServiceSubscription {
   readonly #service: string
   readonly #context: RegistryContext
   readonly #reader: ListReader
-  readonly #repeater: Repeater
+  readonly #task: BackgroundTask
   readonly #guard: ListGuard
   readonly #guardOutput: ListGuardOutput
   readonly #published: (instances: readonly Instance[], source: ListSource) => void
-  /** Cancels the read in flight on close, since it may wait for an unreachable registry. */
+  /** Ends the reader's watches on close. */
   readonly #end = new AbortController()
   #readAgainAtMs: number | undefined
-  #attempt = 0
 
   constructor(
     context: RegistryContext,
@@ -39,7 +32,7 @@ export class ServiceSubscription {
     this.#service = service
     this.#context = context
     this.#reader = context.driver.reader(service, {
-      changed: () => this.#repeater.kick(),
+      changed: () => this.#task.wake(),
       ignored: (reason) => context.ignored[reason]++,
       signal: this.#end.signal,
     })
@@ -51,9 +44,13 @@ export class ServiceSubscription {
         this.#readAgainAtMs = ms
       },
     }
-    this.#repeater = new Repeater(() => this.#check(), context.options.coalesceMs)
+    this.#task = registryTask({
+      run: (signal) => this.#read(signal),
+      failed: (error) => this.#failed(error),
+      gapMs: context.options.coalesceMs,
+    })
     if (context.driver.state === 'connected') this.connected()
-    this.#repeater.kick()
+    this.#task.wake()
   }
 
   /** Falls back to a cached list, because the registry has not answered. */
@@ -64,7 +61,7 @@ export class ServiceSubscription {
   connected(): void {
     this.#guard.step({ type: 'connected', nowMs: performance.now() }, this.#guardOutput)
     // Changes made meanwhile fire the watches; after a new session everything is read again.
-    this.#repeater.kick()
+    this.#task.wake()
   }
 
   disturbed(): void {
@@ -76,23 +73,17 @@ export class ServiceSubscription {
   async close(): Promise<void> {
     this.list.close()
     this.#end.abort()
-    await this.#repeater.stop()
+    await this.#task.stop()
     this.#context.recovered(this)
   }
 
-  async #check(): Promise<number> {
+  async #read(signal: AbortSignal): Promise<number> {
     const begunMs = performance.now()
-    try {
-      const instances = await this.#reader.read(this.#decides(begunMs))
-      this.#attempt = 0
-      this.#context.recovered(this)
-      if (this.#decides(begunMs)) this.#readAgainAtMs = undefined
-      this.#guard.step({ type: 'listed', begunMs, nowMs: performance.now(), instances }, this.#guardOutput)
-      return this.#nextReadDelayMs()
-    } catch (error) {
-      this.#failed(error)
-      return retryDelayMs(this.#attempt++, randomBytes(4).readUInt32BE())
-    }
+    const instances = await this.#reader.read(this.#decides(begunMs), signal)
+    this.#context.recovered(this)
+    if (this.#decides(begunMs)) this.#readAgainAtMs = undefined
+    this.#guard.step({ type: 'listed', begunMs, nowMs: performance.now(), instances }, this.#guardOutput)
+    return this.#nextReadDelayMs()
   }
 
   /** True if a read that begins at this time confirms a suspicious list. */
@@ -100,7 +91,7 @@ export class ServiceSubscription {
     return this.#readAgainAtMs !== undefined && begunMs >= this.#readAgainAtMs
   }
 
-  /** If the confirming read ran slightly early, as timers can, it is scheduled again. */
+  /** The time until the next verification, or until the confirming read if that is earlier. */
   #nextReadDelayMs(): number {
     const { verifyMs } = this.#context.options
     if (this.#readAgainAtMs === undefined) return verifyMs
@@ -115,7 +106,7 @@ export class ServiceSubscription {
   #failed(cause: unknown): void {
     this.#context.report(this, cause)
     // A part of the registry, such as a shard, can fail while the connection lasts.
-    if (!this.#end.signal.aborted) this.disturbed()
+    this.disturbed()
     if (this.#context.driver.isRefusal(cause))
       this.list.fail(
         registryError('REGISTRY_REFUSED', `${this.#context.url} refuses to list ${this.#service}`, { cause }),

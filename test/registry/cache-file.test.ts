@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process'
+import { EventEmitter, once } from 'node:events'
 import { mkdir, mkdtemp, readFile, rm, symlink, truncate, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -81,6 +82,21 @@ describe('a cache file that was damaged from outside', () => {
       const { filled, errors } = await errorsWith(folder)
       if (!filled) expect(errors, `byte ${at}`).toMatchObject([{ code: 'REGISTRY_CACHE_CORRUPT' }])
     }
+  })
+
+  it('is written by a retry once its folder can be created', async () => {
+    const parent = join(await temporaryFolder(), 'parent')
+    await writeFile(parent, '')
+    const reports = new EventEmitter()
+    const cache = await CacheFile.open(join(parent, 'cache'), OWNER, (error) => {
+      if (error === undefined) reports.emit('written')
+      else if (error.message.startsWith('cannot write')) reports.emit('failed')
+    })
+    onTestFinished(() => cache.close())
+    cache.put('order', [instance('order')])
+    await once(reports, 'failed')
+    await Promise.all([once(reports, 'written'), rm(parent)])
+    expect(await servicesIn(cache)).toEqual(['order'])
   })
 })
 

@@ -64,11 +64,11 @@ export class DubboLayout implements TreeLayout {
     )
   }
 
-  async prepare({ service }: Instance, client: CoordinationClient): Promise<void> {
+  async prepare({ service }: Instance, client: CoordinationClient, signal: AbortSignal): Promise<void> {
     if (this.#app === undefined) return
     for (let attempt = 1; ; attempt++) {
       try {
-        return await addToMapping(client, mappingPath(service), this.#app)
+        return await addToMapping(client, mappingPath(service), this.#app, signal)
       } catch (error) {
         const isConflict = ['COORDINATION_BAD_VERSION', 'COORDINATION_NODE_EXISTS'].some((code) =>
           isFenbuError(error, code),
@@ -79,17 +79,22 @@ export class DubboLayout implements TreeLayout {
   }
 }
 
-async function addToMapping(client: CoordinationClient, path: string, app: string): Promise<void> {
-  if ((await client.exists(path)) === undefined) {
-    if ((await client.exists('/dubbo/mapping')) === undefined)
-      await client.create('/dubbo/mapping', Buffer.alloc(0))
-    await client.create(path, Buffer.from(app))
+async function addToMapping(
+  client: CoordinationClient,
+  path: string,
+  app: string,
+  signal: AbortSignal,
+): Promise<void> {
+  if ((await client.exists(path, { signal })) === undefined) {
+    if ((await client.exists('/dubbo/mapping', { signal })) === undefined)
+      await client.create('/dubbo/mapping', Buffer.alloc(0), { signal })
+    await client.create(path, Buffer.from(app), { signal })
     return
   }
-  const { data, stat } = await client.get(path)
+  const { data, stat } = await client.get(path, { signal })
   const apps = namesIn(Buffer.from(data).toString())
   if (!apps.includes(app))
-    await client.set(path, Buffer.from([...apps, app].join(',')), { version: stat.version })
+    await client.set(path, Buffer.from([...apps, app].join(',')), { version: stat.version, signal })
 }
 
 /** The exports at one address, and the instance that refers to them. The revision is unique, so both are ephemeral. */

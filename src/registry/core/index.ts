@@ -28,4 +28,3 @@ export {
 } from './layout.ts'
 export { byId, ListGuard, type ListGuardOptions, type ListGuardOutput, sameList } from './list-guard.ts'
 export { departedIds, mergeLists } from './merge-lists.ts'
-export { retryDelayMs } from './retry-delay.ts'

@@ -21,7 +21,7 @@ export interface TreeLayout {
   /** Ephemeral znodes that describe all own instances together, in the order of their creation. */
   sharedZnodes?(instances: readonly Instance[]): readonly Znode[]
   /** Writes the persistent znodes of an own instance. Idempotent. */
-  prepare?(instance: Instance, client: CoordinationClient): Promise<void>
+  prepare?(instance: Instance, client: CoordinationClient, signal: AbortSignal): Promise<void>
 }
 
 export interface Znode {

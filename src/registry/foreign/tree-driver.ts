@@ -50,9 +50,10 @@ export class TreeDriver extends ZooKeeperDriver {
     return new TreeReader(this.#layout, this.#client, service, events)
   }
 
-  override record(first: Instance, onChange: () => void): OwnRecord {
+  override record(first: Instance, onChange: () => void, ended: AbortSignal): OwnRecord {
     const paths = new Set<string>()
-    let isWatched = false
+    // Without a session `remove` is not called, yet the shared znodes of the next session must not list the instance.
+    onAbort(ended, () => this.#own.delete(first.id))
     const update = (wanted: Instance | undefined, signal: AbortSignal): Promise<void> => {
       const updating = this.#updating.then(async () => {
         signal.throwIfAborted()
@@ -62,7 +63,7 @@ export class TreeDriver extends ZooKeeperDriver {
         await this.#replace(paths, isUp ? this.#layout.znodes(wanted) : [], first, onChange, signal)
         const shared = this.#layout.sharedZnodes?.([...this.#own.values()]) ?? []
         await this.#replace(this.#sharedPaths, shared, first, onChange, signal)
-        if (isUp) await this.#layout.prepare?.(wanted, this.#client)
+        if (isUp) await this.#layout.prepare?.(wanted, this.#client, signal)
       })
       // The caller handles the error.
       this.#updating = updating.catch(() => {})
@@ -71,10 +72,6 @@ export class TreeDriver extends ZooKeeperDriver {
     return {
       name: `${first.service} at ${first.host}:${first.port}`,
       repair: async (wanted, signal) => {
-        // The signal aborts on deregistration. Without a session `remove` is not called, yet the shared znodes of the
-        // next session must not list the instance.
-        if (!isWatched) onAbort(signal, () => this.#own.delete(first.id))
-        isWatched = true
         const { session } = this
         await update(wanted, signal)
         if (session !== undefined && session === this.session) return session

@@ -19,20 +19,21 @@ export class TreeReader implements ListReader {
     this.#client = client
     this.#service = service
     this.#events = events
-    // The records of all instances are read concurrently.
-    setMaxListeners(0, events.signal)
   }
 
-  async read(decisive: boolean): Promise<readonly Instance[]> {
+  async read(decisive: boolean, signal: AbortSignal): Promise<readonly Instance[]> {
+    // The records of all instances are read concurrently.
+    setMaxListeners(0, signal)
     // A lagging server must not confirm a loss.
-    if (decisive) await this.#client.sync('/', { signal: this.#events.signal })
+    if (decisive) await this.#client.sync('/', { signal })
     const [used, ignored] = [new Set<string>(), new Set<string>()]
     const found = await this.#layout.instances(this.#service, {
       children: async (path) =>
-        (await this.#watched(path, (options) => this.#client.children(path, options)))?.children ?? [],
+        (await this.#watched(path, signal, (options) => this.#client.children(path, options)))?.children ??
+        [],
       text: (path) => {
         used.add(path)
-        return this.#text(path)
+        return this.#text(path, signal)
       },
       ignored: (key) => ignored.add(key),
     })
@@ -50,10 +51,10 @@ export class TreeReader implements ListReader {
     this.#texts.clear()
   }
 
-  #text(path: string): Promise<string | undefined> {
+  #text(path: string, signal: AbortSignal): Promise<string | undefined> {
     let text = this.#texts.get(path)
     if (text === undefined) {
-      const reading = this.#watched(path, (options) => this.#client.get(path, options))
+      const reading = this.#watched(path, signal, (options) => this.#client.get(path, options))
       text = reading.then((node) => node && Buffer.from(node.data).toString())
       this.#texts.set(path, text)
       text.catch(() => this.#texts.delete(path))
@@ -62,8 +63,12 @@ export class TreeReader implements ListReader {
   }
 
   /** Reads a znode with a watch. If it is missing, the watch fires when it is created. */
-  async #watched<Value>(path: string, read: (options: object) => Promise<Value>): Promise<Value | undefined> {
-    const options = { watch: this.#onEvent, signal: this.#events.signal }
+  async #watched<Value>(
+    path: string,
+    signal: AbortSignal,
+    read: (options: object) => Promise<Value>,
+  ): Promise<Value | undefined> {
+    const options = { watch: this.#onEvent, signal }
     for (;;) {
       const value = await unlessMissing(read(options))
       if (value !== undefined || (await this.#client.exists(path, options)) === undefined) return value

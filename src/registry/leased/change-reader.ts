@@ -16,8 +16,8 @@ export class ChangeReader implements ListReader {
     this.#events = events
   }
 
-  async read(decisive: boolean): Promise<readonly Instance[]> {
-    const call = { signal: this.#events.signal }
+  async read(decisive: boolean, signal: AbortSignal): Promise<readonly Instance[]> {
+    const call = { signal }
     const complete = this.#isStale || decisive
     this.#isStale = false
     const changes = await this.#readChanges(complete, call)

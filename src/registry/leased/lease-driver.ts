@@ -1,14 +1,12 @@
-import { randomBytes } from 'node:crypto'
-import { isFenbuError } from '../../base/index.ts'
+import { type BackgroundTask, boundedWait, isFenbuError } from '../../base/index.ts'
+import { nodeTimers } from '../../engines/index.ts'
 import { ConnectionLog } from '../../telemetry/index.ts'
-import { decodeName, type Instance, retryDelayMs } from '../core/index.ts'
+import { decodeName, type Instance } from '../core/index.ts'
 import type { ListReader, OwnRecord, ReaderEvents, RegistryDriver } from '../driver.ts'
 import { registryError } from '../errors.ts'
 import type { ResolvedRegistryOptions } from '../options.ts'
 import type { RegistryStatus, WaitOptions } from '../registry.ts'
-import { Repeater } from '../repeater.ts'
-import { withinTime } from '../time-limit.ts'
-import { Waiter } from '../waiter.ts'
+import { BACKOFF_MS_MAX, registryTask } from '../registry-task.ts'
 import { ChangeReader } from './change-reader.ts'
 import type { LeaseStore } from './lease-store.ts'
 
@@ -31,16 +29,14 @@ export class LeaseDriver implements RegistryDriver {
   readonly #options: ResolvedRegistryOptions
   readonly #log: ConnectionLog
   readonly #timeoutMs: number
-  readonly #prober = new Repeater(() => this.#probe())
+  readonly #prober: BackgroundTask
   readonly #listeners = new Set<() => void>()
   /** Callers of `ready`. */
-  readonly #waiters = new Set<Waiter<void>>()
-  readonly #end = new AbortController()
+  readonly #waiters = new Set<{ resolve(): void; reject(error: unknown): void }>()
   #sessions = 0n
   /** Counts the connected periods; a record is read back in each. */
   #connections = 0
   #answeredMs = Number.NEGATIVE_INFINITY
-  #attempt = 0
 
   constructor(store: LeaseStore, options: ResolvedRegistryOptions) {
     const renewMs = Math.ceil(options.sessionTimeoutMs / RENEWALS_PER_LEASE)
@@ -50,7 +46,12 @@ export class LeaseDriver implements RegistryDriver {
     this.#options = options
     this.#log = new ConnectionLog('registry', store.url)
     this.#timeoutMs = Math.min(TIMEOUT_MS_MAX, Math.max(TIMEOUT_MS_MIN, renewMs))
-    this.#prober.kick()
+    this.#prober = registryTask({
+      run: (signal) => this.#probe(signal),
+      failed: (error) => this.#failed(error as Error),
+      backoffMsMax: Math.min(BACKOFF_MS_MAX, this.repairIntervalMs),
+    })
+    this.#prober.wake()
   }
 
   get session(): bigint | undefined {
@@ -66,11 +67,12 @@ export class LeaseDriver implements RegistryDriver {
     options.signal?.throwIfAborted()
     if (this.state === 'connected') return
     if (this.isRefusal(this.problem)) throw this.problem
-    await withinTime(
-      options,
-      (signal) => this.#connected(signal),
-      (timeout) => this.problem ?? (timeout as Error),
-    )
+    const timedOut = (): Error => this.problem ?? new Error(`no answer within ${options.timeoutMs} ms`)
+    await boundedWait<void>(nodeTimers, { ...options, timedOut }, (resolve, reject) => {
+      const waiter = { resolve, reject }
+      this.#waiters.add(waiter)
+      return () => this.#waiters.delete(waiter)
+    })
   }
 
   async services(options: WaitOptions): Promise<readonly string[]> {
@@ -119,35 +121,22 @@ export class LeaseDriver implements RegistryDriver {
   }
 
   async close(): Promise<void> {
-    this.#end.abort()
     await this.#prober.stop()
     this.state = 'down'
     const closed = registryError('REGISTRY_CLOSED', `the registry ${this.url} was closed`)
-    for (const waiter of [...this.#waiters]) waiter.reject(closed)
+    for (const waiter of this.#waiters) waiter.reject(closed)
     await this.#store.close()
   }
 
-  #connected(signal: AbortSignal): Promise<void> {
-    const waiter = new Waiter<void>(signal, (settled) => this.#waiters.delete(settled))
-    if (!signal.aborted) this.#waiters.add(waiter)
-    return waiter.promise
-  }
-
-  async #probe(): Promise<number> {
-    try {
-      await this.#store.probe({ signal: this.#end.signal, timeoutMs: this.#timeoutMs })
-    } catch (error) {
-      if (!this.#end.signal.aborted) this.#failed(error as Error)
-      return Math.min(this.repairIntervalMs, retryDelayMs(this.#attempt++, randomBytes(4).readUInt32BE()))
-    }
-    this.#attempt = 0
+  async #probe(signal: AbortSignal): Promise<number> {
+    await this.#store.probe({ signal, timeoutMs: this.#timeoutMs })
     this.#answeredMs = performance.now()
     this.problem = undefined
     if (this.state === 'down') this.#sessions++
     if (this.state !== 'connected') this.#connections++
     this.#log.connected()
     this.#enter('connected')
-    for (const waiter of [...this.#waiters]) waiter.resolve()
+    for (const waiter of this.#waiters) waiter.resolve()
     return this.repairIntervalMs
   }
 
@@ -156,7 +145,7 @@ export class LeaseDriver implements RegistryDriver {
     this.#log.lost(error)
     const isExpired = performance.now() - this.#answeredMs > this.#options.sessionTimeoutMs
     this.#enter(isExpired ? 'down' : 'suspended')
-    if (this.isRefusal(error)) for (const waiter of [...this.#waiters]) waiter.reject(error)
+    if (this.isRefusal(error)) for (const waiter of this.#waiters) waiter.reject(error)
   }
 
   #enter(state: RegistryStatus['state']): void {

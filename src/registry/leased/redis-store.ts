@@ -1,6 +1,7 @@
-import { onAbort } from '../../base/index.ts'
+import { onAbort, type Timer } from '../../base/index.ts'
 import {
   type EngineCallOptions,
+  nodeTimers,
   openRedisDatabase,
   type RedisEngine,
   type RedisScript,
@@ -105,8 +106,8 @@ class RedisStore implements LeaseStore {
     const keys = this.#keysOf(service)
     let isSubscribed = false
     let cursor = ''
-    let timer: NodeJS.Timeout | undefined
-    onAbort(signal, () => clearTimeout(timer))
+    let timer: Timer | undefined
+    onAbort(signal, () => timer?.cancel())
     return async (wantsAll, call) => {
       if (!isSubscribed) {
         onAbort(signal, await this.#engine.subscribe(keys[2]!, hint))
@@ -116,8 +117,8 @@ class RedisStore implements LeaseStore {
       const [complete, last, count, dueMs, ...pairs] = reply as ReadReply
       cursor = last
       // Redis announces nothing when a deadline passes: the next read removes the instance.
-      clearTimeout(timer)
-      if (dueMs >= 0 && !signal.aborted) timer = setTimeout(hint, dueMs + 1)
+      timer?.cancel()
+      if (dueMs >= 0 && !signal.aborted) timer = nodeTimers.after(dueMs + 1, hint)
       const records = new Map<string, Uint8Array | undefined>()
       for (let at = 0; at < pairs.length; at += 2) {
         const text = pairs[at + 1]

@@ -1,8 +1,9 @@
+import { unlessCode } from '../../base/index.ts'
 import type { CoordinationClient } from '../../engines/index.ts'
 import { foldersOf, type Instance } from '../core/index.ts'
 import type { OwnRecord } from '../driver.ts'
 import { registryError } from '../errors.ts'
-import { unlessExisting, unlessMissing } from './tree-errors.ts'
+import { unlessMissing } from './tree-errors.ts'
 
 /** Repairs within one check. More in a row mean that another client keeps changing the znode. */
 const REPAIRS_MAX = 5
@@ -42,10 +43,10 @@ export class OwnZnode implements OwnRecord {
       const node = await unlessMissing(client.get(path, { watch: this.#onChange, signal }))
       signal.throwIfAborted()
       const session = client.session?.id
-      if (node === undefined) await this.#create(data)
+      if (node === undefined) await this.#create(data, signal)
       else if (node.stat.ephemeralOwner !== session)
-        await unlessMissing(client.delete(path, { version: node.stat.version }))
-      else if (Buffer.compare(node.data, data) !== 0) await unlessMissing(client.set(path, data))
+        await unlessMissing(client.delete(path, { version: node.stat.version, signal }))
+      else if (Buffer.compare(node.data, data) !== 0) await unlessMissing(client.set(path, data, { signal }))
       else return session
     }
     throw registryError(
@@ -62,15 +63,20 @@ export class OwnZnode implements OwnRecord {
     await unlessMissing(this.#client.delete(this.name, { signal }))
   }
 
-  async #create(data: Uint8Array): Promise<void> {
+  async #create(data: Uint8Array, signal: AbortSignal): Promise<void> {
     const client = this.#client
-    const made = await unlessMissing(unlessExisting(client.create(this.name, data, { mode: 'ephemeral' })))
-    if (made !== undefined) return
+    const created = client.create(this.name, data, { mode: 'ephemeral', signal })
+    const hasParent = await unlessMissing(unlessCode(created, 'COORDINATION_NODE_EXISTS').then(() => true))
+    if (hasParent) return
     const folders = foldersOf(this.name)
     for (const [depth, folder] of folders.entries()) {
       const mode = depth < folders.length - SERVICE_FOLDERS ? 'persistent' : 'container'
       // The server may delete an empty parent meanwhile. The next repair creates it again.
-      await unlessMissing(unlessExisting(client.create(folder, EMPTY, { mode })))
+      await unlessCode(
+        client.create(folder, EMPTY, { mode, signal }),
+        'COORDINATION_NODE_EXISTS',
+        'COORDINATION_NO_NODE',
+      )
     }
   }
 }

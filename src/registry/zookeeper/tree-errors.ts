@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../base/index.ts'
+import { isFenbuError, unlessCode } from '../../base/index.ts'
 
 /** Permanent errors. All others are connection problems and are retried. */
 const REFUSALS: ReadonlySet<string> = new Set([
@@ -21,19 +21,5 @@ export function isRefusal(error: unknown): boolean {
 
 /** The value, or undefined where the node does not exist. */
 export function unlessMissing<Value>(reply: Promise<Value>): Promise<Value | undefined> {
-  return reply.catch((error: unknown) => {
-    if (isFenbuError(error, 'COORDINATION_NO_NODE')) return undefined
-    throw error
-  })
-}
-
-/** True if the node was not there before, false if it was. */
-export function unlessExisting(reply: Promise<unknown>): Promise<boolean> {
-  return reply.then(
-    () => true,
-    (error: unknown) => {
-      if (isFenbuError(error, 'COORDINATION_NODE_EXISTS')) return false
-      throw error
-    },
-  )
+  return unlessCode(reply, 'COORDINATION_NO_NODE')
 }

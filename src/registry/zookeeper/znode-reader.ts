@@ -28,20 +28,20 @@ export class ZnodeReader implements ListReader {
     this.#service = service
     this.#path = path
     this.#events = events
-    setMaxListeners(READS_IN_FLIGHT_MAX, events.signal)
   }
 
-  async read(decisive: boolean): Promise<readonly Instance[]> {
+  async read(decisive: boolean, signal: AbortSignal): Promise<readonly Instance[]> {
+    setMaxListeners(READS_IN_FLIGHT_MAX, signal)
     // A lagging server must not confirm a loss.
-    if (decisive) await this.#client.sync(this.#path, { signal: this.#events.signal })
-    const names = await this.#names()
+    if (decisive) await this.#client.sync(this.#path, { signal })
+    const names = await this.#names(signal)
     for (const name of [...this.#records.keys()]) if (!names.has(name)) this.#forget(name)
     const unread = [...names].filter((name) => this.#stale.has(name) || !this.#records.has(name))
     const readBeforeWatch = names.size > WATCHED_UNSEEN_MAX
     for (let at = 0; at < unread.length; at += READS_IN_FLIGHT_MAX) {
       const next = unread.slice(at, at + READS_IN_FLIGHT_MAX)
       // Waits for all reads even if one fails, so that a late reply cannot overwrite the result of a later read.
-      await allDone(next.map((name) => this.#readRecord(name, readBeforeWatch)))
+      await allDone(next.map((name) => this.#readRecord(name, readBeforeWatch, signal)))
     }
     return this.#instances()
   }
@@ -50,9 +50,9 @@ export class ZnodeReader implements ListReader {
     for (const [name, { type }] of this.#records) if (type === 'instance') this.#stale.add(name)
   }
 
-  async #names(): Promise<ReadonlySet<string>> {
+  async #names(signal: AbortSignal): Promise<ReadonlySet<string>> {
     const client = this.#client
-    const options = { watch: this.#onFolder, signal: this.#events.signal }
+    const options = { watch: this.#onFolder, signal }
     for (;;) {
       const found = await unlessMissing(client.children(this.#path, options))
       if (found !== undefined) return new Set(found.children)
@@ -61,12 +61,12 @@ export class ZnodeReader implements ListReader {
     }
   }
 
-  async #readRecord(name: string, readBeforeWatch: boolean): Promise<void> {
+  async #readRecord(name: string, readBeforeWatch: boolean, signal: AbortSignal): Promise<void> {
     // Cleared before the read, because the event of a later change may arrive together with the reply.
     this.#stale.delete(name)
     try {
-      let record = await this.#fetch(name, !readBeforeWatch)
-      if (readBeforeWatch && record?.type === 'instance') record = await this.#fetch(name, true)
+      let record = await this.#fetch(name, !readBeforeWatch, signal)
+      if (readBeforeWatch && record?.type === 'instance') record = await this.#fetch(name, true, signal)
       if (record === undefined) this.#records.delete(name)
       else this.#take(name, record)
     } catch (error) {
@@ -75,11 +75,11 @@ export class ZnodeReader implements ListReader {
     }
   }
 
-  async #fetch(name: string, isWatched: boolean): Promise<DecodedRecord | undefined> {
+  async #fetch(name: string, isWatched: boolean, signal: AbortSignal): Promise<DecodedRecord | undefined> {
     const node = await unlessMissing(
       this.#client.get(`${this.#path}/${name}`, {
         ...(isWatched && { watch: this.#onRecord }),
-        signal: this.#events.signal,
+        signal,
       }),
     )
     return node && this.#decode(name, node.data)

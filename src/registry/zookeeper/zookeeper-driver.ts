@@ -59,7 +59,7 @@ export class ZooKeeperDriver implements RegistryDriver {
     return (found?.children ?? []).flatMap((name) => decodeName(name) ?? [])
   }
 
-  record(instance: Instance, onChange: () => void): OwnRecord {
+  record(instance: Instance, onChange: () => void, _ended: AbortSignal): OwnRecord {
     const path = providerPath(this.#root, instance.service, instance.id)
     return new OwnZnode(this.#client, this.url, path, encodeInstance, onChange)
   }
