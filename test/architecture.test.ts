@@ -46,7 +46,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
 
   engines: ['host', 'coordination/client', 'mq/client', 'kv/client'],
   registry: ['registry/core', 'engines', 'telemetry'],
-  governance: ['governance/core', 'config', 'coordination/client', 'engines', 'telemetry'],
+  governance: ['governance/core', 'config', 'host', 'coordination/client', 'engines', 'telemetry'],
   'rpc/client': ['rpc/core', 'host', 'telemetry', 'governance', 'registry'],
   'rpc/server': ['rpc/core', 'rpc/http', 'host', 'telemetry', 'storage', 'governance', 'registry'],
   'rpc/http': ['rpc/core', 'host', 'governance', 'registry'],

@@ -1,12 +1,15 @@
+import { performance } from 'node:perf_hooks'
 import { afterEach, expect, it, vi } from 'vitest'
 import { LoopDelay } from '../../src/governance/guard/loop-delay.ts'
 
 afterEach(() => {
   vi.useRealTimers()
+  vi.restoreAllMocks()
 })
 
 it('the event-loop monitor runs only while it is read', () => {
-  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] })
+  vi.useFakeTimers()
+  vi.spyOn(performance, 'now').mockImplementation(() => Date.now())
   const delay = new LoopDelay(50, 0)
   for (let nowMs = 0; nowMs < 10_000; nowMs += 1_000) {
     delay.at(nowMs)

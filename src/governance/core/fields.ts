@@ -1,4 +1,13 @@
-import { checkKnownOptions, optionError, shown, TIMER_MS_MAX } from '../../base/index.ts'
+import {
+  booleanOption,
+  checkKnownOptions,
+  oneOfOption,
+  optionError,
+  shown,
+  stringOption,
+  TIMER_MS_MAX,
+  wholeNumberOption,
+} from '../../base/index.ts'
 
 const RATE_MAX = 1e9
 
@@ -27,10 +36,7 @@ export class Fields {
   }
 
   wholeNumber(name: string, fallback: number | undefined, min: number, max: number = 2 ** 31 - 1): number {
-    const value = this.value(name) ?? fallback
-    if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < min || value > max)
-      throw this.invalid(name, `a whole number from ${min} to ${max}`)
-    return value
+    return this.#checked(name, fallback, (value) => wholeNumberOption(this.path, name, value, min, min, max))
   }
 
   durationMs(name: string, fallback: number | undefined, min = 1): number {
@@ -53,21 +59,15 @@ export class Fields {
   }
 
   text(name: string, fallback?: string): string {
-    const value = this.value(name) ?? fallback
-    if (typeof value !== 'string' || value === '') throw this.invalid(name, 'a non-empty text')
-    return value
+    return this.#checked(name, fallback, (value) => stringOption(this.path, name, value, ''))
   }
 
   boolean(name: string, fallback: boolean): boolean {
-    const value = this.value(name) ?? fallback
-    if (typeof value !== 'boolean') throw this.invalid(name, 'true or false')
-    return value
+    return this.#checked(name, fallback, (value) => booleanOption(this.path, name, value, fallback))
   }
 
   oneOf<Value extends string>(name: string, fallback: Value | undefined, allowed: readonly Value[]): Value {
-    const value = this.value(name) ?? fallback
-    if (!allowed.includes(value as Value)) throw this.invalid(name, allowed.join(', '))
-    return value as Value
+    return this.#checked(name, fallback, (value) => oneOfOption(this.path, name, value, allowed[0]!, allowed))
   }
 
   invalid(name: string, allowed: string): Error {
@@ -80,5 +80,17 @@ export class Fields {
   /** Creates the error for fields that are valid separately but contradict each other. */
   contradiction(reason: string): Error {
     return optionError('OPTION_INVALID', `${this.path}: ${reason}`)
+  }
+
+  /**
+   * Applies an option check of `base`, and names the field by its path in the error. A field that is null counts as absent.
+   * An absent one without a fallback is passed as null, which every check refuses.
+   */
+  #checked<Value>(name: string, fallback: Value | undefined, check: (value: unknown) => Value): Value {
+    try {
+      return check(this.value(name) ?? fallback ?? null)
+    } catch (error) {
+      throw this.invalid(name, (error as Error).message.split('; allowed: ').at(-1)!)
+    }
   }
 }

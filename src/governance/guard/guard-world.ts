@@ -1,4 +1,5 @@
 import type { Clock, Timers } from '../../base/index.ts'
+import { nodeTimers } from '../../host/internal.ts'
 import { LoopDelay } from './loop-delay.ts'
 
 /** Clock, timers and randomness of a guard. Tests and simulations inject their own. */
@@ -13,13 +14,7 @@ export interface GuardWorld {
 
 export const nodeGuardWorld: GuardWorld = {
   clock: { monotonicMs: () => performance.now() },
-  timers: {
-    after(delayMs, action) {
-      // A timer of Node may fire a fraction of a millisecond early.
-      const timer = setTimeout(action, Math.ceil(delayMs))
-      return { cancel: () => clearTimeout(timer) }
-    },
-  },
+  timers: nodeTimers,
   random: Math.random,
   eventLoopDelayMs,
 }

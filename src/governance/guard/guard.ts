@@ -1,4 +1,4 @@
-import { checkFunction, checkKnownOptions, invalidOption } from '../../base/index.ts'
+import { checkFunction, checkKnownOptions, invalidOption, sleep, throwLater } from '../../base/index.ts'
 import {
   type CallOutcome,
   GovernanceRefusal,
@@ -183,7 +183,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
         const next = (call.sibling ?? call).attempt + 1
         this.#counters.retries++
         this.#emit({ type: 'retry', key: call.key, attempt: next, afterMs, error })
-        await this.#retrier!.sleep(afterMs, signal)
+        await sleep(this.#world.timers, afterMs, signal)
         call = this.#call(options, next)
       }
     }
@@ -362,15 +362,6 @@ class HookedGuard<Answer> implements Guard<Answer> {
   #now(): number {
     return this.#world.clock.monotonicMs()
   }
-}
-
-/**
- * Rethrows an error of a user callback as an uncaught exception, so that it is noticed but does not affect the call.
- */
-function throwLater(bug: unknown): void {
-  queueMicrotask(() => {
-    throw bug
-  })
 }
 
 function started<Result>(

@@ -1,4 +1,5 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks'
+import { nodeUnrefTimers } from '../../host/internal.ts'
 
 const RESOLUTION_MS = 20
 /** Sampling interval, in ms. */
@@ -12,7 +13,7 @@ export class LoopDelay {
   readonly #percentile: number
   #readAtMs: number
   #delayMs = 0
-  #idleTimer: NodeJS.Timeout | undefined
+  #isRunning = false
   #wasRead = false
 
   /** `percentile` is in (0, 100]: 50 detects sustained load, and 99 also single pauses. */
@@ -25,7 +26,7 @@ export class LoopDelay {
   /** Returns the delay at that percentile, in ms. */
   at(nowMs: number): number {
     this.#wasRead = true
-    if (this.#idleTimer === undefined) {
+    if (!this.#isRunning) {
       this.#start()
       this.#readAtMs = nowMs
     }
@@ -38,17 +39,22 @@ export class LoopDelay {
 
   #start(): void {
     this.#monitor.enable()
-    this.#idleTimer = setInterval(() => this.#stopIfIdle(), IDLE_MS).unref()
+    this.#isRunning = true
+    this.#stopWhenIdle()
   }
 
-  #stopIfIdle(): void {
-    if (!this.#wasRead) {
-      clearInterval(this.#idleTimer)
-      this.#idleTimer = undefined
-      this.#monitor.disable()
-      this.#monitor.reset()
-      this.#delayMs = 0
-    }
-    this.#wasRead = false
+  #stopWhenIdle(): void {
+    nodeUnrefTimers.after(IDLE_MS, () => {
+      if (this.#wasRead) this.#stopWhenIdle()
+      else this.#stop()
+      this.#wasRead = false
+    })
+  }
+
+  #stop(): void {
+    this.#isRunning = false
+    this.#monitor.disable()
+    this.#monitor.reset()
+    this.#delayMs = 0
   }
 }

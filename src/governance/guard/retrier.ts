@@ -68,18 +68,4 @@ export class Retrier {
     if (nowMs + afterMs >= endMs || afterMs === Number.POSITIVE_INFINITY) return undefined
     return this.#budget.takeRetry(nowMs) ? afterMs : undefined
   }
-
-  /** Resolves after the delay, or rejects with the signal's reason. */
-  sleep(afterMs: number, signal: AbortSignal | undefined): Promise<void> {
-    return new Promise((resolve, reject) => {
-      const end = (settle: () => void): void => {
-        timer.cancel()
-        signal?.removeEventListener('abort', aborted)
-        settle()
-      }
-      const aborted = (): void => end(() => reject(signal!.reason))
-      const timer = this.#world.timers.after(afterMs, () => end(resolve))
-      signal?.addEventListener('abort', aborted)
-    })
-  }
 }

@@ -1,6 +1,7 @@
 import { readFile, stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { checkKnownOptions, stringOption, wholeNumberOption } from '../../base/index.ts'
+import { BackgroundTask, checkKnownOptions, stringOption, wholeNumberOption } from '../../base/index.ts'
+import { nodeTaskWorld } from '../../host/internal.ts'
 import { governanceError, RULES_CHARACTERS_MAX, RuleBook } from '../core/index.ts'
 import { parseRuleFile } from './rule-file.ts'
 import { RuleHolder } from './rule-holder.ts'
@@ -14,6 +15,8 @@ export interface FileRulesOptions {
 }
 
 const POLL_MS_DEFAULT = 250
+/** Time after which a poll is reported as failed, in ms. A system call cannot be cancelled, so the next poll waits for it. */
+const POLL_TIMEOUT_MS = 30_000
 /** A character has at most four bytes. */
 const FILE_BYTES_MAX = 4 * RULES_CHARACTERS_MAX
 
@@ -30,9 +33,7 @@ export function rulesFromFile(path: string, options: FileRulesOptions = {}): Rul
 
 class FileRuleSource extends RuleHolder {
   readonly #path: string
-  readonly #pollMs: number
-  #timer: NodeJS.Timeout | undefined
-  #reading: Promise<void>
+  readonly #task: BackgroundTask
   /** Fingerprint of the file's metadata at the last poll. */
   #seen = ''
   #text: string | undefined
@@ -41,27 +42,25 @@ class FileRuleSource extends RuleHolder {
   constructor(path: string, pollMs: number) {
     super(`file ${path}`)
     this.#path = path
-    this.#pollMs = pollMs
-    this.#reading = this.#poll()
-  }
-
-  protected async stop(): Promise<void> {
-    clearTimeout(this.#timer)
-    await this.#reading
-  }
-
-  async #poll(): Promise<void> {
-    try {
-      await this.#readIfChanged()
-    } catch (error) {
+    const failed = (error: unknown): void => {
       this.#seen = ''
-      if (!this.closed) this.failed(error)
+      this.failed(error)
     }
-    if (this.closed) return
-    this.#timer = setTimeout(() => {
-      this.#reading = this.#poll()
-    }, this.#pollMs)
-    this.#timer.unref()
+    this.#task = new BackgroundTask(nodeTaskWorld, {
+      run: () => this.#readIfChanged(),
+      timeoutMs: POLL_TIMEOUT_MS,
+      intervalMs: pollMs,
+      // A missing file is polled as often as one that exists.
+      backoffMs: pollMs,
+      backoffMsMax: pollMs,
+      // The content that a poll finds decides whether a problem remains.
+      reporter: { failed, recovered() {} },
+    })
+    this.#task.wake()
+  }
+
+  protected stop(): Promise<void> {
+    return this.#task.stop()
   }
 
   async #readIfChanged(): Promise<void> {

@@ -1,4 +1,5 @@
-import { FenbuError } from '../../base/index.ts'
+import { boundedWait, callListener, FenbuError } from '../../base/index.ts'
+import { nodeTimers } from '../../host/internal.ts'
 import { governanceError, type RuleBook } from '../core/index.ts'
 import type { RuleReadyOptions, RuleSource, RulesInForce } from './rule-source.ts'
 
@@ -36,28 +37,15 @@ export abstract class RuleHolder implements RuleSource {
   }
 
   ready({ signal, timeoutMs = READY_TIMEOUT_MS }: RuleReadyOptions = {}): Promise<RulesInForce> {
-    return new Promise((resolve, reject) => {
-      const done = (): void => {
-        clearTimeout(timer)
-        unsubscribe()
-        signal?.removeEventListener('abort', onAbort)
-      }
-      const fail = (reason: unknown): void => {
-        done()
-        reject(reason)
-      }
+    const timedOut = (): FenbuError =>
+      governanceError('GOVERNANCE_RULES_UNREACHABLE', `${this.name} gave no rules within ${timeoutMs} ms`)
+    return boundedWait(nodeTimers, { signal, timeoutMs, timedOut }, (resolve, reject) => {
       const check = (): void => {
-        if (this.#current === undefined && this.#problem === undefined && !this.#closed) return
-        done()
         if (this.#current) resolve(this.#current)
-        else reject(this.#problem ?? closedError(this.name))
+        else if (this.#problem || this.#closed) reject(this.#problem ?? closedError(this.name))
       }
-      const onAbort = (): void => fail(signal?.reason)
-      const timer = setTimeout(() => fail(timeoutError(this.name, timeoutMs)), timeoutMs)
-      const unsubscribe = this.subscribe(check)
-      signal?.addEventListener('abort', onAbort, { once: true })
-      if (signal?.aborted) onAbort()
-      else check()
+      check()
+      return this.subscribe(check)
     })
   }
 
@@ -105,23 +93,10 @@ export abstract class RuleHolder implements RuleSource {
   }
 
   #notify(): void {
-    for (const listener of [...this.#listeners]) {
-      try {
-        listener(this)
-      } catch (bug) {
-        // A listener's error is rethrown as an uncaught exception, so that the other listeners still run.
-        queueMicrotask(() => {
-          throw bug
-        })
-      }
-    }
+    for (const listener of [...this.#listeners]) callListener(listener, this)
   }
 }
 
 export function closedError(name: string): FenbuError {
   return governanceError('GOVERNANCE_CLOSED', `${name} was closed`)
-}
-
-function timeoutError(name: string, timeoutMs: number): FenbuError {
-  return governanceError('GOVERNANCE_RULES_UNREACHABLE', `${name} gave no rules within ${timeoutMs} ms`)
 }

@@ -1,5 +1,6 @@
-import { checkKnownOptions, wholeNumberOption } from '../../base/index.ts'
+import { BackgroundTask, checkKnownOptions, type TaskWorld, wholeNumberOption } from '../../base/index.ts'
 import type { CoordinationClient } from '../../coordination/client/index.ts'
+import { nodeTaskWorld } from '../../host/internal.ts'
 import { governanceError, RULE_FORMAT, RuleBook } from '../core/index.ts'
 import type { RuleBackend } from './backends/rule-backend.ts'
 import { treeBackend } from './backends/tree.ts'
@@ -16,8 +17,11 @@ export interface TreeRulesOptions {
 }
 
 const VERIFY_MS_DEFAULT = 10_000
-/** Retry delay after a failed read, in ms. */
-const RETRY_MS = 500
+/** Deadline of a read, in ms. Its requests have timeouts of their own. */
+const READ_TIMEOUT_MS = 60_000
+/** Initial and longest backoff after a failed read, in ms. */
+const BACKOFF_MS = 500
+const BACKOFF_MS_MAX = 2_000
 
 /**
  * Creates a rule source that watches the coordination service. Until rules are set, it has an empty version 0. It never
@@ -38,56 +42,37 @@ export function verifyMsOption(where: string, verifyMs: number | undefined): num
 /** Follows the rules that are stored in an engine. */
 export class StoredRuleSource extends RuleHolder {
   readonly #backend: RuleBackend
-  readonly #verifyMs: number
-  #timer: NodeJS.Timeout | undefined
-  #reading: Promise<void> | undefined
-  /** True if a watch fired during the current read. */
-  #again = false
+  readonly #task: BackgroundTask
   /** Timestamp of the current rules. It is compared too, because a rebuilt ensemble restarts its versions at 1. */
   #setAtMs: number | undefined
 
-  constructor(backend: RuleBackend, verifyMs: number) {
+  constructor(backend: RuleBackend, verifyMs: number, world: TaskWorld = nodeTaskWorld) {
     super(`rules in ${backend.location}`)
     this.#backend = backend
-    this.#verifyMs = verifyMs
-    this.#read()
+    const failed = (cause: unknown): void =>
+      this.failed(governanceError('GOVERNANCE_RULES_UNREACHABLE', `${this.name} cannot be read`, { cause }))
+    this.#task = new BackgroundTask(world, {
+      run: (signal) => this.#read(signal),
+      timeoutMs: READ_TIMEOUT_MS,
+      intervalMs: verifyMs,
+      backoffMs: BACKOFF_MS,
+      backoffMsMax: BACKOFF_MS_MAX,
+      // The content that a read finds decides whether a problem remains.
+      reporter: { failed, recovered() {} },
+    })
+    this.#task.wake()
   }
 
   protected async stop(): Promise<void> {
-    clearTimeout(this.#timer)
-    // Closing an own connection ends a read that waits for an unreachable engine.
-    await this.#backend.close()
-    await this.#reading
+    await Promise.all([this.#task.stop(), this.#backend.close()])
   }
 
-  readonly #onChange = (): void => this.#read()
+  readonly #onChange = (): void => this.#task.wake()
 
-  #read(): void {
-    if (this.closed) return
-    this.#again = this.#reading !== undefined
-    this.#reading ??= this.#readOnce().then((delayMs) => {
-      this.#reading = undefined
-      clearTimeout(this.#timer)
-      if (this.closed) return
-      this.#timer = setTimeout(() => this.#read(), this.#again ? 0 : delayMs)
-      this.#timer.unref()
-    })
-  }
-
-  /** Resolves with the delay before the next read, in ms. */
-  async #readOnce(): Promise<number> {
-    try {
-      await this.#backend.watch(this.#onChange)
-      const found = await this.#backend.current()
-      if (!this.closed) this.#found(found?.data)
-      return this.#verifyMs
-    } catch (error) {
-      if (!this.closed)
-        this.failed(
-          governanceError('GOVERNANCE_RULES_UNREACHABLE', `${this.name} cannot be read`, { cause: error }),
-        )
-      return RETRY_MS
-    }
+  async #read(signal: AbortSignal): Promise<void> {
+    await this.#backend.watch(this.#onChange, signal)
+    const found = await this.#backend.current(signal)
+    if (!this.closed) this.#found(found?.data)
   }
 
   #found(data: Uint8Array | undefined): void {

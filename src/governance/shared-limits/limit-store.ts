@@ -1,5 +1,6 @@
 import {
   type AsyncClosable,
+  BackgroundTask,
   checkKnownOptions,
   invalidOption,
   normalizeUrl,
@@ -8,6 +9,7 @@ import {
   withoutCredentials,
 } from '../../base/index.ts'
 import type { TlsOptions } from '../../engines/index.ts'
+import { nodeTaskWorld } from '../../host/internal.ts'
 import { type Grant, governanceError } from '../core/index.ts'
 import type { BucketStore, PermitRequest } from './bucket-store.ts'
 
@@ -33,9 +35,12 @@ export interface LimitStore extends AsyncClosable {
 
 const TIMEOUT_MS_DEFAULT = 500
 const READY_TIMEOUT_MS = 5_000
-/** Interval at which a store that is down is tried again, in ms. */
-const RETRY_MS = 500
-const RETRY_TIMEOUT_MS = 2_000
+/** Delay before the first probe of a store that is down, which is also the initial backoff, and the longest backoff, in ms. */
+const PROBE_DELAY_MS = 500
+const BACKOFF_MS_MAX = 2_000
+/** Timeout of a probe's request, and deadline of the probe, which may also load the driver, in ms. */
+const PROBE_TIMEOUT_MS = 2_000
+const RUN_TIMEOUT_MS = 10_000
 
 /**
  * Creates the store of cluster-wide rate limits at a `redis:` or `fenbu:` URL. It connects on first use, or in `ready`.
@@ -80,7 +85,22 @@ export class PermitSource implements LimitStore {
   readonly #open: () => Promise<BucketStore>
   readonly #timeoutMs: number
   #buckets: Promise<BucketStore> | undefined
-  #retry: NodeJS.Timeout | undefined
+  /** Probes a store that is down, so that no call waits for it. */
+  readonly #prober = new BackgroundTask(nodeTaskWorld, {
+    run: async (signal) => {
+      await this.ready({ timeoutMs: PROBE_TIMEOUT_MS, signal })
+      this.problem = undefined
+    },
+    timeoutMs: RUN_TIMEOUT_MS,
+    backoffMs: PROBE_DELAY_MS,
+    backoffMsMax: BACKOFF_MS_MAX,
+    reporter: {
+      failed: (error) => {
+        this.problem = error as Error
+      },
+      recovered() {},
+    },
+  })
   #isClosed = false
 
   constructor(
@@ -107,34 +127,20 @@ export class PermitSource implements LimitStore {
       return grant
     } catch (error) {
       this.problem = error as Error
-      this.#retryLater()
+      this.#prober.schedule(PROBE_DELAY_MS)
       return undefined
     }
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
-    clearTimeout(this.#retry)
+    await this.#prober.stop()
     // A failure to open has been reported as `problem`, or to the caller of `ready`.
     await (await this.#buckets?.catch(() => undefined))?.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
-  }
-
-  /** Probes the store in the background, so that no call waits for it while it is down. */
-  #retryLater(): void {
-    if (this.#isClosed || this.#retry !== undefined) return
-    this.#retry = setTimeout(async () => {
-      const problem = await this.ready({ timeoutMs: RETRY_TIMEOUT_MS }).then(
-        () => undefined,
-        (error: Error) => error,
-      )
-      this.#retry = undefined
-      this.problem = problem
-      if (problem !== undefined) this.#retryLater()
-    }, RETRY_MS).unref()
   }
 
   #opened(): Promise<BucketStore> {

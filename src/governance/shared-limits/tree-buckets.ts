@@ -1,5 +1,5 @@
-import { isFenbuError, sleep } from '../../base/index.ts'
-import { nodeTimers, type ZooKeeperEngine } from '../../engines/index.ts'
+import { isFenbuError, runWithTimeout, sleep, unlessCode } from '../../base/index.ts'
+import { engineError, nodeTimers, type ZooKeeperEngine } from '../../engines/index.ts'
 import type { Grant } from '../core/index.ts'
 import type { BucketStore, PermitRequest } from './bucket-store.ts'
 
@@ -34,13 +34,27 @@ export class TreeBuckets implements BucketStore {
     this.#engine = engine
   }
 
-  ready(options: { readonly timeoutMs: number }): Promise<void> {
+  ready(options: { readonly timeoutMs: number; readonly signal?: AbortSignal }): Promise<void> {
     return this.#engine.ready(options)
   }
 
-  async take(request: PermitRequest, timeoutMs: number): Promise<Grant> {
-    const call = { signal: AbortSignal.timeout(timeoutMs) }
+  take(request: PermitRequest, timeoutMs: number): Promise<Grant> {
     const endMs = performance.now() + timeoutMs / 2
+    const timedOut = (): Error =>
+      engineError('ENGINE_UNREACHABLE', `${this.#engine.url} did not answer within ${timeoutMs} ms`, {
+        outcome: 'unknown',
+      })
+    return runWithTimeout(nodeTimers, { timeoutMs, timedOut }, (signal) =>
+      this.#take(request, endMs, { signal }),
+    )
+  }
+
+  close(): Promise<void> {
+    return this.#engine.close()
+  }
+
+  /** Repeats the compare-and-set after a conflict, until `endMs`. */
+  async #take(request: PermitRequest, endMs: number, call: Call): Promise<Grant> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX && performance.now() < endMs; attempt++) {
       try {
         return await this.#takeOnce(request, call)
@@ -54,17 +68,11 @@ export class TreeBuckets implements BucketStore {
     return { permits: 0, left: 1 }
   }
 
-  close(): Promise<void> {
-    return this.#engine.close()
-  }
-
   async #takeOnce({ bucket, perSecond, burst, wanted, least }: PermitRequest, call: Call): Promise<Grant> {
     const { client } = this.#engine
     const path = `${ROOT}/${encodeURIComponent(bucket)}`
     const clock = await this.#readClock(call)
-    const found = await client.get(path, call).catch((error: unknown) => {
-      if (!isFenbuError(error, 'COORDINATION_NO_NODE')) throw error
-    })
+    const found = await unlessCode(client.get(path, call), 'COORDINATION_NO_NODE')
     const nowMs = clock.serverMs + performance.now() - clock.localMs
     const before = (found && decode(found.data, found.stat.mtimeMs)) ?? { tokens: burst, atMs: nowMs }
     const atMs = Math.max(before.atMs, nowMs)

@@ -10,15 +10,16 @@ interface TransactionReply {
 export function consulBackend(engine: ConsulEngine, paths: RulePaths, call: EngineCallOptions): RuleBackend {
   const keyOf = (path: string): string => (engine.namespace ? engine.namespace + path : path.slice(1))
   const [current, history] = [keyOf(paths.current), `${keyOf(paths.history)}/`]
-  const get = async (key: string): Promise<StoredRules | undefined> => {
+  const get = async (key: string, signal?: AbortSignal): Promise<StoredRules | undefined> => {
     type Entries = readonly { readonly Value: string | null; readonly ModifyIndex: number }[]
-    const [found] = (await engine.get<Entries>(`kv/${key}`, call)).body ?? []
+    const [found] =
+      (await engine.get<Entries>(`kv/${key}`, { ...call, ...(signal && { signal }) })).body ?? []
     return found && { data: Buffer.from(found.Value ?? '', 'base64'), revision: String(found.ModifyIndex) }
   }
   let isWatching = false
   return {
     location: `${engine.url} at ${current}`,
-    current: () => get(current),
+    current: (signal) => get(current, signal),
     async versions() {
       const { body: keys = [] } = await engine.get<readonly string[]>(`kv/${history}?keys`, call)
       return versionsOf(keys.map((key) => key.slice(history.length)))

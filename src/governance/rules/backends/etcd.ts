@@ -12,13 +12,14 @@ import type { RuleBackend } from './rule-backend.ts'
 /** Rules in etcd, under the znode paths without their first slash. */
 export function etcdBackend(engine: EtcdEngine, paths: RulePaths, call: EngineCallOptions): RuleBackend {
   const keyOf = (path: string): { readonly key: string } => etcdKey(path.slice(1))
-  const range = (request: object): Promise<EtcdRange> => engine.call('kv/range', request, call)
+  const range = (request: object, signal?: AbortSignal): Promise<EtcdRange> =>
+    engine.call('kv/range', request, { ...call, ...(signal && { signal }) })
   const [current, history] = [keyOf(paths.current), paths.history.slice(1)]
   let isWatching = false
   return {
     location: `${engine.url} at ${paths.current.slice(1)}`,
-    async current() {
-      const [found] = (await range(current)).kvs ?? []
+    async current(signal) {
+      const [found] = (await range(current, signal)).kvs ?? []
       return found && { data: Buffer.from(found.value ?? '', 'base64'), revision: found.mod_revision }
     },
     async versions() {
@@ -40,9 +41,9 @@ export function etcdBackend(engine: EtcdEngine, paths: RulePaths, call: EngineCa
       }
       return (await engine.call<{ readonly succeeded?: boolean }>('kv/txn', request, call)).succeeded === true
     },
-    async watch(listener) {
+    async watch(listener, signal) {
       if (isWatching) return
-      const { header } = await range({ ...current, count_only: true })
+      const { header } = await range({ ...current, count_only: true }, signal)
       engine.watch(current, BigInt(header.revision) + 1n, listener)
       isWatching = true
     },

@@ -19,14 +19,20 @@ return 1`)
 /** Rules in the hash `fenbu:rules`: the field `current`, and one field per version. A channel of that name announces changes. */
 export function redisBackend(engine: RedisEngine, { root }: RulePaths, call: EngineCallOptions): RuleBackend {
   const key = `${root}:rules`
-  const get = async (field: string): Promise<{ data: Uint8Array; revision: string } | undefined> => {
-    const [value, revision] = (await engine.run(GET, [key], [field], call)) as string[]
+  const get = async (
+    field: string,
+    signal?: AbortSignal,
+  ): Promise<{ data: Uint8Array; revision: string } | undefined> => {
+    const [value, revision] = (await engine.run(GET, [key], [field], {
+      ...call,
+      ...(signal && { signal }),
+    })) as string[]
     return value === undefined ? undefined : { data: Buffer.from(value), revision: revision! }
   }
   let isWatching = false
   return {
     location: `${engine.url} at ${key}`,
-    current: () => get('current'),
+    current: (signal) => get('current', signal),
     async versions() {
       const fields = (await engine.run(FIELDS, [key], [], call)) as string[]
       return fields

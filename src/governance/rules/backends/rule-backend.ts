@@ -19,14 +19,14 @@ export interface RulesChange {
 export interface RuleBackend {
   /** Location of the record in force, for messages. */
   readonly location: string
-  current(): Promise<StoredRules | undefined>
+  current(signal?: AbortSignal): Promise<StoredRules | undefined>
   /** The versions in the history, oldest first. */
   versions(): Promise<readonly number[]>
   read(version: number): Promise<Uint8Array | undefined>
   /** Applies the change atomically. Returns false if another client has changed the rules first. */
   replace(change: RulesChange): Promise<boolean>
   /** Makes sure that the listener is called after the next change. Called before each read, with the same listener. */
-  watch(listener: () => void): Promise<void>
+  watch(listener: () => void, signal: AbortSignal): Promise<void>
   /** Closes the connection, if the backend has opened it. */
   close(): Promise<void>
 }

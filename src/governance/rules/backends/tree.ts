@@ -1,4 +1,4 @@
-import { FenbuError, isFenbuError } from '../../../base/index.ts'
+import { FenbuError, unlessCode } from '../../../base/index.ts'
 import type { CoordinationClient, MultiOperation } from '../../../coordination/client/index.ts'
 import { type RulePaths, versionsOf } from '../rule-paths.ts'
 import type { RuleBackend } from './rule-backend.ts'
@@ -15,8 +15,8 @@ export function treeBackend(
   let isWatching = false
   return {
     location: paths.current,
-    async current() {
-      const found = await unlessMissing(client.get(paths.current))
+    async current(signal) {
+      const found = await unlessMissing(client.get(paths.current, signal && { signal }))
       return found && { data: found.data, revision: String(found.stat.version) }
     },
     versions: async () => versionsOf((await unlessMissing(client.children(paths.history)))?.children ?? []),
@@ -38,7 +38,7 @@ export function treeBackend(
         throw error
       }
     },
-    async watch(listener) {
+    async watch(listener, signal) {
       if (isWatching) return
       isWatching = true
       const fired = (): void => {
@@ -46,7 +46,7 @@ export function treeBackend(
         listener()
       }
       try {
-        await client.exists(paths.current, { watch: fired })
+        await client.exists(paths.current, { watch: fired, signal })
       } catch (error) {
         isWatching = false
         throw error
@@ -57,8 +57,5 @@ export function treeBackend(
 }
 
 function unlessMissing<Value>(reply: Promise<Value>): Promise<Value | undefined> {
-  return reply.catch((error: unknown) => {
-    if (isFenbuError(error, 'COORDINATION_NO_NODE')) return undefined
-    throw error
-  })
+  return unlessCode(reply, 'COORDINATION_NO_NODE')
 }
