@@ -3,12 +3,7 @@ import { outsideCalls } from './call-context.ts'
 import { type Deadline, DeadlineWheel, TICK_MS } from './core/index.ts'
 import type { RpcWorld } from './world.ts'
 
-/** A timer that fires this late indicates that the process was busy or suspended. */
-const LATE_MS = 50
-/**
- * Interval of the timer while no deadline lies within two such intervals, which is usual. It exceeds `LATE_MS`, so a stall
- * that outlasts a deadline is still detected.
- */
+/** Interval of the timer while no deadline lies within it, which is usual. The process then wakes 16 times a second, not 125. */
 const SLOW_TICK_MS = 64
 
 /** Drives a deadline wheel with one timer, which runs only while the wheel has entries. */
@@ -30,7 +25,7 @@ export class DeadlineTimer<Entry extends Deadline> {
   add(entry: Entry, dueMs: number): void {
     this.#wheel.add(entry, dueMs)
     if (!this.#armed) this.#arm(false)
-    else if (this.#slowTimer !== undefined && dueMs < this.#expectedMs + SLOW_TICK_MS) {
+    else if (this.#slowTimer !== undefined && dueMs < this.#expectedMs) {
       this.#slowTimer.cancel()
       this.#arm(false)
     }
@@ -55,15 +50,10 @@ export class DeadlineTimer<Entry extends Deadline> {
 
   readonly #tick = (): void => {
     this.#slowTimer = undefined
-    // After a stall, read the responses that have arrived before timing out any call.
-    if (this.#world.clock.monotonicMs() - this.#expectedMs > LATE_MS) setImmediate(() => this.#expire())
-    else this.#expire()
-  }
-
-  #expire(): void {
-    for (const entry of this.#wheel.advance(this.#world.clock.monotonicMs())) this.#due(entry)
-    if (this.#wheel.size > 0)
-      this.#arm(!this.#wheel.mayBeDue(this.#world.clock.monotonicMs() + 2 * SLOW_TICK_MS))
+    // Only the responses that had arrived when the timer was due are known to be read. A deadline that passed later,
+    // during a stall, is left to the next tick.
+    for (const entry of this.#wheel.advance(this.#expectedMs)) this.#due(entry)
+    if (this.#wheel.size > 0) this.#arm(!this.#wheel.mayBeDue(this.#world.clock.monotonicMs() + SLOW_TICK_MS))
     else this.#armed = false
   }
 }

@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from 'vitest'
 import { type Deadline, TICK_MS } from '../../src/rpc/core/index.ts'
 import { DeadlineTimer } from '../../src/rpc/deadline-timer.ts'
-import { FakeWorld, settled } from '../governance/fake-world.ts'
+import { FakeWorld } from '../governance/fake-world.ts'
 
 function setUp() {
   const world = new FakeWorld()
@@ -42,13 +42,13 @@ describe('the deadline timer', () => {
     }
   })
 
-  it('lets responses be read first after a stall that ends just behind a deadline', async () => {
+  it('lets responses be read first after a stall that ends just behind a deadline', () => {
     const { world, lateMs, add, pass } = setUp()
     add(200)
     pass(20)
     world.pass(181)
     expect(lateMs).toEqual([])
-    await settled()
-    expect(lateMs).toEqual([1])
+    pass(TICK_MS)
+    expect(lateMs).toEqual([1 + TICK_MS])
   })
 })

@@ -1,4 +1,4 @@
-import type { CallTrace } from '../client/index.ts'
+import type { CallTrace } from '../client/internal.ts'
 import type { Metadata } from '../core/index.ts'
 
 /** The span of an outgoing call. */

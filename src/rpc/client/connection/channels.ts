@@ -31,7 +31,6 @@ export class Channels {
   readonly #world: ChannelWorld
   readonly #channels = new Map<string, Channel>()
   #housekeeping: Timer
-  #closed = false
 
   constructor(world: ChannelWorld) {
     this.#world = world
@@ -68,26 +67,17 @@ export class Channels {
   }
 
   async close(reason: FenbuError, timeoutMs: number): Promise<void> {
-    this.#closed = true
     this.#housekeeping.cancel()
     await Promise.all([...this.#channels.values()].map((channel) => channel.close(reason, timeoutMs)))
     this.#channels.clear()
   }
 
-  /**
-   * Runs the check after pending I/O. If this process was busy, unread PONGs must count before a peer is declared dead.
-   */
-  readonly #afterReading = (): void => {
-    this.#housekeeping = this.#scheduleHousekeeping()
-    setImmediate(() => this.#runHousekeeping())
-  }
-
   #scheduleHousekeeping(): Timer {
-    return outsideCalls(() => this.#world.upkeep.after(HOUSEKEEPING_MS, this.#afterReading))
+    return outsideCalls(() => this.#world.upkeep.after(HOUSEKEEPING_MS, () => this.#runHousekeeping()))
   }
 
   #runHousekeeping(): void {
-    if (this.#closed) return
+    this.#housekeeping = this.#scheduleHousekeeping()
     const nowMs = this.#world.clock.monotonicMs()
     for (const [key, channel] of this.#channels) {
       if (channel.idle) {

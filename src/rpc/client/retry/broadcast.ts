@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../../base/index.ts'
+import { boundedWait, isFenbuError } from '../../../base/index.ts'
 import { Broadcast } from '../../../governance/internal.ts'
 import { rpcError } from '../../core/index.ts'
 import type { RpcWorld } from '../../world.ts'
@@ -56,26 +56,15 @@ async function answerOf(call: Call<unknown>, at: Instance, answers: Broadcast<In
 function awaitInstanceList({ world, target, method, timeoutMs, signal }: BroadcastCall): Promise<void> {
   signal?.throwIfAborted()
   if (target.list !== undefined) return Promise.resolve()
-  return new Promise((resolve, reject) => {
-    const end = (settle: () => void): void => {
-      timer.cancel()
-      signal?.removeEventListener('abort', aborted)
-      target.forget(waiter)
-      settle()
-    }
-    const waiter = { listed: () => end(resolve), unlisted: (reason: unknown) => end(() => reject(reason)) }
-    const late = rpcError(
+  const timedOut = (): Error =>
+    rpcError(
       'RPC_DEADLINE_EXCEEDED',
       `${target.service}.${method}: no list of instances within ${timeoutMs} ms`,
       { outcome: 'not-executed' },
     )
-    const timer = world.timers.after(timeoutMs, () => waiter.unlisted(late))
-    const aborted = (): void => waiter.unlisted(signal?.reason)
-    signal?.addEventListener('abort', aborted)
-    try {
-      target.awaitList(waiter)
-    } catch (error) {
-      waiter.unlisted(error)
-    }
+  return boundedWait<void>(world.timers, { timeoutMs, signal, timedOut }, (resolve, reject) => {
+    const waiter = { listed: () => resolve(), unlisted: reject }
+    target.awaitList(waiter)
+    return () => target.forget(waiter)
   })
 }

@@ -1,11 +1,20 @@
 import { LAST_GOOD_DEFAULTS } from '../../../governance/index.ts'
 import { LastGoodAnswers } from '../../../governance/internal.ts'
 import { IDEMPOTENCY_KEY, PRIORITY_KEY, STREAM_TIMEOUT_KEY } from '../../core/index.ts'
-import type { Request } from '../call/request.ts'
+import type { SentMetadata } from '../call/sent-metadata.ts'
 import type { FallbackAnswer } from '../policy-options.ts'
 
 /** Largest arguments for which a last good result is cached, in bytes. The arguments are part of the cache key. */
 const KEY_BYTES_MAX = 4 * 1024
+
+/** The fields of a `Request` that a fallback reads. */
+interface FallbackRequest {
+  readonly method: string
+  readonly key: string
+  readonly own: SentMetadata
+  readonly args: Uint8Array
+  readonly originalArgs: readonly unknown[]
+}
 
 /** Produces the substitute result of a failed call. */
 export class Fallback {
@@ -22,13 +31,13 @@ export class Fallback {
   }
 
   /** Caches a successful result, for the `last-good` fallback. */
-  keep(nowMs: number, request: Request, answer: unknown): void {
+  keep(nowMs: number, request: FallbackRequest, answer: unknown): void {
     if (this.#lastGood !== undefined && request.args.length <= KEY_BYTES_MAX)
       this.#lastGood.put(nowMs, keyOf(request), answer)
   }
 
   /** Resolves with the substitute. Rejects with the original error if there is none. */
-  async answer(nowMs: number, request: Request, error: unknown): Promise<unknown> {
+  async answer(nowMs: number, request: FallbackRequest, error: unknown): Promise<unknown> {
     if (this.#answer.type === 'value') return this.#answer.value
     if (this.#answer.type === 'call') return await this.#answer.call(error, request.originalArgs)
     const found = this.#lastGood?.get(nowMs, keyOf(request))
@@ -38,7 +47,7 @@ export class Fallback {
 }
 
 /** The key includes the metadata, so that a gateway never returns one user's cached result to another. */
-function keyOf({ method, key, own, args }: Request): string {
+function keyOf({ method, key, own, args }: FallbackRequest): string {
   const metadata = Object.entries(own.metadata)
     .filter(([name]) => !PER_CALL_KEYS.includes(name))
     .sort(([one], [other]) => (one < other ? -1 : 1))

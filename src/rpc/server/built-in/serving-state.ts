@@ -1,3 +1,4 @@
+import { onAbort } from '../../../base/index.ts'
 import type { ServiceTable } from '../../core/index.ts'
 
 /** Health status of a server or one of its services. `unknown` means that the service is not provided. */
@@ -34,7 +35,7 @@ export class ServingState {
     let wake = (): void => {}
     const notify = (): void => wake()
     this.#watchers.add(notify)
-    signal.addEventListener('abort', notify)
+    const removeListener = onAbort(signal, notify)
     try {
       for (let reported: ServingStatus | undefined; !signal.aborted; ) {
         const status = this.of(service)
@@ -49,7 +50,7 @@ export class ServingState {
       }
     } finally {
       this.#watchers.delete(notify)
-      signal.removeEventListener('abort', notify)
+      removeListener()
     }
   }
 }

@@ -46,9 +46,7 @@ export class Keepalive {
       return
     }
     encodeFrame(this.#connection.writer, 'PING', 0, 0, { token: randomBytes(8) })
-    // Check after pending I/O: if this process was busy, the PONG may be unread.
-    const check = (): void => void setImmediate(() => this.#checkPong(nowMs))
-    this.#check = this.#world.upkeep.after(keepaliveTimeoutMs, check)
+    this.#check = this.#world.upkeep.after(keepaliveTimeoutMs, () => this.#checkPong(nowMs))
   }
 
   #checkPong(pingedMs: number): void {

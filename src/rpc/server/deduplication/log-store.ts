@@ -1,13 +1,16 @@
 import { randomBytes } from 'node:crypto'
 import {
   type AsyncClosable,
+  BackgroundTask,
   type Clock,
   checkKnownOptions,
   FenbuError,
   wholeNumberOption,
 } from '../../../base/index.ts'
+import { nodeTaskWorld } from '../../../host/index.ts'
 import { type DiskLog, type LogStream, openDiskLog } from '../../../storage/index.ts'
 import { storageError } from '../../../storage/internal.ts'
+import { TaskLog } from '../../../telemetry/index.ts'
 import { type DedupeStatus, type KeyEntry, KeyTable, rpcError } from '../../core/index.ts'
 import { nodeRpcWorld, type RpcWorld } from '../../world.ts'
 import type { DedupeStore } from './dedupe-store.ts'
@@ -42,6 +45,11 @@ export interface DedupeLog extends DedupeStore, AsyncClosable {
 const READ_BYTES: number = 1024 * 1024
 /** Number of obsolete records that accumulate before the log is truncated. */
 const STALE_RECORDS_MAX = 1024
+/** Time after which a truncation is reported as failed, in ms. A write cannot be cancelled, so the next one waits for it. */
+const TRUNCATION_TIMEOUT_MS = 30_000
+/** Initial and longest backoff after a failed truncation, in ms. */
+const BACKOFF_MS = 1_000
+const BACKOFF_MS_MAX = 60_000
 
 /**
  * Opens a durable store of idempotency keys in `folder` on a local disk. Only one process can have it open. Rejects
@@ -99,6 +107,15 @@ class LogDedupeStore implements DedupeLog {
   readonly #limits: Required<DedupeLogOptions>
   /** Log index of each key's first record. Records before the oldest are obsolete. */
   readonly #begunAt = new Map<string, number>()
+  /** Log index up to which the next truncation removes the records. */
+  #obsoleteIndex = 0
+  readonly #truncation = new BackgroundTask(nodeTaskWorld, {
+    run: () => this.#stream.truncatePrefix(this.#obsoleteIndex),
+    timeoutMs: TRUNCATION_TIMEOUT_MS,
+    backoffMs: BACKOFF_MS,
+    backoffMsMax: BACKOFF_MS_MAX,
+    reporter: new TaskLog('truncation of the log of idempotency keys'),
+  })
 
   constructor(
     clock: Clock,
@@ -163,6 +180,8 @@ class LogDedupeStore implements DedupeLog {
   }
 
   close(): Promise<void> {
+    // Closing the log waits for a truncation in flight.
+    void this.#truncation.finish()
     return this.#disk.close()
   }
 
@@ -204,8 +223,9 @@ class LogDedupeStore implements DedupeLog {
     const oldest = this.#table.oldest()
     const first = oldest === undefined ? this.#stream.durableIndex + 1 : this.#begunAt.get(oldest)
     if (first === undefined || first - this.#stream.firstIndex < STALE_RECORDS_MAX) return
-    // A failed truncation is repeated next time. A failed log reports its error on the next write.
-    this.#stream.truncatePrefix(first - 1).catch(() => undefined)
+    this.#obsoleteIndex = first - 1
+    // Calls must not end the backoff after a failure.
+    if (this.#truncation.problem === undefined) this.#truncation.wake()
   }
 }
 
