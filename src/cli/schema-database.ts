@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { isFenbuError, shownError, withoutCredentials } from '../base/index.ts'
 import {
   engineError,
-  mysqlErrnoOf,
+  isSocketError,
   mysqlRows,
   mysqlStatement,
   openMysqlPool,
@@ -72,8 +72,7 @@ export class SchemaDatabase {
   #explained<Result>(result: Promise<Result>): Promise<Result> {
     return result.catch((cause) => {
       if (isFenbuError(cause)) throw cause
-      // Socket errors have negative numbers.
-      const code = Number(mysqlErrnoOf(cause)) < 0 ? 'ENGINE_UNREACHABLE' : 'ENGINE_REFUSED'
+      const code = isSocketError(cause) ? 'ENGINE_UNREACHABLE' : 'ENGINE_REFUSED'
       throw engineError(code, `${this.#url}: ${shownError(cause)}`, { cause })
     })
   }

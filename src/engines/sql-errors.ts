@@ -71,6 +71,11 @@ export function mayBeStaleStatement(error: unknown): boolean {
   return /^(?:0A|22|26|42)/.test(String(Object(error).code))
 }
 
+/** True for an error of the operating system that a MySQL driver passes on. These have negative numbers. */
+export function isSocketError(error: unknown): boolean {
+  return Number(Object(error).errno) < 0
+}
+
 /** Rebuilds a driver's error from its code and message, which is all that some ORMs keep. */
 export function sqlErrorFromCode(code: string, message: string | undefined, cause: unknown): Error {
   // An SQLSTATE has five characters; error numbers of MySQL have four digits.

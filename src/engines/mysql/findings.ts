@@ -1,4 +1,5 @@
 import { type Finding, found, type RunQuery } from '../finding.ts'
+import { classifySqlError } from '../sql-errors.ts'
 
 /** Numbers arrive as strings under the driver's option `bigNumberStrings`. */
 interface State {
@@ -57,15 +58,14 @@ export async function mysqlDiskFindings(ask: RunQuery): Promise<readonly Finding
   ])
 }
 
-/** MySQL's errors for a missing privilege. MariaDB requires none. */
-const DENIED = ['ER_XAER_RMERR', 'ER_SPECIFIC_ACCESS_DENIED_ERROR']
-
 async function mayRecover(ask: RunQuery): Promise<boolean> {
   try {
     await ask('xa recover')
     return true
   } catch (error) {
-    if (DENIED.includes(String((error as { readonly code?: unknown }).code))) return false
+    // MySQL gives either for a missing privilege. MariaDB requires none.
+    const kind = classifySqlError('mysql', error)
+    if (kind === 'missing-privilege' || kind === 'xa-failed') return false
     throw error
   }
 }

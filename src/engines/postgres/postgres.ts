@@ -1,9 +1,10 @@
 import { Socket } from 'node:net'
-import { shownError, sleep, withoutCredentials } from '../../base/index.ts'
+import { abortable, shownError, sleep, withoutCredentials } from '../../base/index.ts'
 import { nodeTimers } from '../../host/index.ts'
 import { loadPg } from '../driver.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { engineError } from '../errors.ts'
+import { classifySqlError, isSqlRefusal, type SqlErrorKind } from '../sql-errors.ts'
 import { Subscriptions } from '../subscriptions.ts'
 import { withinTime } from '../time-limit.ts'
 import { parsePostgresUrl, postgresConfig } from './url.ts'
@@ -128,21 +129,8 @@ export async function openPostgresPool(url: string, settings: object = {}): Prom
   return pool
 }
 
-/** A prepared statement is missing or already exists: a pooler is switching server connections. */
-const STATEMENT_NAME_ERROR = /^(26000|42P05)$/
-/** `serialization_failure` and `deadlock_detected`: the transaction was rolled back and can be retried. */
-const CONFLICT = /^(40001|40P01)$/
-/** `read_only_sql_transaction`: the server is a standby, or a primary that was demoted. */
-const READ_ONLY = '25006'
-/** Connection failures and server shutdowns, after which the statement may have committed. */
-const BROKEN = /^(08|57P)/
-/** Every SQLSTATE contains a digit; socket errors such as EPIPE do not. */
-const SQLSTATE = /^(?=.*\d)[0-9A-Z]{5}$/
-
-/** True if the server reported that the statement failed, so that it certainly had no effect. */
 export function isPostgresRefusal(error: unknown): boolean {
-  const code = String((error as { readonly code?: unknown } | null)?.code)
-  return SQLSTATE.test(code) && !BROKEN.test(code)
+  return isSqlRefusal('postgres', error)
 }
 
 class Postgres implements PostgresEngine {
@@ -171,8 +159,8 @@ class Postgres implements PostgresEngine {
 
   repeat<Row>(name: string, text: string, values: readonly unknown[]): Promise<readonly Row[]> {
     if (!this.#usesNamedStatements) return this.query(text, values)
-    return this.query<Row>({ name, text }, values).catch((error: { readonly cause?: { code?: unknown } }) => {
-      if (!STATEMENT_NAME_ERROR.test(String(error.cause?.code))) throw error
+    return this.query<Row>({ name, text }, values).catch((error: unknown) => {
+      if (kindOfCause(error) !== 'statement-name') throw error
       this.#usesNamedStatements = false
       return this.query(text, values)
     })
@@ -187,7 +175,7 @@ class Postgres implements PostgresEngine {
     const ask = () => this.#queryWithRetries<Row>(text, values, options)
     const asked = this.#last.then(ask, ask)
     this.#last = asked
-    return asked
+    return abortable(asked, options.signal)
   }
 
   async #queryWithRetries<Row>(
@@ -200,10 +188,11 @@ class Postgres implements PostgresEngine {
       try {
         return await this.#query<Row>(text, values, options)
       } catch (error) {
-        const code = String((error as { readonly cause?: { readonly code?: unknown } } | null)?.cause?.code)
+        const kind = kindOfCause(error)
         // After a failover the address leads to the new primary.
-        if (code === READ_ONLY && attempt === 1 && this.#client === undefined) continue
-        if (!CONFLICT.test(code) || performance.now() >= deadlineMs) throw error
+        if (kind === 'read-only' && attempt === 1 && this.#client === undefined) continue
+        const isConflict = kind === 'serialization' || kind === 'deadlock'
+        if (!isConflict || performance.now() >= deadlineMs) throw error
         await sleep(nodeTimers, Math.random() * Math.min(2 ** attempt, CONFLICT_BACKOFF_MS_MAX))
       }
     }
@@ -215,6 +204,8 @@ class Postgres implements PostgresEngine {
     options: EngineCallOptions,
   ): Promise<readonly Row[]> {
     const { timeoutMs = CALL_TIMEOUT_MS, signal } = options
+    // The caller may have given up while the statement was queued.
+    signal?.throwIfAborted()
     const client = await this.#connected()
     try {
       // Without values the text may have several statements.
@@ -223,8 +214,8 @@ class Postgres implements PostgresEngine {
     } catch (cause) {
       signal?.throwIfAborted()
       const { code, message } = cause as { readonly code?: string; readonly message: string }
-      const isRefusal = isPostgresRefusal(cause)
-      if (client.end && (!isRefusal || code === READ_ONLY)) {
+      const isRefusal = isSqlRefusal('postgres', cause)
+      if (client.end && (!isRefusal || classifySqlError('postgres', cause) === 'read-only')) {
         this.#client = undefined
         this.#subscriptions.lost()
         void client.end()
@@ -289,6 +280,10 @@ class Postgres implements PostgresEngine {
     }, lost)
     return opening
   }
+}
+
+function kindOfCause(error: unknown): SqlErrorKind {
+  return classifySqlError('postgres', Object(error).cause)
 }
 
 /** An expression for a RETURNING clause that makes the commit durable even if `synchronous_commit` is off. */
