@@ -7,10 +7,11 @@ import {
   wholeNumberOption,
   withoutCredentials,
 } from '../base/index.ts'
-import type { Decode, Engine } from './engines/engine.ts'
+import type { Engine } from './engines/engine.ts'
 import { mssql } from './engines/mssql.ts'
 import { mysql } from './engines/mysql.ts'
 import { postgres } from './engines/postgres.ts'
+import type { Decode } from './engines/raw-result.ts'
 import { sqlite } from './engines/sqlite.ts'
 import { type ColumnType, decoderOf } from './engines/values.ts'
 

@@ -1,7 +1,7 @@
 // CI has no SQL Server. Quoted titles name the pages of Microsoft's Transact-SQL reference that the expectations follow.
 import { Kysely, sql } from 'kysely'
 import { expect, it } from 'vitest'
-import { MssqlSession, mssql } from '../../src/dal/engines/mssql.ts'
+import { MssqlSession } from '../../src/dal/engines/mssql.ts'
 import { dialect } from '../../src/dal/index.ts'
 
 const db = new Kysely({ dialect: dialect('mssql://sa@127.0.0.1/shop') })
@@ -166,7 +166,7 @@ it("refuses a read-only transaction, which Kysely's driver would begin as a writ
 })
 
 // "MSSQL_ENG002627", "MSSQLSERVER_1205" and "MSSQLSERVER_1222"
-it("gives SQL Server's error numbers their codes", () => {
+it("gives SQL Server's error numbers their codes", async () => {
   const errors = [
     { number: 2627, code: 'EREQUEST' },
     { number: 547, message: 'The DELETE statement conflicted with the REFERENCE constraint "k".' },
@@ -175,7 +175,11 @@ it("gives SQL Server's error numbers their codes", () => {
     { number: 1222 },
     { code: 'ESOCKET' },
   ]
-  expect(errors.map(mssql.classify)).toEqual([
+  const codeOf = (error) => {
+    const session = new MssqlSession({}, { executeQuery: () => Promise.reject(error) }, 'shop', undefined)
+    return session.query({ sql: 'select 1', parameters: [] }).catch(({ code }) => code)
+  }
+  expect(await Promise.all(errors.map(codeOf))).toEqual([
     'DAL_UNIQUE_VIOLATION',
     'DAL_FOREIGN_KEY_VIOLATION',
     undefined,

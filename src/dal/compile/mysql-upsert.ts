@@ -6,8 +6,6 @@ const { is, raw } = ast
 /** Session variables of a translated upsert. The caller resets them before the statement. */
 export const RESET_UPSERT = 'set @fenbu_skipped = 0, @fenbu_apply = 0'
 export const READ_SKIPPED = 'select @fenbu_skipped'
-/** The error of the subquery below, by which the statement reports a duplicate outside the conflict target. */
-export const OTHER_KEY_ERRNO = 1242
 
 /** True for a list of values with a conflict target of plain columns, or none. Other upserts are refused when they run. */
 export function isTranslatable({ onConflict, columns, values }: K.InsertQueryNode): boolean {

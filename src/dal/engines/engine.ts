@@ -1,23 +1,9 @@
-import type { DatabaseIntrospector, DialectAdapter, Kysely, QueryResult, TransactionSettings } from 'kysely'
+import type { DatabaseIntrospector, DialectAdapter, Kysely } from 'kysely'
 import type { DatabaseHandle } from '../../transaction/index.ts'
-import type { Compile, Statement } from '../compile/template.ts'
-import type { ColumnInfo, DalErrorCode, Flavor, Node, RawRow, RawValue, ValueType } from '../core/index.ts'
-import type { Session } from './session.ts'
-
-export type Decode = (raw: NonNullable<RawValue>) => unknown
-
-export interface ResultColumn {
-  readonly name: string
-  readonly type: ValueType
-  /** Undefined if the raw value is the JavaScript value. */
-  readonly decode: Decode | undefined
-}
-
-/** The result of a statement before its values are decoded. */
-export interface RawResult extends Omit<QueryResult<never>, 'rows'> {
-  readonly columns: readonly ResultColumn[]
-  readonly rows: readonly RawRow[]
-}
+import type { Statement } from '../compile/template.ts'
+import type { ColumnInfo, Node } from '../core/index.ts'
+import type { RawResult } from './raw-result.ts'
+import type { EngineSyntax, Session } from './session.ts'
 
 export interface PoolOptions {
   /** The name of the database in error messages. */
@@ -40,16 +26,10 @@ export interface Participant {
 }
 
 /** Everything in which one kind of database differs from the others. */
-export interface Engine {
-  readonly name: Flavor | 'mssql'
-  readonly compile: Compile
+export interface Engine extends EngineSyntax {
   createAdapter(): DialectAdapter
   createIntrospector(db: Kysely<unknown>): DatabaseIntrospector
   openPool(url: string, options: PoolOptions): Promise<Pool>
-  /** The statements that begin a transaction. */
-  beginSql(settings: TransactionSettings): readonly string[]
-  /** The code of a driver's error, if it has one in this module. */
-  classify(error: unknown): DalErrorCode | undefined
   /** Runs a query that needs several statements on this engine. Undefined if one statement does it. */
   emulate?(session: Session, node: Node, compile: (node: Node) => Statement): Promise<RawResult> | undefined
   /** Undefined if the engine cannot take part in distributed transactions, and so cannot be sharded. */

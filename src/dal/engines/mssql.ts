@@ -5,18 +5,10 @@ import { openMssql } from '../../engines/index.ts'
 import { compileMssql } from '../compile/mssql-compiler.ts'
 import type { Statement } from '../compile/template.ts'
 import { type DalErrorCode, dalError, type RawRow } from '../core/index.ts'
-import type { Engine, RawResult } from './engine.ts'
+import type { Engine } from './engine.ts'
+import type { RawResult } from './raw-result.ts'
 import { abortedError, type SavepointCommand, Session } from './session.ts'
 import { scalarParameter } from './values.ts'
-
-const CODES: Readonly<Record<string, DalErrorCode>> = {
-  ...{ 2601: 'DAL_UNIQUE_VIOLATION', 2627: 'DAL_UNIQUE_VIOLATION' },
-  ...{ 1205: 'DAL_DEADLOCK', 3960: 'DAL_DEADLOCK', 1222: 'DAL_TIMEOUT', ETIMEOUT: 'DAL_TIMEOUT' },
-  ...{ 596: 'DAL_CONNECTION_LOST', ESOCKET: 'DAL_CONNECTION_LOST', ECLOSE: 'DAL_CONNECTION_LOST' },
-  EINVALIDSTATE: 'DAL_CONNECTION_LOST',
-}
-/** The number that foreign keys share with check constraints. */
-const CONSTRAINT_CONFLICT = 547
 
 export class MssqlSession extends Session {
   readonly #driver: MssqlDriver
@@ -99,8 +91,8 @@ export class MssqlSession extends Session {
     return super.failure(Array.isArray(errors) ? errors[0] : error)
   }
 
-  protected abortsTransaction(error: unknown): boolean {
-    return mssql.classify(error) === 'DAL_DEADLOCK'
+  protected abortsTransaction(_error: unknown, code: DalErrorCode | undefined): boolean {
+    return code === 'DAL_DEADLOCK'
   }
 
   release(): void {
@@ -155,12 +147,5 @@ export const mssql: Engine = {
       acquire: async () => new MssqlSession(driver, await driver.acquireConnection(), label, lockTimeoutMs),
       close: () => driver.destroy(),
     }
-  },
-
-  classify(error) {
-    const { number, code, message } = Object(error) as Record<string, unknown>
-    if (number === CONSTRAINT_CONFLICT)
-      return /FOREIGN KEY|REFERENCE/.test(String(message)) ? 'DAL_FOREIGN_KEY_VIOLATION' : undefined
-    return CODES[String(number ?? code)]
   },
 }

@@ -1,9 +1,10 @@
 // ON CONFLICT and RETURNING on MySQL. MariaDB returns rows from INSERT and DELETE itself.
 import type * as K from 'kysely'
-import { isTranslatable, OTHER_KEY_ERRNO, READ_SKIPPED, RESET_UPSERT } from '../compile/mysql-upsert.ts'
+import { classifySqlError } from '../../engines/index.ts'
+import { isTranslatable, READ_SKIPPED, RESET_UPSERT } from '../compile/mysql-upsert.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import { ast, columnIndex, dalError, isDefault, type Node, type RawRow, withRows } from '../core/index.ts'
-import type { RawResult } from './engine.ts'
+import type { RawResult } from './raw-result.ts'
 import type { Session } from './session.ts'
 
 const { is, raw, joined } = ast
@@ -33,7 +34,8 @@ async function upsert(session: Session, node: K.InsertQueryNode, compile: Compil
   if (maySkip) await session.query(statementOf(RESET_UPSERT))
   const result = await session.query(compile(node)).catch((cause) => {
     const hasSubquery = ast.nodesOf(node).some(({ kind }) => kind === 'SelectQueryNode')
-    if (cause?.errno !== OTHER_KEY_ERRNO || hasSubquery) throw cause
+    // The translated statement reports a duplicate outside the conflict target by a subquery with two rows.
+    if (classifySqlError('mysql', cause) !== 'subquery-rows' || hasSubquery) throw cause
     const message = `${session.label}: a row for ${ast.tableName(node.into!)} duplicates a unique key outside the conflict target`
     throw dalError('DAL_UNIQUE_VIOLATION', message, { cause })
   })

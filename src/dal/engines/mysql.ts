@@ -1,13 +1,14 @@
 import type { Readable } from 'node:stream'
 import { MysqlAdapter, MysqlIntrospector } from 'kysely'
-import { openMysqlPool } from '../../engines/index.ts'
+import { Semaphore } from '../../base/index.ts'
+import { nodeTimers, openMysqlPool } from '../../engines/index.ts'
 import { compileMysql } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import type { ColumnKind, DalErrorCode, RawRow, RawValue, ValueType } from '../core/index.ts'
-import type { Decode, Engine, PoolOptions, RawResult, ResultColumn } from './engine.ts'
+import type { Engine, PoolOptions } from './engine.ts'
 import { emulateOnMysql } from './mysql-emulation.ts'
-import { Semaphore } from './semaphore.ts'
-import { isNetworkError, Session } from './session.ts'
+import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
+import { Session } from './session.ts'
 import { decodeBoolean, decodeJson, decodeTime, scalarParameter } from './values.ts'
 
 interface Field {
@@ -53,21 +54,6 @@ const TYPES = new Map<number, readonly [ValueType, Decode?]>([
   [246, ['decimal']],
 ])
 const [TINY, BIT, GEOMETRY, BINARY_CHARSET, ENUM_OR_SET_FLAGS] = [1, 16, 255, 63, 256 | 2048]
-
-const CODES: Readonly<Record<number, DalErrorCode>> = {
-  ...{ 1062: 'DAL_UNIQUE_VIOLATION', 1586: 'DAL_UNIQUE_VIOLATION' },
-  ...{ 1216: 'DAL_FOREIGN_KEY_VIOLATION', 1217: 'DAL_FOREIGN_KEY_VIOLATION' },
-  ...{ 1451: 'DAL_FOREIGN_KEY_VIOLATION', 1452: 'DAL_FOREIGN_KEY_VIOLATION' },
-  ...{ 1020: 'DAL_DEADLOCK', 1213: 'DAL_DEADLOCK', 1614: 'DAL_DEADLOCK' },
-  ...{
-    1205: 'DAL_TIMEOUT',
-    1317: 'DAL_TIMEOUT',
-    1969: 'DAL_TIMEOUT',
-    3024: 'DAL_TIMEOUT',
-    3572: 'DAL_TIMEOUT',
-  },
-  ...{ 1053: 'DAL_CONNECTION_LOST', 1927: 'DAL_CONNECTION_LOST', 4031: 'DAL_CONNECTION_LOST' },
-}
 
 const COLUMNS = `select column_name, column_type, data_type, collation_name, datetime_precision, column_default, extra
 from information_schema.columns where table_schema = database() and table_name = ? order by ordinal_position`
@@ -128,8 +114,8 @@ class MysqlSession extends Session {
     }
   }
 
-  protected abortsTransaction(error: unknown): boolean {
-    return mysql.classify(error) === 'DAL_DEADLOCK'
+  protected abortsTransaction(_error: unknown, code: DalErrorCode | undefined): boolean {
+    return code === 'DAL_DEADLOCK'
   }
 
   override interruptSql(scope: 'statement' | 'session'): string {
@@ -212,7 +198,7 @@ export const mysql: Engine = {
   async openPool(url, options) {
     const pool = await openDriverPool(url, options)
     // The pool of mysql2 lets a caller wait for a free connection without limit.
-    const slots = new Semaphore(options.size)
+    const slots = new Semaphore(nodeTimers, options.size)
     return {
       async acquire() {
         if (!(await slots.acquire(options.connectTimeoutMs)))
@@ -232,12 +218,6 @@ export const mysql: Engine = {
   beginSql({ isolationLevel, accessMode }) {
     const modes = [isolationLevel && `isolation level ${isolationLevel}`, accessMode].filter(Boolean)
     return modes.length > 0 ? [`set transaction ${modes.join(', ')}`, 'begin'] : ['begin']
-  },
-
-  classify(error) {
-    const { errno, fatal, message } = Object(error) as { errno?: number; fatal?: boolean; message?: string }
-    const isLost = fatal || isNetworkError(error) || /connection is in closed state$/.test(message ?? '')
-    return isLost ? 'DAL_CONNECTION_LOST' : CODES[errno ?? 0]
   },
 
   sharding: {

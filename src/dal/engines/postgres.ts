@@ -1,11 +1,12 @@
 import { PostgresAdapter, PostgresIntrospector } from 'kysely'
-import { loadPostgresParsers, openPostgresPool } from '../../engines/index.ts'
+import { loadPostgresParsers, mayBeStaleStatement, openPostgresPool } from '../../engines/index.ts'
 import { compilePostgres } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
-import type { ColumnKind, DalErrorCode, RawRow, ValueType } from '../core/index.ts'
-import type { Decode, Engine, PoolOptions, RawResult, ResultColumn } from './engine.ts'
+import type { ColumnKind, RawRow, ValueType } from '../core/index.ts'
+import type { Engine, PoolOptions } from './engine.ts'
 import { PreparedStatements } from './prepared-statements.ts'
-import { isNetworkError, quoted, Session } from './session.ts'
+import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
+import { quoted, Session } from './session.ts'
 import { decodeBoolean, decodeJson, decodeTime } from './values.ts'
 
 interface Result {
@@ -58,17 +59,6 @@ const KINDS: Readonly<Record<string, ColumnKind>> = {
   ...{ numeric: 'scalar', float4: 'scalar', float8: 'scalar', bool: 'scalar' },
 }
 
-const CODES: Readonly<Record<string, DalErrorCode>> = {
-  '23505': 'DAL_UNIQUE_VIOLATION',
-  '23503': 'DAL_FOREIGN_KEY_VIOLATION',
-  '23001': 'DAL_FOREIGN_KEY_VIOLATION',
-  '40P01': 'DAL_DEADLOCK',
-  '40001': 'DAL_DEADLOCK',
-  '55P03': 'DAL_TIMEOUT',
-  '57014': 'DAL_TIMEOUT',
-  '25P02': 'DAL_TRANSACTION_ABORTED',
-}
-
 const COLUMNS = `select a.attname, format_type(a.atttypid, a.atttypmod), coalesce(b.typname, t.typname), t.typtype, a.atttypmod,
   coalesce(c.collisdeterministic, true), a.attgenerated <> '',
   a.attidentity <> '' or coalesce(pg_get_expr(d.adbin, d.adrelid) ~* '^[^'']*(\\w\\(|current_|localtime)', false)
@@ -83,9 +73,6 @@ const LOCK_KEY = `hashtext('fenbu_dal.' || coalesce(current_schema(), ''))`
 /** Every value arrives as text, whatever parsers the application has registered. */
 const RAW_TYPES = { getTypeParser: () => keep }
 const keep = (text: string): string => text
-
-/** Errors that a prepared statement gives after a change of its tables, or after `discard all`. */
-const MAY_BE_STALE = /^(?:0A|22|26|42)/
 
 const preparedOn = new WeakMap<Client, PreparedStatements>()
 let parserOf: (oid: number) => Decode
@@ -111,8 +98,7 @@ class PostgresSession extends Session {
     try {
       results = await client.query(config ?? { text: sql, rowMode: 'array', types: RAW_TYPES }, values)
     } catch (error) {
-      if (config === undefined || !MAY_BE_STALE.test(String((error as { readonly code?: unknown }).code)))
-        throw error
+      if (config === undefined || !mayBeStaleStatement(error)) throw error
       results = await client.query({ text: sql, rowMode: 'array', types: RAW_TYPES }, values)
       prepared!.forget(sql)
     }
@@ -206,20 +192,6 @@ export const postgres: Engine = {
   beginSql({ isolationLevel, accessMode }) {
     const modes = [isolationLevel && `isolation level ${isolationLevel}`, accessMode].filter(Boolean)
     return [modes.length > 0 ? `start transaction ${modes.join(' ')}` : 'begin']
-  },
-
-  classify(error) {
-    const { code, message, severity } = Object(error) as {
-      code?: string
-      message?: string
-      severity?: string
-    }
-    const isLost =
-      isNetworkError(error) ||
-      /^(?:08(?!P01)|57P|25P03)/.test(code ?? '') ||
-      severity === 'FATAL' ||
-      (code === undefined && /^Connection terminated|is not queryable$/.test(message ?? ''))
-    return isLost ? 'DAL_CONNECTION_LOST' : CODES[code ?? '']
   },
 
   sharding: {

@@ -1,12 +1,33 @@
 import type { TransactionSettings } from 'kysely'
 import { isFenbuError } from '../../base/index.ts'
-import { type Statement, statementOf } from '../compile/template.ts'
-import { dalError, type RawValue } from '../core/index.ts'
-import type { Engine, RawResult } from './engine.ts'
+import { classifySqlError, type SqlErrorKind } from '../../engines/index.ts'
+import { type Compile, type Statement, statementOf } from '../compile/template.ts'
+import { type DalErrorCode, dalError, type Flavor, type RawValue } from '../core/index.ts'
+import type { RawResult } from './raw-result.ts'
+
+/** The part of an engine that writes statements. */
+export interface EngineSyntax {
+  readonly name: Flavor | 'mssql'
+  readonly compile: Compile
+  /** The statements that begin a transaction. */
+  beginSql(settings: TransactionSettings): readonly string[]
+}
+
+/** A driver's error of any other kind reaches the caller as it is. */
+const CODES: Readonly<Partial<Record<SqlErrorKind, DalErrorCode>>> = {
+  'duplicate-key': 'DAL_UNIQUE_VIOLATION',
+  'foreign-key': 'DAL_FOREIGN_KEY_VIOLATION',
+  deadlock: 'DAL_DEADLOCK',
+  serialization: 'DAL_DEADLOCK',
+  'lock-timeout': 'DAL_TIMEOUT',
+  cancelled: 'DAL_TIMEOUT',
+  'transaction-aborted': 'DAL_TRANSACTION_ABORTED',
+  'connection-lost': 'DAL_CONNECTION_LOST',
+}
 
 /** One connection. It gives driver errors their codes and tracks the state of its transaction. */
 export abstract class Session {
-  readonly engine: Engine
+  readonly engine: EngineSyntax
   readonly label: string
   isInTransaction = false
   /** The database has aborted the open transaction. */
@@ -14,7 +35,7 @@ export abstract class Session {
   /** The connection is unusable and does not return to its pool. */
   isLost = false
 
-  constructor(engine: Engine, label: string) {
+  constructor(engine: EngineSyntax, label: string) {
     this.engine = engine
     this.label = label
   }
@@ -23,7 +44,7 @@ export abstract class Session {
   /** Yields at least one result, and none with more than `rows` rows. */
   protected abstract runStream(statement: Statement, rows: number): AsyncIterable<RawResult>
   /** True if the failure of a statement has aborted the whole transaction. */
-  protected abstract abortsTransaction(error: unknown): boolean
+  protected abstract abortsTransaction(error: unknown, code: DalErrorCode | undefined): boolean
   abstract release(): void
   /** Takes or releases the lock that lets one process at a time migrate or rebalance. It ends with the process. */
   setMigrationLock?(isHeld: boolean): Promise<void>
@@ -96,9 +117,9 @@ export abstract class Session {
   }
 
   protected failure(error: unknown): unknown {
-    const code = isFenbuError(error) ? undefined : this.engine.classify(error)
+    const code = isFenbuError(error) ? undefined : CODES[classifySqlError(this.engine.name, error)]
     if (code === 'DAL_CONNECTION_LOST') this.isLost = true
-    if (this.isInTransaction && (this.isLost || this.abortsTransaction(error))) this.isAborted = true
+    if (this.isInTransaction && (this.isLost || this.abortsTransaction(error, code))) this.isAborted = true
     if (code) return dalError(code, `${this.label}: ${(error as Error).message}`, { cause: error })
     // The stack of a driver's error ends at its socket; this adds the caller.
     if (error instanceof Error && !isFenbuError(error)) error.stack += new Error().stack!.replace(/^.*/, '')
@@ -108,12 +129,16 @@ export abstract class Session {
 
 export type SavepointCommand = 'create' | 'rollback' | 'release'
 
-export function savepointSql({ name: engine }: Engine, command: SavepointCommand, name: string): string {
+export function savepointSql(
+  { name: engine }: EngineSyntax,
+  command: SavepointCommand,
+  name: string,
+): string {
   const release = engine === 'mysql' ? 'release savepoint' : 'release'
   return `${{ create: 'savepoint', rollback: 'rollback to', release }[command]} ${quoted(engine, name)}`
 }
 
-export function quoted(engine: Engine['name'], name: string): string {
+export function quoted(engine: EngineSyntax['name'], name: string): string {
   const quote = engine === 'mysql' ? '`' : '"'
   return `${quote}${name.replaceAll(quote, quote + quote)}${quote}`
 }
@@ -121,10 +146,4 @@ export function quoted(engine: Engine['name'], name: string): string {
 export function abortedError({ label }: Session): Error {
   const message = `an earlier error has aborted the transaction in ${label}; roll it back and retry it`
   return dalError('DAL_TRANSACTION_ABORTED', message)
-}
-
-const NETWORK_ERRORS = /^(?:ECONNRESET|ECONNABORTED|EPIPE|ETIMEDOUT|EHOSTUNREACH|ENETUNREACH|ERR_STREAM_\w+)$/
-
-export function isNetworkError(error: unknown): boolean {
-  return NETWORK_ERRORS.test(String((error as { readonly code?: unknown } | null)?.code))
 }

@@ -1,12 +1,12 @@
-import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
 import { SqliteAdapter, SqliteIntrospector } from 'kysely'
-import { isSqliteBusy, type SqliteConnection, sqliteOf } from '../../engines/index.ts'
+import { Semaphore, sleep } from '../../base/index.ts'
+import { classifySqlError, nodeTimers, type SqliteConnection, sqliteOf } from '../../engines/index.ts'
 import { openSqlite, type SqliteClient } from '../../transaction/index.ts'
 import { compileSqlite } from '../compile/compilers.ts'
 import { type Statement, statementOf } from '../compile/template.ts'
 import { type ColumnKind, dalError, type RawValue } from '../core/index.ts'
-import type { Decode, Engine, Pool, PoolOptions, RawResult, ResultColumn } from './engine.ts'
-import { Semaphore } from './semaphore.ts'
+import type { Engine, Pool, PoolOptions } from './engine.ts'
+import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 import { quoted, Session } from './session.ts'
 import { decoderOf, scalarParameter } from './values.ts'
 
@@ -90,7 +90,7 @@ class OwnSession extends SqliteSession {
 
   protected async send(sql: string, values: readonly unknown[]): Promise<Rows> {
     const connection = this.#connection
-    if (++this.#pool.statements % STATEMENTS_PER_TURN === 0) await nextTurn()
+    if (++this.#pool.statements % STATEMENTS_PER_TURN === 0) await new Promise(setImmediate)
     if (this.isAborted)
       throw dalError('DAL_TRANSACTION_ABORTED', `${this.label} has rolled the transaction back; retry it`)
     // With libsql, a connection cannot commit again until an EXPLAIN of a write has been garbage collected.
@@ -132,7 +132,7 @@ class OwnSession extends SqliteSession {
   override async setMigrationLock(isHeld: boolean): Promise<void> {
     if (!isHeld) return this.#releaseMigrationLock()
     this.#migrationLock = (await sqliteOf(`sqlite:${this.#connection.path}-migration-lock`)).connect()
-    while (!tryBegin(this.#migrationLock)) await sleep(10 * POLL_MS)
+    while (!tryBegin(this.#migrationLock)) await sleep(nodeTimers, 10 * POLL_MS)
   }
 
   #releaseMigrationLock(): void {
@@ -154,7 +154,7 @@ class OwnSession extends SqliteSession {
       while (this.#holdsWriteLock) {
         if (tryLock(this.#connection)) return
         if (performance.now() > deadline) break
-        await sleep(POLL_MS)
+        await sleep(nodeTimers, POLL_MS)
       }
       throw dalError(
         'DAL_TIMEOUT',
@@ -186,7 +186,7 @@ function tryBegin(connection: SqliteConnection): boolean {
     connection.exec('begin immediate')
     return true
   } catch (error) {
-    if (isSqliteBusy(error)) return false
+    if (classifySqlError('sqlite', error) === 'lock-timeout') return false
     throw error
   }
 }
@@ -226,7 +226,7 @@ class SqlitePool implements Pool {
   readonly label: string
   readonly lockTimeoutMs: number
   /** Lets the writers of this pool take the write lock in order. */
-  readonly writer = new Semaphore(1)
+  readonly writer = new Semaphore(nodeTimers, 1)
   /** Number of statements sent so far. */
   statements = 0
   readonly #slots: Semaphore
@@ -242,7 +242,7 @@ class SqlitePool implements Pool {
   ) {
     this.label = label
     this.lockTimeoutMs = lockTimeoutMs ?? LOCK_TIMEOUT_MS
-    this.#slots = new Semaphore(size)
+    this.#slots = new Semaphore(nodeTimers, size)
     this.#connectTimeoutMs = connectTimeoutMs
     this.#connect = connect
   }
@@ -289,12 +289,12 @@ class SqlitePool implements Pool {
 
   async #open(): Promise<SqliteConnection> {
     const connection = this.#connect()
-    for (const deadline = performance.now() + this.#connectTimeoutMs; ; await sleep(POLL_MS)) {
+    for (const deadline = performance.now() + this.#connectTimeoutMs; ; await sleep(nodeTimers, POLL_MS)) {
       try {
         connection.exec('pragma journal_mode = wal; pragma synchronous = full; pragma temp_store = file')
         return connection
       } catch (error) {
-        if (isSqliteBusy(error) && performance.now() < deadline) continue
+        if (classifySqlError('sqlite', error) === 'lock-timeout' && performance.now() < deadline) continue
         connection.close()
         throw error
       }
@@ -331,14 +331,6 @@ export const sqlite: Engine = {
   createIntrospector: (db) => new SqliteIntrospector(db),
   openPool: async (url, options) => new SqlitePool((await sqliteOf(url)).connect, options),
   beginSql: () => ['begin'],
-
-  /** The drivers differ in their codes, but all pass on SQLite's messages. */
-  classify(error) {
-    const message = String((error as Error | null)?.message)
-    if (message.startsWith('UNIQUE constraint failed')) return 'DAL_UNIQUE_VIOLATION'
-    if (message.startsWith('FOREIGN KEY constraint failed')) return 'DAL_FOREIGN_KEY_VIOLATION'
-    return isSqliteBusy(error) ? 'DAL_TIMEOUT' : undefined
-  },
 
   sharding: {
     async openParticipant(url) {

@@ -1,7 +1,7 @@
 import type { QueryResult } from 'kysely'
 import { shown } from '../../base/index.ts'
 import { dalError, parseMs, type RawRow } from '../core/index.ts'
-import type { Decode, RawResult, ResultColumn } from './engine.ts'
+import type { Decode, RawResult, ResultColumn } from './raw-result.ts'
 
 /** The type of a result column, for the `columns` option. */
 export type ColumnType =

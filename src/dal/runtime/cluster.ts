@@ -1,6 +1,7 @@
 import { withoutCredentials } from '../../base/index.ts'
 import type { DatabaseHandle, Transactions } from '../../transaction/index.ts'
-import type { Decode, Engine } from '../engines/engine.ts'
+import type { Engine } from '../engines/engine.ts'
+import type { Decode } from '../engines/raw-result.ts'
 import type { ResolvedOptions } from '../options.ts'
 import { Replicas } from './replicas.ts'
 import { LazyPool, Source } from './source.ts'
@@ -40,7 +41,7 @@ export class Cluster {
         return { url: label, pool: open(size), control: open(1) }
       })
       return pools.length > 0
-        ? new Replicas(this.sources[index]!, engine.replication!, pools, maxLagMs)
+        ? new Replicas(this.sources[index]!, engine.replication!, pools, { maxLagMs, connectTimeoutMs })
         : undefined
     })
   }

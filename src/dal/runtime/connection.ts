@@ -1,12 +1,12 @@
-import type { CompiledQuery, DatabaseConnection, QueryResult, TransactionSettings } from 'kysely'
+import { CompiledQuery, type DatabaseConnection, type QueryResult, type TransactionSettings } from 'kysely'
 import { invalidOption, isFenbuError } from '../../base/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { dalError } from '../core/index.ts'
-import type { RawResult } from '../engines/engine.ts'
+import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import { decoded } from '../engines/values.ts'
 import type { Cluster } from './cluster.ts'
-import { commandOf, type Query } from './query.ts'
+import type { Query } from './query.ts'
 import type { Freshness } from './replicas.ts'
 import { JoinedTransaction, type Lender, LocalTransaction, type Transaction } from './transaction.ts'
 
@@ -28,6 +28,17 @@ export interface Router {
   stream(connection: Connection, query: Query, rows: number): AsyncIterable<RawResult>
 }
 
+type Command = (connection: Connection) => Promise<void> | void
+
+const commands = new WeakMap<CompiledQuery, Command>()
+
+/** A query that runs `action` on the connection instead of SQL. Kysely's `log` shows it as `sql`. */
+export function command(sql: string, action: Command): CompiledQuery {
+  const query = CompiledQuery.raw(sql)
+  commands.set(query, action)
+  return query
+}
+
 /** Kysely's connection. It takes real connections from the pools only when a statement needs them. */
 export class Connection implements DatabaseConnection, Lender {
   transaction: Transaction | undefined
@@ -44,7 +55,7 @@ export class Connection implements DatabaseConnection, Lender {
   }
 
   async executeQuery<Row>(query: CompiledQuery): Promise<QueryResult<Row>> {
-    const command = commandOf(query)
+    const command = query.query.kind === 'RawNode' ? commands.get(query) : undefined
     if (!command) return decoded(await this.#router.execute(this, query), this.#cluster.columns)
     await command(this)
     return { rows: [] }

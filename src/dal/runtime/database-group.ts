@@ -3,7 +3,7 @@ import type { Transaction } from '../../transaction/index.ts'
 import type { DatabaseGroup } from '../../transaction/internal.ts'
 import { dalError } from '../core/index.ts'
 import type { Cluster } from './cluster.ts'
-import { command } from './query.ts'
+import { command } from './connection.ts'
 import { JoinedTransaction } from './transaction.ts'
 
 /** Lets `fenbu/transaction` take a Kysely instance of this module as a database. */

@@ -1,8 +1,7 @@
 import type { DatabaseConnection, Driver, TransactionSettings } from 'kysely'
 import { type SavepointCommand, savepointSql } from '../engines/session.ts'
 import type { Cluster } from './cluster.ts'
-import { Connection, type Router } from './connection.ts'
-import { command } from './query.ts'
+import { Connection, command, type Router } from './connection.ts'
 
 /** Kysely's driver. Transaction control goes through `executeQuery`, so that Kysely's `log` sees it. */
 export class DalDriver implements Driver {

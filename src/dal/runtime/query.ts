@@ -1,7 +1,6 @@
-import { CompiledQuery, type KyselyPlugin, type QueryId } from 'kysely'
+import type { CompiledQuery, KyselyPlugin, QueryId } from 'kysely'
 import { booleanOption, checkKnownOptions, invalidOption } from '../../base/index.ts'
 import type { Template } from '../compile/template.ts'
-import type { Connection, Router } from './connection.ts'
 import type { Freshness } from './replicas.ts'
 
 /** Specifies where statements run. */
@@ -23,7 +22,8 @@ export interface Query extends CompiledQuery {
   readonly [COMPILED]?: {
     readonly template: Template
     readonly hint: Hint | undefined
-    readonly router: Router
+    /** The router of the dialect that compiled the query. */
+    readonly router: object
   }
 }
 
@@ -31,9 +31,6 @@ export const COMPILED: unique symbol = Symbol('fenbu.compiled')
 
 /** Holds a hint from the plugin until the compiler, which runs right after it, takes it. */
 const pendingHints = new WeakMap<QueryId, Hint>()
-const commands = new WeakMap<CompiledQuery, Command>()
-
-type Command = (connection: Connection) => Promise<void> | void
 
 /** A Kysely plugin that carries a hint: `db.withPlugin(route({ key: 7 }))`. It also works on a single query. */
 export function route(hint: Hint): KyselyPlugin {
@@ -67,15 +64,4 @@ export function freshnessOf(hint: Hint | undefined, source: number): Freshness |
   if (hint?.after === undefined) return hint?.stale ? 'any' : 'own-writes'
   const position = hint.after.split(' ')[source]
   return position ? { position } : undefined
-}
-
-/** A query that runs `action` on the connection instead of SQL. Kysely's `log` shows it as `sql`. */
-export function command(sql: string, action: Command): CompiledQuery {
-  const query = CompiledQuery.raw(sql)
-  commands.set(query, action)
-  return query
-}
-
-export function commandOf(query: CompiledQuery): Command | undefined {
-  return query.query.kind === 'RawNode' ? commands.get(query) : undefined
 }

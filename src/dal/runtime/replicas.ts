@@ -1,4 +1,6 @@
-import { shownError } from '../../base/index.ts'
+import { BackgroundTask, shownError, type TaskWorld } from '../../base/index.ts'
+import { nodeTaskWorld } from '../../engines/index.ts'
+import { TaskLog } from '../../telemetry/index.ts'
 import type { ReplicationSupport } from '../engines/engine.ts'
 import type { Session } from '../engines/session.ts'
 import type { LazyPool, Source } from './source.ts'
@@ -35,11 +37,16 @@ interface Replica {
   applied?: Sample | undefined
   /** Newer samples, oldest first. */
   pending: Sample[]
-  isChecking: boolean
+  check?: BackgroundTask
+  /** Set if a read has lost its connection, or the last check has found no known position. */
   problem?: string | undefined
 }
 
 const CHECKS_PER_MAX_LAG = 4
+/** Longest time between two samples, also after failures, in ms. */
+const INTERVAL_MS_MAX = 1_000
+/** Time for the statements of a sample or a check, in ms. The deadline also includes `connectTimeoutMs`. */
+const STATEMENTS_MS = 5_000
 
 /**
  * Picks replicas for reads. A periodic check samples the primary's log position and asks each replica whether it has applied
@@ -50,28 +57,45 @@ export class Replicas {
   readonly #replication: ReplicationSupport
   readonly #replicas: readonly Replica[]
   readonly #maxLagMs: number
-  #timer: NodeJS.Timeout | undefined
-  #isSampling = false
+  readonly #timeoutMs: number
+  readonly #world: TaskWorld
+  #sampling: BackgroundTask | undefined
   #next = 0
 
   constructor(
     source: Source,
     replication: ReplicationSupport,
     replicas: readonly Pick<Replica, 'url' | 'pool' | 'control'>[],
-    maxLagMs: number,
+    { maxLagMs, connectTimeoutMs }: { readonly maxLagMs: number; readonly connectTimeoutMs: number },
+    world: TaskWorld = nodeTaskWorld,
   ) {
     this.#source = source
     this.#replication = replication
-    this.#replicas = replicas.map((replica) => ({ ...replica, pending: [], isChecking: false }))
+    this.#replicas = replicas.map((replica) => ({ ...replica, pending: [] }))
     this.#maxLagMs = maxLagMs
+    this.#timeoutMs = connectTimeoutMs + STATEMENTS_MS
+    this.#world = world
   }
 
   start(): void {
-    this.#timer ??= setInterval(
-      () => void this.#sample(),
-      Math.min(this.#maxLagMs / CHECKS_PER_MAX_LAG, 1_000),
-    ).unref()
-    void this.#sample()
+    if (this.#sampling) return
+    const gapMs = Math.min(this.#maxLagMs / CHECKS_PER_MAX_LAG, INTERVAL_MS_MAX)
+    const limits = { timeoutMs: this.#timeoutMs, backoffMs: gapMs, backoffMsMax: INTERVAL_MS_MAX }
+    // A task for each replica, so that a silent one does not delay the others.
+    for (const replica of this.#replicas)
+      replica.check = new BackgroundTask(this.#world, {
+        ...limits,
+        run: (signal) => this.#check(replica, signal),
+        reporter: new TaskLog(`lag check of the replica ${replica.url}`),
+      })
+    this.#sampling = new BackgroundTask(this.#world, {
+      ...limits,
+      run: (signal) => this.#sample(signal),
+      intervalMs: 0,
+      gapMs,
+      reporter: new TaskLog(`sampling of the log position of ${this.#source.name}`),
+    })
+    this.#sampling.wake()
   }
 
   get status(): ReplicaStatus[] {
@@ -80,15 +104,14 @@ export class Replicas {
       url: replica.url,
       isAvailable: this.#canServe(replica, 'any'),
       isCurrent: this.#canServe(replica, 'own-writes'),
-      lagMs: replica.applied && Math.round(performance.now() - replica.applied.atMs),
-      problem: replica.problem,
+      lagMs: replica.applied && Math.round(this.#world.clock.monotonicMs() - replica.applied.atMs),
+      problem: this.#problemOf(replica),
     }))
   }
 
-  position(): Promise<string> {
-    return this.#source.control.use(async (session) =>
-      String(await session.scalar(this.#replication.positionSql)),
-    )
+  async position(signal?: AbortSignal): Promise<string> {
+    const { positionSql } = this.#replication
+    return String(await this.#source.control.use((session) => session.scalar(positionSql), signal))
   }
 
   /** A session on the next replica that is fresh enough; undefined if the primary must answer. */
@@ -109,51 +132,49 @@ export class Replicas {
   }
 
   async close(): Promise<void> {
-    clearInterval(this.#timer)
-    this.#timer = undefined
+    void this.#sampling?.stop()
+    this.#sampling = undefined
+    for (const { check } of this.#replicas) void check?.stop()
     await Promise.all(this.#replicas.flatMap(({ pool, control }) => [pool.close(), control.close()]))
   }
 
-  #canServe({ applied, problem }: Replica, freshness: Freshness): boolean {
-    if (!applied || problem !== undefined || performance.now() - applied.atMs > this.#maxLagMs) return false
+  #problemOf({ check, problem }: Replica): string | undefined {
+    const ofSampling = this.#sampling?.problem
+    if (ofSampling !== undefined) return `its lag is unknown: ${shownError(ofSampling)}`
+    return check?.problem === undefined ? problem : shownError(check.problem)
+  }
+
+  #canServe(replica: Replica, freshness: Freshness): boolean {
+    const { applied } = replica
+    if (!applied || this.#world.clock.monotonicMs() - applied.atMs > this.#maxLagMs) return false
+    if (this.#problemOf(replica) !== undefined) return false
     return freshness !== 'own-writes' || applied.writes === this.#source.writes
   }
 
-  async #sample(): Promise<void> {
-    if (this.#isSampling) return
-    this.#isSampling = true
-    const before = { atMs: performance.now(), writes: this.#source.writes }
-    try {
-      const sample = { ...before, position: await this.position() }
-      if (this.#timer) for (const replica of this.#replicas) void this.#check(replica, sample)
-    } catch (error) {
-      for (const replica of this.#replicas) replica.problem = `its lag is unknown: ${shownError(error)}`
-    } finally {
-      this.#isSampling = false
+  async #sample(signal: AbortSignal): Promise<void> {
+    const before = { atMs: this.#world.clock.monotonicMs(), writes: this.#source.writes }
+    const newest = { ...before, position: await this.position(signal) }
+    for (const replica of this.#replicas) {
+      replica.pending = [
+        ...replica.pending.filter(({ atMs }) => newest.atMs - atMs <= this.#maxLagMs),
+        newest,
+      ]
+      replica.check!.schedule(0)
     }
   }
 
-  async #check(replica: Replica, newest: Sample): Promise<void> {
-    replica.pending = [...replica.pending.filter(({ atMs }) => newest.atMs - atMs <= this.#maxLagMs), newest]
-    if (replica.isChecking) return
-    replica.isChecking = true
-    try {
-      await replica.control.use(async (session) => {
-        for (const sample of replica.pending.toReversed()) {
-          if (!(await this.#hasReached(session, sample.position))) continue
-          replica.applied = sample
-          replica.pending = replica.pending.filter(({ atMs }) => atMs > sample.atMs)
-          return
-        }
-      })
-      replica.problem = replica.applied
-        ? undefined
-        : 'it has not reached any position of the primary; check that it replicates that'
-    } catch (error) {
-      replica.problem = shownError(error)
-    } finally {
-      replica.isChecking = false
-    }
+  async #check(replica: Replica, signal: AbortSignal): Promise<void> {
+    await replica.control.use(async (session) => {
+      for (const sample of replica.pending.toReversed()) {
+        if (!(await this.#hasReached(session, sample.position))) continue
+        replica.applied = sample
+        replica.pending = replica.pending.filter(({ atMs }) => atMs > sample.atMs)
+        return
+      }
+    }, signal)
+    replica.problem = replica.applied
+      ? undefined
+      : 'it has not reached any position of the primary; check that it replicates that'
   }
 
   async #hasReached(session: Session, position: string): Promise<boolean> {

@@ -1,6 +1,6 @@
 import { invalidOption } from '../../base/index.ts'
 import { isPlainRead } from '../core/index.ts'
-import type { RawResult } from '../engines/engine.ts'
+import type { RawResult } from '../engines/raw-result.ts'
 import type { Cluster } from './cluster.ts'
 import type { Access, Connection, Router } from './connection.ts'
 import { COMPILED, freshnessOf, type Query } from './query.ts'

@@ -1,4 +1,4 @@
-import { isFenbuError, shownError } from '../../base/index.ts'
+import { abortable, isFenbuError, shownError } from '../../base/index.ts'
 import type { DatabaseHandle } from '../../transaction/index.ts'
 import { dalError } from '../core/index.ts'
 import type { Engine, Participant, Pool, PoolOptions } from '../engines/engine.ts'
@@ -38,11 +38,14 @@ export class LazyPool {
     }
   }
 
-  async use<Result>(action: (session: Session) => Promise<Result>): Promise<Result> {
+  /** An abort of `signal` destroys the connection, so that nothing more of `action` reaches the database. */
+  async use<Result>(action: (session: Session) => Promise<Result>, signal?: AbortSignal): Promise<Result> {
     const session = await this.acquire()
     try {
-      return await action(session)
+      signal?.throwIfAborted()
+      return await abortable(action(session), signal)
     } finally {
+      if (signal?.aborted) session.isLost = true
       session.release()
     }
   }

@@ -9,7 +9,8 @@ import {
   type RawRow,
   type Shard,
 } from '../core/index.ts'
-import type { Engine, RawResult } from '../engines/engine.ts'
+import type { Engine } from '../engines/engine.ts'
+import type { RawResult } from '../engines/raw-result.ts'
 
 /**
  * One statement for each source. The actual tables of a source are joined by UNION ALL, which gives them one snapshot and

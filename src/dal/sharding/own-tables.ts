@@ -2,7 +2,7 @@
 import { missingTable } from '../../engines/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { createOwnTableSql, type Node, OWN_TABLES, type OwnTable } from '../core/index.ts'
-import type { RawResult } from '../engines/engine.ts'
+import type { RawResult } from '../engines/raw-result.ts'
 import { quoted, type Session } from '../engines/session.ts'
 
 export function run(session: Session, node: Node): Promise<RawResult> {

@@ -1,6 +1,7 @@
 // Moves rows to the shards of a new layout while the application is stopped. docs/internals/dal.md lists the steps.
 import { createHash } from 'node:crypto'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { sleep } from '../../base/index.ts'
+import { nodeTimers } from '../../engines/index.ts'
 import { statementOf } from '../compile/template.ts'
 import { actualName, algorithmOf, ast, type Layout, type Shard, type Table } from '../core/index.ts'
 import { quoted, type Session } from '../engines/session.ts'
@@ -143,7 +144,7 @@ class Rebalance {
   async #copy(total: number): Promise<void> {
     await this.#record({ ...this.#old, state: 'copying', target: this.#target })
     // After this time, a process that was left running reads the record before its next statement, and is refused.
-    await sleep(RECHECK_MS)
+    await sleep(nodeTimers, RECHECK_MS)
     await this.#checkNothingInDoubt()
     const newSources = this.#target.sources
       .map((_, source) => ({ source, suffix: '' }))

@@ -20,7 +20,7 @@ import {
   type Unit,
   withIds,
 } from '../core/index.ts'
-import type { RawResult } from '../engines/engine.ts'
+import type { RawResult } from '../engines/raw-result.ts'
 import type { Session } from '../engines/session.ts'
 import { Cluster } from '../runtime/cluster.ts'
 import type { Access, Connection, Lease, Router } from '../runtime/connection.ts'

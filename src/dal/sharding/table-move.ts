@@ -228,7 +228,7 @@ export class TableMove {
 
   async #columnsOf(shard: Shard): Promise<ColumnInfo[]> {
     const columns = await this.#use(shard, (session) =>
-      session.engine.sharding!.columnsOf(session, actualName(this.table.name, shard)),
+      this.#cluster.engine.sharding!.columnsOf(session, actualName(this.table.name, shard)),
     )
     return columns.filter(({ isGenerated }) => !isGenerated)
   }
