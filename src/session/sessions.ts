@@ -1,12 +1,13 @@
 import {
   type AsyncClosable,
+  BackgroundTask,
   checkKnownOptions,
   checkRecord,
   invalidOption,
   shownError,
-  type Timer,
 } from '../base/index.ts'
-import { nodeUnrefTimers } from '../engines/index.ts'
+import { nodeTaskWorld } from '../engines/index.ts'
+import { TaskLog } from '../telemetry/index.ts'
 import type { Backend } from './backends/backend.ts'
 import { parseBody, sessionError } from './core/index.ts'
 import { SessionStore } from './framework-store.ts'
@@ -43,24 +44,34 @@ export interface SessionsStatus {
 }
 
 const HANDLE = /^[\w-]{32}$/
+/** Deadline of a sweep's batch, in units of `timeoutMs`: the back end applies that to each connection and statement. */
+const SWEEP_TIMEOUTS = 3
+const SWEEP_BACKOFF_MS = 1_000
 
 /** A client of a session store. Any number of processes can share the store. */
 export class Sessions<Data extends object = SessionData> implements AsyncClosable {
   readonly #records: Records
   readonly #repository: Repository
   readonly #legacy: LegacyStore | undefined
+  readonly #sweeper: BackgroundTask
   #inFlight = 0
   #onDrained: (() => void) | undefined
   #closing: Promise<void> | undefined
-  #sweepTimer: Timer | undefined
-  #sweepProblem: string | undefined
 
   /** @internal */
   constructor(backend: Backend, legacy: LegacyStore | undefined, options: ResolvedSessionsOptions) {
     this.#records = new Records(backend, options.timeoutMs)
     this.#repository = new Repository(this.#records, legacy, options)
     this.#legacy = legacy
-    if (backend.sweep && options.sweepIntervalMs > 0) this.#scheduleSweep(options.sweepIntervalMs)
+    const intervalMs = options.sweepIntervalMs
+    this.#sweeper = new BackgroundTask(nodeTaskWorld, {
+      run: async () => ((await this.#sweepBatch()) > 0 ? 0 : intervalMs),
+      timeoutMs: SWEEP_TIMEOUTS * options.timeoutMs,
+      backoffMs: Math.min(SWEEP_BACKOFF_MS, intervalMs),
+      backoffMsMax: intervalMs,
+      reporter: new TaskLog(`sweep of expired sessions in ${backend.name}`),
+    })
+    if (backend.sweep && intervalMs > 0) this.#sweeper.schedule(intervalMs)
   }
 
   /** Returns a new `store` for express-session or @fastify/session. */
@@ -142,10 +153,9 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
   /** Deletes the expired rows of an SQL database now, and counts them. Other stores expire keys themselves: 0. */
   sweep(): Promise<number> {
     return this.#run(async () => {
-      const { backend } = this.#records
       let total = 0
-      while (backend.sweep && this.#closing === undefined) {
-        const count = await backend.sweep().catch((cause) => this.#records.fail(cause, 'unknown'))
+      while (this.#closing === undefined) {
+        const count = await this.#sweepBatch()
         if (count === 0) break
         total += count
       }
@@ -156,7 +166,9 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
   get status(): SessionsStatus {
     const { writes, conflicts } = this.#records
     const { discardedSaves, takenOver } = this.#repository
-    return { writes, conflicts, discardedSaves, takenOver, sweepProblem: this.#sweepProblem }
+    const { problem } = this.#sweeper
+    const sweepProblem = problem === undefined ? undefined : shownError(problem)
+    return { writes, conflicts, discardedSaves, takenOver, sweepProblem }
   }
 
   /** Waits for the calls in flight and closes the connections. A client that was passed in stays open. Idempotent. */
@@ -183,15 +195,12 @@ export class Sessions<Data extends object = SessionData> implements AsyncClosabl
     }
   }
 
-  #scheduleSweep(intervalMs: number): void {
-    this.#sweepTimer = nodeUnrefTimers.after(intervalMs, async () => {
-      this.#sweepProblem = await this.sweep().then(() => undefined, shownError)
-      if (this.#closing === undefined) this.#scheduleSweep(intervalMs)
-    })
+  async #sweepBatch(): Promise<number> {
+    return (await this.#records.backend.sweep?.().catch((cause) => this.#records.fail(cause, 'unknown'))) ?? 0
   }
 
   async #close(): Promise<void> {
-    this.#sweepTimer?.cancel()
+    await this.#sweeper.finish()
     if (this.#inFlight > 0)
       await new Promise<void>((resolve) => {
         this.#onDrained = resolve

@@ -1,11 +1,12 @@
 import { withoutCredentials, withTimeout } from '../../base/index.ts'
 import {
-  mysqlErrnoOf,
+  classifySqlError,
   mysqlQuery,
   mysqlRows,
   mysqlStatement,
   nodeTimers,
   openMysqlPool,
+  type SqlErrorKind,
 } from '../../engines/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
@@ -13,9 +14,8 @@ import { createTableSql } from './tables.ts'
 
 /** Unlike `unix_timestamp(now())`, this is unambiguous when daylight saving time ends. */
 const NOW_MS = `(timestampdiff(microsecond, '1970-01-01', utc_timestamp(3)) div 1000)`
-const NO_SUCH_TABLE = 1146
-/** A duplicate key, a deadlock, and MariaDB's write conflict under snapshot isolation. */
-const CONFLICTS: readonly unknown[] = [1062, 1213, 1020]
+/** MySQL has no `on conflict do nothing`, so an insert that loses fails with a duplicate key. */
+const CONFLICTS: readonly SqlErrorKind[] = ['duplicate-key', 'serialization', 'deadlock']
 
 export async function openMysqlBackend(
   url: string,
@@ -29,7 +29,6 @@ export async function openMysqlBackend(
       throw new Error(`no connection within ${timeoutMs} ms`)
     })
   }
-  const isConflict = (error: unknown): boolean => CONFLICTS.includes(mysqlErrnoOf(error))
   const run = async <Result>(text: string, values: readonly unknown[]) => {
     const connection = await connect()
     try {
@@ -41,7 +40,7 @@ export async function openMysqlBackend(
       }
     } catch (error) {
       // A new connection reaches the new primary after a fail-over.
-      if (isConflict(error)) connection.release()
+      if (CONFLICTS.includes(classifySqlError('mysql', error))) connection.release()
       else connection.destroy()
       throw error
     }
@@ -49,12 +48,12 @@ export async function openMysqlBackend(
   return sqlBackend({
     createTables,
     name: withoutCredentials(url),
+    dialect: 'mysql',
+    conflicts: CONFLICTS,
     nowMs: NOW_MS,
     onDuplicate: '',
     sweep: `delete from fenbu_session where delete_at <= ${NOW_MS} order by delete_at, id limit ${SWEEP_BATCH}`,
     run,
-    isConflict,
-    isTableMissing: (error) => mysqlErrnoOf(error) === NO_SUCH_TABLE,
     createTable: async () => void (await run(createTableSql('mysql'), [])),
     close: () => pool.end(),
   })

@@ -8,9 +8,6 @@ import { createTableSql } from './tables.ts'
 const NOW_MS = '(extract(epoch from now()) * 1000)::bigint'
 /** Concurrent `create table if not exists` statements collide in the catalog. */
 const LOCK = `select pg_advisory_xact_lock(hashtext('fenbu_session'))`
-const UNDEFINED_TABLE = '42P01'
-/** `serialization_failure` and `deadlock_detected`. */
-const CONFLICTS: readonly unknown[] = ['40001', '40P01']
 
 export async function openPostgresBackend(
   url: string,
@@ -22,6 +19,8 @@ export async function openPostgresBackend(
   return sqlBackend({
     createTables,
     name: withoutCredentials(url),
+    dialect: 'postgres',
+    conflicts: ['serialization', 'deadlock'],
     nowMs: NOW_MS,
     onDuplicate: 'on conflict do nothing',
     sweep: `delete from fenbu_session where id in (
@@ -30,13 +29,7 @@ export async function openPostgresBackend(
       const { rows, rowCount } = await pool.query(text, [...values])
       return { rows, count: rowCount ?? 0 }
     },
-    isConflict: (error) => CONFLICTS.includes(codeOf(error)),
-    isTableMissing: (error) => codeOf(error) === UNDEFINED_TABLE,
     createTable: async () => void (await pool.query(`${LOCK}; ${createTableSql('postgres')}`)),
     close: () => pool.end(),
   })
-}
-
-function codeOf(error: unknown): unknown {
-  return (error as { readonly code?: unknown } | null)?.code
 }

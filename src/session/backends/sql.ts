@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { missingTable } from '../../engines/index.ts'
+import { classifySqlError, missingTable, type SqlDialect, type SqlErrorKind } from '../../engines/index.ts'
 import type { Backend, Row } from './backend.ts'
 
 /** Rows per statement of a sweep, which keeps its locks short. */
@@ -9,6 +9,9 @@ export const SWEEP_BATCH = 1_000
 export interface SqlDatabase {
   readonly name: string
   readonly createTables: boolean
+  readonly dialect: SqlDialect
+  /** The errors with which a concurrent transaction makes a statement fail without effect. */
+  readonly conflicts: readonly SqlErrorKind[]
   /** Expression for the database's clock, in ms since 1970. */
   readonly nowMs: string
   /** Appended to an insert so that it skips an existing key. */
@@ -16,9 +19,6 @@ export interface SqlDatabase {
   /** Deletes up to `SWEEP_BATCH` rows whose `delete_at` has passed. */
   readonly sweep: string
   run<Result>(text: string, values: readonly unknown[]): Promise<{ rows: readonly Result[]; count: number }>
-  /** True if a concurrent transaction made the statement fail without effect. */
-  isConflict(error: unknown): boolean
-  isTableMissing(error: unknown): boolean
   createTable(): Promise<void>
   close(): Promise<void>
 }
@@ -29,15 +29,17 @@ export function sqlBackend(database: SqlDatabase): Backend {
 values ($1, $2, $3, $4, ${database.nowMs} + $5) ${database.onDuplicate}`
   const update = `update fenbu_session set version = $2, record = $3, user_key = $4, delete_at = ${database.nowMs} + $5
 where id = $1 and version = $6`
+  const isConflict = (error: unknown): boolean =>
+    database.conflicts.includes(classifySqlError(database.dialect, error))
   // The table is created only when it is missing, so that a user without the CREATE privilege can use an existing one.
   const run = async <Result>(text: string, ...values: unknown[]) => {
     try {
       return await database.run<Result>(text, values)
     } catch (error) {
-      if (database.isTableMissing(error)) {
+      if (classifySqlError(database.dialect, error) === 'missing-table') {
         if (!database.createTables) throw missingTable('fenbu_session', 'session')
         await database.createTable()
-      } else if (!database.isConflict(error)) throw error
+      } else if (!isConflict(error)) throw error
       return database.run<Result>(text, values)
     }
   }
@@ -45,7 +47,7 @@ where id = $1 and version = $6`
     try {
       return (await run(text, ...values)).count
     } catch (error) {
-      if (!database.isConflict(error)) throw error
+      if (!isConflict(error)) throw error
       return 0
     }
   }

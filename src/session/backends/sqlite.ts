@@ -1,5 +1,5 @@
 import { sleep } from '../../base/index.ts'
-import { isSqliteBusy, nodeTimers, sqliteOf } from '../../engines/index.ts'
+import { classifySqlError, nodeTimers, sqliteOf } from '../../engines/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
 import { SWEEP_BATCH, sqlBackend } from './sql.ts'
 import { createTableSql } from './tables.ts'
@@ -22,7 +22,8 @@ export async function openSqliteBackend(
         return work()
       } catch (error) {
         if (connection.inTransaction) connection.exec('rollback')
-        if (!isSqliteBusy(error) || performance.now() >= deadlineMs) throw error
+        if (classifySqlError('sqlite', error) !== 'lock-timeout' || performance.now() >= deadlineMs)
+          throw error
       }
       await sleep(nodeTimers, RETRY_MS)
     }
@@ -38,6 +39,8 @@ export async function openSqliteBackend(
   return sqlBackend({
     createTables,
     name: url,
+    dialect: 'sqlite',
+    conflicts: [],
     nowMs: NOW_MS,
     onDuplicate: 'on conflict do nothing',
     sweep: `delete from fenbu_session where id in (
@@ -49,8 +52,6 @@ export async function openSqliteBackend(
       )
       return { rows, count: rowCount }
     },
-    isConflict: () => false,
-    isTableMissing: (error) => String(error).includes('no such table: fenbu_session'),
     async createTable() {
       // A file that holds the application's tables keeps its journal mode.
       await whenFree(() => {
