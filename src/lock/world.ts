@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto'
-import type { Clock, Timers } from '../base/index.ts'
+import type { Clock, TaskWorld, Timers } from '../base/index.ts'
 import { keepAlive, nodeClock, nodeUnrefTimers } from '../engines/index.ts'
 import type { Moment } from './core/index.ts'
 
@@ -19,6 +19,10 @@ export const NODE_WORLD: LockWorld = {
   timers: nodeUnrefTimers,
   randomInt: (count) => randomInt(count),
   keepAlive,
+}
+
+export function taskWorldOf(world: LockWorld): TaskWorld {
+  return { clock: world.clock, timers: world.timers, random: { uint32: () => world.randomInt(2 ** 32) } }
 }
 
 export function momentOf({ clock }: LockWorld): Moment {

@@ -132,6 +132,25 @@ describe('a session that is kept', () => {
     expect(count).toBeLessThan(65)
   })
 
+  it('retries a failed renewal at least 12 times per TTL, and gives the failure as the cause of its end', async () => {
+    const { time, session, ends } = keep()
+    const failure = new Error('connection refused')
+    let attempts = 0
+    session.engine.renew = async () => {
+      attempts++
+      throw failure
+    }
+    for (let passed = 0; passed < 10_000; passed += 10) {
+      time.advance(10)
+      await settled()
+    }
+    expect(attempts).toBeGreaterThanOrEqual(8)
+    expect(ends).toEqual([expect.objectContaining({ code: 'LOCK_LOST', cause: failure })])
+    const before = attempts
+    time.advance(60_000)
+    expect(attempts).toBe(before)
+  })
+
   it('gives up what it held when it ends, though the engine may know it still', async () => {
     const time = new ManualTime()
     const left: unknown[] = []

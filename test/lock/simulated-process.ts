@@ -50,6 +50,11 @@ export class SimulatedProcess implements LockWorld {
     return this.#random.uint32() % count
   }
 
+  /** The name of `randomInt` in the environment of id generators. */
+  draw(count: number): number {
+    return this.randomInt(count)
+  }
+
   keepAlive(): () => void {
     this.keptAlive++
     return () => void this.keptAlive--

@@ -1,3 +1,4 @@
+import { abortableWait } from '../../base/index.ts'
 import type { EntryStatus } from '../core/index.ts'
 import type { LockSession } from '../session/lock-session.ts'
 import type { LockWorld } from '../world.ts'
@@ -31,7 +32,7 @@ export class Recheck {
     this.#world = world
   }
 
-  /** Resolves when the queue is to be read again, or when the signal aborts. */
+  /** Resolves when the queue is to be read again. Rejects with the signal's reason. */
   async due(waiting: Waiting, entriesAhead: number, signal: AbortSignal): Promise<void> {
     const nowMs = this.#world.clock.monotonicMs()
     const target = `${waiting.until} ${waiting.behind.map(({ id }) => id)}`
@@ -73,15 +74,10 @@ export class Recheck {
   }
 
   #sleep(ms: number, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = (): void => {
-        timer.cancel()
-        signal.removeEventListener('abort', wake)
-        resolve()
-      }
+    return abortableWait(signal, (wake) => {
       const timer = this.#world.timers.after(ms, wake)
-      signal.addEventListener('abort', wake)
       this.#wake = wake
+      return () => timer.cancel()
     })
   }
 }

@@ -1,3 +1,4 @@
+import { abortableWait, onAbort } from '../../base/index.ts'
 import type { LockWorld } from '../world.ts'
 import { CancellationToken } from './cancellation-token.ts'
 
@@ -19,44 +20,28 @@ export class WaitLimit {
     signals: readonly AbortSignal[],
     timeoutError: (queued: boolean) => Error,
   ) {
-    const unsubscribe = closed.onCancel((reason) => this.#cancel(reason))
-    const onAbort = (): void => this.#cancel(signals.find(({ aborted }) => aborted)?.reason)
-    for (const signal of signals) signal.addEventListener('abort', onAbort)
-    if (signals.some(({ aborted }) => aborted)) onAbort()
+    const cancel = (reason: unknown): void => this.cancellation.cancel(() => reason)
+    const removers = [closed.onCancel(cancel), ...signals.map((signal) => onAbort(signal, cancel))]
     const timer =
       timeoutMs > 0 && Number.isFinite(timeoutMs)
-        ? world.timers.after(timeoutMs, () => this.#cancel(timeoutError(this.queued)))
+        ? world.timers.after(timeoutMs, () => cancel(timeoutError(this.queued)))
         : undefined
     this.timeoutMs = timeoutMs
     this.#end = () => {
       timer?.cancel()
-      unsubscribe()
-      for (const signal of signals) signal.removeEventListener('abort', onAbort)
+      for (const remove of removers) remove()
     }
   }
 
   /** Settles like the promise, or rejects if the wait is cancelled first. */
   await<Value>(promise: Promise<Value>): Promise<Value> {
-    return new Promise((resolve, reject) => {
-      const unsubscribe = this.cancellation.onCancel(reject)
-      promise.then(
-        (value) => {
-          unsubscribe()
-          resolve(value)
-        },
-        (error) => {
-          unsubscribe()
-          reject(error)
-        },
-      )
+    return abortableWait(undefined, (resolve, reject) => {
+      promise.then(resolve, reject)
+      return this.cancellation.onCancel(reject)
     })
   }
 
   end(): void {
     this.#end()
-  }
-
-  #cancel(reason: unknown): void {
-    this.cancellation.cancel(() => reason)
   }
 }

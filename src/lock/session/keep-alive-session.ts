@@ -1,9 +1,10 @@
-import { LinkedList, sleep, type Timer } from '../../base/index.ts'
+import { abortable, BackgroundTask, LinkedList, sleep, type Timer } from '../../base/index.ts'
+import { TaskLog } from '../../telemetry/index.ts'
 import { LeaseValidity, lockError, type Moment, type QueueEntry } from '../core/index.ts'
-import { type LockWorld, momentOf } from '../world.ts'
+import { type LockWorld, momentOf, taskWorldOf } from '../world.ts'
 import type { LockSession } from './lock-session.ts'
 
-/** Renewals per TTL, and attempts per TTL after a failure. */
+/** Renewals per TTL, and the least number of attempts per TTL after a failure. */
 const RENEWALS_PER_TTL = 3
 const RETRIES_PER_TTL = 12
 /**
@@ -22,7 +23,7 @@ export class KeepAliveSession {
   readonly #validity: LeaseValidity
   readonly #listeners = new LinkedList<(reason: Error) => void>()
   #endReason: Error | undefined
-  #renewal: Timer
+  readonly #renewal: BackgroundTask
   #deadline: Timer
   #lastFailure: unknown
   /** The TTL that the validity and the timers currently use. */
@@ -37,13 +38,27 @@ export class KeepAliveSession {
     this.#ttlMs = engine.ttlMs
     this.#movedAt = sentAt
     this.#validity = new LeaseValidity(engine.ttlMs, sentAt)
+    this.#renewal = new BackgroundTask(taskWorldOf(world), {
+      run: (signal) => this.#renew(signal),
+      // A reply counts for as long as the session is valid. The engine's own, shorter timeout replaces a silent connection.
+      get timeoutMs() {
+        return engine.ttlMs
+      },
+      get backoffMs() {
+        return engine.ttlMs / RETRIES_PER_TTL
+      },
+      get backoffMsMax() {
+        return this.backoffMs
+      },
+      reporter: new TaskLog('renewal of a lock session'),
+    })
     engine.onEnd((reason) => this.#expire('the engine ended it', reason))
     engine.onMove?.(() => {
       this.#followTtlChange()
       this.#movedAt = momentOf(world)
     })
     this.#deadline = this.#scheduleExpiry()
-    this.#renewal = this.#renewAfter(engine.ttlMs / RENEWALS_PER_TTL)
+    this.#renewal.schedule(engine.ttlMs / RENEWALS_PER_TTL)
   }
 
   /** Checks the clocks on each call, so that a late timer does not extend the session. */
@@ -104,27 +119,13 @@ export class KeepAliveSession {
     await this.engine.close()
   }
 
-  #renewAfter(delayMs: number): Timer {
-    return this.#world.timers.after(delayMs, () => void this.#renew())
-  }
-
-  async #renew(): Promise<void> {
+  async #renew(signal: AbortSignal): Promise<number> {
     const sentAt = momentOf(this.#world)
-    let perTtl = RENEWALS_PER_TTL
-    try {
-      await this.engine.renew()
-      // A reply after the deadline does not count: a waiter may already have seen the entries as expired.
-      if (this.alive) this.#validity.renewed(sentAt)
-    } catch (error) {
-      this.#lastFailure = error
-      perTtl = RETRIES_PER_TTL
-    }
-    if (this.alive) this.#renewNext(this.#ttlMs / perTtl)
-  }
-
-  #renewNext(delayMs: number): void {
-    this.#renewal.cancel()
-    this.#renewal = this.#renewAfter(delayMs)
+    // A late renewal only keeps entries in the engine that the end of the session is removing.
+    await abortable(this.engine.renew(), signal)
+    // A reply after the deadline does not count: a waiter may already have seen the entries as expired.
+    if (this.alive) this.#validity.renewed(sentAt)
+    return this.#ttlMs / RENEWALS_PER_TTL
   }
 
   /** Adopts a changed TTL: the servers of one engine may grant different ones. */
@@ -134,7 +135,7 @@ export class KeepAliveSession {
     this.#ttlMs = ttlMs
     this.#validity.granted(ttlMs, this.#movedAt)
     this.#rescheduleExpiry()
-    this.#renewNext(0)
+    this.#renewal.wake()
   }
 
   #scheduleExpiry(): Timer {
@@ -153,13 +154,16 @@ export class KeepAliveSession {
   #checkExpiry(): void {
     this.#followTtlChange()
     if (this.#validity.leftMs(momentOf(this.#world)) > 0) return
-    this.#expire(`no renewal was confirmed for ${this.engine.ttlMs} ms`, this.#lastFailure)
+    this.#expire(
+      `no renewal was confirmed for ${this.engine.ttlMs} ms`,
+      this.#renewal.problem ?? this.#lastFailure,
+    )
   }
 
   #expire(why: string, cause: unknown): void {
     if (this.#endReason !== undefined) return
     this.#endReason = lockError('LOCK_LOST', `the session that held the lock has ended: ${why}`, { cause })
-    this.#renewal.cancel()
+    void this.#renewal.stop(this.#endReason)
     this.#deadline.cancel()
     for (let listener = this.#listeners.shift(); listener; listener = this.#listeners.shift())
       listener(this.#endReason)

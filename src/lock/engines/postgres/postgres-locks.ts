@@ -33,9 +33,14 @@ export class PostgresLocks implements LockEngine {
     const engine = await this.#engine
     const statements = lockStatements(await lockSchemaOf(engine, this.#schema, this.#createsTables))
     const sweeper = new Sweeper(engine, statements)
-    await sweeper.start()
-    const [row] = await engine.query<{ readonly domain: string }>(statements.domain)
-    return new PostgresLockSession(engine, statements, sweeper, ttlMs, `postgres:${row!.domain}`)
+    sweeper.start()
+    try {
+      const [row] = await engine.query<{ readonly domain: string }>(statements.domain)
+      return new PostgresLockSession(engine, statements, sweeper, ttlMs, `postgres:${row!.domain}`)
+    } catch (error) {
+      await sweeper.close()
+      throw error
+    }
   }
 
   async close(): Promise<void> {

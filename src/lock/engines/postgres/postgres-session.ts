@@ -1,4 +1,4 @@
-import type { PostgresEngine } from '../../../engines/index.ts'
+import { nodeTimers, type PostgresEngine } from '../../../engines/index.ts'
 import { type EntryEvent, lockError, type QueueEntry, type RecordStore } from '../../core/index.ts'
 import type { Enqueued, LockSession } from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'
@@ -88,9 +88,12 @@ export class PostgresLockSession implements LockSession {
       const entry = entriesOf(row).find((each) => each.id === id)
       if (entry === undefined || (entry.passed && event === 'granted')) wake()
       // An entry that expires sends no notification.
-      const timer = setTimeout(wake, entry === undefined ? 0 : entry.ends - Number(row!.now))
+      const timer = nodeTimers.after(
+        entry === undefined ? 0 : Math.max(0, entry.ends - Number(row!.now)),
+        wake,
+      )
       return () => {
-        clearTimeout(timer)
+        timer.cancel()
         unsubscribe()
       }
     })
@@ -126,7 +129,7 @@ export class PostgresLockSession implements LockSession {
 
   async close(): Promise<void> {
     const leaving = [...this.#own].map(([id, queue]) => this.dequeue(queue, { id, kind: 'exclusive' }))
-    await Promise.allSettled(leaving)
+    await Promise.allSettled([...leaving, this.#sweeper.close()])
   }
 }
 

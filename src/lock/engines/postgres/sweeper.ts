@@ -1,41 +1,67 @@
-import type { PostgresEngine } from '../../../engines/index.ts'
+import { BackgroundTask } from '../../../base/index.ts'
+import { nodeTaskWorld, type PostgresEngine } from '../../../engines/index.ts'
+import { TaskLog } from '../../../telemetry/index.ts'
 import type { LockStatements } from './statements.ts'
 
 /** Each enqueue adds at most one row, and pays for the examination of ten. */
 const ENTRIES_PER_SWEEP = 100
 const ROWS_PER_SWEEP = 1_000
 const ROWS_AT_START = 10_000
+/** Deadline of a batch, in ms. It includes the wait behind other statements, each of which has a timeout of its own. */
+const SWEEP_TIMEOUT_MS = 30_000
+const BACKOFF_MS = 1_000
+const BACKOFF_MS_MAX = 60_000
 
 /**
  * Deletes the rows of locks that have not been used for a day. It walks the primary key in batches, so that no statement holds
- * up the renewals on the same connection for long. A batch that fails is repeated by the next sweep.
+ * up the renewals on the same connection for long.
  */
 export class Sweeper {
   readonly #engine: PostgresEngine
   readonly #statements: LockStatements
+  readonly #task: BackgroundTask
   #entries = 0
+  #isStarting = false
   /** The last queue that was examined. */
   #cursor = ''
 
   constructor(engine: PostgresEngine, statements: LockStatements) {
     this.#engine = engine
     this.#statements = statements
+    this.#task = new BackgroundTask(nodeTaskWorld, {
+      run: (signal) => this.#sweep(signal),
+      timeoutMs: SWEEP_TIMEOUT_MS,
+      backoffMs: BACKOFF_MS,
+      backoffMsMax: BACKOFF_MS_MAX,
+      reporter: new TaskLog(`sweep of unused locks in ${engine.url}`),
+    })
   }
 
   /** Sweeps on behalf of processes that end before they have reached a batch. */
-  async start(): Promise<void> {
-    await this.#engine.query(this.#statements.sweep, [ROWS_AT_START]).catch(() => {})
+  start(): void {
+    this.#isStarting = true
+    this.#task.wake()
   }
 
   countEntry(): void {
-    if (++this.#entries % ENTRIES_PER_SWEEP === 0) this.#sweep().catch(() => {})
+    if (++this.#entries % ENTRIES_PER_SWEEP === 0) this.#task.wake()
   }
 
-  async #sweep(): Promise<void> {
-    const values = [this.#cursor, ROWS_PER_SWEEP]
+  close(): Promise<void> {
+    return this.#task.finish()
+  }
+
+  async #sweep(signal: AbortSignal): Promise<void> {
+    if (this.#isStarting) {
+      // This statement may scan the whole table, so a failure is followed by ordinary batches.
+      this.#isStarting = false
+      await this.#engine.query(this.#statements.sweep, [ROWS_AT_START], { signal })
+      return
+    }
     const [row] = await this.#engine.query<{ last: string; examined: string }>(
       this.#statements.sweepAfter,
-      values,
+      [this.#cursor, ROWS_PER_SWEEP],
+      { signal },
     )
     this.#cursor = Number(row!.examined) < ROWS_PER_SWEEP ? '' : row!.last
   }

@@ -1,4 +1,4 @@
-import type { RedisEngine, RedisScript } from '../../../engines/index.ts'
+import { nodeTimers, type RedisEngine, type RedisScript } from '../../../engines/index.ts'
 import { type EntryEvent, entryOf, labelOf, lockError, type QueueEntry } from '../../core/index.ts'
 import type { Enqueued, LockSession } from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'
@@ -75,9 +75,9 @@ export class RedisLockSession implements LockSession {
       const lastsMs = Number(state)
       if (lastsMs === 0 || (lastsMs < 0 && event === 'granted')) wake()
       // An entry that expires sends no notification.
-      const timer = setTimeout(wake, lastsMs < 0 ? this.ttlMs : lastsMs)
+      const timer = nodeTimers.after(lastsMs < 0 ? this.ttlMs : lastsMs, wake)
       return () => {
-        clearTimeout(timer)
+        timer.cancel()
         unsubscribe()
       }
     })

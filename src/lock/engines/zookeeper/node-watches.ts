@@ -1,6 +1,6 @@
+import { unlessCode } from '../../../base/index.ts'
 import type { CoordinationClient } from '../../../engines/index.ts'
 import type { EntryEvent } from '../../core/index.ts'
-import { unless } from './unless.ts'
 
 /** Shares one server watch per znode among all local waiters. */
 export class NodeWatches {
@@ -28,9 +28,9 @@ export class NodeWatches {
     }
     try {
       // Not `exists`: on a deleted znode it would leave a watch that never fires.
-      const node = await unless(
-        'COORDINATION_NO_NODE',
+      const node = await unlessCode(
         this.#client.get(path, { watch: this.#onEvent, signal }),
+        'COORDINATION_NO_NODE',
       )
       if (node === undefined || (event === 'granted' && node.stat.version > 0)) wake()
       return end

@@ -1,6 +1,6 @@
+import { unlessCode } from '../../../base/index.ts'
 import type { CoordinationClient } from '../../../engines/index.ts'
 import type { RecordStore, VersionedRecord } from '../../core/index.ts'
-import { unless } from './unless.ts'
 
 const ROOT = '/fenbu/records'
 /** As an expected version, -1 matches anything. But ZooKeeper 3.8 also gives it to a znode after 2³² - 1 writes. */
@@ -17,7 +17,7 @@ export class ZooKeeperRecords implements RecordStore {
   async load(key: string): Promise<VersionedRecord | undefined> {
     // This server may lag behind a write that another one has acknowledged.
     await this.#client.sync(pathOf(key))
-    const node = await unless('COORDINATION_NO_NODE', this.#client.get(pathOf(key)))
+    const node = await unlessCode(this.#client.get(pathOf(key)), 'COORDINATION_NO_NODE')
     return node && { text: new TextDecoder().decode(node.data), version: String(node.stat.version) }
   }
 
@@ -25,7 +25,7 @@ export class ZooKeeperRecords implements RecordStore {
     const data = new TextEncoder().encode(text)
     if (version === undefined) return (await this.#client.ensure(pathOf(key), data)) ? '0' : undefined
     const replaced = this.#replace(pathOf(key), data, Number(version))
-    return await unless('COORDINATION_NO_NODE', unless('COORDINATION_BAD_VERSION', replaced))
+    return await unlessCode(replaced, 'COORDINATION_NO_NODE', 'COORDINATION_BAD_VERSION')
   }
 
   /** Resolves with the new version. */

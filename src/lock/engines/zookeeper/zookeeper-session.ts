@@ -1,11 +1,10 @@
-import { isFenbuError } from '../../../base/index.ts'
+import { isFenbuError, unlessCode } from '../../../base/index.ts'
 import type { CoordinationClient, ZooKeeperEngine } from '../../../engines/index.ts'
 import { type EntryEvent, lockError, type QueueEntry, type RecordStore } from '../../core/index.ts'
 import type { Enqueued, LockSession } from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'
 import { entriesOf, folderOf, type NodeEntry, nodePrefix } from './layout.ts'
 import { NodeWatches } from './node-watches.ts'
-import { unless } from './unless.ts'
 import { ZooKeeperRecords } from './zookeeper-records.ts'
 
 const EMPTY: Uint8Array = new Uint8Array(0)
@@ -74,7 +73,7 @@ export class ZooKeeperLockSession implements LockSession {
 
   async list(queue: string): Promise<readonly NodeEntry[]> {
     const folder = folderOf(this.#root, queue)
-    const listed = await unless('COORDINATION_NO_NODE', this.#client().children(folder))
+    const listed = await unlessCode(this.#client().children(folder), 'COORDINATION_NO_NODE')
     return entriesOf(folder, listed?.children ?? [])
   }
 
@@ -92,14 +91,14 @@ export class ZooKeeperLockSession implements LockSession {
   async markGranted(_queue: string, { id }: QueueEntry): Promise<void> {
     const path = this.#own.get(id)
     if (path !== undefined && this.#isAlive)
-      await unless('COORDINATION_NO_NODE', this.#client().set(path, EMPTY))
+      await unlessCode(this.#client().set(path, EMPTY), 'COORDINATION_NO_NODE')
   }
 
   async dequeue(queue: string, { id }: QueueEntry): Promise<void> {
     if (!this.#own.has(id) || !this.#isAlive) return
     if (this.#own.get(id) === undefined) await this.#find(folderOf(this.#root, queue), id)
     const path = this.#own.get(id)
-    if (path !== undefined) await unless('COORDINATION_NO_NODE', this.#client().delete(path))
+    if (path !== undefined) await unlessCode(this.#client().delete(path), 'COORDINATION_NO_NODE')
     this.#own.delete(id)
   }
 
@@ -154,7 +153,7 @@ export class ZooKeeperLockSession implements LockSession {
   async #createFolder(folder: string): Promise<void> {
     const creating = this.#client().create(folder, EMPTY, { mode: 'container' })
     try {
-      await unless('COORDINATION_NODE_EXISTS', creating)
+      await unlessCode(creating, 'COORDINATION_NODE_EXISTS')
     } catch (cause) {
       if (!isFenbuError(cause, 'COORDINATION_NO_NODE')) throw cause
       // The root was deleted, and the token domain with it. A new session creates both again.
@@ -169,7 +168,7 @@ export class ZooKeeperLockSession implements LockSession {
     const client = this.#client()
     // The client may have reconnected to a server that has not applied the create yet.
     await client.sync(folder)
-    const listed = await unless('COORDINATION_NO_NODE', client.children(folder))
+    const listed = await unlessCode(client.children(folder), 'COORDINATION_NO_NODE')
     const entries = entriesOf(folder, listed?.children ?? [])
     const path = entries.find((entry) => entry.id === id)?.path
     const stat = path && (await client.exists(path))
