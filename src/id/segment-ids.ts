@@ -1,11 +1,16 @@
-import { shownError } from '../base/index.ts'
+import { abortableWait, BackgroundTask, shownError } from '../base/index.ts'
 import type { SharedCounter } from '../lock/index.ts'
+import { TaskLog } from '../telemetry/index.ts'
 import { type IdFormat, type IdRange, idError, Segment, type SegmentOptions } from './core/index.ts'
 import type { IdsStatus, ReadyIds, TakeOptions } from './ids.ts'
 import { uint64Of } from './numbered.ts'
 import type { Sealing } from './sealing.ts'
-import { checkTake, type IdWorld, within } from './waiting.ts'
+import { BACKGROUND_TIMEOUT_MS, checkTake, type IdWorld, taskWorldOf, within } from './waiting.ts'
 import { WatchedCounter } from './watched-counter.ts'
+
+const BACKOFF_MS = 50
+/** Short, because `next` fails for as long as the buffer is empty. */
+const BACKOFF_MS_MAX = 1_000
 
 export interface SegmentSetup<Id> extends SegmentOptions {
   readonly name: string
@@ -22,14 +27,22 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
   readonly #setup: SegmentSetup<Id>
   readonly #counter: WatchedCounter
   readonly #segment: Segment
-  #loading: Promise<void> | undefined
-  #problem: Error | undefined
+  readonly #prefetch: BackgroundTask
+  /** The calls of `take` that wait for the end of a fetch. They receive its error, if any. */
+  readonly #waiting = new Set<(failure: unknown) => void>()
   #isClosed = false
 
   constructor(setup: SegmentSetup<Id>, counter: SharedCounter) {
     this.#setup = setup
     this.#counter = new WatchedCounter(setup.name, counter)
     this.#segment = new Segment(setup)
+    this.#prefetch = new BackgroundTask(taskWorldOf(setup.world), {
+      run: () => this.#load(),
+      timeoutMs: BACKGROUND_TIMEOUT_MS,
+      backoffMs: BACKOFF_MS,
+      backoffMsMax: BACKOFF_MS_MAX,
+      reporter: new TaskLog(`prefetch of ids ${setup.name}`),
+    })
   }
 
   next(): Id {
@@ -37,8 +50,8 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
     // The buffered ranges may have been allocated to other processes as well.
     if (this.#counter.rewound) throw this.#counter.rewound
     const number = this.#segment.take()
-    const wanted = this.#segment.wanted()
-    if (wanted > 0) this.#loading ??= this.#load(wanted)
+    // After a failure the task retries by itself, with backoff.
+    if (this.#segment.wanted() > 0 && this.#problem === undefined) this.#prefetch.wake()
     if (number !== undefined) return this.#setup.format.write(uint64Of(number))
     throw idError(
       'ID_BUFFER_EMPTY',
@@ -58,17 +71,16 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
       for (;;) {
         end.throwIfAborted()
         if (this.#segment.left > 0 || this.#isClosed) return this.next()
-        this.#loading ??= this.#load(this.#segment.wanted())
-        await this.#loading
+        const cause = await abortableWait<unknown>(end, (resolve) => {
+          this.#waiting.add(resolve)
+          this.#prefetch.wake()
+          return () => this.#waiting.delete(resolve)
+        })
         if (this.#counter.rewound) throw this.#counter.rewound
-        if (this.#problem)
-          throw idError(
-            'ID_SOURCE_FAILED',
-            `ids ${name}: cannot fetch a range: ${shownError(this.#problem)}`,
-            {
-              cause: this.#problem,
-            },
-          )
+        if (cause !== undefined)
+          throw idError('ID_SOURCE_FAILED', `ids ${name}: cannot fetch a range: ${shownError(cause)}`, {
+            cause,
+          })
       }
     })
   }
@@ -91,22 +103,32 @@ export class SegmentIds<Id> implements ReadyIds<Id> {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#loading
+    await this.#prefetch.finish()
+    this.#notify(undefined)
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
 
-  async #load(count: number): Promise<void> {
+  get #problem(): Error | undefined {
+    return this.#counter.rewound ?? (this.#prefetch.problem as Error | undefined)
+  }
+
+  /** Waits for the counter also after the deadline, because its additions must not overlap. */
+  async #load(): Promise<void> {
+    const count = this.#segment.wanted()
     try {
-      this.#segment.add(await this.#fetch(count), this.#setup.world.clock.monotonicMs())
-      this.#problem = undefined
+      if (count > 0) this.#segment.add(await this.#fetch(count), this.#setup.world.clock.monotonicMs())
     } catch (error) {
-      this.#problem = error as Error
-    } finally {
-      this.#loading = undefined
+      this.#notify(error)
+      throw error
     }
+    this.#notify(undefined)
+  }
+
+  #notify(failure: unknown): void {
+    for (const resolve of this.#waiting) resolve(failure)
   }
 
   /** The counter counts the ids themselves, so generators with different `start` or `stride` still never collide. */

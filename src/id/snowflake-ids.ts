@@ -1,4 +1,5 @@
-import { isFenbuError, shownError, sleep, type Timer } from '../base/index.ts'
+import { BackgroundTask, isFenbuError, shownError, sleep } from '../base/index.ts'
+import { TaskLog } from '../telemetry/index.ts'
 import {
   type IdErrorCode,
   type IdFormat,
@@ -10,12 +11,13 @@ import {
 } from './core/index.ts'
 import type { IdsStatus, ReadyIds, TakeOptions } from './ids.ts'
 import type { Sealing } from './sealing.ts'
-import { checkTake, type IdWorld, within } from './waiting.ts'
+import { BACKGROUND_TIMEOUT_MS, checkTake, type IdWorld, taskWorldOf, within } from './waiting.ts'
 import { rewoundError } from './watched-counter.ts'
 import type { Worker, Workers } from './worker.ts'
 
 /** Number of extensions within the length of one reservation. */
 const EXTENSIONS = 30
+/** Least time between two extensions, in ms. */
 const EXTEND_MS_MIN = 100
 /** Retry interval of `take`, in ms. */
 const RETRY_MS = 5
@@ -42,14 +44,14 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
   readonly #setup: SnowflakeSetup<Id>
   readonly #workers: Workers
   readonly #core: Snowflake
-  readonly #end = new AbortController()
+  /** Makes all changes of the worker id and its reservation, one at a time. */
+  readonly #reserving: BackgroundTask
   #worker: Worker
-  #extensionTimer: Timer | undefined
-  /** Serializes changes of the worker id and its reservation. */
-  #changing: Promise<void> = Promise.resolve()
+  /** The last change. Even after its deadline, the worker id is not released before it has ended. */
+  #changing: Promise<void> | undefined
+  #closing: Promise<void> | undefined
+  /** True from a request for another worker id until the end of that attempt. */
   #isReplacing = false
-  #isExtending = false
-  #problem: Error | undefined
   /** Set if the engine has lost a reservation, and may allocate its time again. */
   #rewound: Error | undefined
 
@@ -58,7 +60,17 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
     this.#workers = workers
     this.#worker = worker
     this.#core = new Snowflake(setup.layout, timeOf(worker), setup.aheadMsMax)
-    this.#schedule()
+    const intervalMs = Math.max(EXTEND_MS_MIN, workers.reserveMs / EXTENSIONS)
+    this.#reserving = new BackgroundTask(taskWorldOf(setup.world), {
+      run: (signal) => (this.#changing = this.#change(signal)),
+      timeoutMs: BACKGROUND_TIMEOUT_MS,
+      intervalMs,
+      gapMs: EXTEND_MS_MIN,
+      backoffMs: EXTEND_MS_MIN,
+      backoffMsMax: intervalMs,
+      reporter: new TaskLog(`reservation of ids ${setup.name}`),
+    })
+    this.#reserving.schedule(intervalMs)
   }
 
   /** Acquires a worker id, with the same timeout as `take`. */
@@ -79,13 +91,14 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
   }
 
   next(): Id {
-    if (this.#end.signal.aborted) throw this.#end.signal.reason
+    if (this.#closing) throw idError('ID_CLOSED', `ids ${this.#setup.name}: closed`)
     if (this.#rewound) throw this.#rewound
     try {
       this.#core.advance(this.#setup.world.clock.wallMs())
     } catch (error) {
       if (this.#setup.changesWorker && isFenbuError(error, 'ID_CLOCK_BEHIND')) this.#replaceSoon()
-      if (isFenbuError(error, 'ID_RESERVATION_OVER')) this.#extendSoon()
+      // After a suspend or an outage, the next regular extension may be a minute away.
+      if (isFenbuError(error, 'ID_RESERVATION_OVER')) this.#reserving.wake()
       throw error
     }
     return this.#setup.format.write(this.#core)
@@ -107,8 +120,7 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
     }
     const wait = async (end: AbortSignal): Promise<Id> => {
       for (;;) {
-        await sleep(world.timers, RETRY_MS)
-        end.throwIfAborted()
+        await sleep(world.timers, RETRY_MS, end)
         const id = tryNext()
         if (id !== undefined) return id
       }
@@ -133,85 +145,58 @@ export class SnowflakeIds<Id> implements ReadyIds<Id> {
   get status(): IdsStatus {
     const { worker } = this.#core
     const leftMs = this.#rewound ? 0 : this.#core.leftMs(this.#setup.world.clock.wallMs())
-    return { worker, leftMs, problem: this.#problem }
+    return { worker, leftMs, problem: this.#rewound ?? (this.#reserving.problem as Error | undefined) }
   }
 
   get isClosed(): boolean {
-    return this.#end.signal.aborted
+    return this.#closing !== undefined
   }
 
-  async close(): Promise<void> {
-    if (this.#end.signal.aborted) return await this.#changing
-    this.#end.abort(idError('ID_CLOSED', `ids ${this.#setup.name}: closed`))
-    this.#extensionTimer?.cancel()
-    this.#changing = this.#changing.then(() => releaseWorker(this.#worker, this.#core.usedUntilMs))
-    await this.#changing
+  close(): Promise<void> {
+    this.#closing ??= Promise.allSettled([this.#reserving.stop(), this.#changing]).then(() =>
+      releaseWorker(this.#worker, this.#core.usedUntilMs),
+    )
+    return this.#closing
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
 
-  #schedule(): void {
-    if (this.#end.signal.aborted) return
-    const delayMs = Math.max(EXTEND_MS_MIN, this.#workers.reserveMs / EXTENSIONS)
-    this.#extensionTimer = this.#setup.world.timers.after(delayMs, () => {
-      this.#change(() => this.#extend())
-      void this.#changing.then(() => this.#schedule())
-    })
+  async #change(signal: AbortSignal): Promise<void> {
+    if (this.#rewound) throw this.#rewound
+    const isReplacing = this.#isReplacing
+    try {
+      await (isReplacing ? this.#replace('follows the clock', signal) : this.#extend(signal))
+    } catch (error) {
+      if (isFenbuError(error, 'LOCK_RECORD_LOST'))
+        this.#rewound = rewoundError(this.#setup.name, error.message)
+      throw this.#rewound ?? error
+    } finally {
+      if (isReplacing) this.#isReplacing = false
+    }
   }
 
-  /** Queues a change. A failure appears in `status` and is retried with the next extension. */
-  #change(step: () => Promise<void>): void {
-    this.#changing = this.#changing.then(async () => {
-      if (this.#end.signal.aborted || this.#rewound) return
-      try {
-        await step()
-        this.#problem = undefined
-      } catch (error) {
-        if (isFenbuError(error, 'LOCK_RECORD_LOST'))
-          this.#rewound = rewoundError(this.#setup.name, error.message)
-        this.#problem = this.#rewound ?? (error as Error)
-      }
-    })
-  }
-
-  async #extend(): Promise<void> {
+  /** Waits for the write also after an abort, because the writes of one reservation must not overlap. */
+  async #extend(signal: AbortSignal): Promise<void> {
     try {
       await this.#worker.reserve(Math.floor(this.#setup.world.clock.wallMs()) + this.#workers.reserveMs)
       this.#core.extend(this.#worker.reservedUntilMs)
     } catch (error) {
       // `LOCK_LOST`: another process has the worker id now. The existing reservation stays valid.
       if (!isFenbuError(error, 'LOCK_LOST')) throw error
-      await this.#replace('grows')
+      await this.#replace('grows', signal)
     }
-  }
-
-  /** Extends at once, as needed after a suspend or an outage: the next regular extension may be a minute away. */
-  #extendSoon(): void {
-    if (this.#isExtending) return
-    this.#isExtending = true
-    this.#change(() => this.#extend())
-    void this.#changing.then(async () => {
-      await sleep(this.#setup.world.timers, EXTEND_MS_MIN)
-      this.#isExtending = false
-    })
   }
 
   #replaceSoon(): void {
     if (this.#isReplacing) return
     this.#isReplacing = true
-    this.#change(async () => {
-      try {
-        await this.#replace('follows the clock')
-      } finally {
-        this.#isReplacing = false
-      }
-    })
+    this.#reserving.wake()
   }
 
-  async #replace(next: 'grows' | 'follows the clock'): Promise<void> {
-    const worker = await takeWorker(this.#workers, this.#setup.world, this.#end.signal)
+  async #replace(next: 'grows' | 'follows the clock', signal: AbortSignal): Promise<void> {
+    const worker = await takeWorker(this.#workers, this.#setup.world, signal)
     // Read after the await, because ids were issued with the old worker id until now.
     const [former, usedUntilMs] = [this.#worker, this.#core.usedUntilMs]
     if (worker.number === former.number && worker.freeFromMs < former.reservedUntilMs) {

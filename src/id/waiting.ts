@@ -2,7 +2,8 @@ import { randomInt } from 'node:crypto'
 import {
   type Clock,
   checkWaitOptions,
-  onAbort,
+  runWithTimeout,
+  type TaskWorld,
   TIMER_MS_MAX,
   type Timers,
   wholeNumberOption,
@@ -29,6 +30,12 @@ export const NODE_WORLD: IdWorld = {
   keepAlive,
 }
 
+export function taskWorldOf(world: IdWorld): TaskWorld {
+  return { clock: world.clock, timers: world.timers, random: { uint32: () => world.draw(2 ** 32) } }
+}
+
+/** Deadline of a background request to the engine, in ms. It covers several attempts, each with a timeout of its own. */
+export const BACKGROUND_TIMEOUT_MS = 30_000
 const TAKE_TIMEOUT_MS = 10_000
 
 /** Checks the options and the signal, and returns the timeout in ms. */
@@ -47,19 +54,11 @@ export function within<Value>(
   wait: (end: AbortSignal) => Promise<Value>,
   why = (): string => 'the engine does not answer',
 ): Promise<Value> {
-  const limitMs = checkTake(what, options)
-  const end = new AbortController()
+  const timeoutMs = checkTake(what, options)
+  const timedOut = (): Error =>
+    idError('ID_TIMEOUT', `${what}: there was no id within ${timeoutMs} ms: ${why()}`)
   const stopKeepAlive = world.keepAlive()
-  const timer = world.timers.after(limitMs, () =>
-    end.abort(idError('ID_TIMEOUT', `${what}: there was no id within ${limitMs} ms: ${why()}`)),
+  return runWithTimeout(world.timers, { timeoutMs, signal: options.signal, timedOut }, wait).finally(
+    stopKeepAlive,
   )
-  const removeListener = onAbort(options.signal, (reason) => end.abort(reason))
-  return new Promise<Value>((resolve, reject) => {
-    end.signal.addEventListener('abort', () => reject(end.signal.reason))
-    wait(end.signal).then(resolve, reject)
-  }).finally(() => {
-    stopKeepAlive()
-    timer.cancel()
-    removeListener()
-  })
 }

@@ -3,7 +3,7 @@ import { ID_FORMATS, SNOWFLAKE_LAYOUT } from '../../src/id/core/index.ts'
 import { Sealing } from '../../src/id/sealing.ts'
 import { SnowflakeIds } from '../../src/id/snowflake-ids.ts'
 import { NODE_WORLD } from '../../src/id/waiting.ts'
-import { FakeWorld, settled } from '../governance/fake-world.ts'
+import { deferred, FakeWorld, settled } from '../governance/fake-world.ts'
 import { FakeWorkers } from './fake-workers.ts'
 
 const START_MS = SNOWFLAKE_LAYOUT.epochMs + 1_000_000
@@ -86,6 +86,34 @@ describe('snowflakes of a process', () => {
     await settled()
     expect(ids.next()).toBeGreaterThan(before)
     expect(ids.status.worker).toBe(1)
+  })
+
+  test('report a search for a worker id that passes its deadline, and search again', async () => {
+    const ids = await open()
+    workers.held[0]!.isLost = true
+    vi.spyOn(workers, 'take').mockImplementationOnce(
+      (signal) => new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason))),
+    )
+    await time.passed(2_000)
+    await time.passed(30_000)
+    expect(ids.status).toMatchObject({ worker: 0, problem: { message: expect.stringContaining('30000 ms') } })
+    await time.passed(100)
+    expect(ids.status).toMatchObject({ worker: 1, problem: undefined })
+  })
+
+  test('release their worker id only after a write that has passed its deadline', async () => {
+    const ids = await open()
+    const write = deferred()
+    vi.spyOn(workers.held[0], 'reserve').mockReturnValueOnce(write.promise)
+    const giveBack = vi.spyOn(workers.held[0], 'giveBack')
+    await time.passed(2_000)
+    await time.passed(30_000)
+    const closing = ids.close()
+    await settled()
+    expect(giveBack).not.toHaveBeenCalled()
+    write.resolve()
+    await closing
+    expect(giveBack).toHaveBeenCalledOnce()
   })
 
   test('wait for a clock that was set back far, or go on with another number', async () => {

@@ -14,7 +14,8 @@ it('a worker id passes to a new holder only after the reservation of the previou
     timers: {
       after(delayMs, action) {
         nowMs += delayMs
-        setImmediate(action)
+        const immediate = setImmediate(action)
+        return { cancel: () => clearImmediate(immediate) }
       },
     },
     draw: () => 0,

@@ -1,8 +1,8 @@
 import { withoutCredentials } from '../../base/index.ts'
 import {
+  classifySqlError,
   missingTable,
   mysqlDiskFindings,
-  mysqlErrnoOf,
   mysqlQuery,
   mysqlRows,
   mysqlStatement,
@@ -11,8 +11,6 @@ import {
 import { idError } from '../core/index.ts'
 import { CALL_MS, type Store } from './store.ts'
 
-const DUPLICATE_KEY = 1062
-const NO_SUCH_TABLE = 1146
 export const TABLE = `create table if not exists fenbu_id (name varbinary(760) primary key, text varbinary(200) not null)
 engine = InnoDB`
 
@@ -50,7 +48,7 @@ export async function openMysqlStore(url: string, createsTable = true): Promise<
         return (await ask<{ text: string }>('select text from fenbu_id where name = $1', key))[0]?.text
       } catch (error) {
         // Created only when it is missing, so that a user without the CREATE privilege can use an existing table.
-        if (mysqlErrnoOf(error) !== NO_SUCH_TABLE) throw error
+        if (classifySqlError('mysql', error) !== 'missing-table') throw error
         if (!createsTable) throw missingTable('fenbu_id', 'id')
         await run(TABLE)
         return undefined
@@ -64,7 +62,7 @@ export async function openMysqlStore(url: string, createsTable = true): Promise<
           : run('update fenbu_id set text = $2 where name = $1 and text = $3', key, text, before))
         return (result as { readonly affectedRows: number }).affectedRows === 1
       } catch (error) {
-        if (mysqlErrnoOf(error) !== DUPLICATE_KEY) throw error
+        if (classifySqlError('mysql', error) !== 'duplicate-key') throw error
         return false
       }
     },

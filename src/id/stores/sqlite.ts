@@ -1,5 +1,5 @@
 import { sleep } from '../../base/index.ts'
-import { isSqliteBusy, missingTable, type SqliteResult, sqliteOf } from '../../engines/index.ts'
+import { classifySqlError, missingTable, type SqliteResult, sqliteOf } from '../../engines/index.ts'
 import { NODE_WORLD } from '../waiting.ts'
 import { CALL_MS, type Store } from './store.ts'
 
@@ -23,7 +23,7 @@ export async function openSqliteStore(url: string, createsTable = true): Promise
         return result
       } catch (error) {
         if (connection.inTransaction) connection.exec('rollback')
-        if (!isSqliteBusy(error) || waitedMs >= CALL_MS) throw error
+        if (classifySqlError('sqlite', error) !== 'lock-timeout' || waitedMs >= CALL_MS) throw error
       }
       await sleep(NODE_WORLD.timers, RETRY_MS)
     }

@@ -55,7 +55,7 @@ export class StoredNumbers implements Numbers {
       signal.throwIfAborted()
       const worker = await this.#tryNumber(space, (first + step) % count)
       if (worker) return worker
-      if (step % count === 0) await sleep(this.#world.timers, RESCAN_DELAY_MS)
+      if (step % count === 0) await sleep(this.#world.timers, RESCAN_DELAY_MS, signal)
     }
   }
 
