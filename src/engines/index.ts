@@ -52,6 +52,7 @@ export {
 export { canServeAs, type Scheme, schemeOf } from './schemes.ts'
 export {
   classifySqlError,
+  isMysqlNowait,
   isSocketError,
   isSqlRefusal,
   mayBeStaleStatement,

@@ -66,6 +66,11 @@ export function isSqlRefusal(dialect: SqlDialect, error: unknown): boolean {
   }
 }
 
+/** True for the `lock-timeout` that MySQL gives for NOWAIT. It fails only the statement, whatever the server's settings. */
+export function isMysqlNowait(error: unknown): boolean {
+  return Object(error).errno === 3572
+}
+
 /** True for the errors that a prepared statement of PostgreSQL can give after a change of its tables or `discard all`. */
 export function mayBeStaleStatement(error: unknown): boolean {
   return /^(?:0A|22|26|42)/.test(String(Object(error).code))
