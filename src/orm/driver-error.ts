@@ -1,3 +1,5 @@
+import { sqlErrorFromCode } from '../engines/index.ts'
+
 interface Wrapper {
   readonly code?: unknown
   readonly cause?: unknown
@@ -21,8 +23,5 @@ export function driverErrorOf(error: unknown): unknown {
   // Prisma keeps only the code and the message.
   const reported = (meta?.driverAdapterError?.cause ?? cause) as Wrapper | null | undefined
   if (typeof reported?.originalCode !== 'string') return error
-  const { originalCode, originalMessage } = reported
-  // An SQLSTATE has five characters; error numbers of MySQL have four digits.
-  const fields = /^\d{4}$/.test(originalCode) ? { errno: Number(originalCode), sqlState: 'HY000' } : {}
-  return Object.assign(new Error(originalMessage, { cause: error }), { code: originalCode }, fields)
+  return sqlErrorFromCode(reported.originalCode, reported.originalMessage, error)
 }

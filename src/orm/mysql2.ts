@@ -1,3 +1,4 @@
+import { abortable } from '../base/index.ts'
 import type { Orm, Query } from './orm.ts'
 import { hasMethods } from './shape.ts'
 
@@ -46,17 +47,21 @@ export function mysqlOrm(client: object): Orm {
         : mysqlQuery(connection)
     },
 
-    async transaction(work, isolation) {
+    async transaction(work, isolation, signal) {
       const connection = await pool.getConnection()
+      const send = async (text: string): Promise<unknown> => {
+        signal?.throwIfAborted()
+        return abortable(connection.query(text), signal)
+      }
       try {
-        if (isolation) await connection.query(`set transaction isolation level ${isolation}`)
-        await connection.query('begin')
-        const result = await work(connection)
-        await connection.query('commit and no chain no release')
+        if (isolation) await send(`set transaction isolation level ${isolation}`)
+        await send('begin')
+        const result = await abortable(work(connection), signal)
+        await send('commit and no chain no release')
         connection.release()
         return result
       } catch (error) {
-        await connection.query('rollback and no chain no release').then(
+        await send('rollback and no chain no release').then(
           () => connection.release(),
           () => connection.destroy(),
         )

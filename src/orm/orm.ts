@@ -15,13 +15,22 @@ export interface Orm {
    * pass the application's naming plugins.
    */
   queryIn(transaction: object): Promise<Query | undefined>
-  /** Runs `work` in a new transaction, and commits unless it throws. */
+  /**
+   * Runs `work` in a new transaction, and commits unless it throws. When `signal` aborts, the adapter of a plain driver
+   * destroys the connection. An ORM keeps it until its driver gives up.
+   */
   transaction<Result>(
     work: (transaction: object) => Promise<Result>,
     isolation?: IsolationLevel,
+    signal?: AbortSignal,
   ): Promise<Result>
-  /** Runs a statement outside of every transaction of the application. Absent if `transaction` serves for that. */
-  readonly queryAlone?: Query | undefined
+  /**
+   * Runs a statement outside of every transaction of the application. Absent if `transaction` serves for that. `signal` ends
+   * a wait for such a transaction.
+   */
+  readonly queryAlone?:
+    | ((...given: [...Parameters<Query>, signal?: AbortSignal]) => ReturnType<Query>)
+    | undefined
   /** Takes a driver connection from the ORM's pool, for an XA branch. Absent if the ORM does not expose one. */
   readonly borrow?: (() => Promise<BorrowedConnection>) | undefined
   /** Reserves a connection that the ORM does not expose, for an XA branch. */

@@ -1,3 +1,5 @@
+import { abortable } from '../base/index.ts'
+import { classifySqlError } from '../engines/index.ts'
 import type { Orm, Query } from './orm.ts'
 import { hasMethods } from './shape.ts'
 
@@ -17,8 +19,6 @@ interface PgClient {
 /** Overrides the application's type parsers. With the option `binary`, text arrives as bytes. */
 export const AS_TEXT = { getTypeParser: (): StringConstructor => String }
 
-const NO_TRANSACTION = '25P01'
-
 export function isPgPool(client: object): client is PgPool {
   return hasMethods(client, 'connect', 'query') && 'totalCount' in client
 }
@@ -33,20 +33,24 @@ export function pgOrm(pool: PgPool): Orm {
         ? pgQuery(client)
         : undefined,
 
-    async transaction(work, isolation) {
+    async transaction(work, isolation, signal) {
       const client = await pool.connect()
       // The pool does not listen to a borrowed client, and an unhandled `error` event would end the process.
       const ignore = (): void => {}
       client.on('error', ignore)
+      const send = async (text: string): Promise<unknown> => {
+        signal?.throwIfAborted()
+        return abortable(client.query(text), signal)
+      }
       let isLost = false
       try {
-        await client.query(isolation ? `begin isolation level ${isolation}` : 'begin')
-        const result = await work(client)
+        await send(isolation ? `begin isolation level ${isolation}` : 'begin')
+        const result = await abortable(work(client), signal)
         // After a failed statement COMMIT would roll back and still report success; the SELECT fails instead.
-        await client.query('select; commit')
+        await send('select; commit')
         return result
       } catch (error) {
-        await client.query('rollback').catch(() => (isLost = true))
+        await send('rollback').catch(() => (isLost = true))
         throw error
       } finally {
         client.release(isLost)
@@ -66,7 +70,7 @@ async function isInTransaction(client: PgClient): Promise<boolean> {
     await client.query('savepoint fenbu_probe; release savepoint fenbu_probe')
     return true
   } catch (error) {
-    if ((error as { readonly code?: unknown }).code === NO_TRANSACTION) return false
+    if (classifySqlError('postgres', error) === 'no-transaction') return false
     throw error
   }
 }

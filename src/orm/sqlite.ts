@@ -38,7 +38,7 @@ export function sqliteOrm(database: SqliteHandle): Orm {
     name: 'SQLite',
     dialect: 'sqlite',
     queryIn: async (transaction) => (transaction === database && isBusy() ? query : undefined),
-    queryAlone: (text, values) => whenIdle(isBusy, () => query(text, values)),
+    queryAlone: (text, values, signal) => whenIdle(isBusy, () => query(text, values), signal),
     transaction: (work) =>
       whenIdle(isBusy, async () => {
         database.exec('begin immediate')
@@ -58,6 +58,7 @@ export function sqliteOrm(database: SqliteHandle): Orm {
 export async function whenIdle<Result>(
   isBusy: () => boolean,
   action: () => Promise<Result>,
+  signal?: AbortSignal,
 ): Promise<Result> {
   for (let waitedMs = 0; isBusy(); waitedMs += POLL_MS) {
     if (waitedMs >= WAIT_MS)
@@ -65,7 +66,7 @@ export async function whenIdle<Result>(
         'ENGINE_REFUSED',
         `the SQLite connection has been in a transaction for ${WAIT_MS} ms: commit or roll it back`,
       )
-    await sleep(nodeTimers, POLL_MS)
+    await sleep(nodeTimers, POLL_MS, signal)
   }
   return action()
 }

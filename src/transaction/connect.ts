@@ -1,6 +1,6 @@
 import { existsSync, realpathSync } from 'node:fs'
 import { invalidOption, sleep } from '../base/index.ts'
-import { mysqlErrnoOf, sqlitePathOf } from '../engines/index.ts'
+import { classifySqlError, sqlitePathOf } from '../engines/index.ts'
 import { checkIdentities, identitiesOf } from './coordinator/identities.ts'
 import type { CoordinatorInfo } from './log/decision-log.ts'
 import { openDecisionLog } from './log/open.ts'
@@ -20,8 +20,6 @@ import { NODE_WORLD } from './world.ts'
 
 /** Poll interval while waiting for the recovery of an SQLite file, in ms. */
 const POLL_MS = 20
-/** `ER_NO_DB_ERROR` of MariaDB and MySQL. */
-const NO_DATABASE_SELECTED = 1046
 
 /**
  * Starts a transaction manager for PostgreSQL, MariaDB, MySQL and SQLite databases. Resolves when every database has
@@ -114,7 +112,7 @@ async function createIdentity(database: ResourceManager): Promise<void> {
       database.dialect.createIdentity?.(session, database.createsTables),
     )
   } catch (error) {
-    if (mysqlErrnoOf(error) !== NO_DATABASE_SELECTED) throw error
+    if (classifySqlError('mysql', error) !== 'no-database') throw error
     const allowed = "the database for fenbu's tables, as in mysql://host/shop"
     throw invalidOption(
       'transaction connect',

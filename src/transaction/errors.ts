@@ -5,6 +5,7 @@ import {
   FenbuError,
   recogniseAcrossCopies,
 } from '../base/index.ts'
+import { classifySqlError, isMysqlNowait, type SqlErrorKind } from '../engines/index.ts'
 import { driverErrorOf } from '../orm/internal.ts'
 
 export type TransactionErrorCode =
@@ -215,27 +216,23 @@ export class TxOutcomeUnknown extends FenbuError<'TX_OUTCOME_UNKNOWN'> {
   }
 }
 
-/** The drivers' codes for a lock timeout, a deadlock and a serialization failure. */
-const CONFLICTS = [
-  ...['55P03', '40P01', '40001'],
-  'TX_CONFLICT',
-  ...['ER_LOCK_WAIT_TIMEOUT', 'ER_LOCK_DEADLOCK', 'ER_XA_RBDEADLOCK', 'ER_CHECKREAD'],
-  // Prisma reports the errors of MySQL by number.
-  ...['P2034', '1205', '1213', '1614', '1020'],
-  // A duplicate of the same remote call already uses the XID.
-  'ER_XAER_DUPID',
-]
+/** `duplicate-xid`: a duplicate of the same remote call already uses the XID. */
+const CONFLICTS: readonly SqlErrorKind[] = ['lock-timeout', 'deadlock', 'serialization', 'duplicate-xid']
+/** Prisma's own code for a write conflict or a deadlock. */
+const PRISMA_CONFLICT = 'P2034'
 
+/** Whether a retry may succeed. The error may come from any database of the transaction; SQLite files give `TX_CONFLICT`. */
 export function isConflict(error: unknown): boolean {
-  const { code, cause } = (driverErrorOf(error) ?? {}) as {
-    readonly code?: unknown
-    readonly cause?: unknown
-  }
+  const inner = driverErrorOf(error)
+  const { code, cause } = (inner ?? {}) as { readonly code?: unknown; readonly cause?: unknown }
   // fenbu/dal wraps driver errors in its own codes.
-  return String(code).startsWith('DAL_') ? isConflict(cause) : CONFLICTS.includes(String(code))
+  if (String(code).startsWith('DAL_')) return isConflict(cause)
+  if (code === 'TX_CONFLICT' || code === PRISMA_CONFLICT) return true
+  if (CONFLICTS.includes(classifySqlError('postgres', inner))) return true
+  return CONFLICTS.includes(classifySqlError('mysql', inner)) && !isMysqlNowait(inner)
 }
 
 /** Whether PostgreSQL reported a serialization failure. */
 export function isSerializationFailure(error: unknown): boolean {
-  return (driverErrorOf(error) as { readonly code?: unknown } | null)?.code === '40001'
+  return classifySqlError('postgres', driverErrorOf(error)) === 'serialization'
 }

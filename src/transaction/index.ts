@@ -17,7 +17,7 @@ export { type TransactionErrorCode, TX_ERRORS, TxAborted, TxOutcomeUnknown } fro
 export { type Inbox, type InboxDelivery, type InboxOptions, openInbox } from './local/inbox.ts'
 export { type Outbox, type OutboxOptions, openOutbox } from './local/outbox.ts'
 export type { KeysOptions, RunOptions, TransactionsOptions } from './options.ts'
-export type { EventTopic } from './outbox/outbox.ts'
+export type { EventTopic } from './outbox/event-topic.ts'
 export type { PublishOptions } from './outbox/stored-event.ts'
 export { PARTICIPANT_METHODS } from './remote/definition.ts'
 export type { ParticipantMethods, ParticipantOf } from './remote/participant.ts'

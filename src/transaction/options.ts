@@ -8,7 +8,7 @@ import {
   withoutCredentials,
 } from '../base/index.ts'
 import type { CoordinationClient, PostgresClient } from '../engines/index.ts'
-import type { EventTopic } from './outbox/outbox.ts'
+import type { EventTopic } from './outbox/event-topic.ts'
 import type { DatabaseHandle } from './resource/handle.ts'
 import type { SqliteDatabase } from './resource/sqlite/sqlite-file.ts'
 

@@ -1,25 +1,19 @@
 import { renewed } from '../atomic-commit/index.ts'
-import {
-  type AsyncClosable,
-  checkFunction,
-  invalidOption,
-  shownError,
-  type Timer,
-  withTimeout,
-} from '../base/index.ts'
+import { type AsyncClosable, checkFunction, invalidOption, shownError, withTimeout } from '../base/index.ts'
 import type { Client } from '../rpc/index.ts'
 import { RecoveryManager } from './coordinator/recovery.ts'
 import { isSerializationFailure, TxAborted, txError } from './errors.ts'
 import type { DecisionLog } from './log/decision-log.ts'
 import { checkRunOptions, type ResolvedTransactionsOptions, type RunOptions } from './options.ts'
-import { type EventTopic, Outbox } from './outbox/outbox.ts'
-import { PublishFailures } from './outbox/publish-failures.ts'
+import type { EventTopic } from './outbox/event-topic.ts'
+import { TableRelay } from './outbox/table-relay.ts'
 import { type ParticipantMethods, type ParticipantOf, participantOf } from './remote/participant.ts'
 import type { Participant } from './remote/protocol.ts'
 import { RemoteBranches, type RemoteBranchHost } from './remote/remote-branches.ts'
 import { type ParticipatingService, RemoteService } from './remote/remote-service.ts'
 import { SubordinateTransaction } from './remote/subordinate-transaction.ts'
 import type { Branch } from './resource/branch.ts'
+import type { ExpiringTable } from './resource/expiring-table.ts'
 import type { DatabaseHandle } from './resource/handle.ts'
 import { openMarkers } from './resource/operations.ts'
 import type { ResourceManager } from './resource/resource-manager.ts'
@@ -59,15 +53,15 @@ export class Transactions implements AsyncClosable {
   readonly #world: TransactionWorld
   readonly #recovery: RecoveryManager
   readonly #runner: Runner
+  readonly #barriers: ReadonlyMap<ResourceManager, Barrier<ResourceManager>>
   readonly #pivots: Pivots
   readonly #steps: Steps
   readonly #keys: IdempotencyKeys | undefined
   readonly #topics: ReadonlyMap<string, EventTopic>
   /** By database. Empty if no topics are configured. */
-  readonly #outboxes: ReadonlyMap<string, Outbox>
+  readonly #outboxes: ReadonlyMap<string, TableRelay>
   readonly #remoteBranches: RemoteBranches[] = []
   readonly #stopWarnings: (() => void)[] = []
-  #poll: Timer | undefined
   #running = new Map<number, Promise<unknown>>()
   #runs = 0
   #closing: Promise<void> | undefined
@@ -83,24 +77,25 @@ export class Transactions implements AsyncClosable {
     this.#options = options
     this.#world = world
     const all = [...databases.values()]
+    this.#barriers = new Map(all.map((database) => [database, new Barrier(database, world)]))
     this.#pivots = new Pivots(
-      all,
+      [...this.#barriers.values()],
       (database, work) => this.#runner.run(async (tx) => work(await tx.branch(database))),
       options.timeoutMs,
       world,
     )
     this.#steps = new Steps(decisionLog.sagas, this.#pivots, options.timeoutMs, world)
     this.#recovery = new RecoveryManager(decisionLog, [...all, this.#steps.database], options, world)
-    this.#recovery.onRenewal = stuckWorkLogger(() => this.#problems())
+    this.#recovery.onTick = stuckWorkLogger(() => this.#problems(), world.clock, options.leaseMs / 4)
     const { keys, timeoutMs } = options
     this.#keys =
-      keys && new IdempotencyKeys(databases.get(keys.database)!, keys.retentionMs, timeoutMs, world.clock)
+      keys && new IdempotencyKeys(databases.get(keys.database)!, keys.retentionMs, timeoutMs, world)
     this.#topics = new Map(options.topics.map((topic) => [topic.name, topic]))
     const publishing = options.topics.length > 0 ? all : []
     this.#outboxes = new Map(
       publishing.map((database) => [
         database.name,
-        new Outbox(database, this.#topics, new PublishFailures(world.clock, POLL_MS), options.leaseMs),
+        new TableRelay(database, this.#topics, { pollMs: POLL_MS, leaseMs: options.leaseMs }, world),
       ]),
     )
     this.#runner = new Runner({
@@ -120,7 +115,7 @@ export class Transactions implements AsyncClosable {
     await Promise.all([...this.#databases.values()].map((database) => locateTables(database)))
     await this.#recovery.open()
     await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.open()))
-    this.#pollOutboxes()
+    for (const outbox of this.#outboxes.values()) outbox.startPolling()
     return this
   }
 
@@ -165,10 +160,19 @@ export class Transactions implements AsyncClosable {
   }
 
   #problems(): ReadonlyMap<string, unknown> {
-    const problems = new Map([...this.#recovery.problems, ...this.#steps.problems])
-    for (const [name, { problem }] of this.#outboxes)
+    const sweeps = this.#expiringTables.flatMap(({ problems }) => problems)
+    const problems = new Map([...this.#recovery.problems, ...this.#steps.problems, ...sweeps])
+    for (const [name, { problem, sweepProblem }] of this.#outboxes) {
       if (problem !== undefined) problems.set(`events in ${name} wait`, problem)
+      if (sweepProblem !== undefined)
+        problems.set(`expired rows of fenbu_event_key in ${name} pile up`, sweepProblem)
+    }
     return problems
+  }
+
+  get #expiringTables(): readonly ExpiringTable[] {
+    const owners = [...this.#barriers.values(), ...this.#remoteBranches, this.#keys]
+    return owners.flatMap((owner) => owner?.table ?? [])
   }
 
   /**
@@ -202,7 +206,7 @@ export class Transactions implements AsyncClosable {
   }
 
   #barrierOf(where: string, handle: DatabaseHandle): Barrier<ResourceManager> {
-    return new Barrier(this.#databaseOf(where, handle), this.#world.clock)
+    return this.#barriers.get(this.#databaseOf(where, handle))!
   }
 
   #databaseOf(where: string, handle: DatabaseHandle): ResourceManager {
@@ -380,7 +384,7 @@ export class Transactions implements AsyncClosable {
    * after 10 s.
    */
   async stopRecovery(): Promise<void> {
-    this.#poll?.cancel()
+    for (const outbox of this.#outboxes.values()) outbox.stopPolling()
     const running = Promise.allSettled([this.#steps.close(), ...this.#running.values()])
     await withTimeout<unknown>(this.#world.timers, STOP_RECOVERY_MS, running, () => {})
   }
@@ -409,17 +413,10 @@ export class Transactions implements AsyncClosable {
     await (this.#outboxes.size > 0 ? this.flush() : Promise.allSettled(this.#running.values()))
     for (const stop of this.#stopWarnings) stop()
     await Promise.all(this.#remoteBranches.map((branches) => branches.close()))
-    this.#poll?.cancel()
-    await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.close()))
+    await Promise.all([...this.#outboxes.values()].map((outbox) => outbox.finish()))
     await this.#steps.close()
+    await Promise.all(this.#expiringTables.map((table) => table.close()))
     await this.#recovery.close()
     await this.#log.close()
-  }
-
-  /** Polls for events, including those of dead processes. */
-  #pollOutboxes(): void {
-    if (this.#outboxes.size === 0) return
-    for (const outbox of this.#outboxes.values()) outbox.wake()
-    this.#poll = this.#world.timers.after(POLL_MS, () => this.#pollOutboxes())
   }
 }

@@ -1,11 +1,18 @@
-import type { Clock, Timers } from '../base/index.ts'
-import { nodeClock, nodeUnrefTimers } from '../engines/index.ts'
+import type { Clock, TaskWorld, Timers } from '../base/index.ts'
+import { keepAlive, nodeClock, nodeRandom, nodeUnrefTimers } from '../engines/index.ts'
 
-/** The clock and timers of the transaction manager. Tests pass virtual ones. */
-export interface TransactionWorld {
+/** The clock, timers and randomness of the transaction manager. Tests pass virtual ones. */
+export interface TransactionWorld extends TaskWorld {
   readonly clock: Clock
   /** These timers do not keep the process alive. */
   readonly timers: Timers
+  /** Keeps the process alive until the returned function is called. */
+  keepAlive(): () => void
 }
 
-export const NODE_WORLD: TransactionWorld = { clock: nodeClock, timers: nodeUnrefTimers }
+export const NODE_WORLD: TransactionWorld = {
+  clock: nodeClock,
+  timers: nodeUnrefTimers,
+  random: nodeRandom,
+  keepAlive,
+}

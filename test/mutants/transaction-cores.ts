@@ -76,8 +76,8 @@ export const TRANSACTION_CORE_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'simulated file gives its mutex to two writers',
-    file: `${CORE}/fifo-mutex.ts`,
-    find: 'if (this.#isLocked) break',
+    file: 'src/base/semaphore.ts',
+    find: 'if (this.#free === 0) break',
     replace: '',
     why: 'Two transactions would share one connection.',
     ...FILES,

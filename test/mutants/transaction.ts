@@ -153,7 +153,7 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'commit marker covers a pending branch',
     file: 'src/transaction/coordinator/coordinator.ts',
-    find: 'participants.includes(name as NodeId)',
+    find: 'participants.includes(database as NodeId)',
     replace: 'false',
     why: 'A branch that is lost before it receives the decision would pass for committed.',
     ...FORGETTING,
@@ -169,8 +169,8 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   {
     id: 'transaction recovery takes all connections',
     file: 'src/transaction/coordinator/recovery.ts',
-    find: 'withConnectionLimit(database, RECOVERY_CONNECTIONS_MAX)',
-    replace: 'withConnectionLimit(database, Number.POSITIVE_INFINITY)',
+    find: 'withConnectionLimit(database, RECOVERY_CONNECTIONS_MAX,',
+    replace: 'withConnectionLimit(database, Number.POSITIVE_INFINITY,',
     why: 'The application would wait until a thousand others are finished.',
     tests: TESTS,
     title: 'leave connections to the application while many are',
@@ -213,12 +213,12 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
     tests: FILE_TESTS,
   },
   {
-    id: 'turns in a file are passed on by recursion',
-    file: `${CORE}/fifo-mutex.ts`,
-    find: 'if (this.#isPassing) return',
+    id: 'semaphore grants its permits by recursion',
+    file: 'src/base/semaphore.ts',
+    find: 'if (this.#isGranting) return',
     replace: '',
     why: 'Thousands of statements that wait for a transaction would overflow the stack.',
-    tests: ['test/transaction/fifo-mutex.test.ts'],
+    tests: ['test/base/semaphore.test.ts'],
   },
   {
     id: 'transaction in a file does not check at the end what may wait until then',

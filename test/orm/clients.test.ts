@@ -1,6 +1,6 @@
 import Libsql from 'libsql'
 import { expect, it, onTestFinished } from 'vitest'
-import { isPostgresRefusal } from '../../src/engines/index.ts'
+import { isSqlRefusal } from '../../src/engines/index.ts'
 import { driverErrorOf, ormOf } from '../../src/orm/internal.ts'
 import { connect, openInbox, openOutbox } from '../../src/transaction/index.ts'
 
@@ -77,5 +77,5 @@ it('does not take a Prisma error code for a refusal by the server, which would r
   }
   const held = await (await ormOf('prisma', prisma)).hold(() => {})
   const error = await held.query('commit', []).catch((thrown) => thrown)
-  expect([error.cause.code, isPostgresRefusal(driverErrorOf(error))]).toEqual(['P1017', false])
+  expect([error.cause.code, isSqlRefusal('postgres', driverErrorOf(error))]).toEqual(['P1017', false])
 })

@@ -40,13 +40,23 @@ class Teller {
     teller.#targets = targets
     teller.#right = databases.get(handle)!
     databases.set(handle, { ...teller.#right, dialect: teller.#faulty(teller.#right.dialect) })
-    const options = resolveTransactionsOptions({ ...targets, timeoutMs: LONG_MS, commitTimeoutMs: LONG_MS })
+    // The log's lease is long. This one only sets the interval of the renewals, scans and compactions.
+    const options = resolveTransactionsOptions({
+      ...targets,
+      timeoutMs: LONG_MS,
+      commitTimeoutMs: LONG_MS,
+      leaseMs: 400,
+    })
     const decisions = await openDecisionLog(targets.log, ['left', 'right'], LONG_MS)
     const clock = { ...NODE_WORLD.clock, monotonicMs: () => teller.#nowMs }
     // `run` waits for phase two as long as the database is reachable.
     const after = (ms: number, action: () => void) =>
       NODE_WORLD.timers.after(ms === SETTLE_MS ? (teller.isCutOff ? 0 : LONG_MS) : ms, action)
-    teller.transactions = new Transactions(decisions, databases, options, { clock, timers: { after } })
+    teller.transactions = new Transactions(decisions, databases, options, {
+      ...NODE_WORLD,
+      clock,
+      timers: { after },
+    })
     onTestFinished(() => teller.transactions.close())
     await teller.transactions.open()
     return teller
@@ -72,8 +82,9 @@ class Teller {
 
   #faulty(dialect: Dialect): Dialect {
     const end: Dialect['complete'] = async (session, part, decision) => {
-      const { next } = this
-      this.next = undefined
+      // A recovery scan may send a rollback for a branch that it listed before its commit.
+      const next = decision === 'commit' && part.transaction === this.gid ? this.next : undefined
+      if (next) this.next = undefined
       if (next === undefined && part.transaction !== this.#cutOffFrom)
         return dialect.complete(session, part, decision)
       if (next) await dialect.complete(session, part, next)

@@ -49,7 +49,8 @@ export function itKeepsKeys(open: () => Promise<KeyedBank>): void {
     expect(await (await start()).run({ key: 'a', request: 10 }, work)).toBe(gid)
     expect(await balances()).toEqual([90, 110])
     await query(`update fenbu_key set made_ms = made_ms - ${2 * 3_600_000}`)
-    expect(await (await start()).run({ key: 'a', request: 10 }, work)).not.toBe(gid)
+    const later = await start()
+    await expect.poll(() => later.run({ key: 'a', request: 10 }, work)).not.toBe(gid)
   })
 
   it('is waited for longer than a lock, and never called undone while another transaction has it', async () => {

@@ -45,10 +45,14 @@ async function start(database: DatabaseHandle, failure?: Error) {
   }
 }
 
+function eventsIn(database: DatabaseHandle): Promise<number> {
+  return rowsIn(database, 'fenbu_outbox')
+}
+
 /** On a connection that is not used again, whatever the read has begun there. */
-async function eventsIn(database: DatabaseHandle): Promise<number> {
+async function rowsIn(database: DatabaseHandle, source: string): Promise<number> {
   const opened = databaseOf('database', database)
-  const text = 'select 1 from fenbu_outbox'
+  const text = `select 1 from ${source}`
   // At the pool's isolation level MariaDB may show uncommitted events, or wait for them.
   const rows = await withSession(opened, (session) =>
     opened.dialect === mysqlDialect ? inOwnTransaction(session, text) : session.query(text),
@@ -166,8 +170,33 @@ export function itKeepsMessages(open: () => Promise<DatabaseHandle>): void {
     await first.handle('young', { messageId: 'young' })
     await first.age(29)
     const { handle, handled } = await start(database)
+    await handle('young', { messageId: 'young' })
+    await expect.poll(() => rowsIn(database, `fenbu_barrier where gid = 'old'`)).toBe(0)
     for (const messageId of ['old', 'young']) await handle(messageId, { messageId })
     expect(handled).toEqual(['old'])
+  })
+
+  it('expired rows are deleted in bounded batches, until none is left', async () => {
+    const handle = await open()
+    const first = await start(handle)
+    await first.handle(1, { messageId: 'young' })
+    await first.transactions.close()
+    const [database, young] = [databaseOf('database', handle), await rowsIn(handle, 'fenbu_barrier')]
+    const rows = Array.from({ length: 2_500 }, (_, at) => `('${at}', 'pay', 'handled', 1)`)
+    const second = await start(handle)
+    await second.transactions.run(async (tx) => {
+      const client = (await tx.use(handle)) as { query(text: string): Promise<unknown> }
+      await client.query(`insert into fenbu_barrier (gid, branch, op, made_ms) values ${rows}`)
+    })
+    const expiry = { key: ['gid', 'branch', 'op'], column: 'made_ms', before: '2' }
+    const { removeExpired } = database.dialect.tables!
+    expect(await withSession(database, (session) => removeExpired(session, 'fenbu_barrier', expiry))).toBe(
+      true,
+    )
+    expect(await rowsIn(handle, 'fenbu_barrier')).toBeGreaterThanOrEqual(young + 1_500)
+    await second.handle(1, { messageId: 'young' })
+    await expect.poll(() => rowsIn(handle, 'fenbu_barrier')).toBe(young)
+    expect([second.handled, second.transactions.problems]).toEqual([[], []])
   })
 }
 

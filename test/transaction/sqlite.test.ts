@@ -154,6 +154,9 @@ describe('a transaction over two SQLite files', () => {
     onTestFinished(() => world.mockRestore())
     const action = vi.fn()
     const step = transactions.step('late', { action, cancel: action })
+    // The first step starts a sweep of the barrier table, which has a session of its own.
+    await transactions.pivotsOpened
+    await expect.poll(() => timers.size).toBe(0)
     let call!: () => Promise<unknown>
     const run = transactions.run(async (tx) => {
       await add(tx, left, -10)

@@ -124,7 +124,12 @@ export class VirtualBank {
     const { process } = teller
     const { files } = this.#disk!
     const [left, right, log] = [process.open(files.left), process.open(files.right), process.open(files.log)]
-    const world = { clock: this.time.clock, timers: process.timers }
+    const world = {
+      clock: this.time.clock,
+      timers: process.timers,
+      random: this.random,
+      keepAlive: () => () => {},
+    }
     const sold = {
       name: 'sold',
       publish: async (sale: number, { messageId }: { readonly messageId: string }) => {

@@ -1,19 +1,17 @@
+import { Semaphore, type Timers } from '../../base/index.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
 
 /** The same database with at most `limit` open sessions, so that recovery leaves connections for the application. */
-export function withConnectionLimit(database: ResourceManager, limit: number): ResourceManager {
-  const waiting: (() => void)[] = []
-  let inUse = 0
-  const giveBack = (): void => {
-    const next = waiting.shift()
-    if (next) next()
-    else inUse--
-  }
+export function withConnectionLimit(
+  database: ResourceManager,
+  limit: number,
+  timers: Timers,
+): ResourceManager {
+  const permits = new Semaphore(timers, limit)
   return {
     ...database,
     async open() {
-      if (inUse < limit) inUse++
-      else await new Promise<void>((resolve) => waiting.push(resolve))
+      await permits.acquire(Number.POSITIVE_INFINITY)
       try {
         const { handle, lend, query, release } = await database.open()
         return {
@@ -22,11 +20,11 @@ export function withConnectionLimit(database: ResourceManager, limit: number): R
           query,
           release(isLost) {
             release(isLost)
-            giveBack()
+            permits.release()
           },
         }
       } catch (error) {
-        giveBack()
+        permits.release()
         throw error
       }
     },

@@ -12,7 +12,7 @@ import {
   twoPhaseCommit,
   type Vote,
 } from '../../atomic-commit/index.ts'
-import { assert, withTimeout } from '../../base/index.ts'
+import { abortable, assert, type BackgroundTask, withTimeout } from '../../base/index.ts'
 import type { NodeId, RequestId, WriteId } from '../../consensus/index.ts'
 import type { Waiter } from '../core/index.ts'
 import { txError } from '../errors.ts'
@@ -20,14 +20,17 @@ import type { CoordinatorLease } from '../log/decision-log.ts'
 import type { LastAgent } from '../log/last-agent.ts'
 import { Branch } from '../resource/branch.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
+import { createTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
 import { DecisionWriter } from './decision-writer.ts'
 import { LastAgentWriter } from './last-agent-writer.ts'
-import { MarkerTracker } from './marker-tracker.ts'
+import { MarkerTracker, type Progress } from './marker-tracker.ts'
 
 export interface CoordinatorOptions {
   readonly timeoutMs: number
   readonly commitTimeoutMs: number
+  /** Interval of the lease renewals and of the compactions of commit markers, in ms. */
+  readonly renewalMs: number
 }
 
 /** A transaction that this coordinator has begun. */
@@ -71,16 +74,14 @@ export class TransactionCoordinator {
   #open = new Map<TransactionId, Open>()
   /** Branches of an earlier lease owner or of a lost connection, by transaction and database. */
   readonly #recovered = new Map<string, Branch>()
-  #renewal: Promise<void> | undefined
-  /** Error of the last lease renewal, if it failed. */
-  #renewalError: unknown
+  readonly #renewal: BackgroundTask
   readonly #out: CoordinatorOutput<TwoPhaseMessage>
 
   /** `databases` supplies the connections for recovery. Branches of the application bring their own. */
   constructor(
     lease: CoordinatorLease,
     databases: ReadonlyMap<string, ResourceManager>,
-    { timeoutMs, commitTimeoutMs }: CoordinatorOptions,
+    { timeoutMs, commitTimeoutMs, renewalMs }: CoordinatorOptions,
     world: TransactionWorld,
   ) {
     this.name = lease.name
@@ -88,7 +89,12 @@ export class TransactionCoordinator {
     this.#databases = databases
     this.#world = world
     const withMarkers = [...databases.values()].filter(({ markers }) => markers)
-    this.markerTrackers = new Map(withMarkers.map((each) => [each.name, new MarkerTracker(lease.name, each)]))
+    this.markerTrackers = new Map(
+      withMarkers.map((each) => [
+        each.name,
+        new MarkerTracker(lease.name, each, () => this.#progressIn(each.name), renewalMs, world),
+      ]),
+    )
     this.#machine = twoPhaseCommit.coordinator({
       id: lease.name as NodeId,
       records: lease.records,
@@ -112,6 +118,17 @@ export class TransactionCoordinator {
       dropped() {},
       trace() {},
     }
+    // `gapMs` sets the pace. A slow renewal does not delay the next, and the backoff is too short to cost the lease.
+    this.#renewal = createTask(world, {
+      run: (signal) => this.#renew(signal),
+      timeoutMs: RUN_TIMEOUT_MS,
+      intervalMs: 0,
+      gapMs: renewalMs,
+      backoffMs: renewalMs / 8,
+      backoffMsMax: renewalMs / 2,
+      reporter: IN_PROBLEM_LIST,
+    })
+    this.#renewal.schedule(renewalMs)
     this.tick()
   }
 
@@ -128,7 +145,7 @@ export class TransactionCoordinator {
 
   /** The reason why decisions cannot be written, if any. */
   get problem(): unknown {
-    return this.#writer.problem ?? this.#renewalError ?? this.#lease.loss
+    return this.#writer.problem ?? this.#renewal.problem ?? this.#lease.loss
   }
 
   /** Branches that still hold locks because their commit or rollback failed. They are retried. */
@@ -187,16 +204,6 @@ export class TransactionCoordinator {
     this.#machine.step({ type: 'tick', nowMs: this.#nowMs }, this.#out)
   }
 
-  /** Renews the lease, flushes unforced records and compacts commit markers. */
-  renew(): Promise<void> {
-    void this.#compactMarkers()
-    // The previous renewal may still be in flight.
-    this.#renewal ??= this.#renew().finally(() => {
-      this.#renewal = undefined
-    })
-    return this.#renewal
-  }
-
   /** Checks with the log that the lease is still owned, so that no other process has recovered its transactions. */
   confirmLease(): Promise<boolean> {
     return this.#lease.renew().catch(() => false)
@@ -205,12 +212,15 @@ export class TransactionCoordinator {
   /** Releases the connections and the lease. Unfinished transactions are left to the next owner. */
   async release(): Promise<void> {
     const { isFinished, isFenced } = this
+    const trackers = [...this.markerTrackers.values()]
+    void this.#renewal.stop()
     this.#agentWriter.close()
     const isWritten = await this.#writer.close()
     const free = Promise.all(this.#branches().map((branch) => branch.detach())).then(() =>
-      this.#compactMarkers(),
+      Promise.all(trackers.map((tracker) => tracker.finish())),
     )
-    await withTimeout(this.#world.timers, RELEASE_MS, free, () => {})
+    await withTimeout<unknown>(this.#world.timers, RELEASE_MS, free, () => {})
+    await Promise.all(trackers.map((tracker) => tracker.stop()))
     if (!isFenced) await this.#lease.release(isFinished && isWritten)
   }
 
@@ -228,28 +238,20 @@ export class TransactionCoordinator {
     return { id, ended }
   }
 
-  async #renew(): Promise<void> {
-    try {
-      const isHeld = await this.#lease.renew()
-      this.#renewalError = undefined
-      if (isHeld) void this.#writer.flush()
-      else this.#refused(RECOVERED)
-    } catch (error) {
-      this.#renewalError = error
-    }
+  /** Renews the lease and flushes unforced records. The log's own timeout ends the call, and the epoch fences a late one. */
+  async #renew(signal: AbortSignal): Promise<void> {
+    if (await abortable(this.#lease.renew(), signal)) void this.#writer.flush()
+    else this.#refused(RECOVERED)
   }
 
-  async #compactMarkers(): Promise<void> {
+  #progressIn(database: string): Progress | undefined {
     const { epoch, undecided, isSuperseded } = this.#machine.status()
     // A fenced state machine has dropped its pending decisions. Until it learns of the fencing, its view stays valid.
-    if (isSuperseded) return
+    if (isSuperseded) return undefined
     const last = this.#lastBegun ? parseTransactionId(this.#lastBegun)! : { epoch, number: 0 }
     const decided = this.#machine.records().filter((record) => record.type === 'commit')
-    const merged = [...this.markerTrackers].map(([name, tracker]) => {
-      const pending = decided.filter(({ participants }) => participants.includes(name as NodeId))
-      return tracker.compact(last, [...undecided, ...pending.map(({ transaction }) => transaction)])
-    })
-    await Promise.all(merged)
+    const pending = decided.filter(({ participants }) => participants.includes(database as NodeId))
+    return { last, pending: [...undecided, ...pending.map(({ transaction }) => transaction)] }
   }
 
   #persist(write: CommitWrite<CoordinatorRecord>): void {

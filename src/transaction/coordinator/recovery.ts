@@ -1,42 +1,43 @@
-import { shownError, type Timer, withTimeout } from '../../base/index.ts'
+import { abortable, type BackgroundTask, runWithTimeout, shownError, type Timer } from '../../base/index.ts'
 import { heuristicRollback, txError } from '../errors.ts'
 import type { CoordinatorLease, DecisionLog } from '../log/decision-log.ts'
 import { callerOf } from '../remote/protocol.ts'
 import { preparedIn } from '../resource/operations.ts'
 import type { PreparedBranch, ResourceManager } from '../resource/resource-manager.ts'
+import { createTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
 import { withConnectionLimit } from './connection-limit.ts'
 import { type CoordinatorOptions, TransactionCoordinator } from './coordinator.ts'
 
 const TICK_MS = 100
+/** Renewals and recovery scans in one lease period. */
+const RENEWALS_PER_LEASE = 4
 /** Most connections to each database that recovery uses, so that the application keeps some. */
 const RECOVERY_CONNECTIONS_MAX = 4
 
-export interface RecoveryOptions extends CoordinatorOptions {
+export interface RecoveryOptions extends Omit<CoordinatorOptions, 'renewalMs'> {
   readonly leaseMs: number
 }
 
 /**
  * Owns the coordinator leases of this process: its own, for new transactions, and those acquired from dead processes,
- * until their transactions are recovered. It renews the leases and scans the databases for prepared branches.
+ * until their transactions are recovered. It ticks their coordinators and scans the databases for prepared branches.
  */
 export class RecoveryManager {
-  /** Called four times per lease period. */
-  onRenewal: (() => void) | undefined
+  /** Called at each tick of the commit protocol. */
+  onTick: (() => void) | undefined
   readonly #log: DecisionLog
   readonly #databases: readonly ResourceManager[]
   /** The same databases, with the connection limit of recovery. */
   readonly #recoveryDatabases: ReadonlyMap<string, ResourceManager>
-  readonly #options: RecoveryOptions
+  readonly #options: CoordinatorOptions
   readonly #world: TransactionWorld
   readonly #coordinators = new Map<string, TransactionCoordinator>()
   #current: TransactionCoordinator | undefined
   #own: Promise<TransactionCoordinator> | undefined
   #timer: Timer | undefined
-  #renewedMs: number
-  /** The scan in flight. Only one runs at a time, because a database may be slow. */
-  #scanning: Promise<void> | undefined
-  /** Errors of the last recovery scan, by the description that `problems` shows. */
+  readonly #scans: BackgroundTask
+  /** Errors of the databases in the last recovery scan, by the description that `problems` shows. */
   readonly #scanErrors = new Map<string, unknown>()
   /** Prepared branches whose coordinator is not in the log. Only an operator can complete them. */
   #orphans: readonly PreparedBranch[] = []
@@ -50,16 +51,28 @@ export class RecoveryManager {
   ) {
     this.#log = decisionLog
     this.#databases = databases
-    const limited = databases.map((database) => withConnectionLimit(database, RECOVERY_CONNECTIONS_MAX))
+    const limited = databases.map((database) =>
+      withConnectionLimit(database, RECOVERY_CONNECTIONS_MAX, world.timers),
+    )
     this.#recoveryDatabases = new Map(limited.map((database) => [database.name, database]))
-    this.#options = options
+    const renewalMs = Math.max(TICK_MS, options.leaseMs / RENEWALS_PER_LEASE)
+    this.#options = { ...options, renewalMs }
     this.#world = world
-    this.#renewedMs = world.clock.monotonicMs()
+    this.#scans = createTask(world, {
+      run: (signal) => this.#scan(signal),
+      // The databases have `commitTimeoutMs` to list their branches.
+      timeoutMs: options.commitTimeoutMs + RUN_TIMEOUT_MS,
+      intervalMs: renewalMs,
+      backoffMs: renewalMs,
+      backoffMsMax: RENEWALS_PER_LEASE * renewalMs,
+      reporter: IN_PROBLEM_LIST,
+    })
   }
 
   async open(): Promise<void> {
     await this.own()
     await this.#scan()
+    this.#scans.schedule(this.#options.renewalMs)
     this.#tick()
   }
 
@@ -86,6 +99,7 @@ export class RecoveryManager {
   /** Blocked work and its causes. Empty when healthy. */
   get problems(): ReadonlyMap<string, unknown> {
     const problems = new Map(this.#scanErrors)
+    if (this.#scans.problem !== undefined) problems.set('the recovery scan failed', this.#scans.problem)
     const unwritten = this.#current?.problem
     if (unwritten !== undefined) problems.set('decisions wait', unwritten)
     const trackers = [...this.#coordinators.values()].flatMap((coordinator) => [
@@ -119,7 +133,8 @@ export class RecoveryManager {
   async close(): Promise<void> {
     this.#isClosed = true
     this.#timer?.cancel()
-    await this.#scanning
+    // The scan may be acquiring leases, which must then be released too.
+    await this.#scans.finish()
     const left = [...this.#coordinators.values()].map((coordinator) => coordinator.release())
     // A lease that cannot be released expires soon.
     await Promise.allSettled(left)
@@ -145,45 +160,31 @@ export class RecoveryManager {
   #tick(): void {
     if (this.#isClosed) return
     for (const coordinator of this.#coordinators.values()) coordinator.tick()
-    const nowMs = this.#world.clock.monotonicMs()
-    if (nowMs - this.#renewedMs >= this.#options.leaseMs / 4) {
-      this.#renewedMs = nowMs
-      this.onRenewal?.()
-      for (const coordinator of this.#coordinators.values()) void coordinator.renew()
-      this.#scanning ??= this.#rescan().finally(() => {
-        this.#scanning = undefined
-      })
-    }
+    this.onTick?.()
     this.#timer = this.#world.timers.after(TICK_MS, () => this.#tick())
-  }
-
-  /** A failed scan is reported, and repeated at the next renewal. */
-  async #rescan(): Promise<void> {
-    const what = 'the recovery scan failed'
-    try {
-      await this.#scan()
-      this.#scanErrors.delete(what)
-    } catch (error) {
-      this.#scanErrors.set(what, error)
-    }
   }
 
   /**
    * Lists the prepared branches of all databases, acquires expired leases, and passes each branch to its coordinator.
+   * The log's own timeouts end its calls. A lease that an abandoned call has acquired is not renewed, and so expires.
    */
-  async #scan(): Promise<void> {
-    const own = await this.own()
-    const answers = await Promise.all(this.#databases.map((database) => this.#listPrepared(database)))
+  async #scan(signal?: AbortSignal): Promise<void> {
+    const own = await abortable(this.own(), signal)
+    const answers = await Promise.all(this.#databases.map((database) => this.#listPrepared(database, signal)))
+    signal?.throwIfAborted()
     const names = new Set(answers.flatMap((answer) => answer ?? []).map(({ coordinator }) => coordinator))
     for (const [name, coordinator] of this.#coordinators) {
       const isDone =
         coordinator !== own && coordinator.isFinished && !answers.includes(undefined) && !names.has(name)
       if (!isDone && !coordinator.isFenced) continue
       this.#coordinators.delete(name)
-      await coordinator.release()
+      await abortable(coordinator.release(), signal)
     }
     if (this.#isClosed) return
-    const acquired = await this.#log.acquireExpired([...names], [...this.#coordinators.keys()])
+    const acquired = await abortable(
+      this.#log.acquireExpired([...names], [...this.#coordinators.keys()]),
+      signal,
+    )
     for (const lease of acquired) this.#begin(lease)
     for (const [at, prepared] of answers.entries()) {
       if (prepared === undefined) continue
@@ -195,28 +196,30 @@ export class RecoveryManager {
         )
       }
     }
-    await this.#findOrphans(answers.flatMap((answer) => answer ?? []))
+    await this.#findOrphans(
+      answers.flatMap((answer) => answer ?? []),
+      signal,
+    )
   }
 
-  async #findOrphans(prepared: readonly PreparedBranch[]): Promise<void> {
+  async #findOrphans(prepared: readonly PreparedBranch[], signal: AbortSignal | undefined): Promise<void> {
     const ofOthers = prepared.filter(({ coordinator }) => !this.#coordinators.has(coordinator))
     const names = [...new Set(ofOthers.map(({ coordinator }) => coordinator))]
-    const known = names.length > 0 ? await this.#log.known(names) : []
+    const known = names.length > 0 ? await abortable(this.#log.known(names), signal) : []
     this.#orphans = ofOthers.filter(({ coordinator }) => !known.includes(coordinator))
   }
 
   /** Undefined if the database does not answer. */
-  async #listPrepared(database: ResourceManager): Promise<readonly PreparedBranch[] | undefined> {
+  async #listPrepared(
+    database: ResourceManager,
+    signal: AbortSignal | undefined,
+  ): Promise<readonly PreparedBranch[] | undefined> {
     const what = `${database.name} does not list its prepared branches`
     try {
-      const late = (): never => {
-        throw txError('TX_UNAVAILABLE', 'no answer in time')
-      }
-      const prepared = await withTimeout(
-        this.#world.timers,
-        this.#options.commitTimeoutMs,
-        preparedIn(database),
-        late,
+      const timedOut = (): Error => txError('TX_UNAVAILABLE', 'no answer in time')
+      const bounds = { timeoutMs: this.#options.commitTimeoutMs, signal, timedOut }
+      const prepared = await runWithTimeout(this.#world.timers, bounds, (limit) =>
+        preparedIn(database, undefined, limit),
       )
       this.#scanErrors.delete(what)
       // Remote branches are decided by their callers, in other logs.

@@ -30,7 +30,7 @@ export class FileBranch<Redo> {
       this.#state = 'open'
       waiter.resolve()
     })
-    this.#file.mutex.acquire(timeoutMs, (isAcquired) => {
+    this.#file.mutex.request(timeoutMs, (isAcquired) => {
       this.#hasMutex = isAcquired
       if (isAcquired) this.#file.retryWhileBusy(() => this.#lock(), begun, untilMs - clock.monotonicMs())
       else waiter.reject(this.#host.conflict(timeoutMs))

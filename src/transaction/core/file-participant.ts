@@ -1,4 +1,4 @@
-import { FifoMutex } from './fifo-mutex.ts'
+import { Semaphore } from '../../base/index.ts'
 import { Busy, type FileHost, type PreparedStore } from './file-host.ts'
 import { andThen, type Waiter } from './waiter.ts'
 
@@ -8,12 +8,12 @@ import { andThen, type Waiter } from './waiter.ts'
  */
 export class FileParticipant<Redo> {
   readonly host: FileHost<Redo>
-  /** Orders the writers of this process. */
-  readonly mutex: FifoMutex
+  /** Orders the writers of this process. SQLite's own lock is not fair: it goes to the writer that happens to retry first. */
+  readonly mutex: Semaphore
 
   constructor(host: FileHost<Redo>) {
     this.host = host
-    this.mutex = new FifoMutex(host.timers)
+    this.mutex = new Semaphore(host.timers, 1)
   }
 
   /**
@@ -40,7 +40,7 @@ export class FileParticipant<Redo> {
       this.host.sync(andThen(waiter, () => waiter.resolve(result)))
     })
     if (this.#attempt(statements, changed) === undefined) return
-    this.mutex.acquire(this.host.waitMs, (isAcquired) =>
+    this.mutex.request(this.host.waitMs, (isAcquired) =>
       this.retryWhileBusy(statements, isAcquired ? this.#releasingMutex(changed) : changed),
     )
   }

@@ -1,18 +1,12 @@
-import {
-  type AsyncClosable,
-  checkFunction,
-  checkKnownOptions,
-  invalidOption,
-  type Timer,
-} from '../../base/index.ts'
+import { type AsyncClosable, checkFunction, checkKnownOptions, invalidOption } from '../../base/index.ts'
 import type { TransactionOf } from '../../orm/internal.ts'
+import { TaskLog } from '../../telemetry/index.ts'
 import { txError } from '../errors.ts'
-import { SWEEP_MS } from '../resource/expiring-table.ts'
 import { Barrier } from '../saga/barrier.ts'
 import { oncePerDatabase } from '../saga/guard.ts'
 import { runningStep } from '../saga/running-step.ts'
 import type { RunningStep } from '../saga/step.ts'
-import { NODE_WORLD, type TransactionWorld } from '../world.ts'
+import { NODE_WORLD } from '../world.ts'
 import { LOCAL_OPTIONS, LocalDatabase, type LocalOptions, reaching } from './local-database.ts'
 
 /** Options of `openInbox`. */
@@ -79,24 +73,19 @@ export async function openInbox<Client extends object>(
   const where = 'openInbox'
   checkKnownOptions(where, options, LOCAL_OPTIONS)
   const database = await LocalDatabase.open(where, client, options)
-  const barrier = new Barrier(database, NODE_WORLD.clock)
+  const barrier = new Barrier(database, NODE_WORLD, new TaskLog('inbox sweep'))
   await reaching(where, () => barrier.table.open())
-  return new LocalInbox<Client>(database, barrier, NODE_WORLD)
+  return new LocalInbox<Client>(database, barrier)
 }
 
 class LocalInbox<Client> implements Inbox<Client> {
   readonly #database: LocalDatabase
   readonly #barrier: Barrier
-  readonly #world: TransactionWorld
   #lastTransaction: Promise<unknown> = Promise.resolve()
-  #timer: Timer | undefined
-  #sweep: Promise<void> | undefined
 
-  constructor(database: LocalDatabase, barrier: Barrier, world: TransactionWorld) {
+  constructor(database: LocalDatabase, barrier: Barrier) {
     this.#database = database
     this.#barrier = barrier
-    this.#world = world
-    this.#scheduleSweep()
   }
 
   idempotent<Message, Context extends { readonly messageId: string | undefined }>(
@@ -163,8 +152,7 @@ class LocalInbox<Client> implements Inbox<Client> {
   }
 
   async close(): Promise<void> {
-    this.#timer?.cancel()
-    await this.#sweep
+    await this.#barrier.table.close()
     this.#database.close()
   }
 
@@ -180,15 +168,6 @@ class LocalInbox<Client> implements Inbox<Client> {
     const done = this.#lastTransaction.then(begin, begin)
     this.#lastTransaction = done
     return done
-  }
-
-  /** On a timer, because within a transaction of the application it could wait for that transaction's connection. */
-  #scheduleSweep(): void {
-    this.#timer = this.#world.timers.after(2 * SWEEP_MS, () => {
-      this.#scheduleSweep()
-      // The next cleanup deletes what a failed one has left.
-      this.#sweep = this.#barrier.table.open().catch(() => {})
-    })
   }
 }
 

@@ -1,5 +1,5 @@
 import { booleanOption, invalidOption, isFenbuError, optionError, shownError } from '../../base/index.ts'
-import { mysqlErrnoOf, mysqlStatement, type SqlDialect } from '../../engines/index.ts'
+import { classifySqlError, mysqlStatement, type SqlDialect } from '../../engines/index.ts'
 import { driverErrorOf, driverOf, type Orm, ormOf, plainRows, type Query } from '../../orm/internal.ts'
 import { txError } from '../errors.ts'
 import { TABLE_SQL } from '../resource/definitions.ts'
@@ -29,7 +29,6 @@ export class LocalDatabase implements TableDatabase {
   readonly dialect: TableDatabase['dialect']
   readonly createsTables: boolean
   readonly orm: Orm
-  readonly #session: Session
   #isClosed = false
 
   private constructor(orm: Orm, createsTables: boolean) {
@@ -37,20 +36,6 @@ export class LocalDatabase implements TableDatabase {
     this.createsTables = createsTables
     // The ORM has already rolled back the transaction of a failed statement.
     this.dialect = { tables: TABLE_SQL[orm.dialect], isRefusal: () => false }
-    const alone: Query =
-      orm.queryAlone ??
-      ((text, values) =>
-        orm.transaction(async (own) => (await orm.queryIn(own))!(text, values), ISOLATION[orm.dialect]))
-    this.#session = {
-      handle: orm,
-      commitsEachStatement: true,
-      query: queryOf(orm.dialect, async (text, values) => {
-        this.#checkOpen()
-        return alone(text, values)
-      }),
-      lend: () => orm,
-      release() {},
-    }
   }
 
   static async open(where: string, client: unknown, options: LocalOptions): Promise<LocalDatabase> {
@@ -77,8 +62,16 @@ export class LocalDatabase implements TableDatabase {
     return database
   }
 
-  async open(): Promise<Session> {
-    return this.#session
+  /** Each statement of the session takes a connection of the ORM, and returns it. */
+  async open(signal?: AbortSignal): Promise<Session> {
+    const { orm } = this
+    return {
+      handle: orm,
+      commitsEachStatement: true,
+      query: queryOf(orm.dialect, (text, values) => this.#queryAlone(text, values, signal)),
+      lend: () => orm,
+      release() {},
+    }
   }
 
   /** Sends statements in a transaction of the application. Fails with `TX_NOT_IN_TRANSACTION` if it is none. */
@@ -95,13 +88,29 @@ export class LocalDatabase implements TableDatabase {
     this.#isClosed = true
   }
 
-  #checkOpen(): void {
+  async #queryAlone(
+    text: string,
+    values: readonly unknown[],
+    signal: AbortSignal | undefined,
+  ): Promise<readonly object[]> {
     if (this.#isClosed) throw txError('TX_UNAVAILABLE', 'the outbox or inbox was used after its close()')
+    const { orm } = this
+    if (orm.queryAlone) return orm.queryAlone(text, values, signal)
+    // An ORM may resume long after the abort. The transaction then rolls back, before or after its statement.
+    const work = async (own: object): Promise<readonly object[]> => {
+      const query = (await orm.queryIn(own))!
+      signal?.throwIfAborted()
+      const rows = await query(text, values)
+      signal?.throwIfAborted()
+      return rows
+    }
+    return orm.transaction(work, ISOLATION[orm.dialect], signal)
   }
 
   /** Looks first, because `if not exists` needs the privilege to create schemas even if the schema exists. */
   async #createSchema(schema: string): Promise<void> {
-    await this.#session.query(`do $$ begin
+    const session = await this.open()
+    await session.query(`do $$ begin
   perform pg_advisory_xact_lock(hashtext('fenbu_schema'));
   if not exists (select from pg_namespace where nspname = '${schema}') then create schema "${schema}"; end if;
 end $$`)
@@ -133,12 +142,10 @@ function queryOf(dialect: SqlDialect, query: Query, unwrapsErrors = true): Sessi
       return plainRows<Row>(rows)
     } catch (error) {
       const inner = driverErrorOf(error)
-      throw unwrapsErrors || mysqlErrnoOf(inner) === DUPLICATE_KEY ? inner : error
+      throw unwrapsErrors || classifySqlError('mysql', inner) === 'duplicate-key' ? inner : error
     }
   }
 }
-
-const DUPLICATE_KEY = 1062
 
 /** Each ORM has its own placeholders for these databases, but all accept hexadecimal literals. */
 const LITERALS = {

@@ -1,4 +1,3 @@
-import { AsyncResource } from 'node:async_hooks'
 import { randomBytes } from 'node:crypto'
 import {
   type AsyncClosable,
@@ -7,15 +6,14 @@ import {
   shown,
   shownError,
   TIMER_MS_MAX,
-  type Timer,
   wholeNumberOption,
   withTimeout,
 } from '../../base/index.ts'
 import { nodeTimers } from '../../engines/index.ts'
 import type { TransactionOf } from '../../orm/internal.ts'
-import { type EventTopic, Outbox as Relay } from '../outbox/outbox.ts'
-import { PublishFailures } from '../outbox/publish-failures.ts'
+import type { EventTopic } from '../outbox/event-topic.ts'
 import { type PublishOptions, storedOptionsOf, storeEventStatements } from '../outbox/stored-event.ts'
+import { TableRelay } from '../outbox/table-relay.ts'
 import { jsonOf } from '../run/json.ts'
 import { stuckWorkLogger } from '../stuck-work-logger.ts'
 import { NODE_WORLD, type TransactionWorld } from '../world.ts'
@@ -58,11 +56,8 @@ export interface Outbox<Client> extends AsyncClosable {
   close(): Promise<void>
 }
 
-/** Delay of the first poll after `publish`, in ms. It doubles up to `pollMs`, because most ORMs do not report the commit. */
-const FIRST_POLL_MS = 20
-/** Poll interval while events keep coming, in ms. Each poll costs two transactions, however few events it finds. */
-const BUSY_POLL_MS = 100
-const BUSY_EVENTS = 5
+/** Delay of the first poll, in ms, so that the application's first statement need not wait for a connection. */
+const START_MS = 20
 const BATCH_SIZE = 500
 const CLOSE_MS = 2_000
 
@@ -97,49 +92,38 @@ export async function openOutbox<Client extends object>(
   const leaseMs = wholeNumberOption(where, 'leaseMs', options.leaseMs, 30_000, 5_000, 120_000)
   const database = await LocalDatabase.open(where, client, options)
   const byName = new Map<string, EventTopic>(topics.map((topic) => [topic.name, topic]))
-  const failures = new PublishFailures(NODE_WORLD.clock, pollMs)
-  // A work lease lasts three coordinator leases.
-  const relay = new Relay(database, byName, failures, Math.ceil(leaseMs / 3), BATCH_SIZE)
-  await reaching(where, () => relay.open())
-  return new LocalOutbox(database, relay, byName, pollMs, NODE_WORLD)
+  return new LocalOutbox(database, byName, pollMs, leaseMs, NODE_WORLD).open(where)
 }
 
 class LocalOutbox implements Outbox<unknown> {
   readonly #database: LocalDatabase
-  readonly #relay: Relay
+  readonly #relay: TableRelay
   readonly #topics: ReadonlyMap<string, EventTopic>
-  readonly #pollMs: number
-  readonly #world: TransactionWorld
-  /** The relay must not inherit the context of a `publish`, in which some ORMs keep their current transaction. */
-  readonly #context = new AsyncResource('fenbu.outbox')
-  readonly #logStuck = stuckWorkLogger(() => this.#problems())
   readonly #idPrefix = randomBytes(12).toString('hex')
   /** By transaction: its last event with a key. The statements of two such events must not interleave. */
   readonly #lastKeyed = new WeakMap<object, Promise<void>>()
-  /** Times of the last event with a key or a delay, and of the last poll at the interval `pollMs`. */
-  #lastOptionsMs = -Infinity
-  #lastRegularPollMs = -Infinity
   #events = 0
-  #poll: { readonly timer: Timer; readonly delayMs: number } | undefined
-  /** Events stored since the last poll. */
-  #recentEvents = 0
-  /** Several events came before the last poll, so the next one waits for a batch. */
-  #isBusy = false
   #closing: Promise<void> | undefined
 
   constructor(
     database: LocalDatabase,
-    relay: Relay,
     topics: ReadonlyMap<string, EventTopic>,
     pollMs: number,
+    leaseMs: number,
     world: TransactionWorld,
   ) {
     this.#database = database
-    this.#relay = relay
     this.#topics = topics
-    this.#pollMs = pollMs
-    this.#world = world
-    this.#pollAfter(FIRST_POLL_MS)
+    const onBatch = stuckWorkLogger(() => this.#problems(), world.clock, pollMs)
+    // A work lease lasts three coordinator leases.
+    const options = { pollMs, leaseMs: Math.ceil(leaseMs / 3), batchSize: BATCH_SIZE, onBatch }
+    this.#relay = new TableRelay(database, topics, options, world)
+  }
+
+  async open(where: string): Promise<this> {
+    await reaching(where, () => this.#relay.open())
+    this.#relay.startPolling(START_MS)
+    return this
   }
 
   async publish<Event>(
@@ -174,9 +158,7 @@ class LocalOutbox implements Outbox<unknown> {
       this.#lastKeyed.set(tx as object, storing)
       await storing
     }
-    this.#recentEvents++
-    if (stored) this.#lastOptionsMs = this.#world.clock.monotonicMs()
-    if (!this.#isBusy && this.#poll && this.#poll.delayMs > FIRST_POLL_MS) this.#pollAfter(FIRST_POLL_MS)
+    this.#relay.expectEvent(stored !== undefined)
   }
 
   get problems(): readonly string[] {
@@ -184,7 +166,7 @@ class LocalOutbox implements Outbox<unknown> {
   }
 
   flush(): Promise<void> {
-    this.#context.runInAsyncScope(() => this.#relay.wake())
+    this.#relay.wake()
     return this.#relay.flush()
   }
 
@@ -198,39 +180,18 @@ class LocalOutbox implements Outbox<unknown> {
   }
 
   async #close(): Promise<void> {
-    this.#poll?.timer.cancel()
-    this.#poll = undefined
+    this.#relay.stopPolling()
     await withTimeout(nodeTimers, CLOSE_MS, this.flush(), () => {})
     // A batch that is still in flight is sent again after its lease.
-    void this.#relay.close()
+    await this.#relay.stop()
     this.#database.close()
   }
 
   #problems(): ReadonlyMap<string, unknown> {
-    const { problem } = this.#relay
-    return new Map(problem === undefined ? [] : [['events wait', problem]])
-  }
-
-  #pollAfter(wantedMs: number): void {
-    const delayMs = Math.min(wantedMs, this.#pollMs)
-    const timer = this.#world.timers.after(delayMs, () =>
-      this.#context.runInAsyncScope(() => this.#pollNow(delayMs)),
-    )
-    this.#poll?.timer.cancel()
-    this.#poll = { delayMs, timer }
-  }
-
-  /** The early polls after a `publish` skip the table of events with a key or a delay, unless it has just got one. */
-  #pollNow(waitedMs: number): void {
-    this.#isBusy = this.#recentEvents >= BUSY_EVENTS
-    this.#pollAfter(this.#isBusy ? BUSY_POLL_MS : this.#recentEvents > 0 ? FIRST_POLL_MS : 2 * waitedMs)
-    this.#recentEvents = 0
-    const nowMs = this.#world.clock.monotonicMs()
-    const isRegular = waitedMs === this.#pollMs || nowMs - this.#lastRegularPollMs >= this.#pollMs
-    if (isRegular) {
-      this.#lastRegularPollMs = nowMs
-      this.#logStuck()
-    }
-    this.#relay.wake(isRegular || nowMs - this.#lastOptionsMs < this.#pollMs)
+    const { problem, sweepProblem } = this.#relay
+    const problems = new Map<string, unknown>()
+    if (problem !== undefined) problems.set('events wait', problem)
+    if (sweepProblem !== undefined) problems.set('expired rows of fenbu_event_key pile up', sweepProblem)
+    return problems
   }
 }

@@ -1,3 +1,4 @@
+import { nodeTimers } from '../../engines/index.ts'
 import type { Decision, Saga, SagaStep } from '../core/index.ts'
 import type { SagaLog, WaitingSaga } from './saga-log.ts'
 import { dueSql, workLeaseMsOf } from './work-lease.ts'
@@ -52,7 +53,7 @@ export class SqlSagaLog implements SagaLog {
   readonly #inserts = new WriteBatcher((sagas: readonly Entry[]) => this.#insert(sagas), setImmediate)
   readonly #deletions = new WriteBatcher(
     (sagas: readonly Entry[]) => this.#delete(sagas),
-    (start) => setTimeout(start, FORGET_MS),
+    (start) => nodeTimers.after(FORGET_MS, start),
   )
 
   constructor(query: Query, sql: SagaSql, leaseMs: number) {

@@ -1,12 +1,15 @@
-import { Relay } from '../core/index.ts'
+import type { BackgroundTask } from '../../base/index.ts'
 import { ensureTable, withSession } from '../resource/operations.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import type { Session } from '../resource/session.ts'
+import { createSweep } from '../resource/sweep.ts'
 import type { EventRow, KeyedEventRow, KeyedTableNames, TableSql } from '../resource/tables.ts'
-import { toWaiter } from '../waiters.ts'
+import { closeTask, IN_PROBLEM_LIST } from '../tasks.ts'
+import type { TransactionWorld } from '../world.ts'
+import { type EventSource, type PollOptions, RelayTask } from './relay-task.ts'
 import { keyedTablesIn, type StoredOptions } from './stored-event.ts'
 
-export interface KeyedEventsSetup {
+export interface KeyedEventsSetup extends PollOptions {
   readonly topics: readonly string[]
   readonly workLeaseMs: number
   /** Most keys in one batch. */
@@ -28,8 +31,10 @@ interface KeyBatch {
 const FOLLOWING_MAX = 100
 /** A key's counter is deleted after this time without an event, in ms. */
 const COUNTER_RETENTION_MS = 24 * 3_600_000
-/** Number of batches between two cleanups of the counters: about ten minutes of polls. */
-const CLEANUP_BATCHES = 600
+/** Interval of the sweep of idle counters, in ms. */
+const SWEEP_MS = 600_000
+/** Time after which a batch starts no further event of a key, in ms, so that it ends before its deadline on a slow broker. */
+const FOLLOWING_MS = 2_000
 
 /**
  * The relay of `fenbu_event`, the table of events with a key or a delay.
@@ -38,20 +43,30 @@ const CLEANUP_BATCHES = 600
  * the one before. A key's events therefore first reach the broker in order, even if two relays publish them.
  */
 export class KeyedEvents {
-  readonly relay: Relay<KeyBatch>
+  readonly relay: RelayTask<KeyBatch>
+  /** Deletes the counters of idle keys. */
+  readonly sweep: BackgroundTask
   readonly #database: TableDatabase
   readonly #setup: KeyedEventsSetup
-  #batches = 0
+  readonly #world: TransactionWorld
 
-  constructor(database: TableDatabase, setup: KeyedEventsSetup) {
+  constructor(database: TableDatabase, setup: KeyedEventsSetup, world: TransactionWorld) {
     this.#database = database
     this.#setup = setup
-    this.relay = new Relay<KeyBatch>({
+    this.#world = world
+    const source: EventSource<KeyBatch> = {
       batchSize: setup.batchSize,
-      leaseDue: (waiter) => toWaiter(waiter, this.#lease()),
-      publish: (batch, waiter) => toWaiter(waiter, this.#publish(batch)),
-      remove: (batches, waiter) => toWaiter(waiter, this.#remove(batches)),
-      postpone: (batches, waiter) => toWaiter(waiter, this.#postpone(batches)),
+      leaseDue: (signal) => this.#lease(signal),
+      publish: (batch, signal) => this.#publish(batch, signal),
+      remove: (batches, signal) => this.#remove(batches, signal),
+      postpone: (batches, signal) => this.#postpone(batches, signal),
+    }
+    this.relay = new RelayTask(source, setup, world)
+    const removeBatch = (session: Session): Promise<boolean> => this.#removeCounters(session)
+    this.sweep = createSweep(database, world, {
+      intervalMs: SWEEP_MS,
+      reporter: IN_PROBLEM_LIST,
+      removeBatch,
     })
   }
 
@@ -67,11 +82,25 @@ export class KeyedEvents {
     )
   }
 
-  #lease(): Promise<readonly KeyBatch[]> {
+  /** Starts the polls and the sweep after `delayMs`. The tables must exist. */
+  start(delayMs: number): void {
+    this.relay.startPolling(delayMs)
+    if (this.#database.dialect.tables!.keyedEvents.counterColumns) this.sweep.schedule(delayMs)
+  }
+
+  closeSweep(): Promise<void> {
+    return closeTask(this.#world.timers, this.sweep)
+  }
+
+  #removeCounters(session: Session): Promise<boolean> {
+    const { removeExpired, nowMs } = this.#database.dialect.tables!
+    const expiry = { key: ['key_hash'], column: 'seq', before: `(${nowMs} - ${COUNTER_RETENTION_MS}) * 1000` }
+    return removeExpired(session, keyedTablesIn(this.#database).keys, expiry)
+  }
+
+  #lease(signal: AbortSignal): Promise<readonly KeyBatch[]> {
     const { topics, batchSize, workLeaseMs } = this.#setup
-    return this.#withTables(async ({ keyedEvents, removeWhere, nowMs }, session, { events, keys }) => {
-      if (keyedEvents.counterColumns && ++this.#batches % CLEANUP_BATCHES === 1)
-        await removeWhere(session, keys, ['key_hash'], `seq < (${nowMs} - ${COUNTER_RETENTION_MS}) * 1000`)
+    return this.#withTables(async ({ keyedEvents }, session, { events }) => {
       const heads = await keyedEvents.leaseFirst(session, events, topics, batchSize, workLeaseMs)
       const hashes = heads.flatMap(({ key_hash }) => key_hash ?? [])
       const oldest =
@@ -82,11 +111,13 @@ export class KeyedEvents {
         const rows = oldest.filter(({ key_hash }) => key_hash === head.key_hash)
         return { rows: rows[0]?.message_id === head.message_id ? rows : [head], confirmed: 0 }
       })
-    })
+    }, signal)
   }
 
   /** Fails only if no event was confirmed. A later event that failed is the first of its key in the next batch. */
-  async #publish(batch: KeyBatch): Promise<void> {
+  async #publish(batch: KeyBatch, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#world
+    const untilMs = batch.rows.length > 1 ? clock.monotonicMs() + FOLLOWING_MS : 0
     try {
       for (const row of batch.rows) {
         const { key, atMs = 0 } = JSON.parse(row.options) as StoredOptions
@@ -94,35 +125,43 @@ export class KeyedEvents {
           ...(key !== undefined && { key }),
           ...(atMs > Date.now() && { at: new Date(atMs) }),
         })
-        batch.confirmed++
+        if (++batch.confirmed === batch.rows.length || signal.aborted || clock.monotonicMs() >= untilMs)
+          return
       }
     } catch (error) {
       if (batch.confirmed === 0) throw error
     }
   }
 
-  async #remove(batches: readonly KeyBatch[]): Promise<void> {
+  async #remove(batches: readonly KeyBatch[], signal: AbortSignal): Promise<void> {
     const ids = batches.flatMap(({ rows, confirmed }) =>
       rows.slice(0, confirmed).map((row) => row.message_id),
     )
-    await this.#withTables(({ events }, session, tables) => events.remove(session, tables.events, ids))
+    await this.#withTables(
+      ({ events }, session, tables) => events.remove(session, tables.events, ids),
+      signal,
+    )
     // The next events of these keys can now be leased.
     this.relay.wake()
   }
 
-  #postpone(batches: readonly KeyBatch[]): Promise<void> {
+  #postpone(batches: readonly KeyBatch[], signal: AbortSignal): Promise<void> {
     const ids = batches.map(({ rows }) => rows[0]!.message_id)
-    return this.#withTables(({ events }, session, tables) =>
-      events.postpone(session, tables.events, ids, this.#setup.retryMs),
+    return this.#withTables(
+      ({ events }, session, tables) => events.postpone(session, tables.events, ids, this.#setup.retryMs),
+      signal,
     )
   }
 
   #withTables<Result>(
     action: (sql: TableSql, session: Session, tables: KeyedTableNames) => Promise<Result>,
+    signal?: AbortSignal,
   ): Promise<Result> {
     const database = this.#database
-    return withSession(database, (session) =>
-      action(database.dialect.tables!, session, keyedTablesIn(database)),
+    return withSession(
+      database,
+      (session) => action(database.dialect.tables!, session, keyedTablesIn(database)),
+      signal,
     )
   }
 }

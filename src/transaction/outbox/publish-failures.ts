@@ -1,5 +1,5 @@
 import type { TransactionWorld } from '../world.ts'
-import type { EventTopic } from './outbox.ts'
+import type { EventTopic } from './event-topic.ts'
 
 /** Time for which a failure is reported without a new attempt, in ms, in addition to two poll intervals. */
 const REPORT_MS = 10_000

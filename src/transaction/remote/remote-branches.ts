@@ -1,5 +1,5 @@
 import type { TransactionId } from '../../atomic-commit/index.ts'
-import { isFenbuError, sleep, type Timer, withTimeout } from '../../base/index.ts'
+import { boundedWait, isFenbuError, sleep, type Timer } from '../../base/index.ts'
 import { isConflict, TxAborted, txError } from '../errors.ts'
 import type { ResolvedTransactionsOptions } from '../options.ts'
 import { Branch } from '../resource/branch.ts'
@@ -41,8 +41,8 @@ export interface RemoteBranchHost {
  * also rejects a late call.
  */
 export class RemoteBranches {
+  readonly table: ExpiringTable
   readonly #database: ResourceManager
-  readonly #table: ExpiringTable
   readonly #host: RemoteBranchHost
   readonly #options: ResolvedTransactionsOptions
   readonly #world: TransactionWorld
@@ -60,7 +60,7 @@ export class RemoteBranches {
     world: TransactionWorld,
   ) {
     this.#database = database
-    this.#table = new ExpiringTable(database, BRANCH_TABLE, world.clock)
+    this.table = new ExpiringTable(database, BRANCH_TABLE, world)
     this.#host = host
     this.#options = options
     this.#world = world
@@ -109,7 +109,7 @@ export class RemoteBranches {
   async #prepare<Result>(name: TransactionId, signal: AbortSignal, work: Work<Result>): Promise<Result> {
     const transaction = this.#host.open(name)
     await this.#checkNotHeldByCaller(name)
-    await this.#table.open()
+    await this.table.open()
     const branch = await transaction.branch(this.#database)
     let result: Result
     try {
@@ -141,14 +141,14 @@ export class RemoteBranches {
   #perform<Result>(transaction: OpenTransaction, signal: AbortSignal, work: Work<Result>): Promise<Result> {
     const { gid } = transaction
     const { timeoutMs } = this.#options
-    const done = new Promise<Result>((resolve, reject) => {
-      signal.throwIfAborted()
-      signal.addEventListener('abort', () => reject(signal.reason))
-      enclose(this.#host.owner, transaction, () => transaction.perform(work)).then(resolve, reject)
-    })
-    return withTimeout(this.#world.timers, timeoutMs, done, () => {
+    const timedOut = (): Error => {
       const text = `the branch of ${gid} in ${this.#database.name} took more than ${timeoutMs} ms`
-      throw new TxAborted('TX_ABORTED', gid, text)
+      return new TxAborted('TX_ABORTED', gid, text)
+    }
+    return boundedWait(this.#world.timers, { timeoutMs, signal, timedOut }, (resolve, reject) => {
+      enclose(this.#host.owner, transaction, () => transaction.perform(work)).then(resolve, reject)
+      // The caller revokes the transaction and rolls it back.
+      return () => {}
     })
   }
 
@@ -181,11 +181,11 @@ export class RemoteBranches {
    * that.
    */
   async #seal(name: TransactionId): Promise<BranchOutcome> {
-    await this.#table.open()
+    await this.table.open()
     return this.#host.run(async (tx) => {
       const branch = await tx.branch(this.#database)
       if (await this.#insertOutcome(branch, name, 'rolled back')) return 'rolled back'
-      const text = `select outcome from ${this.#table.name} where name = $1`
+      const text = `select outcome from ${this.table.name} where name = $1`
       return (await branch.query<{ outcome: BranchOutcome }>(text, [name]))[0]!.outcome
     })
   }
@@ -193,7 +193,7 @@ export class RemoteBranches {
   /** False if the branch already has a row. Waits for a concurrent insert of it. */
   async #insertOutcome(branch: Branch, name: string, outcome: BranchOutcome): Promise<boolean> {
     return (
-      (await this.#database.dialect.tables!.insertIfAbsent(branch, this.#table.name, [{ name, outcome }]))
+      (await this.#database.dialect.tables!.insertIfAbsent(branch, this.table.name, [{ name, outcome }]))
         .length > 0
     )
   }

@@ -1,7 +1,11 @@
-import type { Clock } from '../../base/index.ts'
+import { type BackgroundTask, runWithTimeout, type TaskReporter, type TaskWorld } from '../../base/index.ts'
+import { txError } from '../errors.ts'
 import { checkNotHeld } from '../run/propagation.ts'
+import { closeTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import { ensureTable, withSession } from './operations.ts'
 import type { TableDatabase } from './resource-manager.ts'
+import type { Session } from './session.ts'
+import { createSweep } from './sweep.ts'
 import { tableIn } from './table-names.ts'
 import type { TableSql } from './tables.ts'
 
@@ -18,20 +22,31 @@ interface Definition extends TableColumns {
   readonly retentionMs: number
 }
 
-/** Interval of the cleanup, in ms. It is short so that each cleanup is small, because transactions wait for it. */
-export const SWEEP_MS = 60_000
+/** Interval of the sweep, in ms. */
+const SWEEP_MS = 60_000
 
-/** One of fenbu's own tables. It is created on first use, and its rows are deleted after a retention period. */
+/**
+ * One of fenbu's own tables. It is created on first use. From then on a background task deletes the rows that are older
+ * than the retention period, so a row may outlive that period.
+ */
 export class ExpiringTable {
   readonly #database: TableDatabase
   readonly #definition: Definition
-  readonly #clock: Clock
-  #open: { readonly sinceMs: number; readonly done: Promise<void> } | undefined
+  readonly #world: TaskWorld
+  readonly #sweep: BackgroundTask
+  #opened: Promise<void> | undefined
 
-  constructor(database: TableDatabase, definition: Definition, clock: Clock) {
+  constructor(
+    database: TableDatabase,
+    definition: Definition,
+    world: TaskWorld,
+    reporter: TaskReporter = IN_PROBLEM_LIST,
+  ) {
     this.#database = database
     this.#definition = definition
-    this.#clock = clock
+    this.#world = world
+    const removeBatch = (session: Session): Promise<boolean> => this.#removeBatch(session)
+    this.#sweep = createSweep(database, world, { intervalMs: SWEEP_MS, reporter, removeBatch })
   }
 
   /** Its qualified name, for statements. */
@@ -39,29 +54,59 @@ export class ExpiringTable {
     return tableIn(this.#database, this.#definition.name)
   }
 
-  /** Creates the table and deletes expired rows. Must be called before a transaction uses the database. */
-  async open(): Promise<void> {
-    checkNotHeld(this.#database)
-    const nowMs = this.#clock.monotonicMs()
-    if (this.#open === undefined || nowMs - this.#open.sinceMs > SWEEP_MS)
-      this.#open = { sinceMs: nowMs, done: this.#prepare() }
-    try {
-      await this.#open.done
-    } catch (error) {
-      this.#open = undefined
-      throw error
-    }
+  /** The failure of the last sweep, if any, as an entry of a problem list. */
+  get problems(): readonly (readonly [what: string, why: unknown])[] {
+    const { problem } = this.#sweep
+    const what = `expired rows of ${this.#definition.name} in ${this.#database.name} pile up`
+    return problem === undefined ? [] : [[what, problem]]
   }
 
-  async #prepare(): Promise<void> {
-    const { name } = this
-    const { key, module, retentionMs } = this.#definition
-    const tables = this.#database.dialect.tables!
-    const columns = columnsOf(this.#definition, tables)
-    await withSession(this.#database, async (session) => {
-      await ensureTable(this.#database, session, { name, columns, index: '(made_ms)', module })
-      await tables.removeWhere(session, name, key, `made_ms < ${tables.nowMs} - ${retentionMs}`)
-    })
+  /** Creates the table and starts the sweep, once. Must be called before a transaction uses the database. */
+  async open(): Promise<void> {
+    checkNotHeld(this.#database)
+    this.#opened ??= this.#open()
+    await this.#opened
+  }
+
+  /** Creates the table if it is absent. */
+  create(signal: AbortSignal): Promise<void> {
+    return withSession(this.#database, (session) => this.#ensure(session), signal)
+  }
+
+  /** Stops the sweep. */
+  close(): Promise<void> {
+    return closeTask(this.#world.timers, this.#sweep)
+  }
+
+  async #open(): Promise<void> {
+    const timedOut = (): Error =>
+      txError(
+        'TX_UNAVAILABLE',
+        `${this.name} was not opened: no answer from ${this.#database.name} within ${RUN_TIMEOUT_MS} ms`,
+      )
+    try {
+      await runWithTimeout(this.#world.timers, { timeoutMs: RUN_TIMEOUT_MS, timedOut }, (signal) =>
+        this.create(signal),
+      )
+    } catch (error) {
+      this.#opened = undefined
+      throw error
+    }
+    this.#sweep.wake()
+  }
+
+  #ensure(session: Session): Promise<void> {
+    const [{ name }, { module }] = [this, this.#definition]
+    const columns = columnsOf(this.#definition, this.#database.dialect.tables!)
+    return ensureTable(this.#database, session, { name, columns, index: '(made_ms)', module })
+  }
+
+  /** Also recreates a table that was dropped, as by the reset of a development database. */
+  async #removeBatch(session: Session): Promise<boolean> {
+    const { key, retentionMs } = this.#definition
+    const { removeExpired, nowMs } = this.#database.dialect.tables!
+    await this.#ensure(session)
+    return removeExpired(session, this.name, { key, column: 'made_ms', before: `${nowMs} - ${retentionMs}` })
   }
 }
 

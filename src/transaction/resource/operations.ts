@@ -1,26 +1,38 @@
 // Operations on a resource manager that run outside of any transaction.
 
-import { isFenbuError, shownError } from '../../base/index.ts'
+import { abortable, isFenbuError, shownError } from '../../base/index.ts'
 import { missingTable } from '../../engines/index.ts'
 import { txError } from '../errors.ts'
 import type { PreparedBranch, ResourceManager, TableDatabase } from './resource-manager.ts'
 import type { Session } from './session.ts'
 
-/** Runs `action` on a connection borrowed from the pool, outside of any transaction. */
+/**
+ * Runs `action` on a connection borrowed from the pool, outside of any transaction. When `signal` aborts, it rejects at
+ * once, destroys the connection, and refuses the action's further statements.
+ */
 export async function withSession<Result>(
   database: TableDatabase,
   action: (session: Session) => Promise<Result>,
+  signal?: AbortSignal,
 ): Promise<Result> {
-  const session = await opened(database)
+  const session = await opened(database, signal)
   try {
-    const result = await action(session)
+    const result = await abortable(action(signal ? untilAborted(session, signal) : session), signal)
     session.release(false)
     return result
   } catch (error) {
-    const isLost = !database.dialect.isRefusal(error)
-    if (!isLost) await session.query(database.dialect.rollbackSql ?? 'rollback').catch(() => {})
-    session.release(isLost)
+    const isRefused = database.dialect.isRefusal(error)
+    if (isRefused && !signal?.aborted)
+      await abortable(session.query(database.dialect.rollbackSql ?? 'rollback'), signal).catch(() => {})
+    session.release(!isRefused || signal?.aborted === true)
     throw error
+  }
+}
+
+function untilAborted(session: Session, signal: AbortSignal): Session {
+  return {
+    ...session,
+    query: (text, values) => (signal.aborted ? Promise.reject(signal.reason) : session.query(text, values)),
   }
 }
 
@@ -36,8 +48,12 @@ export async function ensureTable(
 }
 
 /** Lists the prepared branches of a database. */
-export function preparedIn(database: ResourceManager, named?: string): Promise<readonly PreparedBranch[]> {
-  return withSession(database, (session) => database.dialect.recover(session, database.name, named))
+export function preparedIn(
+  database: ResourceManager,
+  named?: string,
+  signal?: AbortSignal,
+): Promise<readonly PreparedBranch[]> {
+  return withSession(database, (session) => database.dialect.recover(session, database.name, named), signal)
 }
 
 /** Fails with `TX_PREPARE_DISABLED` if the server cannot prepare transactions. */
@@ -47,10 +63,17 @@ export async function checkCanPrepare(database: ResourceManager): Promise<void> 
   throw txError('TX_PREPARE_DISABLED', `${database.name} cannot take part in two-phase commit: ${why}`)
 }
 
-async function opened(database: TableDatabase): Promise<Session> {
+async function opened(database: TableDatabase, signal: AbortSignal | undefined): Promise<Session> {
+  signal?.throwIfAborted()
+  const opening = database.open(signal)
   try {
-    return await database.open()
+    return await abortable(opening, signal)
   } catch (cause) {
+    // Pools cannot cancel a checkout, so a connection that arrives after the abort is returned unused.
+    opening.then(
+      (late) => late.release(false),
+      () => {},
+    )
     if (isFenbuError(cause, 'OPTION_INVALID')) throw cause
     throw txError('TX_UNAVAILABLE', `${database.name} cannot be reached: ${shownError(cause)}`, { cause })
   }

@@ -12,7 +12,8 @@ export interface TableDatabase {
   readonly file?: string
   /** False if a missing table is an error. Default true. */
   readonly createsTables?: boolean
-  open(): Promise<Session>
+  /** `signal` is for a session that takes a connection for each statement, so that `release` cannot destroy it. */
+  open(signal?: AbortSignal): Promise<Session>
 }
 
 /** A participant in two-phase commit, the resource manager of XA: a database, or the saga steps of a transaction. */

@@ -9,6 +9,9 @@ import {
   type TableSql,
 } from './tables.ts'
 
+/** Most expired rows that one statement deletes. */
+const REMOVED_MAX = 1_000
+
 interface SqlFragments extends Pick<TableSql, 'nowMs' | 'exists' | 'createTable' | 'schemaOf'> {
   /** Suffix of a query that selects rows for update, and skips locked ones. */
   readonly free: string
@@ -16,6 +19,8 @@ interface SqlFragments extends Pick<TableSql, 'nowMs' | 'exists' | 'createTable'
   readonly hasRowLocks: boolean
   /** Subquery for the strings of a parameter that is a JSON array. */
   texts(parameter: string): string
+  /** Condition for the rows that `select … from ${source}` finds. It must not scan the table again. */
+  isAmong(source: string): string
   /** Wraps a session for statements that run outside of the application's transactions. */
   alone?(session: Session): Pick<Session, 'query'>
 }
@@ -41,8 +46,14 @@ export function standardTables(fragments: SqlFragments): TableSql {
       const text = `insert into ${table} (${columns}) values ${placeholders} on conflict do nothing returning ${columns}`
       return session.query(text, rows.flatMap(Object.values))
     },
-    async removeWhere(session, table, _, condition) {
-      await alone(session).query(`delete from ${table} where ${condition}`)
+    async removeExpired(session, table, { column, before }) {
+      const isExpired = `${column} < ${before}`
+      const isOldest = fragments.isAmong(
+        `${table} where ${isExpired} order by ${column} limit ${REMOVED_MAX}`,
+      )
+      // The condition is repeated for a row that another transaction updates meanwhile.
+      const text = `delete from ${table} where ${isOldest} and ${isExpired} returning 'yes' as removed`
+      return (await alone(session).query(text)).length === REMOVED_MAX
     },
     events: eventTable(fragments),
     keyedEvents: keyedEventTable(fragments),

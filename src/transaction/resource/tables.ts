@@ -28,10 +28,19 @@ export interface TableSql {
     table: string,
     rows: readonly Row[],
   ): Promise<readonly Row[]>
-  /** `key` names the columns of the primary key. */
-  removeWhere(session: Session, table: string, key: readonly string[], condition: string): Promise<void>
+  /** Deletes a bounded number of expired rows. True if more may be left. */
+  removeExpired(session: Session, table: string, expiry: Expiry): Promise<boolean>
   readonly events: EventTable
   readonly keyedEvents: KeyedEventTable
+}
+
+/** Selects the expired rows of a table. */
+export interface Expiry {
+  /** The columns of the primary key. */
+  readonly key: readonly string[]
+  /** An indexed column. A row has expired if its value is less than the expression `before`. */
+  readonly column: string
+  readonly before: string
 }
 
 export interface EventRow {

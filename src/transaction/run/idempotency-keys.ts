@@ -6,6 +6,7 @@ import { isConflict, TxAborted, TxOutcomeUnknown, txError } from '../errors.ts'
 import type { Branch } from '../resource/branch.ts'
 import { ExpiringTable, type TableColumns } from '../resource/expiring-table.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
+import type { TransactionWorld } from '../world.ts'
 import type { OpenTransaction } from './open-transaction.ts'
 
 export const KEY_TABLE: TableColumns = {
@@ -31,17 +32,17 @@ type Work<Result> = (tx: OpenTransaction) => Promise<Result>
  * Idempotency keys. A transaction first inserts a row for its key, so the row exists if and only if it has committed.
  */
 export class IdempotencyKeys {
+  readonly table: ExpiringTable
   readonly #database: ResourceManager
-  readonly #table: ExpiringTable
   readonly #timeoutMs: number
   readonly #clock: Clock
 
   /** `timeoutMs`: longest wait of a duplicate request for the transaction that has its key. */
-  constructor(database: ResourceManager, retentionMs: number, timeoutMs: number, clock: Clock) {
+  constructor(database: ResourceManager, retentionMs: number, timeoutMs: number, world: TransactionWorld) {
     this.#database = database
-    this.#table = new ExpiringTable(database, { ...KEY_TABLE, retentionMs }, clock)
+    this.table = new ExpiringTable(database, { ...KEY_TABLE, retentionMs }, world)
     this.#timeoutMs = timeoutMs
-    this.#clock = clock
+    this.#clock = world.clock
   }
 
   /** Returns the result of the one transaction that commits under the key. `work` is called at most once. */
@@ -57,14 +58,14 @@ export class IdempotencyKeys {
     const untilMs = this.#clock.monotonicMs() + this.#timeoutMs
     let ownsKey = false
     const attempt: Work<Result> = async (tx) => {
-      await this.#table.open()
+      await this.table.open()
       const branch = await tx.branch(this.#database)
       const first = await this.#insertKey(branch, key, digest, tx.gid)
       if (first) return decoded(this.#resultOf(first, key))
       ownsKey = true
       const result = await tx.perform(async () => encodeResult(await work(tx)))
       const isBegun = this.#database.dialect.isBegunSql ?? 'true'
-      await branch.query(`update ${this.#table.name} set result = $2 where name = $1 and ${isBegun}`, [
+      await branch.query(`update ${this.table.name} set result = $2 where name = $1 and ${isBegun}`, [
         key,
         result,
       ])
@@ -91,7 +92,7 @@ export class IdempotencyKeys {
 
   /** Undefined if this transaction now owns the key; otherwise the committed row. */
   async #insertKey(branch: Branch, key: string, digest: string, gid: string): Promise<Row | undefined> {
-    const table = this.#table.name
+    const table = this.table.name
     const row = { name: key, request: digest, gid }
     if ((await this.#database.dialect.tables!.insertIfAbsent(branch, table, [row])).length > 0)
       return undefined

@@ -3,7 +3,7 @@ import { isFenbuError, shownError, type Timers, withTimeout } from '../../base/i
 import type { Begun, TransactionCoordinator } from '../coordinator/coordinator.ts'
 import type { RecoveryManager } from '../coordinator/recovery.ts'
 import { heuristicRollback, isConflict, TxAborted, TxOutcomeUnknown } from '../errors.ts'
-import type { Outbox } from '../outbox/outbox.ts'
+import type { TableRelay } from '../outbox/table-relay.ts'
 import type { Branch } from '../resource/branch.ts'
 import type { OpenTransaction } from './open-transaction.ts'
 import { enclose } from './propagation.ts'
@@ -16,7 +16,7 @@ interface RunnerHost {
   readonly owner: object
   readonly recovery: RecoveryManager
   /** By database. */
-  readonly outboxes: ReadonlyMap<string, Outbox>
+  readonly outboxes: ReadonlyMap<string, TableRelay>
   readonly commitTimeoutMs: number
   readonly timers: Timers
   open(gid: TransactionId, coordinator: TransactionCoordinator): OpenTransaction

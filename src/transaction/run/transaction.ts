@@ -1,4 +1,4 @@
-import type { EventTopic } from '../outbox/outbox.ts'
+import type { EventTopic } from '../outbox/event-topic.ts'
 import type { PublishOptions } from '../outbox/stored-event.ts'
 import type { DatabaseHandle, SessionOf } from '../resource/handle.ts'
 import type { Step } from '../saga/step.ts'

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { type Clock, invalidOption } from '../../base/index.ts'
+import { invalidOption, type TaskReporter, type TaskWorld } from '../../base/index.ts'
 import { messageOpsOf, messageVerdict, type StepOperation } from '../core/index.ts'
 import { txError } from '../errors.ts'
 import type { Branch } from '../resource/branch.ts'
@@ -34,9 +34,9 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
   readonly database: Database
   readonly table: ExpiringTable
 
-  constructor(database: Database, clock: Clock) {
+  constructor(database: Database, world: TaskWorld, reporter?: TaskReporter) {
     this.database = database
-    this.table = new ExpiringTable(database, BARRIER_TABLE, clock)
+    this.table = new ExpiringTable(database, BARRIER_TABLE, world, reporter)
   }
 
   /** Runs `work` if the step passes the barrier. Undefined if it is skipped. */

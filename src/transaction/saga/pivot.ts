@@ -1,18 +1,18 @@
-import { assert, shownError, type Timer, withTimeout } from '../../base/index.ts'
-import { mysqlErrnoOf } from '../../engines/index.ts'
+import { abortable, assert, type BackgroundTask, shownError, withTimeout } from '../../base/index.ts'
+import { classifySqlError } from '../../engines/index.ts'
 import { log } from '../../telemetry/index.ts'
 import { PIVOT_NUMBER, type SagaStep } from '../core/index.ts'
 import { isConflict, txError } from '../errors.ts'
 import type { AgentOutcome, CommitRecord, LastAgent } from '../log/last-agent.ts'
 import type { Branch } from '../resource/branch.ts'
 import type { BranchId } from '../resource/branch-id.ts'
-import { ExpiringTable, SWEEP_MS } from '../resource/expiring-table.ts'
 import { withSession } from '../resource/operations.ts'
 import type { BranchChanges, ResourceManager } from '../resource/resource-manager.ts'
 import type { Session } from '../resource/session.ts'
 import { inContext, NO_CONTEXT } from '../run/context.ts'
+import { closeTask, createTask, RUN_TIMEOUT_MS } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
-import { BARRIER_TABLE } from './barrier.ts'
+import { BARRIER_TABLE, type Barrier } from './barrier.ts'
 import { fencePivot, isPivotDatabase, peekPivot, pivotNameOf, pivotStepOf } from './pivot-rows.ts'
 
 /** Runs `work` in a new transaction that has only a branch in the database. */
@@ -30,8 +30,9 @@ export interface Pivot {
 
 /** Longest time for which the first transactions wait for the barrier tables, in ms. */
 const OPEN_MS = 1_000
-/** `ER_DUP_ENTRY` of MariaDB and MySQL. */
-const DUPLICATE_KEY = 1062
+/** Backoff while a barrier table is unusable, in ms. */
+const RETRY_MS = 1_000
+const RETRY_MS_MAX = 60_000
 
 /**
  * Pivot transactions (ADR 210). If a transaction has steps and one database, the local commit of that database decides
@@ -51,23 +52,36 @@ export class Pivots {
   readonly #world: TransactionWorld
   /** Databases without an entry use two-phase commit. */
   readonly #usable = new Map<ResourceManager, Pivot>()
-  /** Databases that passed the check, and then refused a transaction its barrier row. */
-  readonly #disabled = new Set<ResourceManager>()
-  #timer: Timer | undefined
+  /** For each database, the task that tries to open its table until it succeeds, and the end of its first attempt. */
+  readonly #openers: readonly { readonly task: BackgroundTask; readonly attempted: Promise<void> }[]
   #isClosed = false
 
   /** `timeoutMs`: time limit of `resolve`. */
-  constructor(databases: readonly ResourceManager[], run: RunIn, timeoutMs: number, world: TransactionWorld) {
-    this.names = databases.map(pivotNameOf)
-    this.#databases = databases
+  constructor(
+    barriers: readonly Barrier<ResourceManager>[],
+    run: RunIn,
+    timeoutMs: number,
+    world: TransactionWorld,
+  ) {
+    this.#databases = barriers.map(({ database }) => database)
+    this.names = this.#databases.map(pivotNameOf)
     this.#run = run
     this.#timeoutMs = timeoutMs
     this.#world = world
+    this.#openers = barriers.map((barrier) => {
+      let onAttempt!: () => void
+      const attempted = new Promise<void>((resolve) => {
+        onAttempt = resolve
+      })
+      return { task: this.#createOpener(barrier, onAttempt), attempted }
+    })
   }
 
-  /** Creates the barrier tables, and from then on deletes their expired rows. */
+  /** Opens the barrier tables. */
   open(): void {
-    this.opened = inContext(NO_CONTEXT, () => this.#openTables(OPEN_MS))
+    if (this.#isClosed) return
+    for (const { task } of this.#openers) task.wake()
+    this.opened = Promise.all(this.#openers.map(({ attempted }) => attempted)).then(() => {})
     this.opening = withTimeout(this.#world.timers, OPEN_MS, this.opened, () => {}).then(() => {
       this.opening = undefined
     })
@@ -75,8 +89,7 @@ export class Pivots {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#timer?.cancel()
-    await this.opening
+    await Promise.all(this.#openers.map(({ task }) => closeTask(this.#world.timers, task)))
   }
 
   /** Undefined if the database cannot be a pivot. */
@@ -86,7 +99,6 @@ export class Pivots {
 
   /** Uses two-phase commit for this database until the process ends. */
   disable(database: ResourceManager, error: unknown): void {
-    this.#disabled.add(database)
     if (this.#usable.delete(database)) log('transaction.fallback', { database: database.name, error })
   }
 
@@ -109,42 +121,44 @@ export class Pivots {
     return this.#run(database, (branch) => fencePivot(database, branch, gid, step))
   }
 
-  /** `retryMs`: the delay of the next attempt if a table is still unusable. */
-  async #openTables(retryMs: number): Promise<void> {
-    const isFirst = retryMs === OPEN_MS
-    const opened = await Promise.all(this.#databases.map((database) => this.#openTable(database, isFirst)))
-    const delayMs = opened.includes(false) ? Math.min(retryMs, SWEEP_MS) : SWEEP_MS
-    if (!this.#isClosed)
-      this.#timer = this.#world.timers.after(delayMs, () => void this.#openTables(2 * delayMs))
+  #createOpener(barrier: Barrier<ResourceManager>, onAttempt: () => void): BackgroundTask {
+    return createTask(this.#world, {
+      run: (signal) => inContext(NO_CONTEXT, () => this.#openTable(barrier, signal)).finally(onAttempt),
+      timeoutMs: RUN_TIMEOUT_MS,
+      backoffMs: RETRY_MS,
+      backoffMsMax: RETRY_MS_MAX,
+      // A failure is not in the problem list, because two-phase commit gives the same guarantee without the table.
+      reporter: {
+        failed(error, failures) {
+          if (failures === 1) log('transaction.fallback', { database: barrier.database.name, error })
+        },
+        recovered() {},
+      },
+    })
   }
 
-  /** False if the database cannot be a pivot yet. */
-  async #openTable(database: ResourceManager, isFirst: boolean): Promise<boolean> {
-    const table = new ExpiringTable(database, BARRIER_TABLE, this.#world.clock)
-    try {
-      await table.open()
-      if (!this.#usable.has(database) && !this.#disabled.has(database))
-        this.#usable.set(database, await this.#check(database, table.name))
-      return true
-    } catch (error) {
-      // Two-phase commit gives the same guarantee without the table.
-      if (isFirst && !this.#isClosed) log('transaction.fallback', { database: database.name, error })
-      return this.#usable.has(database)
-    }
+  async #openTable({ database, table }: Barrier<ResourceManager>, signal: AbortSignal): Promise<void> {
+    await table.create(signal)
+    const identity = await withSession(database, (session) => database.dialect.identity(session), signal)
+    // The check changes nothing, and the timeout of its transaction ends it.
+    const role = await abortable(this.#checkPrivileges(database, table.name), signal)
+    // Only now, because the sweep of a role without the privileges would be a lasting problem.
+    await abortable(table.open(), signal)
+    const step = pivotStepOf(database, table.name, identity)
+    this.#usable.set(database, { database, step, table: table.name, role })
   }
 
-  /** Checks the privileges, and changes nothing. */
-  async #check(database: ResourceManager, table: string): Promise<Pivot> {
-    const { dialect } = database
-    const identity = await withSession(database, (session) => dialect.identity(session))
-    const role = await this.#run(database, async (branch) => {
+  /** Returns the role that was checked. */
+  #checkPrivileges(database: ResourceManager, table: string): Promise<string | undefined> {
+    const { roleSql } = database.dialect
+    return this.#run(database, async (branch) => {
       await branch.query(
         `insert into ${table} (gid, branch, op) select gid, branch, op from ${table} where 1 = 0`,
       )
-      if (dialect.roleSql === undefined) return undefined
-      return (await branch.query<{ role: string }>(`select ${dialect.roleSql} as role`))[0]?.role
+      await branch.query(`delete from ${table} where 1 = 0`)
+      if (roleSql === undefined) return undefined
+      return (await branch.query<{ role: string }>(`select ${roleSql} as role`))[0]?.role
     })
-    return { database, step: pivotStepOf(database, table, identity), table, role }
   }
 }
 
@@ -212,7 +226,7 @@ function namesTable(error: unknown): boolean {
 
 /** Whether the barrier row existed already. Deferred constraints of the application name other tables. */
 function isFence(error: unknown): boolean {
-  if (mysqlErrnoOf(error) === DUPLICATE_KEY) return true
-  const { code } = (error ?? {}) as { readonly code?: unknown }
-  return namesTable(error) && (code === '23505' || shownError(error).includes('UNIQUE constraint'))
+  if (classifySqlError('mysql', error) === 'duplicate-key') return true
+  const kinds = [classifySqlError('postgres', error), classifySqlError('sqlite', error)]
+  return namesTable(error) && kinds.includes('duplicate-key')
 }

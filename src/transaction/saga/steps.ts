@@ -1,10 +1,11 @@
 import { channel } from 'node:diagnostics_channel'
 import {
+  abortable,
+  type BackgroundTask,
   checkFunction,
   checkRecord,
   invalidOption,
   shownError,
-  type Timer,
   withTimeout,
 } from '../../base/index.ts'
 import { outsideCalls } from '../../rpc/internal.ts'
@@ -20,6 +21,7 @@ import {
 import { txError } from '../errors.ts'
 import type { SagaLog } from '../log/saga-log.ts'
 import type { ResourceManager } from '../resource/resource-manager.ts'
+import { closeTask, createTask, IN_PROBLEM_LIST, RUN_TIMEOUT_MS } from '../tasks.ts'
 import type { TransactionWorld } from '../world.ts'
 import { Actions } from './actions.ts'
 import type { Pivots } from './pivot.ts'
@@ -45,7 +47,9 @@ const stuck = channel(STUCK_CHANNEL)
 
 /** Poll interval for sagas that are due for a retry or abandoned by other processes, in ms. */
 const POLL_MS = 1_000
-/** Initial backoff, in ms. */
+/** Longest backoff after a failed poll, in ms. */
+const POLL_MS_MAX = 5_000
+/** Initial backoff of a saga, in ms. */
 const RETRY_MS = 1_000
 /** Longest wait of `close()` for confirms and cancels in flight, in ms. */
 const CLOSE_MS = 2_000
@@ -68,11 +72,9 @@ export class Steps {
   readonly #forgetting = new Map<string, Promise<void>>()
   /** Errors of failed settlements, by transaction. */
   readonly #stuck = new Map<string, string>()
-  /** Error of the last access to the log, if it failed. */
+  readonly #polls: BackgroundTask
+  /** Error of the last write to the log, until another write or a poll succeeds. */
   #problem: unknown
-  #timer: Timer | undefined
-  #polling: Promise<void> | undefined
-  #isClosed = false
 
   /** `timeoutMs`: time limit of each confirm or cancel. */
   constructor(log: SagaLog, pivots: Pivots, timeoutMs: number, world: TransactionWorld) {
@@ -80,6 +82,14 @@ export class Steps {
     this.#pivots = pivots
     this.#timeoutMs = timeoutMs
     this.#world = world
+    this.#polls = createTask(world, {
+      run: (signal) => this.#poll(signal),
+      timeoutMs: RUN_TIMEOUT_MS,
+      intervalMs: POLL_MS,
+      backoffMs: POLL_MS,
+      backoffMsMax: POLL_MS_MAX,
+      reporter: IN_PROBLEM_LIST,
+    })
     this.database = sagaResource({
       log,
       actions: this.#actions,
@@ -105,7 +115,7 @@ export class Steps {
     // Recovery starts with the first definition.
     if (this.#known.size === 1) {
       this.#pivots.open()
-      this.#schedulePoll()
+      this.#polls.schedule(POLL_MS)
     }
     return step
   }
@@ -123,7 +133,8 @@ export class Steps {
   get problems(): ReadonlyMap<string, unknown> {
     const problems = new Map<string, unknown>()
     for (const [gid, problem] of this.#stuck) problems.set(`steps of ${gid} wait`, problem)
-    if (this.#problem !== undefined) problems.set('the saga log is unavailable', this.#problem)
+    const logProblem = this.#polls.problem ?? this.#problem
+    if (logProblem !== undefined) problems.set('the saga log is unavailable', logProblem)
     return problems
   }
 
@@ -144,30 +155,22 @@ export class Steps {
 
   /** Stops recovering steps and waits briefly for those in progress. Transactions of this process still settle theirs. */
   async close(): Promise<void> {
-    this.#isClosed = true
-    this.#timer?.cancel()
-    const ended = Promise.all([this.#polling, this.#pivots.close(), ...this.#settling.values()]).then(
+    const polled = closeTask(this.#world.timers, this.#polls)
+    const ended = Promise.all([polled, this.#pivots.close(), ...this.#settling.values()]).then(
       async () => void (await Promise.all(this.#forgetting.values())),
     )
     // Steps that are unsettled by then are left to other processes.
     await withTimeout(this.#world.timers, CLOSE_MS, ended, () => {})
   }
 
-  #schedulePoll(): void {
-    if (this.#isClosed) return
-    this.#timer = this.#world.timers.after(POLL_MS, () => {
-      this.#polling = this.#poll().finally(() => this.#schedulePoll())
-    })
-  }
-
-  async #poll(): Promise<void> {
-    await this.#write(async () => {
-      for (const saga of await this.#log.leaseDue(this.#names)) this.#settle(saga)
-      if (this.#stuck.size === 0) return
-      const waiting = new Set(await this.#log.gids())
-      // Other processes may have settled them meanwhile.
-      for (const gid of this.#stuck.keys()) if (!waiting.has(gid)) this.#stuck.delete(gid)
-    })
+  /** The log's own timeouts end its calls. Sagas that an abandoned call has leased are due again after the work lease. */
+  async #poll(signal: AbortSignal): Promise<void> {
+    for (const saga of await abortable(this.#log.leaseDue(this.#names), signal)) this.#settle(saga)
+    this.#problem = undefined
+    if (this.#stuck.size === 0) return
+    const waiting = new Set(await abortable(this.#log.gids(), signal))
+    // Other processes may have settled them meanwhile.
+    for (const gid of this.#stuck.keys()) if (!waiting.has(gid)) this.#stuck.delete(gid)
   }
 
   /** `calls`: the transaction's own, if only its pivot holds the decision. */

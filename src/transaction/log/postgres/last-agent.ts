@@ -1,6 +1,6 @@
 import type { TransactionId } from '../../../atomic-commit/index.ts'
 import { assert, invalidOption, shownError } from '../../../base/index.ts'
-import { isPostgresRefusal, POSTGRES_ON_DISK, type PostgresEngine } from '../../../engines/index.ts'
+import { isSqlRefusal, POSTGRES_ON_DISK, type PostgresEngine } from '../../../engines/index.ts'
 import type { BranchId } from '../../resource/branch-id.ts'
 import { withSession } from '../../resource/operations.ts'
 import { endedWithin, IDENTITY } from '../../resource/postgres/dialect.ts'
@@ -99,7 +99,7 @@ export async function locateLastAgent(
     )
     return { database: database.name, schema }
   } catch (error) {
-    if (!isPostgresRefusal(error)) throw error
+    if (!isSqlRefusal('postgres', error)) throw error
     const rights =
       'a database whose role may insert into fenbu_decision, and select and update fenbu_coordinator'
     throw noLastAgent(database.name, `${rights} (${shownError(error)})`)

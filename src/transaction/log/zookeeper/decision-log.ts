@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import { unlessCode } from '../../../base/index.ts'
 import type { CoordinationClient } from '../../../engines/index.ts'
 import { txError } from '../../errors.ts'
 import type { CoordinatorInfo, CoordinatorLease, DecisionLog, DecisionLogView } from '../decision-log.ts'
@@ -15,7 +16,6 @@ import {
   LogTree,
   NO_DATA,
   ROUNDS_MAX,
-  unless,
 } from './log-tree.ts'
 import { ZooKeeperSagaLog } from './saga-log.ts'
 
@@ -106,7 +106,7 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
       const databases = value.databases.filter((each) => !each.startsWith(`${database}@`))
       // The duration becomes 0, because the write would otherwise restart the lease.
       const data = encoded({ ...value, databases, leaseMs: value.leaseMs === null ? null : 0 })
-      await unless(CAS_FAILED, this.#tree.client.set(`${HOLDERS}/${name}`, data, { version }))
+      await unlessCode(this.#tree.client.set(`${HOLDERS}/${name}`, data, { version }), ...CAS_FAILED)
     }
   }
 
@@ -152,7 +152,10 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
     const coordinators = await this.#leases()
     // Rewriting such a lease restarts it from now.
     for (const { name, value, version } of coordinators.filter(({ isAhead }) => isAhead))
-      await unless(CAS_FAILED, this.#tree.client.set(`${HOLDERS}/${name}`, encoded(value), { version }))
+      await unlessCode(
+        this.#tree.client.set(`${HOLDERS}/${name}`, encoded(value), { version }),
+        ...CAS_FAILED,
+      )
     return coordinators.filter(
       ({ value, lives }) => !lives && value.databases.every((each) => this.#databases.includes(each)),
     )
@@ -161,7 +164,7 @@ export class ZooKeeperDecisionLog implements DecisionLog, DecisionLogView {
   /** Undefined if another process acquired the lease first, or its owner has renewed it. */
   #takeOver({ name, value, version }: LeaseNode): Promise<CoordinatorLease | undefined> {
     const deletion = { type: 'delete', path: `${HOLDERS}/${name}`, version } as const
-    return unless(CAS_FAILED, this.#createLease(value.office, value.epoch + 1, deletion))
+    return unlessCode(this.#createLease(value.office, value.epoch + 1, deletion), ...CAS_FAILED)
   }
 
   async #createLease(id: string, epoch: number, precondition: Change): Promise<CoordinatorLease> {

@@ -4,11 +4,11 @@ import {
   type TransactionId,
   transactionId,
 } from '../../../atomic-commit/index.ts'
-import { isFenbuError } from '../../../base/index.ts'
+import { isFenbuError, unlessCode } from '../../../base/index.ts'
 import type { NodeId } from '../../../consensus/index.ts'
 import type { CoordinatorLease } from '../decision-log.ts'
 import type { CommitRecord } from '../last-agent.ts'
-import { DECISIONS, encoded, inBatches, type LogTree, unless } from './log-tree.ts'
+import { DECISIONS, encoded, inBatches, type LogTree } from './log-tree.ts'
 
 /** The JSON data of a lease znode. The stored key `office` holds the coordinator id. */
 export interface LeaseData {
@@ -81,7 +81,7 @@ export class ZooKeeperLease implements CoordinatorLease {
 
   async #writeLease(leaseMs: number | null): Promise<boolean> {
     const set = this.#tree.client.set(this.#path, encoded({ ...this.#data, leaseMs }))
-    return (await unless(['COORDINATION_NO_NODE'], set)) !== undefined
+    return (await unlessCode(set, 'COORDINATION_NO_NODE')) !== undefined
   }
 
   /** Deletes completed decisions. This needs no fencing: they stay complete under any lease owner. */

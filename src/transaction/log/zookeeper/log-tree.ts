@@ -1,4 +1,4 @@
-import { isFenbuError } from '../../../base/index.ts'
+import { unlessCode } from '../../../base/index.ts'
 import {
   type CoordinationClient,
   coordinationOperations,
@@ -69,7 +69,7 @@ export class LogTree {
   async upToDate<Result>(read: (nowMs: number) => Promise<Result>): Promise<Result> {
     await this.client.ready()
     const session = this.client.session?.id
-    const clock = await unless(['COORDINATION_NO_NODE'], this.client.set(CLOCK, NO_DATA))
+    const clock = await unlessCode(this.client.set(CLOCK, NO_DATA), 'COORDINATION_NO_NODE')
     if (clock === undefined)
       throw txError('TX_LOG_LOST', `there is no decision log in ${this.#engine?.url ?? 'this tree'}`)
     const [result, identity] = await Promise.all([read(clock.mtimeMs), identityOf(this.client)])
@@ -83,7 +83,7 @@ export class LogTree {
   }
 
   async read<Value>(folder: string, name: string): Promise<JsonNode<Value> | undefined> {
-    const node = await unless(['COORDINATION_NO_NODE'], this.client.get(`${folder}/${name}`))
+    const node = await unlessCode(this.client.get(`${folder}/${name}`), 'COORDINATION_NO_NODE')
     if (node === undefined) return undefined
     const { version, ctimeMs: createdMs, mtimeMs: changedMs } = node.stat
     const value = JSON.parse(new TextDecoder().decode(node.data)) as Value
@@ -97,7 +97,7 @@ export class LogTree {
   }
 
   async remove(path: string): Promise<void> {
-    await unless(['COORDINATION_NO_NODE'], this.client.delete(path))
+    await unlessCode(this.client.delete(path), 'COORDINATION_NO_NODE')
   }
 
   async close(): Promise<void> {
@@ -119,19 +119,6 @@ async function identityOf(client: CoordinationClient): Promise<string | undefine
 
 /** Error codes of a conditional write that lost a race. */
 export const CAS_FAILED: readonly string[] = ['COORDINATION_BAD_VERSION', 'COORDINATION_NO_NODE']
-
-/** Undefined if the call is refused with one of these codes. */
-export async function unless<Result>(
-  codes: readonly string[],
-  call: Promise<Result>,
-): Promise<Result | undefined> {
-  try {
-    return await call
-  } catch (error) {
-    if (isFenbuError(error) && codes.includes(error.code)) return undefined
-    throw error
-  }
-}
 
 export async function inBatches<Item, Result>(
   items: readonly Item[],

@@ -1,17 +1,9 @@
+import { unlessCode } from '../../../base/index.ts'
 import type { Decision, Saga, SagaStep } from '../../core/index.ts'
 import { txError } from '../../errors.ts'
 import type { SagaLog, WaitingSaga } from '../saga-log.ts'
 import { workLeaseMsOf } from '../work-lease.ts'
-import {
-  CAS_FAILED,
-  encoded,
-  inBatches,
-  type JsonNode,
-  type LogTree,
-  ROUNDS_MAX,
-  SAGAS,
-  unless,
-} from './log-tree.ts'
+import { CAS_FAILED, encoded, inBatches, type JsonNode, type LogTree, ROUNDS_MAX, SAGAS } from './log-tree.ts'
 import { isFree, SagaCache, type SagaSummary } from './saga-cache.ts'
 
 /** The JSON data of a saga znode. */
@@ -59,7 +51,7 @@ export class ZooKeeperSagaLog implements SagaLog {
     if ((await client.get(SAGAS)).stat.childCount >= SAGAS_MAX)
       throw txError('TX_LOG_FULL', `${gid} cannot begin a step: ${SAGAS_MAX} other sagas are unfinished`)
     return (
-      (await unless(['COORDINATION_NODE_EXISTS'], client.create(`${SAGAS}/${nameOf(gid)}`, data))) !==
+      (await unlessCode(client.create(`${SAGAS}/${nameOf(gid)}`, data), 'COORDINATION_NODE_EXISTS')) !==
       undefined
     )
   }
@@ -172,7 +164,7 @@ export class ZooKeeperSagaLog implements SagaLog {
   /** Undefined if another process changed the znode first. */
   async #replace(node: JsonNode<Stored>, value: Stored): Promise<Saga | undefined> {
     const set = this.#tree.client.set(`${SAGAS}/${node.name}`, encoded(value), { version: node.version })
-    const stat = await unless(CAS_FAILED, set)
+    const stat = await unlessCode(set, ...CAS_FAILED)
     if (stat) this.#cache.note(node.name, summaryOf({ value, changedMs: stat.mtimeMs }, stat.mtimeMs))
     return stat && sagaOf({ ...node, value }, stat.mtimeMs)
   }

@@ -1,6 +1,6 @@
 import type { TableDefinition } from '../../../engines/index.ts'
 import type { MarkerSql } from '../commit-markers.ts'
-import { inOwnTransaction, removeWhere } from './tables.ts'
+import { inOwnTransaction, removeBatch } from './tables.ts'
 
 const FIND = `select database() as name from information_schema.tables
 where table_schema = database() and table_name = 'fenbu_receipt'`
@@ -27,6 +27,6 @@ export const mysqlMarkers: MarkerSql = {
   async replace(session, table, row, condition) {
     await inOwnTransaction(session, `insert ignore into ${table} values ${row}`)
     // Marker rows are never updated, so the condition needs no second check.
-    await removeWhere(session, table, ['owner', 'low', 'high'], condition, 'true')
+    while (await removeBatch(session, table, ['owner', 'low', 'high'], condition, 'true'));
   },
 }

@@ -1,7 +1,8 @@
 import { isFenbuError } from '../../../base/index.ts'
 import {
+  classifySqlError,
+  isSqlRefusal,
   missingTable,
-  mysqlErrnoOf,
   mysqlFindings,
   type TableDefinition,
   whyUnfit,
@@ -15,11 +16,6 @@ import { acquireLockSql, isHandedOver, releaseLockSql } from './handover.ts'
 import { isPending, ownBranches } from './ownership.ts'
 import { COMMIT, mysqlTables } from './tables.ts'
 import { parseXid, type Recovered, xidOf } from './xid.ts'
-
-const NO_SUCH_TABLE = 1146
-const UNKNOWN_XID = 1397
-/** Errors of a server or connection that was shut down. The statement may have been executed. */
-const BROKEN = [1053, 1317, 1927, 3169]
 
 /** Session settings to restore after the branch. Times are in seconds. */
 interface Settings {
@@ -51,11 +47,7 @@ export const mysqlDialect: Dialect = {
   queuesStatements: true,
   rollbackSql: 'rollback and no chain no release',
 
-  isRefusal(error: unknown): boolean {
-    if (isFenbuError(error, 'TX_UNAVAILABLE')) return true
-    const { errno, sqlState } = (error ?? {}) as { readonly errno?: number; readonly sqlState?: string }
-    return sqlState !== undefined && errno !== undefined && !BROKEN.includes(errno)
-  },
+  isRefusal: (error) => isFenbuError(error, 'TX_UNAVAILABLE') || isSqlRefusal('mysql', error),
 
   whyCannotPrepare: async (session) => whyUnfit(await mysqlFindings((text) => session.query(text))),
 
@@ -110,7 +102,8 @@ export const mysqlDialect: Dialect = {
       await session.query(`xa ${decision} ${xidOf(branchId)}`)
     } catch (error) {
       // The server reports an unknown XID both for a completed branch and for one that another connection owns.
-      if (mysqlErrnoOf(error) !== UNKNOWN_XID || (await isPrepared(session, branchId))) throw error
+      if (classifySqlError('mysql', error) !== 'unknown-xid' || (await isPrepared(session, branchId)))
+        throw error
       wasThere = false
     }
     await restore(session, branchId)
@@ -149,7 +142,7 @@ async function identityIn(session: Session): Promise<string | undefined> {
     await session.query(COMMIT)
     return row?.id
   } catch (error) {
-    if (mysqlErrnoOf(error) !== NO_SUCH_TABLE) throw error
+    if (classifySqlError('mysql', error) !== 'missing-table') throw error
     return undefined
   }
 }

@@ -1,5 +1,5 @@
 import type { TransactionId } from '../../../atomic-commit/index.ts'
-import { mysqlErrnoOf } from '../../../engines/index.ts'
+import { classifySqlError } from '../../../engines/index.ts'
 import { callerOf } from '../../remote/protocol.ts'
 import type { BranchId } from '../branch-id.ts'
 import { commitMarkerOf } from '../commit-markers.ts'
@@ -9,8 +9,6 @@ import { COMMIT } from './tables.ts'
 // `XA RECOVER` lists the branches of the whole server, and an XID does not name its schema. But before it is prepared, every
 // branch inserts a marker row into its own schema: `fenbu_receipt`, or `fenbu_part` for a remote caller. A dirty read shows
 // that row, also after a restart of the server, and so proves that the branch belongs to the schema of this connection.
-
-const NO_SUCH_TABLE = 1146
 
 type Isolation = 'read uncommitted' | 'read committed'
 
@@ -75,7 +73,7 @@ async function readAt(
   try {
     return await session.query(text, [keys])
   } catch (error) {
-    if (mysqlErrnoOf(error) !== NO_SUCH_TABLE) throw error
+    if (classifySqlError('mysql', error) !== 'missing-table') throw error
     return []
   } finally {
     await session.query(COMMIT)

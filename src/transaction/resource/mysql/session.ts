@@ -1,4 +1,4 @@
-import { mysqlErrnoOf, mysqlRows, mysqlStatement } from '../../../engines/index.ts'
+import { classifySqlError, mysqlRows, mysqlStatement } from '../../../engines/index.ts'
 import type { MysqlPool } from '../handle.ts'
 import { mysqlConnectionProxy, type Watch } from '../proxy/mysql-connection.ts'
 import { StatementGuard } from '../proxy/statement-guard.ts'
@@ -22,7 +22,6 @@ const PLAIN_ROWS = {
   },
 }
 
-const DEADLOCK = 1213
 /** A flag of `serverStatus`. */
 const IN_TRANSACTION = 1
 /** MariaDB runs only the first comment, MySQL only the second. */
@@ -47,7 +46,7 @@ export async function mysqlSession(pool: MysqlPool): Promise<Session> {
   const guard: StatementGuard = mysqlGuard(
     { query },
     async (error) =>
-      mysqlErrnoOf(error) === DEADLOCK ||
+      classifySqlError('mysql', error) === 'deadlock' ||
       (((await send('do 0')) as { readonly serverStatus: number }).serverStatus & IN_TRANSACTION) === 0,
   )
   return {

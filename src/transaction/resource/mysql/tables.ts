@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto'
-import { mysqlErrnoOf } from '../../../engines/index.ts'
+import { classifySqlError } from '../../../engines/index.ts'
 import { dueSql } from '../../log/work-lease.ts'
 import type { Session } from '../session.ts'
 import {
@@ -13,9 +13,6 @@ import {
   type TableSql,
 } from '../tables.ts'
 
-const DUPLICATE_KEY = 1062
-const NO_SUCH_TABLE = 1146
-const IN_TRANSACTION = 1568
 /** Independent of `completion_type`. */
 export const COMMIT = 'commit and no chain no release'
 const REPEATABLE_READ = 'set transaction isolation level repeatable read'
@@ -135,13 +132,14 @@ export const mysqlTables: TableSql = {
         await session.query(`insert into ${table} (${Object.keys(row)}) values $1`, [Object.values(row)])
         added.push(row)
       } catch (error) {
-        if (mysqlErrnoOf(error) !== DUPLICATE_KEY) throw error
+        if (classifySqlError('mysql', error) !== 'duplicate-key') throw error
       }
     }
     return added
   },
 
-  removeWhere,
+  removeExpired: (session, table, { key, column, before }) =>
+    removeBatch(session, table, key, `${column} < ${before}`),
 }
 
 async function exists(session: Session, table: string): Promise<boolean> {
@@ -149,28 +147,29 @@ async function exists(session: Session, table: string): Promise<boolean> {
     await inOwnTransaction(session, `select 1 from ${table} limit 0`)
     return true
   } catch (error) {
-    if (mysqlErrnoOf(error) !== NO_SUCH_TABLE) throw error
+    if (classifySqlError('mysql', error) !== 'missing-table') throw error
     await session.query(COMMIT)
     return false
   }
 }
 
-/** `still`: the condition that is checked again when a row is deleted. */
-export async function removeWhere(
+/**
+ * Deletes a bounded number of the rows that meet `condition`. True if more may be left. `still`: the condition that is checked
+ * again when a row is deleted.
+ */
+export async function removeBatch(
   session: Session,
   table: string,
   key: readonly string[],
   condition: string,
   still: string = condition,
-): Promise<void> {
-  for (;;) {
-    const rows = await inOwnTransaction<object>(
-      session,
-      `select ${key} from ${table} where ${condition} limit ${REMOVED_MAX}`,
-    )
-    if (rows.length === 0) return
-    await remove(session, table, key, rows.map(Object.values), still)
-  }
+): Promise<boolean> {
+  const rows = await inOwnTransaction<object>(
+    session,
+    `select ${key} from ${table} where ${condition} limit ${REMOVED_MAX}`,
+  )
+  if (rows.length > 0) await remove(session, table, key, rows.map(Object.values), still)
+  return rows.length === REMOVED_MAX
 }
 
 /** Uses a join, because for `delete … where key in (…)` MariaDB scans the whole table despite the index hint. */
@@ -200,7 +199,7 @@ export async function inOwnTransaction<Row>(
 ): Promise<readonly Row[]> {
   if (session.commitsEachStatement) return session.query<Row>(text, values)
   await session.query(REPEATABLE_READ).catch(async (error) => {
-    if (mysqlErrnoOf(error) !== IN_TRANSACTION) throw error
+    if (classifySqlError('mysql', error) !== 'in-transaction') throw error
     // The last user of the connection has left one open; START TRANSACTION would commit it too.
     await session.query(COMMIT)
     await session.query(REPEATABLE_READ)

@@ -1,5 +1,11 @@
 // Sessions on a connection that Kysely or Prisma keeps to itself, so that fenbu can only send statements on it.
-import { mysqlErrnoOf, mysqlStatement, type SqlDialect } from '../../../engines/index.ts'
+import {
+  classifySqlError,
+  isMysqlNowait,
+  mysqlStatement,
+  type SqlDialect,
+  type SqlErrorKind,
+} from '../../../engines/index.ts'
 import {
   compiledQuery,
   driverErrorOf,
@@ -17,9 +23,13 @@ import { splitStatements } from '../proxy/split-statements.ts'
 import type { StatementGuard } from '../proxy/statement-guard.ts'
 import type { Session } from '../session.ts'
 
-const NOT_PREPARABLE = 1295
-/** Errors after which the server may have rolled back everything: lock timeout, lock table full, deadlock, changed row. */
-const MAY_ROLL_BACK: readonly unknown[] = [1205, 1206, 1213, 1020]
+/** Errors after which MySQL may have rolled back everything. */
+const MAY_ROLL_BACK: readonly SqlErrorKind[] = [
+  'lock-timeout',
+  'lock-table-full',
+  'deadlock',
+  'serialization',
+]
 
 /** Kysely lends a connection for as long as a callback runs. */
 export function kyselySession(dialect: SqlDialect, kysely: KyselyInstance): Promise<Session> {
@@ -68,12 +78,19 @@ export async function prismaSession(orm: Orm): Promise<Session> {
 /** MySQL cannot prepare XA statements, and Prisma's adapter prepares every statement by default. */
 export async function checkSendsXa(where: string, orm: Orm): Promise<void> {
   const session = await prismaSession(orm)
-  const errno = await session.query('xa recover').then(() => undefined, mysqlErrnoOf)
+  const kind = await session.query('xa recover').then(
+    () => undefined,
+    (error) => classifySqlError('mysql', error),
+  )
   session.release(false)
   // `connect` reports other failures, such as a missing privilege, when it checks the server.
-  if (errno !== NOT_PREPARABLE) return
+  if (kind !== 'not-preparable') return
   const alternative = 'create its adapter with new PrismaMariaDb(config, { useTextProtocol: true })'
   throw unsupported(where, 'Prisma with the binary protocol of MySQL', alternative)
+}
+
+function mayHaveRolledBack(error: unknown): boolean {
+  return MAY_ROLL_BACK.includes(classifySqlError('mysql', error)) && !isMysqlNowait(error)
 }
 
 function sessionOn(
@@ -92,7 +109,7 @@ function sessionOn(
   }
   const guard = isPostgres
     ? postgresGuard({ query })
-    : mysqlGuard({ query }, async (error) => MAY_ROLL_BACK.includes(mysqlErrnoOf(driverErrorOf(error))))
+    : mysqlGuard({ query }, async (error) => mayHaveRolledBack(driverErrorOf(error)))
   // The ORM reuses the connection as it is. MySQL keeps a prepared branch on it until it is closed; the second statement
   // makes the pool notice the close.
   const reset = (): Promise<unknown> =>

@@ -1,4 +1,10 @@
-import { isPostgresRefusal, POSTGRES_ON_DISK, postgresFindings, whyUnfit } from '../../../engines/index.ts'
+import {
+  classifySqlError,
+  isSqlRefusal,
+  POSTGRES_ON_DISK,
+  postgresFindings,
+  whyUnfit,
+} from '../../../engines/index.ts'
 import { txError } from '../../errors.ts'
 import type { BranchId } from '../branch-id.ts'
 import type { MarkerInsert } from '../commit-markers.ts'
@@ -15,12 +21,6 @@ interface PostgresChanges extends BranchChanges {
   readonly server: string
 }
 
-/** No such setting, or no such prepared transaction, as after an earlier attempt whose reply was lost. */
-const UNDEFINED_OBJECT = '42704'
-/** The transaction id is in the server's future, so the transaction was lost in a crash. */
-const INVALID_PARAMETER = '22023'
-const DIVISION_BY_ZERO = '22012'
-const NO_TRANSACTION = '25P01'
 const ROLE = 'current_user::text'
 /** Without it, the commit of a failed transaction would roll back and still report success. */
 const UNLESS_FAILED = 'select 1; '
@@ -78,7 +78,7 @@ export const postgresDialect: Dialect = {
   roleSql: ROLE,
   detachesPrepared: true,
   queuesStatements: true,
-  isRefusal: isPostgresRefusal,
+  isRefusal: (error) => isSqlRefusal('postgres', error),
 
   whyCannotPrepare: async (session) => whyUnfit(await postgresFindings((text) => session.query(text))),
 
@@ -120,7 +120,8 @@ export const postgresDialect: Dialect = {
       await session.query(`${decision} prepared '${gidOf(branchId)}'`)
       return true
     } catch (error) {
-      if (codeOf(error) === UNDEFINED_OBJECT) return false
+      // No such prepared transaction, as after an earlier attempt whose reply was lost.
+      if (classifySqlError('postgres', error) === 'undefined-object') return false
       throw error
     }
   },
@@ -139,7 +140,8 @@ export const postgresDialect: Dialect = {
       if (now!.status === 'aborted') return false
       return now!.status === 'committed' && now!.server === server ? true : undefined
     } catch (error) {
-      if (codeOf(error) === INVALID_PARAMETER) return false
+      // The transaction id is in the server's future, so the transaction was lost in a crash.
+      if (classifySqlError('postgres', error) === 'invalid-parameter') return false
       throw error
     }
   },
@@ -168,7 +170,9 @@ async function commit(session: Session, branchId: BranchId, before: string): Pro
   try {
     await session.query(`${UNLESS_ENDED}${before}commit`)
   } catch (error) {
-    throw codeOf(error) === UNDEFINED_OBJECT && String(error).includes(ENDED) ? endedWithin(branchId) : error
+    throw classifySqlError('postgres', error) === 'undefined-object' && String(error).includes(ENDED)
+      ? endedWithin(branchId)
+      : error
   }
 }
 
@@ -200,8 +204,8 @@ async function prepareIfChanged(
 ${inlined(marker)}prepare transaction '${gid}'`)
     return true
   } catch (error) {
-    if (codeOf(error) === NO_TRANSACTION) return false
-    if (codeOf(error) !== DIVISION_BY_ZERO) throw error
+    if (classifySqlError('postgres', error) === 'no-transaction') return false
+    if (classifySqlError('postgres', error) !== 'division-by-zero') throw error
     // If the division by zero came from the application, such as a deferred trigger, the transaction is gone.
     await session.query('rollback to savepoint fenbu').catch(() => {
       throw error
@@ -213,8 +217,4 @@ ${inlined(marker)}prepare transaction '${gid}'`)
 /** The marker's insert with its values inlined: a multi-statement message takes no parameters. */
 function inlined(marker: MarkerInsert | undefined): string {
   return marker ? marker.text.replace(/\([^(]*\)$/, `('${marker.values.join(`', '`)}'); `) : ''
-}
-
-function codeOf(error: unknown): unknown {
-  return (error as { readonly code?: unknown } | null)?.code
 }

@@ -13,6 +13,7 @@ export const postgresTables: TableSql = standardTables({
   free: 'for update skip locked',
   hasRowLocks: true,
   texts: (parameter) => `(select jsonb_array_elements_text(${parameter}::jsonb))`,
+  isAmong: (source) => `ctid = any (array(select ctid from ${source}))`,
   alone: readCommitted,
 
   schemaOf: async (session, name) =>

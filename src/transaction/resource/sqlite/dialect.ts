@@ -1,6 +1,6 @@
 import { parseTransactionId, type TransactionId } from '../../../atomic-commit/index.ts'
 import { isFenbuError } from '../../../base/index.ts'
-import { isSqliteRefusal, missingTable, type TableDefinition } from '../../../engines/index.ts'
+import { isSqlRefusal, missingTable, type TableDefinition } from '../../../engines/index.ts'
 import { toPromise } from '../../waiters.ts'
 import type { BranchId } from '../branch-id.ts'
 import type { MarkerInsert } from '../commit-markers.ts'
@@ -32,7 +32,7 @@ export class SqliteDialect implements Dialect {
   }
 
   isRefusal(error: unknown): boolean {
-    return isSqliteRefusal(error) || (isFenbuError(error) && error.code !== 'TX_FILE_FAILED')
+    return isSqlRefusal('sqlite', error) || (isFenbuError(error) && error.code !== 'TX_FILE_FAILED')
   }
 
   async whyCannotPrepare(): Promise<string | undefined> {
@@ -114,6 +114,7 @@ export const sqliteTables: TableSql = standardTables({
   free: '',
   hasRowLocks: false,
   texts: (parameter) => `(select value from json_each(${parameter}))`,
+  isAmong: (source) => `rowid in (select rowid from ${source})`,
   exists: async (session, name) =>
     (await session.query('select name from sqlite_schema where name = $1', [name])).length > 0,
   async createTable(session, name, columns, index) {

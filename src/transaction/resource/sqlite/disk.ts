@@ -1,5 +1,5 @@
 import { shownError } from '../../../base/index.ts'
-import { isSqliteBroken, isSqliteFull } from '../../../engines/index.ts'
+import { classifySqlError } from '../../../engines/index.ts'
 import { txError } from '../../errors.ts'
 
 /** Translates the drivers' errors for a full or failing disk, which differ and do not name the file. */
@@ -7,9 +7,10 @@ export function onDisk<Result>(path: string, action: () => Result): Result {
   try {
     return action()
   } catch (cause) {
-    if (isSqliteFull(cause))
+    const kind = classifySqlError('sqlite', cause)
+    if (kind === 'disk-full')
       throw txError('TX_DISK_FULL', `the disk of ${path} is full: free some space`, { cause })
-    throw isSqliteBroken(cause) ? fileFailed(path, shownError(cause), cause) : cause
+    throw kind === 'io-error' || kind === 'corrupt' ? fileFailed(path, shownError(cause), cause) : cause
   }
 }
 

@@ -3,7 +3,7 @@ import type { TransactionWorld } from '../../world.ts'
 import { Wal } from './wal.ts'
 
 /** The environment of an SQLite file, which simulations replace. Its timers keep the process alive. */
-export interface FileWorld extends TransactionWorld {
+export interface FileWorld extends Pick<TransactionWorld, 'clock' | 'timers'> {
   walOf(path: string): Pick<Wal, 'sync' | 'loss' | 'close'>
 }
 

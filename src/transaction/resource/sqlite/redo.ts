@@ -1,10 +1,5 @@
 import { shownError } from '../../../base/index.ts'
-import {
-  isSqliteBroken,
-  isSqliteFull,
-  isSqliteRefusal,
-  type SqliteConnection,
-} from '../../../engines/index.ts'
+import { classifySqlError, isSqlRefusal, type SqliteConnection } from '../../../engines/index.ts'
 import { txError } from '../../errors.ts'
 import { decodeRedo, type Entry, redoOf } from './redo-record.ts'
 import { remapRedo } from './remap.ts'
@@ -70,5 +65,6 @@ function withoutChecksAndTriggers(connection: SqliteConnection, action: () => vo
 
 /** Whether SQLite refused the statement itself, rather than the disk. */
 function isStatementError(error: unknown): boolean {
-  return isSqliteRefusal(error) && !isSqliteFull(error) && !isSqliteBroken(error)
+  const kind = classifySqlError('sqlite', error)
+  return isSqlRefusal('sqlite', error) && kind !== 'disk-full' && kind !== 'corrupt'
 }

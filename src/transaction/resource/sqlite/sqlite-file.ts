@@ -1,6 +1,6 @@
 import { type AsyncClosable, shownError } from '../../../base/index.ts'
 import {
-  isSqliteBusy,
+  classifySqlError,
   type SqliteConnection,
   type SqliteDriver,
   type SqliteResult,
@@ -172,7 +172,7 @@ function attempt<Result>(path: string, statements: () => Result): Result | Busy 
   try {
     return onDisk(path, statements)
   } catch (error) {
-    if (isSqliteBusy(error) || isHeldError(error)) return new Busy(error)
+    if (classifySqlError('sqlite', error) === 'lock-timeout' || isHeldError(error)) return new Busy(error)
     throw error
   }
 }
