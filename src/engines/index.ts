@@ -28,11 +28,10 @@ export { parseHosts } from './hosts.ts'
 export { openMssql } from './mssql.ts'
 export { mysqlDiskFindings, mysqlFindings } from './mysql/findings.ts'
 export { mysqlQuery, openMysqlPool } from './mysql/mysql.ts'
-export { mysqlErrnoOf, mysqlRows, mysqlStatement } from './mysql/statements.ts'
+export { mysqlRows, mysqlStatement } from './mysql/statements.ts'
 export { openCoordinationEngine, openMqEngine } from './open-engine.ts'
 export { postgresFindings } from './postgres/findings.ts'
 export {
-  isPostgresRefusal,
   loadPostgresParsers,
   openPostgres,
   openPostgresPool,
@@ -61,10 +60,6 @@ export {
 } from './sql-errors.ts'
 export { sqliteObstacles } from './sqlite/findings.ts'
 export {
-  isSqliteBroken,
-  isSqliteBusy,
-  isSqliteFull,
-  isSqliteRefusal,
   type SqliteConnection,
   type SqliteDriver,
   type SqliteResult,

@@ -20,10 +20,6 @@ export function mysqlRows<Row>(result: unknown): readonly Row[] {
   return result
 }
 
-export function mysqlErrnoOf(error: unknown): unknown {
-  return (error as { readonly errno?: unknown } | null)?.errno
-}
-
 function literalOf(value: unknown): string {
   if (Array.isArray(value)) return `(${value.map(literalOf)})`
   if (typeof value === 'string') return `_utf8mb4 x'${Buffer.from(value).toString('hex')}'`

@@ -129,10 +129,6 @@ export async function openPostgresPool(url: string, settings: object = {}): Prom
   return pool
 }
 
-export function isPostgresRefusal(error: unknown): boolean {
-  return isSqlRefusal('postgres', error)
-}
-
 class Postgres implements PostgresEngine {
   readonly name = 'postgres'
   readonly url: string

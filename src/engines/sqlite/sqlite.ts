@@ -215,38 +215,3 @@ function driverOfNode(): SqliteDriver | undefined {
     | undefined
   return sqlite && 'columns' in sqlite.StatementSync.prototype ? sqlite.DatabaseSync : undefined
 }
-
-/** True if another connection holds a conflicting lock. */
-export function isSqliteBusy(error: unknown): boolean {
-  return resultOf(error).startsWith('SQLITE_BUSY')
-}
-
-/** True if the statement certainly had no effect. After an I/O error the outcome is unknown. */
-export function isSqliteRefusal(error: unknown): boolean {
-  return /^SQLITE_(?!IOERR)/.test(resultOf(error))
-}
-
-/** True if the disk is full, or the file has reached its size limit. */
-export function isSqliteFull(error: unknown): boolean {
-  return resultOf(error) === 'SQLITE_FULL'
-}
-
-/** True after an I/O error, or if the file is corrupt or not a database. */
-export function isSqliteBroken(error: unknown): boolean {
-  return /^SQLITE_(IOERR|CORRUPT|NOTADB)/.test(resultOf(error))
-}
-
-const NAMES: Readonly<Record<number, string>> = {
-  5: 'SQLITE_BUSY',
-  10: 'SQLITE_IOERR',
-  11: 'SQLITE_CORRUPT',
-  13: 'SQLITE_FULL',
-  26: 'SQLITE_NOTADB',
-}
-
-/** Returns the name of the result code. `node:sqlite` gives a number, whose lowest byte is the primary code. */
-function resultOf(error: unknown): string {
-  const { code, errcode } = (error ?? {}) as { readonly code?: unknown; readonly errcode?: unknown }
-  if (typeof errcode === 'number') return NAMES[errcode & 0xff] ?? `SQLITE_${errcode}`
-  return String(code)
-}
