@@ -27,11 +27,11 @@ export const nodeClock: Clock = {
   wallMs: () => Date.now(),
 }
 
-/** Timers that never fire early by the monotonic clock, as `setTimeout` can, and that accept any delay. */
-export const nodeTimers: Timers = { after: (delayMs, action) => set(delayMs, action, true) }
+/** Unlike `setTimeout`, these timers fire after pending input, never early by the monotonic clock, and accept any delay. */
+export const nodeTimers: Timers = { after: (delayMs, action) => new NodeTimer(delayMs, action, true) }
 
 /** Like `nodeTimers`, but they do not keep the process alive. */
-export const nodeUnrefTimers: Timers = { after: (delayMs, action) => set(delayMs, action, false) }
+export const nodeUnrefTimers: Timers = { after: (delayMs, action) => new NodeTimer(delayMs, action, false) }
 
 /** Keeps the process alive until the returned function is called. */
 export function keepAlive(): () => void {
@@ -54,25 +54,35 @@ export const nodeDialWorld: DialWorld = {
   connect: ({ host, port }) => connect({ host, port, noDelay: true }),
 }
 
-function set(delayMs: number, action: () => void, keepsAlive: boolean): Timer {
-  const dueMs = performance.now() + delayMs
-  let timer: NodeJS.Timeout
-  let immediate: NodeJS.Immediate | undefined
-  const arm = (leftMs: number): void => {
-    timer = setTimeout(fire, Math.min(Math.ceil(leftMs), TIMER_MS_MAX))
-    if (!keepsAlive) timer.unref()
+/** A class without closures, because a guard with a timeout sets one for each call. */
+class NodeTimer implements Timer {
+  readonly #dueMs: number
+  readonly #action: () => void
+  readonly #keepsAlive: boolean
+  #timeout: NodeJS.Timeout
+  #immediate: NodeJS.Immediate | undefined
+
+  constructor(delayMs: number, action: () => void, keepsAlive: boolean) {
+    this.#dueMs = performance.now() + delayMs
+    this.#action = action
+    this.#keepsAlive = keepsAlive
+    this.#timeout = this.#arm(delayMs)
   }
-  const fire = (): void => {
-    const leftMs = dueMs - performance.now()
-    if (leftMs > 0) arm(leftMs)
+
+  cancel(): void {
+    clearTimeout(this.#timeout)
+    clearImmediate(this.#immediate)
+  }
+
+  #arm(leftMs: number): NodeJS.Timeout {
+    const timeout = setTimeout(NodeTimer.#fire, Math.min(Math.ceil(leftMs), TIMER_MS_MAX), this)
+    return this.#keepsAlive ? timeout : timeout.unref()
+  }
+
+  static #fire(timer: NodeTimer): void {
+    const leftMs = timer.#dueMs - performance.now()
+    if (leftMs > 0) timer.#timeout = timer.#arm(leftMs)
     // The event loop runs due timers before it reads the sockets, and immediates after it.
-    else immediate = setImmediate(action)
-  }
-  arm(delayMs)
-  return {
-    cancel() {
-      clearTimeout(timer)
-      clearImmediate(immediate)
-    },
+    else timer.#immediate = setImmediate(timer.#action)
   }
 }

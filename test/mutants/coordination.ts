@@ -265,8 +265,8 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   {
     id: 'late client judges before it reads',
     file: 'src/host/world.ts',
-    find: 'immediate = setImmediate(action)',
-    replace: 'action()',
+    find: 'timer.#immediate = setImmediate(timer.#action)',
+    replace: 'timer.#action()',
     why: 'A busy application would take calls that succeeded for lost, and repeat what was done.',
     tests: ['test/coordination/sessions.long.test.ts'],
     title: 'reads what has arrived',

@@ -250,8 +250,8 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   {
     id: 'deadline before what has arrived',
     file: 'src/host/world.ts',
-    find: 'else immediate = setImmediate(action)',
-    replace: 'else action()',
+    find: 'else timer.#immediate = setImmediate(timer.#action)',
+    replace: 'else timer.#action()',
     why: 'A process that was busy for a while would give up calls whose answers lie in its buffers.',
     tests: ['test/host/world.test.ts'],
     title: 'fire after the input that arrived during a stall',
