@@ -1,7 +1,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { existsSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 
 /** Runs the script with a PATH that has only the given programs, each as a shell script, and an `apt-get` that records its use. */
@@ -15,7 +15,10 @@ function installWith(programs) {
     )
   for (const [name, script] of Object.entries({ 'apt-get': `: > ${bin}/installed`, ...programs }))
     writeFileSync(join(bin, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 })
-  const { status, stderr } = spawnSync('.ci/install-engines', { env: { PATH: bin }, encoding: 'utf8' })
+  const { status, stderr } = spawnSync(resolve('.ci/install-engines'), {
+    env: { PATH: bin },
+    encoding: 'utf8',
+  })
   return { status, stderr, installed: existsSync(join(bin, 'installed')) }
 }
 
