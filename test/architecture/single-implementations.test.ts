@@ -1,0 +1,194 @@
+// Rules that have one implementation (ARCHITECTURE.md). Each list of exceptions is exact, so a stale entry fails too.
+import { readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { describe, expect, it } from 'vitest'
+import { globSync } from '../../scripts/glob.js'
+import { Syntax } from './syntax.ts'
+
+/** Files of `src/` with a repeating timer that is not a `BackgroundTask`, by reason. */
+const REPEATING_TIMERS = {
+  'the task and the timers themselves': ['base/background-task.ts', 'host/world.ts'],
+  'ticks of protocol state machines, which are synchronous so that the simulator can drive them': [
+    'cluster/replica.ts',
+    'coordination/core/serving/proposer.ts',
+    'coordination/core/serving/reaper.ts',
+    'coordination/core/serving/serving-lease.ts',
+    'coordination/core/serving/session-expiry.ts',
+    'kv/server/ap-replica.ts',
+    'transaction/coordinator/recovery.ts',
+    'transaction/core/file-participant.ts',
+  ],
+  "a connection's heartbeats and reconnection, which must not back off or wait for I/O": [
+    'cluster/peers/connection/admin-session.ts',
+    'cluster/peers/connection/peer-link.ts',
+    'host/connection/linger.ts',
+    'host/connection/watchdog.ts',
+    'kv/client/request-connection.ts',
+    'mq/client/broker-link.ts',
+    'mq/client/recovering-connection.ts',
+    'mq/server/client-connection.ts',
+    'rpc/client/connection/channels.ts',
+    'rpc/http/message-stream.ts',
+    'rpc/server/connection/keepalive.ts',
+  ],
+  'a deadline or batching delay that is set again, and runs no asynchronous work': [
+    'dubbo/provider/triple-call.ts',
+    'governance/guard/loop-delay.ts',
+    'lock/session/keep-alive-session.ts',
+    'mq/client/batcher.ts',
+    'rpc/deadline-timer.ts',
+    'storage/group-commit.ts',
+  ],
+  'retries of an operation for which a caller or an accepted write waits': [
+    'cli/verbs/mq-watch.ts',
+    'cluster/peers/cluster-node.ts',
+    'cluster/peers/group/snapshot-sender.ts',
+    'coordination/server/replica-access.ts',
+    'mq/server/page-files.ts',
+    'mq/server/replica-adapter.ts',
+    'storage/segment-set.ts',
+    'transaction/coordinator/decision-writer.ts',
+    'transaction/coordinator/last-agent-writer.ts',
+  ],
+}
+
+/** Files of `src/` that use the platform's timers instead of `Timers`, by reason. */
+const PLATFORM_TIMERS = {
+  'the implementation of Timers': ['host/world.ts'],
+  'delays that time nothing out, in modules that may not import host': [
+    'telemetry/log.ts',
+    'testing/fault-proxy.ts',
+  ],
+}
+
+/** They give the tasks of one module their common settings. */
+const TASK_FACTORIES = ['src/registry/registry-task.ts', 'src/transaction/tasks.ts']
+
+const SQL_ERRORS = 'engines/sql-errors.ts'
+/** The modules that reach an SQL database. */
+const SQL_MODULES = /^(app|cli|dal|engines|id|lock|nestjs|orm|session|transaction)\//
+/** Numbers in those modules that only look like error numbers. */
+const OTHER_NUMBERS = {
+  // Type OIDs.
+  'dal/engines/postgres.ts': [1042, 1043, 1082, 1083, 1114, 1184, 2950, 3802],
+  // Default ports.
+  'engines/etcd/etcd.ts': [2379],
+  'engines/mssql.ts': [1433],
+  // A bit mask, and ten years in days.
+  'id/core/uuid.ts': [4095],
+  'session/backends/fenbu.ts': [3650],
+  'transaction/options.ts': [3650],
+}
+
+/** Directories whose objects hold references to each other, so that their files import each other's types. */
+const MUTUAL_TYPES = ['sim/models/tree/', 'src/mq/core/']
+
+const parse = (file: string) => [file, new Syntax(readFileSync(file, 'utf8'))] as const
+const sources = new Map(
+  ['src', 'sim'].flatMap((root) => globSync(root, (path) => path.endsWith('.ts')).map(parse)),
+)
+
+/** The findings in each file of `src/` that has any. */
+function findings(find) {
+  const inProduct = [...sources].filter(([file]) => file.startsWith('src/'))
+  const all = inProduct.map(([file, syntax]) => [file.slice('src/'.length), find(syntax)])
+  return Object.fromEntries(all.filter(([, found]) => found.length > 0))
+}
+
+const exactly = (files: string[]) => Object.fromEntries(files.map((file) => [file, expect.any(Array)]))
+
+/** One cycle for each import that closes one, as the list of its files. */
+function cyclesOf(files: Map<string, Syntax>, withTypes: boolean): string[][] {
+  const cycles: string[][] = []
+  const done = new Set<string>()
+  const visit = (file: string, path: string[]) => {
+    if (path.includes(file)) cycles.push(path.slice(path.indexOf(file)))
+    if (path.includes(file) || done.has(file)) return
+    for (const { target, isType } of files.get(file)?.imports() ?? [])
+      if (withTypes || !isType) visit(join(dirname(file), target), [...path, file])
+    done.add(file)
+  }
+  for (const file of files.keys()) visit(file, [])
+  return cycles
+}
+
+describe('the source', () => {
+  it('repeats work only through BackgroundTask', () => {
+    expect(findings((file) => file.repeatingTimers())).toEqual(
+      exactly(Object.values(REPEATING_TIMERS).flat()),
+    )
+  })
+
+  it('has every background task on the page that lists them', () => {
+    const listed = readFileSync('docs/internals/background-tasks.md', 'utf8').matchAll(/^\| `(\S+\.ts)`/gm)
+    const creating = [...sources.keys()].filter((file) =>
+      /new BackgroundTask\(|\b(registry|create)Task\(/.test(readFileSync(file, 'utf8')),
+    )
+    const files = new Set([...listed].map(([, file]) => `src/${file}`))
+    expect([...files, ...TASK_FACTORIES].sort()).toEqual(creating.sort())
+  })
+
+  it('bounds its waits with Timers, which read pending input first', () => {
+    expect(findings((file) => file.platformTimers())).toEqual(exactly(Object.values(PLATFORM_TIMERS).flat()))
+  })
+
+  it('has the error codes and numbers of SQL databases in one file', () => {
+    expect(findings((file) => file.sqlErrorCodes())).toEqual(exactly([SQL_ERRORS]))
+    const numbers = Object.entries(findings((file) => file.sqlErrorNumbers()))
+    expect(Object.fromEntries(numbers.filter(([file]) => SQL_MODULES.test(file)))).toEqual({
+      ...OTHER_NUMBERS,
+      ...exactly([SQL_ERRORS]),
+    })
+  })
+
+  it('has no import cycle at run time', () => {
+    expect(cyclesOf(sources, false)).toEqual([])
+  })
+
+  it('has import cycles through types only within the listed directories', () => {
+    const places = cyclesOf(sources, true).map(
+      (cycle) =>
+        MUTUAL_TYPES.find((place) => cycle.every((file) => file.startsWith(place))) ?? cycle.join(' > '),
+    )
+    expect([...new Set(places)].sort()).toEqual(MUTUAL_TYPES)
+  })
+})
+
+describe('the checks find', () => {
+  it.each([
+    ['repeatingTimers', 'setInterval(poll, 5)'],
+    ['repeatingTimers', 'function poll() { timers.after(5, poll) }'],
+    [
+      'repeatingTimers',
+      'class A { #arm() { timers.after(5, () => this.#run()) } async #run() { await x; this.#arm() } }',
+    ],
+    ['repeatingTimers', 'while (!this.isClosed) await sleep(timers, 5)'],
+    ['platformTimers', 'setTimeout(late, 5)'],
+    ['platformTimers', 'fetch(url, { signal: AbortSignal.timeout(5) })'],
+    ['platformTimers', "import { setTimeout as sleep } from 'node:timers/promises'"],
+    ['sqlErrorCodes', "code === '40P01'"],
+    ['sqlErrorCodes', "code === 'ER_LOCK_DEADLOCK'"],
+    ['sqlErrorCodes', '/^(08|57P)/.test(code)'],
+    ['sqlErrorCodes', 'const { errno } = error'],
+    ['sqlErrorNumbers', 'const DUPLICATE_KEY = 1_062'],
+  ])('%s in %s', (check, source) => {
+    expect(new Syntax(source)[check]()).toHaveLength(1)
+  })
+
+  it('no repetition in a single timeout', () => {
+    expect(new Syntax('function wait() { timers.after(5, () => reject(late)) }').repeatingTimers()).toEqual(
+      [],
+    )
+  })
+
+  it('a cycle of values, and one through a type', () => {
+    const files = (back: string) =>
+      new Map([
+        ['a.ts', new Syntax("export { b } from './b.ts'")],
+        ['b.ts', new Syntax(back)],
+      ])
+    expect(cyclesOf(files("await import('./a.ts')"), false)).toEqual([['a.ts', 'b.ts']])
+    expect(cyclesOf(files("import type { A } from './a.ts'"), false)).toEqual([])
+    expect(cyclesOf(files("import type { A } from './a.ts'"), true)).toEqual([['a.ts', 'b.ts']])
+  })
+})
