@@ -49,6 +49,8 @@ export function mysqlOrm(client: object): Orm {
 
     async transaction(work, isolation, signal) {
       const connection = await pool.getConnection()
+      if (signal?.aborted) connection.release()
+      signal?.throwIfAborted()
       const send = async (text: string): Promise<unknown> => {
         signal?.throwIfAborted()
         return abortable(connection.query(text), signal)

@@ -35,6 +35,8 @@ export function pgOrm(pool: PgPool): Orm {
 
     async transaction(work, isolation, signal) {
       const client = await pool.connect()
+      if (signal?.aborted) client.release(false)
+      signal?.throwIfAborted()
       // The pool does not listen to a borrowed client, and an unhandled `error` event would end the process.
       const ignore = (): void => {}
       client.on('error', ignore)

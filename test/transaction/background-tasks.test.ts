@@ -244,7 +244,8 @@ describe('an aborted session', () => {
       getTransactionStatus: () => 'T',
       ...{ on() {}, off() {}, escapeLiteral() {}, beginTransaction() {} },
     }
-    const take = async () => connection
+    let checkout = Promise.resolve()
+    const take = () => checkout.then(() => connection)
     const pool =
       driver === 'pg'
         ? { connect: take, query() {}, totalCount: 0 }
@@ -257,6 +258,18 @@ describe('an aborted session', () => {
     await expect(used).rejects.toBe(reason)
     await settle()
     expect([sent.at(-1), ends]).toEqual([expect.stringContaining(verb), ['destroyed']])
+
+    // A connection that the pool grants after the abort is unused, and goes back.
+    const waiting = new AbortController()
+    let grant = () => {}
+    checkout = new Promise((resolve) => (grant = resolve))
+    const unused = withSession(database, (session) => session.query('select 1'), waiting.signal)
+    await settle()
+    waiting.abort(reason)
+    await expect(unused).rejects.toBe(reason)
+    grant()
+    await settle()
+    expect(ends).toEqual(['destroyed', 'released'])
   })
 })
 
@@ -286,6 +299,32 @@ describe('the coordinator lease', () => {
     renew.mockRejectedValue(new Error('down'))
     await world.advance(20_001)
     expect([renew.mock.calls.length, problems()]).toEqual([8, ['decisions wait']])
+  })
+
+  it('is not renewed by a fenced coordinator after the log has granted it again', async () => {
+    const { world, log, renew, recovery } = await openRecovery()
+    log.abandon()
+    const [again] = await log.acquireExpired(['c1'], [])
+    log.acquire = async () => again
+    await world.advance(10_000)
+    expect((await recovery.own()).isFenced).toBe(false)
+    await recovery.close()
+    renew.mockClear()
+    await world.advance(10_000)
+    expect(renew).not.toHaveBeenCalled()
+  })
+
+  it('is released if the log grants it after close', async () => {
+    const { world, log, recovery } = await openRecovery()
+    const late = await new SimpleDecisions().acquire()
+    const [renew, release] = [vi.spyOn(late, 'renew'), vi.spyOn(late, 'release')]
+    log.acquire = () => sleep(world.timers, 90_000).then(() => late)
+    log.abandon()
+    await log.acquireExpired(['c1'], [])
+    await world.advance(40_000)
+    void recovery.close()
+    await world.advance(60_000)
+    expect([renew.mock.calls.length, release.mock.calls.length]).toEqual([0, 1])
   })
 
   it('keeps no connection of a database that does not list its branches', async () => {

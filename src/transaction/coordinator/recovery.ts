@@ -42,6 +42,8 @@ export class RecoveryManager {
   /** Prepared branches whose coordinator is not in the log. Only an operator can complete them. */
   #orphans: readonly PreparedBranch[] = []
   #isClosed = false
+  /** True once `close` has begun to release the leases. */
+  #isReleased = false
 
   constructor(
     decisionLog: DecisionLog,
@@ -135,6 +137,7 @@ export class RecoveryManager {
     this.#timer?.cancel()
     // The scan may be acquiring leases, which must then be released too.
     await this.#scans.finish()
+    this.#isReleased = true
     const left = [...this.#coordinators.values()].map((coordinator) => coordinator.release())
     // A lease that cannot be released expires soon.
     await Promise.allSettled(left)
@@ -153,6 +156,10 @@ export class RecoveryManager {
 
   #begin(lease: CoordinatorLease): TransactionCoordinator {
     const coordinator = new TransactionCoordinator(lease, this.#recoveryDatabases, this.#options, this.#world)
+    // The log may return a lease that this process has lost. One that is granted after `close` is released at once.
+    const ended = this.#isReleased ? coordinator : this.#coordinators.get(coordinator.name)
+    // A lease that cannot be released expires soon.
+    ended?.release().catch(() => {})
     this.#coordinators.set(coordinator.name, coordinator)
     return coordinator
   }
