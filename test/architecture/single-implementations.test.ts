@@ -54,7 +54,10 @@ const REPEATING_TIMERS = {
 
 /** Files of `src/` that use the platform's timers instead of `Timers`, by reason. */
 const PLATFORM_TIMERS = {
-  'the implementation of Timers': ['host/world.ts'],
+  'implementations of Timers; those of a guard follow the fake timers of an application': [
+    'host/world.ts',
+    'governance/guard/guard-world.ts',
+  ],
   'delays that time nothing out, in modules that may not import host': [
     'telemetry/log.ts',
     'testing/fault-proxy.ts',

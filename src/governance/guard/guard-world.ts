@@ -1,5 +1,4 @@
-import type { Clock, Timers } from '../../base/index.ts'
-import { nodeTimers } from '../../host/internal.ts'
+import type { Clock, Timer, Timers } from '../../base/index.ts'
 import { LoopDelay } from './loop-delay.ts'
 
 /** Clock, timers and randomness of a guard. Tests and simulations inject their own. */
@@ -14,9 +13,33 @@ export interface GuardWorld {
 
 export const nodeGuardWorld: GuardWorld = {
   clock: { monotonicMs: () => performance.now() },
-  timers: nodeTimers,
+  timers: { after },
   random: Math.random,
   eventLoopDelayMs,
+}
+
+/** A timer that fires later than this, in ms, follows a stall of the process. */
+const LATE_MS = 2
+
+/**
+ * Uses the global timers and clock, so that an application can test its guards under fake timers. The timers of `host`
+ * would wait for the real clock.
+ */
+function after(delayMs: number, action: () => void): Timer {
+  // A timer of Node may fire a fraction of a millisecond early.
+  const wholeMs = Math.ceil(delayMs)
+  const dueMs = performance.now() + wholeMs
+  let isCancelled = false
+  const timeout = setTimeout(() => {
+    if (performance.now() - dueMs <= LATE_MS) action()
+    else setImmediate(() => isCancelled || action())
+  }, wholeMs)
+  return {
+    cancel() {
+      isCancelled = true
+      clearTimeout(timeout)
+    },
+  }
 }
 
 let loop: LoopDelay | undefined
