@@ -29,6 +29,7 @@ export class ServerWatch {
   readonly #logged = new Map<string, unknown>()
   readonly #task: BackgroundTask
   #measuring: Promise<void> | undefined
+  #isClosed = false
 
   constructor(world: TaskWorld, state: () => ServerState, measure: () => Promise<DiskSpace>) {
     this.#state = state
@@ -51,6 +52,7 @@ export class ServerWatch {
   }
 
   close(): Promise<void> {
+    this.#isClosed = true
     return this.#task.stop()
   }
 
@@ -62,7 +64,7 @@ export class ServerWatch {
     try {
       await abortable(this.#measuring, signal)
     } finally {
-      if (!signal.aborted) this.#logChanges()
+      if (!this.#isClosed) this.#logChanges()
     }
   }
 

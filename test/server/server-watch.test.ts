@@ -40,3 +40,24 @@ it.each([
   expect(events).toEqual(['task.failed', 'alarm.raised', 'task.recovered'])
   await watch.close()
 })
+
+it('an alarm is logged while the measurement of disk space hangs', async () => {
+  const events = []
+  const record = (_message, { event }) => events.push(event)
+  onTestFinished(useLogger({ info: record, warn: record, error: record }))
+  const time = new VirtualTime()
+  const world = { clock: time.clock, timers: time.timers, random: seededRandom('watch') }
+  const watch = new ServerWatch(
+    world,
+    () => ({ disk: FULL }),
+    () => new Promise(() => {}),
+  )
+  void watch.start()
+  await time.run(
+    () => new Promise(setImmediate),
+    100,
+    () => events.length > 0,
+  )
+  expect(events).toEqual(['alarm.raised'])
+  await watch.close()
+})
