@@ -54,13 +54,12 @@ export const nodeDialWorld: DialWorld = {
   connect: ({ host, port }) => connect({ host, port, noDelay: true }),
 }
 
-/** A class without closures, because a guard with a timeout sets one for each call. */
 class NodeTimer implements Timer {
   readonly #dueMs: number
   readonly #action: () => void
   readonly #keepsAlive: boolean
   #timeout: NodeJS.Timeout
-  #immediate: NodeJS.Immediate | undefined
+  #isCancelled = false
 
   constructor(delayMs: number, action: () => void, keepsAlive: boolean) {
     this.#dueMs = performance.now() + delayMs
@@ -71,7 +70,8 @@ class NodeTimer implements Timer {
 
   cancel(): void {
     clearTimeout(this.#timeout)
-    clearImmediate(this.#immediate)
+    // Not `clearImmediate`: after an uncaught exception, Node 20 can resume at a cleared immediate and then throws for ever.
+    this.#isCancelled = true
   }
 
   #arm(leftMs: number): NodeJS.Timeout {
@@ -83,6 +83,10 @@ class NodeTimer implements Timer {
     const leftMs = timer.#dueMs - performance.now()
     if (leftMs > 0) timer.#timeout = timer.#arm(leftMs)
     // The event loop runs due timers before it reads the sockets, and immediates after it.
-    else timer.#immediate = setImmediate(timer.#action)
+    else setImmediate(NodeTimer.#run, timer)
+  }
+
+  static #run(timer: NodeTimer): void {
+    if (!timer.#isCancelled) timer.#action()
   }
 }

@@ -1,3 +1,4 @@
+import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { connect, createServer } from 'node:net'
 import { performance } from 'node:perf_hooks'
@@ -43,6 +44,21 @@ describe("the world's timers", () => {
     peer.write('answered')
     block(20)
     expect(await answer).toBe('answered')
+  })
+
+  it('go on after an uncaught exception that follows the cancellation of a due timer', () => {
+    const program = `
+      import { nodeTimers } from './dist/host/index.js'
+      let exceptions = 0
+      process.on('uncaughtException', () => ++exceptions > 1 && process.exit(1))
+      nodeTimers.after(1, () => process.nextTick(() => { second.cancel(); throw new Error('bug') }))
+      const second = nodeTimers.after(1, () => console.log('second'))
+      nodeTimers.after(1, () => console.log('third'))
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20)`
+    const ended = spawnSync(process.execPath, ['--input-type=module', '--eval', program], {
+      encoding: 'utf8',
+    })
+    expect(ended).toMatchObject({ status: 0, stdout: 'third\n' })
   })
 
   it('wait for delays that setTimeout cannot', () => {

@@ -265,7 +265,7 @@ export const COORDINATION_MUTANTS: readonly Mutant[] = [
   {
     id: 'late client judges before it reads',
     file: 'src/host/world.ts',
-    find: 'timer.#immediate = setImmediate(timer.#action)',
+    find: 'setImmediate(NodeTimer.#run, timer)',
     replace: 'timer.#action()',
     why: 'A busy application would take calls that succeeded for lost, and repeat what was done.',
     tests: ['test/coordination/sessions.long.test.ts'],

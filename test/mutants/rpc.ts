@@ -250,7 +250,7 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   {
     id: 'deadline before what has arrived',
     file: 'src/host/world.ts',
-    find: 'else timer.#immediate = setImmediate(timer.#action)',
+    find: 'else setImmediate(NodeTimer.#run, timer)',
     replace: 'else timer.#action()',
     why: 'A process that was busy for a while would give up calls whose answers lie in its buffers.',
     tests: ['test/host/world.test.ts'],
