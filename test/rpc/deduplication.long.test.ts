@@ -140,11 +140,13 @@ describe('a call with an idempotency key', () => {
   it('ends at the latest deadline of its callers', async () => {
     const started = gate()
     const reason = gate<unknown>()
+    const checked = gate()
     const { client } = await providing(() => {
       const { signal } = currentCall()
       signal.addEventListener('abort', () => reason.open(signal.reason))
       started.open()
-      return reason.opened.then(() => 'late')
+      // A result at the abort could reach the second caller before its own deadline is checked.
+      return checked.opened
     })
     const call = (timeoutMs: number): Promise<unknown> =>
       client.invoke('bank', 'pay', [], { idempotencyKey: 'k1', timeoutMs })
@@ -157,6 +159,7 @@ describe('a call with an idempotency key', () => {
     expect(state).toBe('runs')
     await expect(second).rejects.toMatchObject({ code: 'RPC_DEADLINE_EXCEEDED' })
     expect(await reason.opened).toMatchObject({ code: 'RPC_DEADLINE_EXCEEDED' })
+    checked.open()
   })
 
   it('belongs to the method: another one may have the same key', async () => {
