@@ -6,7 +6,7 @@ import { join, relative } from 'node:path'
 const [dist = 'dist', src = 'src'] = process.argv.slice(2)
 const stale = readdirSync(dist, { recursive: true, withFileTypes: true })
   .filter((entry) => entry.isFile() && !entry.name.endsWith('.tsbuildinfo'))
-  .map(({ path, name }) => relative(dist, join(path, name)))
+  .map(({ parentPath, name }) => relative(dist, join(parentPath, name)))
   .filter((path) => !existsSync(join(src, path.replace(/\.(d\.ts|js)(\.map)?$/, '.ts'))))
 for (const path of stale) {
   rmSync(join(dist, path))

@@ -1,5 +1,5 @@
 import { type SpawnSyncReturns, spawnSync } from 'node:child_process'
-import { cpSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { delimiter, join, relative } from 'node:path'
 import { expect } from 'vitest'
 
@@ -38,6 +38,17 @@ export function packCopy(folder: string): string {
   run('node', ['scripts/bundle.js', copy])
   run('node', ['scripts/ignore-unused.js', copy])
   return join(copy, run('npm', ['pack', '--ignore-scripts', '--silent'], copy).trim())
+}
+
+/** Creates a repository whose only commit is the working tree, so that a change is tested before it is committed. */
+export function cloneWorkingTree(clone: string): void {
+  const files = run('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard']).split('\0')
+  for (const file of files.filter(existsSync)) cpSync(file, join(clone, file))
+  const settings = ['user.name=test', 'user.email=test@example.com', 'commit.gpgsign=false']
+  const git = (...args: string[]) => run('git', [...settings.flatMap((each) => ['-c', each]), ...args], clone)
+  git('init', '--quiet')
+  git('add', '--all', '--force')
+  git('commit', '--quiet', '--message', 'Working tree')
 }
 
 /** Installs a tarball into a new project below `parent`, and returns the project's directory. */

@@ -1,11 +1,11 @@
 // Follows the README and the getting-started guide as a new user does. The Chinese pages have the same commands
 // (translation.test.ts). The tests run in order: later ones use the tarball and the projects of earlier ones.
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { codeBlocks } from '../docs/markdown.ts'
-import { expectDemoSucceeded, installedFiles, run } from './empty-project.ts'
+import { cloneWorkingTree, expectDemoSucceeded, installedFiles, run } from './empty-project.ts'
 import { PageCommands } from './page-commands.ts'
 
 const GUIDE = 'docs/guide/getting-started.md'
@@ -18,18 +18,9 @@ const commands = new PageCommands(['README.md', GUIDE], clone, {
   npm_config_prefer_offline: 'true',
 })
 
-const git = (...args: string[]) => run('git', args, clone)
 const lastLine = (stdout: string) => JSON.parse(stdout.trimEnd().split('\n').at(-1)!)
 
-// The clone has the working tree as its commit, so that a change is tested before it is committed.
-beforeAll(() => {
-  const files = run('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard']).split('\0')
-  for (const file of files.filter(existsSync)) cpSync(file, join(clone, file))
-  git('init', '--quiet')
-  git('add', '--all', '--force')
-  const settings = ['user.name=test', 'user.email=test@example.com', 'commit.gpgsign=false']
-  git(...settings.flatMap((setting) => ['-c', setting]), 'commit', '--quiet', '--message', 'Working tree')
-})
+beforeAll(() => cloneWorkingTree(clone))
 
 afterAll(() => rmSync(home, { recursive: true, force: true }))
 
@@ -61,7 +52,7 @@ describe('in a clone that was never built', () => {
   })
 
   it('npm pack builds the tarball', async () => {
-    git('clean', '-dffxq')
+    run('git', ['clean', '-dffxq'], clone)
     expect(existsSync(join(clone, 'dist'))).toBe(false)
     await commands.run(/npm pack/, clone)
   })
@@ -79,6 +70,7 @@ describe('in an empty project', () => {
   it('the git URL installs the same files', async () => {
     await commands.run(/^mkdir shop/, home)
     await commands.run(/^npm init/, projects['git URL'])
+    await commands.run(/allow-git/, projects['git URL'])
     await commands.run(/^npm i git\+/, projects['git URL'])
     expect(installedFiles(projects['git URL'])).toEqual(installedFiles(projects.tarball))
   })
