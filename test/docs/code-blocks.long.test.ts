@@ -91,6 +91,7 @@ describe('every command in the documentation', () => {
       const help = await fenbu(...words.slice(1, named), '--help')
       expect(help).toMatchObject({ exitCode: 0, stdout: expect.stringContaining(`Usage: fenbu ${first}`) })
       expect(unknown(help.stdout)).toEqual([])
-    } else expect('git cd cp mkdir curl apt-get node tsc sleep export prisma'.split(' ')).toContain(program)
+    } else
+      expect('git cd cp echo mkdir curl apt-get node tsc sleep export prisma'.split(' ')).toContain(program)
   })
 })
