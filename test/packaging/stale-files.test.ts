@@ -1,5 +1,5 @@
 import { spawnSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -21,4 +21,10 @@ it('a build removes what was compiled from a source that is gone, whatever kind 
   expect(spawnSync(process.execPath, ['scripts/remove-stale.js', dist, src]).status).toBe(0)
   expect(readdirSync(dist).sort()).toEqual(['.node.tsbuildinfo', 'a'])
   expect(readdirSync(join(dist, 'a')).sort()).toEqual(made.map((ending) => `kept${ending}`))
+})
+
+it('a build has every file that the imports of package.json name, which a linked clone needs', () => {
+  const { imports } = JSON.parse(readFileSync('package.json', 'utf8'))
+  const targets = Object.values(imports).flatMap((conditions) => Object.values(conditions))
+  expect(targets.filter((path) => !existsSync(path))).toEqual([])
 })
