@@ -128,7 +128,7 @@ it.each([
   expect([...peers.refused]).toEqual([[code, 1]])
 })
 
-it('a visitor who names address after address does not make a node connect to all of them', async () => {
+it('a node connects to a bounded number of the addresses that concurrent add requests name', async () => {
   const node = new ClusterNode({
     world: { ...nodeDialWorld, random: nodeRandom, timers: nodeTimers },
     identity: { clusterId: CLUSTER_ID, nodeId: 'attacked' as NodeId, incarnation: '1' },
@@ -138,22 +138,25 @@ it('a visitor who names address after address does not make a node connect to al
     written: () => 1,
   })
   const listener = await Listener.open({ port: 0, services: [node.service()] })
-  let met = 0
-  const silent = createServer(() => met++).listen(0, '127.0.0.1')
+  const contacted = new Set()
+  const silent = Array.from({ length: 40 }, (_, n) =>
+    createServer(() => contacted.add(n)).listen(0, '127.0.0.1'),
+  )
   onTestFinished(async () => {
-    silent.close()
+    for (const server of silent) server.close()
     await listener.close({ drainTimeoutMs: 0 })
     await node.close()
   })
-  await once(silent, 'listening')
-  const address = `127.0.0.1:${(silent.address() as AddressInfo).port}`
+  await Promise.all(silent.map((server) => once(server, 'listening')))
   const adminAddress = `127.0.0.1:${listener.address.port}`
-  const requests = Array.from({ length: 40 }, () => askServer(adminAddress, { ask: 'add', address }))
+  const requests = silent.map((server) =>
+    askServer(adminAddress, { ask: 'add', address: `127.0.0.1:${(server.address() as AddressInfo).port}` }),
+  )
   await expect(Promise.any(requests.map((request) => request.then(() => '', String)))).resolves.toContain(
     'in progress',
   )
   await Promise.allSettled(requests)
-  expect(met).toBeLessThan(requests.length)
+  expect(contacted.size).toBe(16)
 })
 
 const credentials = { secret: 'a secret of enough letters' }

@@ -37,7 +37,7 @@ function withDb(options, code) {
 
 export function commands(engine) {
   describe(`processes on ${engine}`, () => {
-    const made = databases(engine)
+    const made = databases(engine, { ownMySql: true })
     const configOf = (options, name) => {
       const file = join(made.directory, name)
       writeFileSync(file, `${name.endsWith('.json') ? '' : 'export default '}${JSON.stringify(options)}`)

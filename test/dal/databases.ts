@@ -2,27 +2,40 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Kysely } from 'kysely'
+import { createConnection } from 'mysql2/promise'
 import { afterAll } from 'vitest'
 import { dialect, sharded } from '../../src/dal/index.ts'
+import { startRealMariaDb } from '../interop/real-mariadb.ts'
 import { sharedMariaDb, sharedPostgres } from '../interop/shared-engines.ts'
 
 /**
  * Makes empty databases of one engine (`sqlite`, `postgres`, `mariadb`, `mysql`) and Kysely instances on them. Call it inside
  * `describe`: it closes and removes them after the tests.
+ *
+ * `ownMySql` starts a private MariaDB or MySQL. A rebalance needs that: it refuses while `XA RECOVER` lists any branch of the
+ * server, such as one of another test file.
  */
-export function databases(engine) {
+export function databases(engine, { ownMySql = false } = {}) {
   const directory = mkdtempSync(join(tmpdir(), 'fenbu-dal-'))
   const closers = []
   let files = 0
+  let server: ReturnType<typeof startRealMariaDb> | undefined
   afterAll(async () => {
     for (const close of closers.reverse()) await close()
+    await (await server)?.stop()
     rmSync(directory, { recursive: true, force: true })
   })
   const file = () => `sqlite:${join(directory, `${files++}.db`)}`
   const url = async () => {
     if (engine === 'sqlite') return file()
     if (engine === 'postgres') return (await sharedPostgres()).url
-    return (await sharedMariaDb(engine === 'mysql' ? 'conda' : undefined)).url
+    const build = engine === 'mysql' ? 'conda' : undefined
+    if (!ownMySql) return (await sharedMariaDb(build)).url
+    server ??= startRealMariaDb(build)
+    const [{ url }, name] = [await server, `test_${files++}`]
+    const admin = await createConnection(url)
+    await admin.query(`create database ${name} character set utf8mb4`).finally(() => admin.end())
+    return url.replace(/[^/]*$/, name)
   }
   const kysely = (dialect, config = {}) => {
     const db = new Kysely({ dialect, ...config })

@@ -39,7 +39,7 @@ export function contentsOf(db) {
 
 export function rebalancing(engine) {
   describe(`rebalance on ${engine}`, () => {
-    const made = databases(engine)
+    const made = databases(engine, { ownMySql: true })
 
     it('moves a third of the rows to a new source, resumes after each phase fails, and refuses other processes', async () => {
       const { db, before, after, contents } = await twoFullSources(made)
