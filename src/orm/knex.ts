@@ -61,14 +61,10 @@ export function knexOrm(where: string, knex: Knex): Orm {
   }
 }
 
-/** Runs statements through `raw`, and undoes the camel case of a `postProcessResponse`. */
 function rawQuery(transaction: Knex): Query {
   return async (text) => {
     const result = await transaction.raw(text)
-    const snakeCase = (name: string): string => name.replace(/(?<=[a-z])[A-Z]/g, '_$&').toLowerCase()
-    return (Array.isArray(result) ? result : []).map((row) =>
-      Object.fromEntries(Object.entries(row).map(([name, value]) => [snakeCase(name), value])),
-    )
+    return Array.isArray(result) ? result : []
   }
 }
 

@@ -11,8 +11,8 @@ export interface Orm {
   readonly name: string
   readonly dialect: SqlDialect
   /**
-   * The query function of an open transaction of the application, or undefined if the argument is none. Rows must not
-   * pass the application's naming plugins.
+   * The query function of an open transaction of the application, or undefined if the argument is none. Rows
+   * go through `plainRows`, which restores their column names.
    */
   queryIn(transaction: object): Promise<Query | undefined>
   /**

@@ -1,13 +1,54 @@
-/** Rows as fenbu's statements expect them from any ORM: bytes as text, and integers as numbers. */
-export function plainRows<Row>(rows: readonly object[]): readonly Row[] {
-  return rows.map(
-    (row) => Object.fromEntries(Object.entries(row).map(([name, value]) => [name, plain(value)])) as Row,
+import { optionError } from '../base/index.ts'
+import { resultColumnsOf } from './result-columns.ts'
+
+type Columns = readonly (string | undefined)[]
+
+/**
+ * The rows of one of fenbu's statements, as if the application's client had default settings: objects with the column names
+ * of `text`, bytes as text, and integers as numbers. The client may rename columns, or return arrays or one object per table.
+ * Fails with `OPTION_INVALID` if it has changed a row beyond that.
+ */
+export function plainRows<Row>(rows: readonly object[], text: string): readonly Row[] {
+  if (rows.length === 0) return []
+  const columns = resultColumnsOf(text)
+  return rows.map((row) => {
+    const entries = entriesOf(row, columns)
+    const parsed = entries.find(([name, value]) => isParsed(value) && columns.includes(name))
+    if (parsed) throw changedRows(`has parsed the column ${parsed[0]} into an object`)
+    return Object.fromEntries(entries.map(([name, value]) => [name, plain(value)])) as Row
+  })
+}
+
+/** The error for a client whose results fenbu cannot read. `how` completes "the client …". */
+export function changedRows(how: string): Error {
+  return optionError(
+    'OPTION_INVALID',
+    `the database client ${how}, so fenbu cannot read its own tables: restrict the client's transforms and type parsers to the application's columns`,
   )
+}
+
+function entriesOf(row: object, columns: Columns): readonly (readonly [name: string, value: unknown])[] {
+  const hasColumns = (each: object): boolean =>
+    columns.every((name) => name === undefined || Object.hasOwn(each, name))
+  if (hasColumns(row)) return Object.entries(row)
+  const values = Object.values(row)
+  // `nestTables` of mysql2 keeps the names, but not the order.
+  const merged: object = Object.assign({}, ...values.filter(isParsed))
+  if (hasColumns(merged)) return Object.entries(merged)
+  if (values.length !== columns.length)
+    throw changedRows(`has returned ${values.length} values for ${columns.length} columns`)
+  return values.map((value, at) => [columns[at] ?? String(at), value])
+}
+
+/** True for an object, except for bytes and for a number such as Prisma's `Decimal`. */
+function isParsed(value: unknown): boolean {
+  if (typeof value !== 'object' || value === null) return false
+  return !(ArrayBuffer.isView(value) || 'toFixed' in value)
 }
 
 function plain(value: unknown): unknown {
   if (typeof value === 'bigint') return Number(value)
   return ArrayBuffer.isView(value)
     ? Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString()
-    : value
+    : (value ?? null)
 }

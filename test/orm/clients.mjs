@@ -99,7 +99,9 @@ function drizzle(dialect, url, postgresDriver = 'node-postgres') {
     postgres: () => [
       postgresDriver,
       'pg',
-      postgresDriver === 'postgres-js' ? load('postgres')(url) : pgPool(url),
+      postgresDriver === 'postgres-js'
+        ? load('postgres')(url, { transform: load('postgres').camel })
+        : pgPool(url),
     ],
     mysql: () => ['mysql2', 'mysql', mysqlPool(url)],
     sqlite: () => ['libsql', 'sqlite', load('@libsql/client').createClient({ url: `file:${url}` })],

@@ -139,7 +139,7 @@ function queryOf(dialect: SqlDialect, query: Query, unwrapsErrors = true): Sessi
       const rows = await (dialect === 'postgres'
         ? query(text, values)
         : query(LITERALS[dialect](text, values), []))
-      return plainRows<Row>(rows)
+      return plainRows<Row>(rows, text)
     } catch (error) {
       const inner = driverErrorOf(error)
       throw unwrapsErrors || classifySqlError('mysql', inner) === 'duplicate-key' ? inner : error

@@ -18,6 +18,7 @@ import { jsonOf } from '../run/json.ts'
 import { stuckWorkLogger } from '../stuck-work-logger.ts'
 import { NODE_WORLD, type TransactionWorld } from '../world.ts'
 import { LOCAL_OPTIONS, LocalDatabase, type LocalOptions, reaching } from './local-database.ts'
+import { checkReadsEvents } from './read-check.ts'
 
 /** Options of `openOutbox`. Times are in milliseconds. */
 export interface OutboxOptions extends LocalOptions {
@@ -91,6 +92,7 @@ export async function openOutbox<Client extends object>(
   const pollMs = wholeNumberOption(where, 'pollMs', options.pollMs, 1_000, 1, TIMER_MS_MAX)
   const leaseMs = wholeNumberOption(where, 'leaseMs', options.leaseMs, 30_000, 5_000, 120_000)
   const database = await LocalDatabase.open(where, client, options)
+  await reaching(where, () => checkReadsEvents(database))
   const byName = new Map<string, EventTopic>(topics.map((topic) => [topic.name, topic]))
   return new LocalOutbox(database, byName, pollMs, leaseMs, NODE_WORLD).open(where)
 }

@@ -102,7 +102,8 @@ function sessionOn(
   const isPostgres = dialect === 'postgres'
   const query = async <Row>(text: string, values: readonly unknown[] = []): Promise<readonly Row[]> => {
     try {
-      return plainRows<Row>(await (isPostgres ? send(text, values) : send(mysqlStatement(text, values), [])))
+      const rows = await (isPostgres ? send(text, values) : send(mysqlStatement(text, values), []))
+      return plainRows<Row>(rows, text)
     } catch (error) {
       throw driverErrorOf(error)
     }
