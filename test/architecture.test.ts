@@ -25,6 +25,7 @@ const LAYERS: Readonly<Record<string, readonly string[]>> = {
   'id/core': [],
   'transaction/core': [],
 
+  'async-context': [],
   installation: [],
   'host/disk': ['installation'],
   host: [],
@@ -139,8 +140,8 @@ const SOURCES = ROOTS.flatMap((root) => filesBelow(root, '.ts'))
 
 const OPEN = ['base', 'bytes']
 
-/** Every area outside the pure zone may log. */
-const TELEMETRY = 'telemetry'
+/** Every area outside the pure zone may log, and may call the application's code. */
+const OPEN_ON_NODE = ['telemetry', 'async-context']
 
 /** Only by `await import()`: what most processes never load. */
 const LAZY: Readonly<Record<string, readonly string[]>> = { app: ['server'] }
@@ -236,7 +237,7 @@ function objections(file: string, { target, lazy }: Import): string[] {
   if (!existsSync(path)) return [`${target} does not exist`]
   if (file.startsWith('src/') && !path.startsWith('src/')) return [`${target} is outside the product`]
   if (to === from || to === featureOf(from)) return []
-  const open = isPure(file) ? OPEN : [...OPEN, TELEMETRY]
+  const open = isPure(file) ? OPEN : [...OPEN, ...OPEN_ON_NODE]
   const allowed = from === OUTERMOST || [...(LAYERS[from] ?? []), ...open].includes(to)
   if (!allowed && !(lazy && LAZY[from]?.includes(to))) return [`${from} may not import ${to} (${target})`]
   const entries = entryFilesOf(path)

@@ -47,6 +47,8 @@ export interface TaskOptions {
  * Repeats work that no caller waits for: a relay, a sweep, a renewal, a recovery pass or a re-watch. Runs never overlap,
  * each has a deadline, and a failed one is reported and retried with backoff until one succeeds.
  *
+ * A run starts in an empty async context, so it neither sees nor retains the request that woke it.
+ *
  * A new task is idle. `wake` or `schedule` starts its first run.
  */
 export class BackgroundTask {
@@ -115,7 +117,9 @@ export class BackgroundTask {
     if (this.#isStopped || dueMs >= this.#dueMs) return
     this.#timer?.cancel()
     this.#dueMs = dueMs
-    this.#timer = this.#world.timers.after(Math.max(0, dueMs - this.#nowMs()), () => this.#start())
+    this.#detach(() => {
+      this.#timer = this.#world.timers.after(Math.max(0, dueMs - this.#nowMs()), () => this.#start())
+    })
   }
 
   #start(): void {
@@ -130,7 +134,13 @@ export class BackgroundTask {
     this.#ended = new Promise((resolve) => {
       onEnd = resolve
     })
-    void this.#execute(run, onEnd)
+    this.#detach(() => void this.#execute(run, onEnd))
+  }
+
+  #detach(action: () => void): void {
+    const { detach } = this.#world.timers
+    if (detach === undefined) action()
+    else detach(action)
   }
 
   async #execute(run: AbortController, onEnd: () => void): Promise<void> {

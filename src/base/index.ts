@@ -26,7 +26,6 @@ export {
 } from './error.ts'
 export { FILE_ERRORS, type FileErrorCode, fileError } from './file-errors.ts'
 export { LinkedList, type ListNode } from './linked-list.ts'
-export { callListener, throwLater } from './listener.ts'
 export { builtInTypeOf, opaqueTypeOf, stringifyJson } from './opaque.ts'
 export {
   booleanOption,
@@ -56,6 +55,7 @@ export {
   type SchemaResult,
   type StandardSchema,
 } from './standard-schema.ts'
+export { throwLater } from './throw-later.ts'
 export {
   isUrlObject,
   normalizeUrl,

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto'
 import { connect } from 'node:net'
 import { performance } from 'node:perf_hooks'
+import { runDetached } from '../async-context/index.ts'
 import type { ByteStream, Clock, Random, TaskWorld, Timer, Timers } from '../base/index.ts'
 import { TIMER_MS_MAX } from '../base/index.ts'
 import type { Address } from './address.ts'
@@ -12,7 +13,7 @@ checkNodeVersion(process.versions.node)
 /** The environment of a connection. Simulations pass their own. */
 export interface ConnectionWorld {
   readonly clock: Clock
-  /** Timers that do not keep the process alive. */
+  /** Timers that keep neither the process alive nor the async context of the code that sets them. */
   readonly upkeep: Timers
 }
 
@@ -28,10 +29,16 @@ export const nodeClock: Clock = {
 }
 
 /** Unlike `setTimeout`, these timers fire after pending input, never early by the monotonic clock, and accept any delay. */
-export const nodeTimers: Timers = { after: (delayMs, action) => new NodeTimer(delayMs, action, true) }
+export const nodeTimers: Timers = {
+  after: (delayMs, action) => new NodeTimer(delayMs, action, true),
+  detach: runDetached,
+}
 
 /** Like `nodeTimers`, but they do not keep the process alive. */
-export const nodeUnrefTimers: Timers = { after: (delayMs, action) => new NodeTimer(delayMs, action, false) }
+export const nodeUnrefTimers: Timers = {
+  after: (delayMs, action) => new NodeTimer(delayMs, action, false),
+  detach: runDetached,
+}
 
 /** Keeps the process alive until the returned function is called. */
 export function keepAlive(): () => void {
@@ -50,7 +57,10 @@ export const nodeTaskWorld: TaskWorld = { clock: nodeClock, timers: nodeUnrefTim
 
 export const nodeDialWorld: DialWorld = {
   clock: nodeClock,
-  upkeep: nodeUnrefTimers,
+  upkeep: {
+    after: (delayMs, action) => runDetached(() => nodeUnrefTimers.after(delayMs, action)),
+    detach: runDetached,
+  },
   connect: ({ host, port }) => connect({ host, port, noDelay: true }),
 }
 

@@ -1,4 +1,5 @@
-import { boundedWait, callListener, checkFunction, checkWaitOptions } from '../base/index.ts'
+import { callListener } from '../async-context/index.ts'
+import { boundedWait, checkFunction, checkWaitOptions } from '../base/index.ts'
 import { nodeTimers } from '../engines/index.ts'
 import type { Instance, InstanceList, ListSource } from './core/index.ts'
 import { registryError } from './errors.ts'

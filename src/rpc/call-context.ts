@@ -1,4 +1,5 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
+import type { AsyncContext } from '../async-context/index.ts'
 import { type Metadata, rpcError } from './core/index.ts'
 import type { ProviderSpan } from './telemetry/index.ts'
 
@@ -65,14 +66,22 @@ export function runningCall(): CurrentCall | undefined {
   return call?.ended === false ? call : undefined
 }
 
-/** Runs `action` with no current call. Use it to create sockets and timers that outlive the call. */
+/** Runs `action` with no current call, and so without its deadline. Other stores of the async context remain. */
 export function outsideCalls<Result>(action: () => Result): Result {
   // Not `exit()`, which disables and re-enables the storage for every promise in the process.
   return storage.getStore() === undefined ? action() : storage.run(undefined, action)
 }
 
-/** Runs `action(call)`, and everything that it awaits, with `call` as the current call. */
-export function runInCall<Call extends AmbientCall, Result>(
+/** Runs a part of the call's handler, and everything that it awaits, in the call's own async context. */
+export function runInCall<Call extends AmbientCall & { readonly context: AsyncContext }, Result>(
+  call: Call,
+  action: (call: Call) => Result,
+): Result {
+  return call.context.resume(() => asCurrentCall(call, action))
+}
+
+/** Runs `action(call)` with `call` as the current call. Other stores of the async context remain. */
+export function asCurrentCall<Call extends AmbientCall, Result>(
   call: Call,
   action: (call: Call) => Result,
 ): Result {

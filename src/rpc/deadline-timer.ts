@@ -1,5 +1,5 @@
+import { runDetached } from '../async-context/index.ts'
 import type { Timer } from '../base/index.ts'
-import { outsideCalls } from './call-context.ts'
 import { type Deadline, DeadlineWheel, TICK_MS } from './core/index.ts'
 import type { RpcWorld } from './world.ts'
 
@@ -44,7 +44,7 @@ export class DeadlineTimer<Entry extends Deadline> {
     const delayMs = slow ? SLOW_TICK_MS : TICK_MS
     this.#armed = true
     this.#expectedMs = this.#world.clock.monotonicMs() + delayMs
-    const timer = outsideCalls(() => this.#world.timers.after(delayMs, this.#tick))
+    const timer = runDetached(() => this.#world.timers.after(delayMs, this.#tick))
     this.#slowTimer = slow ? timer : undefined
   }
 

@@ -47,9 +47,9 @@ export const RPC_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'context of the caller reaches the handler in process',
-    file: 'src/host/connection/socket-pair.ts',
-    find: 'AsyncResource.bind(() => this.#deliver())',
-    replace: '() => this.#deliver()',
+    file: 'src/async-context/async-context.ts',
+    find: 'return resource.runInAsyncScope(currentResource).runInAsyncScope(action)',
+    replace: 'return action()',
     why: 'A handler would run with the user or transaction of the first caller.',
     tests: ['test/rpc/in-process.test.ts'],
     title: 'leaves the context of its caller behind, as',

@@ -109,9 +109,9 @@ export const TRANSACTION_MUTANTS: readonly Mutant[] = [
   },
   {
     id: 'transaction is joined by a handler of messages',
-    file: 'src/mq/client/base-consumer.ts',
-    find: 'HANDLERS.runInAsyncScope(this.processor.process, this.processor, delivery,',
-    replace: 'this.processor.process(delivery,',
+    file: 'src/async-context/async-context.ts',
+    find: 'return runInCopy(EMPTY, action)',
+    replace: 'return action()',
     why: 'The message would be acknowledged, and its work rolled back with that of another.',
     tests: ['test/transaction/app.long.test.ts'],
     title: 'are not joined by handlers of calls and',

@@ -9,4 +9,6 @@ export interface Timers {
    * arrived by then was read. So a stall of this process does not time out a peer that has answered.
    */
   after(delayMs: number, action: () => void): Timer
+  /** Calls `action` at once, outside the async context of the caller. Virtual timers need not have it. */
+  readonly detach?: (action: () => void) => void
 }

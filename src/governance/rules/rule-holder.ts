@@ -1,4 +1,5 @@
-import { boundedWait, callListener, FenbuError } from '../../base/index.ts'
+import { callListener } from '../../async-context/index.ts'
+import { boundedWait, FenbuError } from '../../base/index.ts'
 import { nodeTimers } from '../../host/internal.ts'
 import { governanceError, type RuleBook } from '../core/index.ts'
 import type { RuleReadyOptions, RuleSource, RulesInForce } from './rule-source.ts'

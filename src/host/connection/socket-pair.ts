@@ -1,5 +1,5 @@
-import { AsyncResource } from 'node:async_hooks'
 import { EventEmitter } from 'node:events'
+import { runDetached } from '../../async-context/index.ts'
 import { assert, type ByteStream } from '../../base/index.ts'
 
 /** Host name of an in-process peer. A serial number takes the role of the port. */
@@ -69,11 +69,8 @@ class PairedSocket extends EventEmitter implements ByteStream {
   #endDelivered = false
   #closed = false
   #scheduled = false
-  /**
-   * Delivers in the async context in which the pair was created, like a socket, so that the writer's context does not
-   * reach the reader.
-   */
-  readonly #inItsContext = AsyncResource.bind(() => this.#deliver())
+  /** As with a socket, the writer's async context does not reach the reader. */
+  readonly #deliverDetached = (): void => runDetached(() => this.#deliver())
 
   constructor(number: number) {
     super()
@@ -135,8 +132,8 @@ class PairedSocket extends EventEmitter implements ByteStream {
   #schedule(): void {
     if (this.#scheduled || (this.#copied === 0 && this.#piece === undefined && !this.#ended)) return
     this.#scheduled = true
-    if (this.writableLength <= PIECE_BYTES_MAX && timeSlice.goesOn()) process.nextTick(this.#inItsContext)
-    else timeSlice.afterOthers(this.#inItsContext)
+    if (this.writableLength <= PIECE_BYTES_MAX && timeSlice.goesOn()) process.nextTick(this.#deliverDetached)
+    else timeSlice.afterOthers(this.#deliverDetached)
   }
 
   #deliver(): void {
@@ -172,6 +169,6 @@ class PairedSocket extends EventEmitter implements ByteStream {
     this.#piece = undefined
     this.#copied = 0
     this.#copies = NOTHING
-    process.nextTick(() => this.emit('close'))
+    runDetached(() => process.nextTick(() => this.emit('close')))
   }
 }

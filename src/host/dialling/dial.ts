@@ -1,5 +1,6 @@
 import { isIP, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
+import { runDetached } from '../../async-context/index.ts'
 import {
   abortableWait,
   type ByteStream,
@@ -67,8 +68,9 @@ export async function dial(
   if (!isDialable(address))
     throw hostError('HOST_ADDRESS_INVALID', `${WHERE}: host ${shown(address.host)}, port ${address.port}`)
   signal?.throwIfAborted()
-  const socket =
-    tls === undefined ? world.connect(address) : openTls(address, tls, clientTlsMaterial(tls), verification)
+  const socket = runDetached(() =>
+    tls === undefined ? world.connect(address) : openTls(address, tls, clientTlsMaterial(tls), verification),
+  )
   const advice = silentEndAdvice(protocol, tls === undefined)
   return connected(socket, {
     world,

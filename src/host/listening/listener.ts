@@ -1,4 +1,5 @@
 import { createServer, type Server } from 'node:net'
+import { runDetached } from '../../async-context/index.ts'
 import { wholeNumberOption } from '../../base/index.ts'
 import { type Address, formatAddress } from '../address.ts'
 import { Connection } from '../connection/connection.ts'
@@ -103,12 +104,13 @@ export function listen(server: Server, address: Address): Promise<void> {
       reject(hostError(code, `cannot listen on ${formatAddress(address)}: ${advice}`, { cause }))
     }
     server.once('error', failed)
-    server.listen(address.port, address.host, () => {
+    const listening = (): void => {
       server.off('error', failed)
       // A failed accept (for example, no file descriptor) does not stop the listener.
       server.on('error', (error) => process.emitWarning(error))
       resolve()
-    })
+    }
+    runDetached(() => server.listen(address.port, address.host, listening))
   })
 }
 

@@ -1,4 +1,4 @@
-import { AsyncResource } from 'node:async_hooks'
+import { runDetached } from '../../async-context/index.ts'
 import {
   BackgroundTask,
   type FenbuError,
@@ -38,8 +38,6 @@ const RESUBSCRIBE_DELAY_MS = 1_000
  * reconnect the declarations of all consumers run one at a time.
  */
 export const REQUESTS_TIMEOUT_MS = 300_000
-/** Handlers run outside the async context (call, transaction) in which the connection happened to be opened. */
-const HANDLERS = new AsyncResource('FenbuHandlers')
 
 /**
  * The life cycle that `QueueConsumer` and `OrderedConsumer` share: start, pause, resize and close. They decide which delivery
@@ -178,12 +176,13 @@ export abstract class BaseConsumer implements ConnectionListener {
   /** Processes a delivery in a free slot, and calls `ended` before the next one starts. */
   protected run(delivery: Delivery, ended?: () => void): void {
     this.running++
-    HANDLERS.runInAsyncScope(this.processor.process, this.processor, delivery, () => {
+    const processed = (): void => {
       this.running--
       ended?.()
       this.#idle?.()
       this.dispatch()
-    })
+    }
+    runDetached(() => this.processor.process(delivery, processed))
   }
 
   /** Makes `close` wait for work that never rejects. */

@@ -1,4 +1,5 @@
 import { randomUUID } from 'node:crypto'
+import { AsyncContext } from '../../async-context/index.ts'
 import {
   checkKnownOptions,
   type FenbuError,
@@ -255,8 +256,12 @@ class CallingClient implements RpcClient {
     const promise = new Promise<unknown>((resolve, reject) => {
       if (this.#closed !== undefined) throw this.#closed
       const { errors } = called
-      const fail = errors === undefined ? reject : (error: unknown) => errors.deserialize(error, reject)
-      invocation = this.#begin(called, args, resolve, fail)
+      const context = AsyncContext.current()
+      const fail =
+        errors === undefined
+          ? reject
+          : (error: unknown) => context.run(() => errors.deserialize(error, reject))
+      invocation = this.#begin(called, args, context, resolve, fail)
     })
     if (invocation !== undefined) invocation.promise = promise
     return asCall(promise, invocation)
@@ -265,6 +270,7 @@ class CallingClient implements RpcClient {
   #begin(
     called: CalledMethod,
     args: readonly unknown[],
+    context: AsyncContext,
     resolve: (value: unknown) => void,
     reject: (error: unknown) => void,
   ): Invocation {
@@ -304,6 +310,7 @@ class CallingClient implements RpcClient {
       errors: called.errors,
       signal: options.signal,
       parent,
+      context,
       key: options.key,
       routed: routedCall(method, options, inherited[TAG_KEY], choices.routing.length > 0),
       sticky: options.sticky,

@@ -1,3 +1,4 @@
+import { runDetached } from '../../async-context/index.ts'
 import { type Clock, type FenbuError, type Timers, withTimeout } from '../../base/index.ts'
 import { expose, inspected, type Metrics } from '../../telemetry/index.ts'
 import { runInCall } from '../call-context.ts'
@@ -113,7 +114,7 @@ export class HttpBackend implements Backend {
 /** Runs the `authenticate` hook. An error or a timeout is logged and counts as a rejection. */
 async function runCheck(check: () => unknown, timeoutMs: number, timers: Timers): Promise<unknown> {
   try {
-    return await withTimeout(timers, timeoutMs, Promise.resolve(check()), () => {
+    return await withTimeout(timers, timeoutMs, Promise.resolve(runDetached(check)), () => {
       throw new Error(`no result within ${timeoutMs} ms`)
     })
   } catch (error) {

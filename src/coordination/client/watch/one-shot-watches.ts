@@ -1,4 +1,4 @@
-import { callListener } from '../../../base/index.ts'
+import { callListener } from '../../../async-context/index.ts'
 import type { Paths, WatchEvent, WatchListener } from '../../core/index.ts'
 import type { WatchedPath } from './watch-batches.ts'
 

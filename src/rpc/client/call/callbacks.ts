@@ -1,5 +1,5 @@
-import { AsyncResource } from 'node:async_hooks'
 import { randomBytes } from 'node:crypto'
+import { AsyncContext } from '../../../async-context/index.ts'
 import { FenbuError } from '../../../base/index.ts'
 import type { Connection } from '../../../host/index.ts'
 import { inspected, warn } from '../../../telemetry/index.ts'
@@ -30,7 +30,7 @@ export class CallerCallbacks {
   readonly #args: readonly unknown[]
   readonly #indexes: readonly number[]
   /** Callbacks run in the caller's async context, not in that of the connection. */
-  readonly #scope = new AsyncResource('FenbuCallbacks', { requireManualDestroy: false })
+  readonly #context = AsyncContext.current()
 
   /** Returns undefined if no argument is a function. Throws `RPC_VALUE_UNENCODABLE` if there are too many. */
   static from(service: string, method: string, args: readonly unknown[]): CallerCallbacks | undefined {
@@ -62,7 +62,8 @@ export class CallerCallbacks {
   }
 
   run(index: number, args: readonly unknown[]): unknown {
-    return this.#scope.runInAsyncScope(this.#args[index] as AnyFunction, undefined, ...args)
+    const callback = this.#args[index] as AnyFunction
+    return this.#context.run(() => callback(...args))
   }
 }
 

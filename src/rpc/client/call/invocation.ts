@@ -439,7 +439,9 @@ export class Invocation
     this.#recorder?.degraded('fallback')
     this.request.policy.counters.countDegraded('fallback')
     this.#recordFailure(error)
-    fallback.answer(this.#now(), this.request, error).then(this.#resolve, this.#reject)
+    this.request.context
+      .run(() => fallback.answer(this.#now(), this.request, error))
+      .then(this.#resolve, this.#reject)
   }
 
   #succeeded(nowMs: number, outcome: Outcome): void {

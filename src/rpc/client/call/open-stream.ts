@@ -57,8 +57,8 @@ export class OpenStream {
       messages?.fail(failure)
       messages?.detach()
     }
-    const { errors } = this.#request
+    const { errors, context } = this.#request
     if (errors === undefined) fail(error)
-    else errors.deserialize(error, fail)
+    else context.run(() => errors.deserialize(error, fail))
   }
 }

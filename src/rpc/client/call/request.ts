@@ -1,3 +1,4 @@
+import type { AsyncContext } from '../../../async-context/index.ts'
 import type { RoutedCall } from '../../../governance/internal.ts'
 import type { AmbientCall } from '../../call-context.ts'
 import type { Instance } from '../discovery/instance.ts'
@@ -51,6 +52,8 @@ export interface Request {
   readonly signal: AbortSignal | undefined
   /** The call whose handler made this one. */
   readonly parent: AmbientCall | undefined
+  /** The caller's async context, for the fallback, the schemas of errors and the listeners of the trace. */
+  readonly context: AsyncContext
   /** The key for per-key rate limits. */
   readonly key: string
   /** Input for routing. Undefined if no routing applies. */

@@ -1,4 +1,4 @@
-import { AsyncResource } from 'node:async_hooks'
+import { AsyncContext } from '../../../async-context/index.ts'
 import type { Multiplexer } from '../../transport/multiplexer.ts'
 import { StreamWriter, type WriterOwner } from '../../transport/stream-writer.ts'
 
@@ -16,7 +16,7 @@ export class Upload implements WriterOwner {
   readonly #source: AsyncIterable<unknown>
   readonly #call: UploadingCall
   /** The source runs in the caller's async context, not in that of the connection. */
-  readonly #scope = new AsyncResource('FenbuUpload', { requireManualDestroy: false })
+  readonly #context = AsyncContext.current()
   #messages: StreamWriter | undefined
 
   constructor(source: AsyncIterable<unknown>, call: UploadingCall) {
@@ -46,7 +46,7 @@ export class Upload implements WriterOwner {
   }
 
   run<Result>(action: () => Result): Result {
-    return this.#scope.runInAsyncScope(action)
+    return this.#context.resume(action)
   }
 
   /** An upload has no stall timeout; the call's deadline bounds it. */

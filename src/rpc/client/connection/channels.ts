@@ -1,7 +1,6 @@
 import type { FenbuError, Timer } from '../../../base/index.ts'
 import { formatAddress } from '../../../host/index.ts'
 import type { Instance } from '../../../registry/index.ts'
-import { outsideCalls } from '../../call-context.ts'
 import { rpcError } from '../../core/index.ts'
 import type { MemoryUsage } from '../../transport/memory-usage.ts'
 import { Channel, type ChannelState } from './channel.ts'
@@ -73,7 +72,7 @@ export class Channels {
   }
 
   #scheduleHousekeeping(): Timer {
-    return outsideCalls(() => this.#world.upkeep.after(HOUSEKEEPING_MS, () => this.#runHousekeeping()))
+    return this.#world.upkeep.after(HOUSEKEEPING_MS, () => this.#runHousekeeping())
   }
 
   #runHousekeeping(): void {

@@ -1,3 +1,4 @@
+import { runDetached } from '../../../async-context/index.ts'
 import { booleanOption, checkKnownOptions, invalidOption } from '../../../base/index.ts'
 import { AUTH_METHOD, type FrameFields, rpcError } from '../../core/index.ts'
 import {
@@ -108,7 +109,7 @@ function unauthenticated(message: string): Error {
 }
 
 function current<Value extends string | Uint8Array>(given: Rotating<Value>): Value | Promise<Value> {
-  return typeof given === 'function' ? given() : given
+  return typeof given === 'function' ? runDetached(given) : given
 }
 
 function checkToken(token: unknown): string {

@@ -1,5 +1,5 @@
+import { runDetached } from '../../../async-context/index.ts'
 import { backoffMs, type FenbuError, isFenbuError, type Timer } from '../../../base/index.ts'
-import { outsideCalls } from '../../call-context.ts'
 import { type RpcErrorCode, rpcError } from '../../core/index.ts'
 import type { ChannelWorld } from './channel-world.ts'
 import type { Reached, Route } from './route.ts'
@@ -44,11 +44,12 @@ export class Dialler {
   dial(): void {
     if (this.#dialling || this.#backoff !== undefined || this.#abort.signal.aborted) return
     this.#dialling = true
-    // A socket keeps the async context in which it was created. That must not be the handler that happens to call
-    // first.
-    outsideCalls(() => this.#route.connect(this.#abort.signal)).then(
-      (reached) => this.#owner.onConnection(reached),
-      (error: unknown) => this.failed(error),
+    // The connection outlives the call that happens to need it first.
+    runDetached(() =>
+      this.#route.connect(this.#abort.signal).then(
+        (reached) => this.#owner.onConnection(reached),
+        (error: unknown) => this.failed(error),
+      ),
     )
   }
 
@@ -74,11 +75,9 @@ export class Dialler {
     if (this.#backoff !== undefined || this.#abort.signal.aborted) return
     const jitter = 1 - this.#world.random() / 2 ** 32
     const delayMs = backoffMs(RECONNECT_MS_MIN, RECONNECT_MS_MAX, this.#failures++, jitter)
-    outsideCalls(() => {
-      this.#backoff = this.#world.upkeep.after(delayMs, () => {
-        this.#backoff = undefined
-        this.#owner.onBackoffElapsed()
-      })
+    this.#backoff = this.#world.upkeep.after(delayMs, () => {
+      this.#backoff = undefined
+      this.#owner.onBackoffElapsed()
     })
   }
 

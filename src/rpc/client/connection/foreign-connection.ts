@@ -1,5 +1,5 @@
+import { runDetached } from '../../../async-context/index.ts'
 import { type FenbuError, isFenbuError, type Timer } from '../../../base/index.ts'
-import { outsideCalls } from '../../call-context.ts'
 import { decodeMetadata, rpcError } from '../../core/index.ts'
 import { type MemoryUsage, NO_USAGE } from '../../transport/memory-usage.ts'
 import type { ChannelCall, ChannelConnection, DefinedMethod } from './channel-call.ts'
@@ -45,7 +45,7 @@ export class ForeignConnection implements ChannelConnection, LinkEvents {
 
   open(): void {
     const { connectTimeoutMs } = this.#world.options
-    outsideCalls(() => {
+    runDetached(() => {
       this.#connectTimer = this.#world.upkeep.after(connectTimeoutMs, () =>
         this.closed(new Error(`no answer within ${connectTimeoutMs} ms (connectTimeoutMs)`)),
       )

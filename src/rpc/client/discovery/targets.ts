@@ -1,7 +1,7 @@
+import { runDetached } from '../../../async-context/index.ts'
 import type { FenbuError } from '../../../base/index.ts'
 import type { LimitStore, RuleBook } from '../../../governance/index.ts'
 import type { Registry } from '../../../registry/index.ts'
-import { outsideCalls } from '../../call-context.ts'
 import { rpcError } from '../../core/index.ts'
 import type { RpcWorld } from '../../world.ts'
 import type { Channels } from '../connection/channels.ts'
@@ -89,7 +89,7 @@ export class Targets {
       maxQueued: this.#maxQueued,
       limitStore: this.#limitStore,
     }
-    return outsideCalls(
+    return runDetached(
       () => new ServiceTarget(this.#world, settings, this.#registry, this.#channels, this.#book),
     )
   }

@@ -1,4 +1,5 @@
 import { channel } from 'node:diagnostics_channel'
+import type { AsyncContext } from '../../../async-context/index.ts'
 import type { Clock, Outcome } from '../../../base/index.ts'
 import type { Metadata } from '../../core/index.ts'
 import type { ConsumerSpan } from '../../telemetry/index.ts'
@@ -55,6 +56,7 @@ export class CallTraceRecorder {
   readonly #clock: Clock
   readonly #listener: CallTraceListener | undefined
   readonly #span: ConsumerSpan | undefined
+  readonly #context: AsyncContext
   readonly #startMs: number
   readonly #trace: RecordedTrace
 
@@ -62,12 +64,14 @@ export class CallTraceRecorder {
     clock: Clock,
     listener: CallTraceListener | undefined,
     span: ConsumerSpan | undefined,
+    context: AsyncContext,
     startMs: number,
     trace: RecordedTrace,
   ) {
     this.#clock = clock
     this.#listener = listener
     this.#span = span
+    this.#context = context
     this.#startMs = startMs
     this.#trace = trace
   }
@@ -83,7 +87,7 @@ export class CallTraceRecorder {
   ): CallTraceRecorder | undefined {
     if (listener === undefined && span === undefined && !traces.hasSubscribers) return undefined
     const { target, method, idempotent, deadlineMs, policy } = request
-    return new CallTraceRecorder(clock, listener, span, nowMs, {
+    return new CallTraceRecorder(clock, listener, span, request.context, nowMs, {
       service: target.service,
       method,
       group: target.group,
@@ -161,9 +165,11 @@ export class CallTraceRecorder {
     this.#trace.durationMs = this.#elapsedMs()
     this.#trace.result = result
     this.#trace.outcome = outcome
-    this.#span?.ended(this.#trace, error)
-    traces.publish(this.#trace)
-    this.#listener?.notify(this.#trace)
+    this.#context.run(() => {
+      this.#span?.ended(this.#trace, error)
+      traces.publish(this.#trace)
+      this.#listener?.notify(this.#trace)
+    })
   }
 
   #elapsedMs(): number {

@@ -1,5 +1,4 @@
 import type { Timer, Timers } from '../../../base/index.ts'
-import { outsideCalls } from '../../call-context.ts'
 
 /** Schedules the background retries of the `failback` mode. They live in memory and are lost when the process ends. */
 export class Failback {
@@ -16,12 +15,10 @@ export class Failback {
 
   /** Runs `retry` after `afterMs`. The timer does not keep the process alive. */
   schedule(afterMs: number, retry: () => void): void {
-    const timer = outsideCalls(() =>
-      this.#backgroundTimers.after(afterMs, () => {
-        this.#timers.delete(timer)
-        retry()
-      }),
-    )
+    const timer = this.#backgroundTimers.after(afterMs, () => {
+      this.#timers.delete(timer)
+      retry()
+    })
     this.#timers.add(timer)
   }
 

@@ -1,3 +1,4 @@
+import { runDetached } from '../../../async-context/index.ts'
 import { checkRecord, invalidOption, shown, shownError } from '../../../base/index.ts'
 import type { Connection, PeerCertificate } from '../../../host/index.ts'
 import { warn as warnOf } from '../../../telemetry/index.ts'
@@ -96,7 +97,7 @@ export function certifiedPrincipal(
 ): string | undefined {
   if (certificate === undefined) return undefined
   try {
-    return asPrincipal(principalOf(certificate))
+    return asPrincipal(runDetached(() => principalOf(certificate)))
   } catch (error) {
     warn('principalOf', error)
     return undefined
@@ -179,7 +180,9 @@ export class Authenticator {
     let principal: string | undefined
     try {
       principal = asPrincipal(
-        await this.#authenticate(credential, { address, certificate, certified: this.#certified }),
+        await runDetached(() =>
+          this.#authenticate(credential, { address, certificate, certified: this.#certified }),
+        ),
       )
     } catch (error) {
       warn('authenticate', error)

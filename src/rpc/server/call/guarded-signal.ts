@@ -1,15 +1,18 @@
+import { AsyncContext } from '../../../async-context/index.ts'
+
 type Listener = ((event: Event) => unknown) | { handleEvent(event: Event): unknown }
 
 /**
  * Reports errors and rejections from the listeners that a handler adds to its call's signal. Node would otherwise treat
- * them as uncaught exceptions and end the process with all other calls.
+ * them as uncaught exceptions and end the process with all other calls. A listener runs in the async context that added it.
  */
 export function guardListeners(signal: AbortSignal, failed: (error: unknown) => void): void {
   const guards = new WeakMap<object, (event: Event) => void>()
   const guard = (listener: Listener): ((event: Event) => void) => {
     const known = guards.get(listener)
     if (known !== undefined) return known
-    const made = (event: Event): void => run(signal, listener, event, failed)
+    const context = AsyncContext.current()
+    const made = (event: Event): void => context.run(() => run(signal, listener, event, failed))
     guards.set(listener, made)
     return made
   }

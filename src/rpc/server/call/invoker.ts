@@ -100,7 +100,8 @@ export class Invoker {
    * become the call's parent.
    */
   begin(call: ServerCall, active: boolean = false): void {
-    if (this.#authorize !== undefined) checkAuthorized(this.#authorize, call)
+    const authorize = this.#authorize
+    if (authorize !== undefined) call.context.resume(() => checkAuthorized(authorize, call))
     this.#governance.start(call, this.#waiter)
     this.#inFlight++
     if (this.#spans !== undefined)
@@ -179,7 +180,7 @@ export class Invoker {
 
   /** Converts a handler's error to its wire form, and reports it locally if it is hidden from the caller. */
   failureOf(call: ServerCall, error: unknown): RemoteFailure {
-    return failureForCaller(error, call.service, call.method, this.#report)
+    return runInCall(call, () => failureForCaller(error, call.service, call.method, this.#report))
   }
 
   /** The call's timer has fired, for admission or for its deadline. */

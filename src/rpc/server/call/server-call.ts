@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events'
+import { AsyncContext } from '../../../async-context/index.ts'
 import type { Clock, FenbuError } from '../../../base/index.ts'
 import type { AdaptiveConcurrency, LoadShedder } from '../../../governance/internal.ts'
 import { inspected, warn } from '../../../telemetry/index.ts'
@@ -54,6 +55,8 @@ export class ServerCall implements AmbientCall, Deadline {
   args: readonly unknown[]
   readonly provided: ProvidedMethod
   readonly owner: CallOwner
+  /** The async context of the call's hooks, handler and stream. */
+  readonly context: AsyncContext = AsyncContext.empty()
   /** Arrival time of the request, in monotonic ms. */
   readonly arrivedMs: number
   ended = false

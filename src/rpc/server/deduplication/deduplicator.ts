@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { FenbuError, isFenbuError } from '../../../base/index.ts'
-import { type AmbientCall, ambientCall, runInCall } from '../../call-context.ts'
+import { type AmbientCall, ambientCall, asCurrentCall } from '../../call-context.ts'
 import {
   declareOutcome,
   type ProvidedMethod,
@@ -115,7 +115,7 @@ class Deduplicator {
   async #ended(call: ServerCall): Promise<Ended> {
     let result: unknown
     try {
-      result = runInCall(call, () => call.provided.run(...call.args))
+      result = asCurrentCall(call, () => call.provided.run(...call.args))
       if (!isThenable(result)) return endedWith(result)
       return endedWith(await result)
     } catch (error) {

@@ -1,12 +1,3 @@
-/** Calls a listener of the application. If it throws, the caller and the other listeners go on: see `throwLater`. */
-export function callListener<Event>(listener: (event: Event) => void, event: Event): void {
-  try {
-    listener(event)
-  } catch (error) {
-    throwLater(error)
-  }
-}
-
 /** Rethrows an error of the application's callback as an uncaught exception, so that it is noticed. */
 export function throwLater(error: unknown): void {
   // biome-ignore lint/style/noRestrictedGlobals: only a bug in the application gets here, and no protocol core calls it

@@ -1,0 +1,72 @@
+import { AsyncResource } from 'node:async_hooks'
+
+/** No `destroy` hook is needed, and registering one for each call would cost more than the call. */
+const OPTIONS = { requireManualDestroy: true }
+const EMPTY = emptyResource()
+
+/**
+ * The stores of all `AsyncLocalStorage` instances at one point of a program. Node gives an event the context in which its
+ * socket or timer was created, which for a shared one is that of an unrelated request.
+ */
+export class AsyncContext {
+  /** Never runs the application's code itself, because up to Node 22 `enterWith` writes to the running resource. */
+  #resource: AsyncResource
+
+  private constructor(resource: AsyncResource) {
+    this.#resource = resource
+  }
+
+  /** Captures the context of the running code. */
+  static current(): AsyncContext {
+    return new AsyncContext(currentResource())
+  }
+
+  /** Returns a context without any store. */
+  static empty(): AsyncContext {
+    return new AsyncContext(EMPTY)
+  }
+
+  /** Runs `action` in a copy of this context. Its `enterWith` reaches neither the caller nor a later run. */
+  run<Result>(action: () => Result): Result {
+    return runInCopy(this.#resource, action)
+  }
+
+  /** Like `run`, but later runs see what `action` has entered. For the successive parts of one call or generator. */
+  resume<Result>(action: () => Result): Result {
+    return this.run(() => {
+      try {
+        return action()
+      } finally {
+        this.#resource = currentResource()
+      }
+    })
+  }
+}
+
+/** Runs `action` in an empty context of its own: a handler, or the creation of a socket or timer that outlives the caller. */
+export function runDetached<Result>(action: () => Result): Result {
+  return runInCopy(EMPTY, action)
+}
+
+function runInCopy<Result>(resource: AsyncResource, action: () => Result): Result {
+  return resource.runInAsyncScope(currentResource).runInAsyncScope(action)
+}
+
+function currentResource(): AsyncResource {
+  return new AsyncResource('fenbu', OPTIONS)
+}
+
+/**
+ * Node has no API that leaves all stores, and this module may be imported inside a request. A resource keeps its context in
+ * symbol properties: one for each store up to Node 22, and one `AsyncContextFrame` from Node 24. This clears all but its ids.
+ */
+function emptyResource(): AsyncResource {
+  const resource = currentResource()
+  for (const key of Object.getOwnPropertySymbols(resource)) {
+    const value: unknown = Reflect.get(resource, key)
+    Reflect.set(resource, key, undefined)
+    if (resource.asyncId() === undefined || resource.triggerAsyncId() === undefined)
+      Reflect.set(resource, key, value)
+  }
+  return resource
+}

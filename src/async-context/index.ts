@@ -1,0 +1,2 @@
+export { AsyncContext, runDetached } from './async-context.ts'
+export { callListener } from './listener.ts'
