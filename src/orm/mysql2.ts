@@ -36,6 +36,7 @@ export function mysqlOrm(client: object): Orm {
   return {
     name: 'mysql2',
     dialect: 'mysql',
+    checkout: [corePoolOf(client), 'getConnection'],
 
     async queryIn(connection) {
       if (!hasMethods(connection, 'query', 'beginTransaction')) return undefined

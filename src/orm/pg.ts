@@ -28,6 +28,7 @@ export function pgOrm(pool: PgPool): Orm {
   return {
     name: 'pg',
     dialect: 'postgres',
+    checkout: [pool, 'connect'],
     queryIn: async (client) =>
       hasMethods(client, 'query', 'escapeLiteral') && (await isInTransaction(client as PgClient))
         ? pgQuery(client)

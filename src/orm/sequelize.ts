@@ -3,6 +3,7 @@ import type { Orm, Query } from './orm.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
 export interface Sequelize {
+  readonly connectionManager: object
   getDialect(): string
   query(text: string, options: object): Promise<readonly [rows: unknown, metadata: unknown]>
   transaction<Result>(options: object, work: (transaction: object) => Promise<Result>): Promise<Result>
@@ -44,6 +45,7 @@ export async function sequelizeOrm(where: string, sequelize: Sequelize): Promise
   return {
     name: 'Sequelize',
     dialect,
+    checkout: [sequelize.connectionManager, 'getConnection'],
     queryIn: async (transaction) =>
       hasMethods(transaction, 'afterCommit', 'rollback') ? queryOf(sequelize, transaction) : undefined,
     // On SQLite, each transaction would open a connection of its own.

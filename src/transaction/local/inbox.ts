@@ -2,6 +2,7 @@ import { type AsyncClosable, checkFunction, checkKnownOptions, invalidOption } f
 import type { TransactionOf } from '../../orm/internal.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { txError } from '../errors.ts'
+import { InboxBypassWarning } from '../run/bypass-warning.ts'
 import { Barrier } from '../saga/barrier.ts'
 import { oncePerDatabase } from '../saga/guard.ts'
 import { runningStep } from '../saga/running-step.ts'
@@ -81,11 +82,13 @@ export async function openInbox<Client extends object>(
 class LocalInbox<Client> implements Inbox<Client> {
   readonly #database: LocalDatabase
   readonly #barrier: Barrier
+  readonly #bypass: InboxBypassWarning
   #lastTransaction: Promise<unknown> = Promise.resolve()
 
   constructor(database: LocalDatabase, barrier: Barrier) {
     this.#database = database
     this.#barrier = barrier
+    this.#bypass = new InboxBypassWarning(database.orm)
   }
 
   idempotent<Message, Context extends { readonly messageId: string | undefined }>(
@@ -121,7 +124,7 @@ class LocalInbox<Client> implements Inbox<Client> {
     let isNew = false
     await this.#barrier.message(session, messageId, consumer, message, async () => {
       isNew = true
-      await work()
+      await this.#bypass.watch(work)
     })
     return isNew
   }
@@ -135,7 +138,7 @@ class LocalInbox<Client> implements Inbox<Client> {
       const result = await oncePerDatabase(step, this.#database, () =>
         this.#transaction(async (tx) =>
           this.#barrier.step(await this.#database.within('inbox.guarded', tx), step, () =>
-            work(tx, ...values),
+            this.#bypass.watch(() => work(tx, ...values)),
           ),
         ),
       )
@@ -148,10 +151,13 @@ class LocalInbox<Client> implements Inbox<Client> {
     const step = currentStep()
     checkFunction('inbox.guard', 'work', work)
     const session = await this.#database.within('inbox.guard', tx)
-    return oncePerDatabase(step, this.#database, () => this.#barrier.step(session, step, work))
+    return oncePerDatabase(step, this.#database, () =>
+      this.#barrier.step(session, step, () => this.#bypass.watch(work)),
+    )
   }
 
   async close(): Promise<void> {
+    this.#bypass.close()
     await this.#barrier.table.close()
     this.#database.close()
   }

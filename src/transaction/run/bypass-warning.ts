@@ -1,10 +1,15 @@
-import type { Method } from '../../orm/internal.ts'
+import type { Method, Orm } from '../../orm/internal.ts'
 import { warn } from '../../telemetry/index.ts'
-import { currentContext } from './context.ts'
+import { type Context, currentContext, inContext } from './context.ts'
 
 interface Observed {
   readonly listeners: Set<() => void>
   restore(): void
+}
+
+interface HandlerContext extends Context {
+  /** The handler of an inbox that has called this code. Its `isWorking` ends with it, unlike the async context. */
+  readonly handler?: { readonly owner: object; readonly isWorking: boolean }
 }
 
 /** By the object whose method is wrapped. Several managers may share a pool. */
@@ -25,6 +30,45 @@ export function warnOfBypass(owner: object, database: string, checkout: Method):
       { type: 'FenbuBypassedTransaction' },
     )
   })
+}
+
+/**
+ * Warns once if a handler of an inbox takes a connection from the pool. Libraries such as typeorm-transactional do so when they
+ * have not begun the transaction themselves, and have no public way to adopt another one.
+ */
+export class InboxBypassWarning {
+  readonly #stop: (() => void) | undefined
+  #hasWarned = false
+
+  constructor({ name, checkout }: Orm) {
+    this.#stop = checkout && observe(checkout, () => this.#onCheckout(name))
+  }
+
+  /** Runs a function of the application, all of whose queries belong in the inbox's transaction. */
+  async watch<Result>(work: () => Promise<Result>): Promise<Result> {
+    if (this.#stop === undefined || this.#hasWarned) return work()
+    const handler = { owner: this, isWorking: true }
+    const context: HandlerContext = { ...currentContext(), handler }
+    try {
+      return await inContext(context, async () => work())
+    } finally {
+      handler.isWorking = false
+    }
+  }
+
+  close(): void {
+    this.#stop?.()
+  }
+
+  #onCheckout(client: string): void {
+    const { handler }: HandlerContext = currentContext()
+    if (this.#hasWarned || handler?.owner !== this || !handler.isWorking) return
+    this.#hasWarned = true
+    warn(
+      `${client} was queried outside of the transaction of an inbox handler. That query is not rolled back with it, so a redelivery repeats its effect: use the handler's tx. With typeorm-transactional or @nestjs-cls/transactional, let that library begin the transaction, and call inbox.once() or inbox.guard() in it`,
+      { type: 'FenbuBypassedTransaction' },
+    )
+  }
 }
 
 /** Pools emit their events in the async context of whichever caller has released a connection, so the method is wrapped. */
