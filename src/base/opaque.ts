@@ -33,6 +33,7 @@ export function opaqueTypeOf(value: object): string | undefined {
     OPAQUE_TYPES.has(tag) ||
     ArrayBuffer.isView(value) ||
     typeof (value as { readonly then?: unknown }).then === 'function' ||
+    isNodeStream(value) ||
     (!hasEnumerableField(value) && hasHiddenMembers(value))
   if (!isOpaque) return hasOnlySymbolKeys(value) ? 'symbol-keyed record' : undefined
   return tag === 'Object' ? value.constructor?.name || tag : tag
@@ -63,6 +64,11 @@ function refuseEmptied(key: string, value: unknown): unknown {
 /** True for Sequelize's `{ [Op.gt]: 5 }`, for example: as `{}` it would be another condition. */
 function hasOnlySymbolKeys(value: object): boolean {
   return !hasEnumerableField(value) && Object.getOwnPropertySymbols({ ...value }).length > 0
+}
+
+/** Its enumerable fields are its internal state. */
+function isNodeStream(value: object): boolean {
+  return Symbol.asyncIterator in value && typeof (value as { readonly pipe?: unknown }).pipe === 'function'
 }
 
 function hasEnumerableField(value: object): boolean {

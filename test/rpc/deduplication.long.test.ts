@@ -172,22 +172,6 @@ describe('a call with an idempotency key', () => {
     expect(await Promise.all([call('pay'), call('refund')])).toEqual(['paid', 'refunded'])
   })
 
-  it('streams once, and a duplicate learns that the stream was not stored', async () => {
-    let runs = 0
-    const { client } = await providing(async function* () {
-      runs++
-      yield 1
-    })
-    const read = async (): Promise<unknown[]> => {
-      const items: unknown[] = []
-      for await (const item of client.invoke('bank', 'pay', [], { idempotencyKey: 'k1' })) items.push(item)
-      return items
-    }
-    expect(await read()).toEqual([1])
-    await expect(read()).rejects.toMatchObject({ code: 'RPC_KEY_UNANSWERED', outcome: 'executed' })
-    expect(runs).toBe(1)
-  })
-
   it('runs each time where the provider says so', async () => {
     let runs = 0
     const { pay, handle } = await providing(() => ++runs, false)

@@ -91,7 +91,7 @@ describe('a stream of a handler', () => {
     await stillFine(server, client)
   })
 
-  it('that never yields stays in flight, and is closed when its reader leaves', async () => {
+  it('that never yields is closed, and leaves the calls in flight, when its reader leaves', async () => {
     const [asked, returned] = [gate(), gate()]
     const { server, client } = await calling({
       odd: iterable({
@@ -111,9 +111,7 @@ describe('a stream of a handler', () => {
     abort.abort(new Error('enough'))
     await expect(reading).rejects.toThrow('enough')
     await returned.opened
-    expect(await client.invoke('odd', 'fine')).toBe('fine')
-    // As any handler that does not end.
-    expect(server.inFlight).toBe(1)
+    await stillFine(server, client)
   })
 
   it('of a generator that waits for its signal runs its finally when the reader leaves', async () => {

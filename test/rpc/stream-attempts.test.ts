@@ -72,6 +72,23 @@ describe('a stream whose provider is lost', () => {
     expect(answer).toMatchObject({ code: 'RPC_CONNECTION_LOST', outcome: 'unknown' })
   })
 
+  it('before its first message fails despite an idempotency key, which does not deduplicate it', async () => {
+    let calls = 0
+    const lossy = await fakeServer(
+      (frame, connection) => {
+        if (frame.name !== 'CALL') return
+        calls++
+        connection.socket.end()
+      },
+      { features: FEATURE_BITS.streams },
+    )
+    const registry = new MemoryRegistry()
+    registry.list('s', lossy.address, { metadata: { deduplicated: 'store 600000' } })
+    const call = callFrom(registry).invoke('s', 'count', [], { idempotencyKey: 'k' })
+    await expect(read(call)).rejects.toMatchObject({ code: 'RPC_CONNECTION_LOST' })
+    expect(calls).toBe(1)
+  })
+
   it('after a message fails, whatever may run twice', async () => {
     const { client, met } = await withBadFirst((callId, connection) => {
       open(callId, connection)

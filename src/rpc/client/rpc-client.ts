@@ -44,6 +44,7 @@ import { CallerCallbacks } from './call/callbacks.ts'
 import { Invocation, type InvocationWorld } from './call/invocation.ts'
 import type { CalledMethod, Request } from './call/request.ts'
 import { callMetadata, encodeSent } from './call/sent-metadata.ts'
+import { releaseArguments, uploadOf } from './call/upload.ts'
 import type { ChannelWorld } from './connection/channel-world.ts'
 import { type ChannelStatus, Channels } from './connection/channels.ts'
 import type { ForeignProtocol } from './connection/foreign-protocol.ts'
@@ -218,8 +219,10 @@ class CallingClient implements RpcClient {
     options: InvokeOptions = {},
   ): Promise<readonly InstanceAnswer[]> {
     const called = this.#called('broadcast', service, method, args, options)
-    if (uploadOf(args) !== undefined)
+    if (uploadOf(args) !== undefined) {
+      releaseArguments(args)
       throw invalidOption('broadcast', 'args', 'a stream', 'values: a stream can be read once only')
+    }
     const { target } = called
     const { timeoutMs, signal } = called.options
     const at = (only: Instance, leftMs: number): Call<unknown> =>
@@ -228,6 +231,21 @@ class CallingClient implements RpcClient {
   }
 
   #called(
+    what: string,
+    service: string,
+    method: string,
+    args: readonly unknown[],
+    options: InvokeOptions,
+  ): CalledMethod {
+    try {
+      return this.#resolveCall(what, service, method, args, options)
+    } catch (error) {
+      releaseArguments(args)
+      throw error
+    }
+  }
+
+  #resolveCall(
     what: string,
     service: string,
     method: string,
@@ -263,7 +281,8 @@ class CallingClient implements RpcClient {
           : (error: unknown) => context.run(() => errors.deserialize(error, reject))
       invocation = this.#begin(called, args, context, resolve, fail)
     })
-    if (invocation !== undefined) invocation.promise = promise
+    if (invocation === undefined) releaseArguments(args)
+    else invocation.promise = promise
     return asCall(promise, invocation)
   }
 
@@ -403,14 +422,6 @@ class CallingClient implements RpcClient {
     const given = foreign?.serviceOptions?.(options) ?? options
     return resolveServiceOptions(`service(${name})`, given, this.#options)
   }
-}
-
-/** Returns the last argument if it is an async iterable. */
-function uploadOf(args: readonly unknown[]): AsyncIterable<unknown> | undefined {
-  const last = args[args.length - 1]
-  return typeof last === 'object' && last !== null && Symbol.asyncIterator in last
-    ? (last as AsyncIterable<unknown>)
-    : undefined
 }
 
 /** A service bound to its options: the target of a proxy. */

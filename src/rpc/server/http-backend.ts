@@ -1,7 +1,6 @@
 import { runDetached } from '../../async-context/index.ts'
 import { type Clock, type FenbuError, type Timers, withTimeout } from '../../base/index.ts'
 import { expose, inspected, type Metrics } from '../../telemetry/index.ts'
-import { runInCall } from '../call-context.ts'
 import {
   describeService,
   findMethod,
@@ -19,6 +18,7 @@ import type {
   OpenedCall,
   RequestCredentials,
 } from '../http/index.ts'
+import type { OwnedStream } from '../transport/owned-stream.ts'
 import type { RpcWorld } from '../world.ts'
 import {
   type Authenticate,
@@ -200,7 +200,7 @@ class HttpCall implements CallOwner, OpenedCall {
     this.#answer.failure({ ...failureOf(refusal), outcome: 'not-executed' })
   }
 
-  stream(call: ServerCall, source: AsyncIterable<unknown>): void {
+  stream(call: ServerCall, source: OwnedStream): void {
     if (!this.#wanted) {
       this.#invoker.end(call)
       return
@@ -212,15 +212,13 @@ class HttpCall implements CallOwner, OpenedCall {
   }
 }
 
-/** Iterates a handler's stream in the context of its call, and ends the call with the stream. */
+/** Iterates a handler's stream, and ends the call with the stream. */
 class HandlerMessages implements AnswerStream {
   readonly #call: ServerCall
-  readonly #source: AsyncIterable<unknown>
+  readonly #source: OwnedStream
   readonly #invoker: Invoker
-  #iterator: AsyncIterator<unknown> | undefined
-  #stopped = false
 
-  constructor(call: ServerCall, source: AsyncIterable<unknown>, invoker: Invoker) {
+  constructor(call: ServerCall, source: OwnedStream, invoker: Invoker) {
     this.#call = call
     this.#source = source
     this.#invoker = invoker
@@ -228,13 +226,12 @@ class HandlerMessages implements AnswerStream {
 
   async next(): Promise<IteratorResult<unknown, unknown>> {
     try {
-      const result = await runInCall(this.#call, () => {
-        this.#iterator ??= this.#source[Symbol.asyncIterator]()
-        return this.#iterator.next()
-      })
+      const result = await this.#source.next()
       if (result.done) this.#end()
       return result
     } catch (error) {
+      // `stop` rejects a pending read, and has already ended the response.
+      if (this.#call.released) return { done: true, value: undefined }
       this.#call.failed(error)
       this.#end()
       throw error
@@ -246,15 +243,10 @@ class HandlerMessages implements AnswerStream {
     return this.#invoker.failureOf(this.#call, error)
   }
 
-  /** Cancels the stream with `return`. The call ends when that has settled. */
+  /** Closes the stream and frees the call's resources. The call ends when its handler has stopped. */
   stop(): void {
-    if (this.#stopped) return
-    this.#stopped = true
-    const leave = async (): Promise<void> => {
-      await this.#iterator?.return?.()
-    }
-    const end = (): void => this.#end()
-    runInCall(this.#call, leave).then(end, end)
+    this.#invoker.release(this.#call)
+    void this.#source.close().then(() => this.#end())
   }
 
   #end(): void {

@@ -204,7 +204,7 @@ export class ProviderGovernance {
     this.#inFlight++
   }
 
-  /** Releases the call's permits when it has responded or opened its stream. Idempotent. */
+  /** Ends the call's measurement when it has responded or opened its stream. The invoker frees its bulkhead permit. Idempotent. */
   end(call: ServerCall, nowMs: number): void {
     if (!call.governed) return
     this.#release(call)
@@ -217,7 +217,6 @@ export class ProviderGovernance {
   #release(call: ServerCall): void {
     call.governed = false
     this.#inFlight--
-    call.admission?.end()
   }
 
   get status(): readonly ProvidedMethodStatus[] {

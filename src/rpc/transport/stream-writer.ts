@@ -1,11 +1,10 @@
 import { OutgoingStream } from '../core/index.ts'
 import type { OnPacked } from './compression.ts'
 import type { Multiplexer } from './multiplexer.ts'
+import type { OwnedStream } from './owned-stream.ts'
 
 /** The call that a stream writer belongs to. */
 export interface WriterOwner {
-  /** Runs the source's code in the context of the call. */
-  run<Result>(action: () => Result): Result
   /** The next message started or stopped waiting for credit. */
   stalled(waiting: boolean): void
   /** All messages were sent. */
@@ -16,29 +15,21 @@ export interface WriterOwner {
   finished(): void
 }
 
-/**
- * Sends an async iterable as a stream. It pulls the next message only after the previous one is written. The source is
- * application code, which may throw anything at any time, or never settle.
- */
+/** Sends a stream. It pulls the next message only after the previous one is written. */
 export class StreamWriter {
   readonly #multiplexer: Multiplexer
   readonly #callId: number
-  readonly #source: AsyncIterable<unknown>
+  readonly #source: OwnedStream
   readonly #owner: WriterOwner
   readonly #stream: OutgoingStream
-  #iterator: AsyncIterator<unknown> | undefined
-  #pulling = false
   /** True if the pending message is compressed. */
   #compressed = false
-  /** Called when the last `next()` of a source without `return` settles. */
-  #answered: () => void = () => {}
   #stopped = false
-  #finished = false
 
   constructor(
     multiplexer: Multiplexer,
     callId: number,
-    source: AsyncIterable<unknown>,
+    source: OwnedStream,
     creditBytes: number,
     owner: WriterOwner,
   ) {
@@ -51,7 +42,7 @@ export class StreamWriter {
 
   start(): void {
     try {
-      this.#iterator = this.#owner.run(() => this.#source[Symbol.asyncIterator]())
+      this.#source[Symbol.asyncIterator]()
     } catch (error) {
       this.#failed(error)
       return
@@ -68,7 +59,7 @@ export class StreamWriter {
     this.#send(message)
   }
 
-  /** Cancels the stream and calls the source's `return`. */
+  /** Cancels the stream and closes the source. */
   stop(): void {
     if (this.#stopped) return
     this.#stopped = true
@@ -79,24 +70,16 @@ export class StreamWriter {
   }
 
   #pull(): void {
-    this.#pulling = true
-    settle(() => this.#owner.run(() => this.#iterator!.next()), this.#pulled, this.#nextFailed)
+    this.#source.pull(this.#pulled, this.#failed)
   }
 
-  readonly #pulled = (result: unknown): void => {
-    this.#pulling = false
-    if (this.#stopped) {
-      this.#answered()
-      return
-    }
+  readonly #pulled = (result: IteratorResult<unknown>): void => {
+    if (this.#stopped) return
     let message: Uint8Array | undefined
     try {
-      const { done, value } = result as IteratorResult<unknown>
-      if (!done) message = this.#multiplexer.encode(value)
+      if (!result.done) message = this.#multiplexer.encode(result.value)
     } catch (error) {
-      this.#stopped = true
-      this.#owner.failed(error)
-      this.#closeSource()
+      this.#failed(error)
       return
     }
     if (message === undefined) this.#ended()
@@ -114,12 +97,6 @@ export class StreamWriter {
     }
   }
 
-  readonly #nextFailed = (error: unknown): void => {
-    this.#pulling = false
-    if (this.#stopped) this.#answered()
-    else this.#failed(error)
-  }
-
   #send(bytes: Uint8Array): void {
     const [callId, compressed, sent] = [this.#callId, this.#compressed, this.#sent]
     this.#multiplexer.send({ callId, type: 'DATA', bytes, compressed, sent })
@@ -132,43 +109,17 @@ export class StreamWriter {
   #ended(): void {
     this.#stopped = true
     this.#owner.ended()
-    this.#finish()
+    this.#owner.finished()
   }
 
-  /** A source that threw needs no `return`. */
-  #failed(error: unknown): void {
+  readonly #failed = (error: unknown): void => {
+    if (this.#stopped) return
     this.#stopped = true
     this.#owner.failed(error)
-    this.#finish()
+    this.#closeSource()
   }
 
   #closeSource(): void {
-    if (this.#iterator === undefined) {
-      this.#finish()
-      return
-    }
-    settle(() => this.#owner.run(this.#return), this.#finish, this.#finish)
-  }
-
-  readonly #return = (): unknown => {
-    const iterator = this.#iterator!
-    if (typeof iterator.return === 'function') return iterator.return()
-    // Without `return`, wait for the pending `next()`.
-    return this.#pulling ? new Promise<void>((resolve) => (this.#answered = resolve)) : undefined
-  }
-
-  readonly #finish = (): void => {
-    if (this.#finished) return
-    this.#finished = true
-    this.#owner.finished()
-  }
-}
-
-/** Runs application code and reports its result or error exactly once, also if it throws synchronously. */
-function settle(action: () => unknown, ok: (value: unknown) => void, failed: (error: unknown) => void): void {
-  try {
-    Promise.resolve(action()).then(ok, failed)
-  } catch (error) {
-    failed(error)
+    void this.#source.close().then(() => this.#owner.finished())
   }
 }

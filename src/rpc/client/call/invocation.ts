@@ -336,7 +336,11 @@ export class Invocation
   }
 
   #retry(): RetryState {
-    this.#retryState ??= new RetryState(this.request, this.#attempts)
+    this.#retryState ??= new RetryState(
+      this.request,
+      this.#attempts,
+      () => this.#reading || this.messages !== undefined,
+    )
     return this.#retryState
   }
 
@@ -435,12 +439,17 @@ export class Invocation
 
   #degrade(fallback: NonNullable<MethodPolicy['fallback']>, reason: unknown): void {
     const error = this.#withOverallOutcome(reason)
+    // The fallback receives the arguments, and may read an upload that was never sent.
+    const upload = this.#upload
+    upload?.stop()
+    this.#upload = undefined
     this.#settle()
     this.#recorder?.degraded('fallback')
     this.request.policy.counters.countDegraded('fallback')
     this.#recordFailure(error)
     this.request.context
       .run(() => fallback.answer(this.#now(), this.request, error))
+      .finally(() => upload?.release())
       .then(this.#resolve, this.#reject)
   }
 
@@ -490,6 +499,7 @@ export class Invocation
       this.#recorder?.streamed(this.messages.received)
     }
     this.#upload?.stop()
+    this.#upload?.release()
     const { target, signal, parent } = this.request
     if (this.#awaitsList) target.forget(this)
     if (signal !== undefined) unwatchSignal(signal, this)

@@ -26,7 +26,8 @@ export class OpenStream {
 
   /** The current deadline: that of the request until a stream is open, then that of the stream. */
   get deadlineMs(): number {
-    return this.#deadlineMs
+    // The parent's deadline moves when it opens a stream of its own, as when it forwards this one.
+    return Math.min(this.#deadlineMs, this.#request.parent?.deadline ?? Number.POSITIVE_INFINITY)
   }
 
   /** Switches from the call's timeout to the stream's. */
@@ -34,8 +35,7 @@ export class OpenStream {
     if (this.#openedMs !== undefined) return
     this.#openedMs = nowMs
     attempt.openedMs = nowMs
-    const { streamTimeoutMs, parent } = this.#request
-    this.#deadlineMs = Math.min(nowMs + streamTimeoutMs, parent?.deadline ?? Number.POSITIVE_INFINITY)
+    this.#deadlineMs = nowMs + this.#request.streamTimeoutMs
   }
 
   /** Restores the call's deadline for a new attempt. */
@@ -46,7 +46,7 @@ export class OpenStream {
 
   /** Returns the time at which to check that the caller is reading, in monotonic ms. */
   checkAtMs(reading: boolean): number {
-    if (this.messages === undefined || reading || this.#openedMs === undefined) return this.#deadlineMs
+    if (this.messages === undefined || reading || this.#openedMs === undefined) return this.deadlineMs
     return this.#openedMs + UNREAD_MS_MAX
   }
 

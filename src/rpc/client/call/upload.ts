@@ -1,5 +1,6 @@
-import { AsyncContext } from '../../../async-context/index.ts'
 import type { Multiplexer } from '../../transport/multiplexer.ts'
+import { currentScope, OwnedStream } from '../../transport/owned-stream.ts'
+import { destroyStreamsIn } from '../../transport/stream-kinds.ts'
 import { StreamWriter, type WriterOwner } from '../../transport/stream-writer.ts'
 
 /** The events that an upload reports to its call. */
@@ -13,14 +14,17 @@ export interface UploadingCall {
  * the call.
  */
 export class Upload implements WriterOwner {
-  readonly #source: AsyncIterable<unknown>
+  readonly #source: OwnedStream
+  /** True if the call's interceptors own the source. They may pass it to another call while it is unread. */
+  readonly #isBorrowed: boolean
   readonly #call: UploadingCall
-  /** The source runs in the caller's async context, not in that of the connection. */
-  readonly #context = AsyncContext.current()
   #messages: StreamWriter | undefined
 
   constructor(source: AsyncIterable<unknown>, call: UploadingCall) {
-    this.#source = source
+    this.#isBorrowed = source instanceof OwnedStream
+    // The source runs in the caller's async context, not in that of the connection.
+    this.#source = source instanceof OwnedStream ? source : new OwnedStream(source, currentScope())
+    this.#source.onFailure = (error) => call.uploadFailed(error)
     this.#call = call
   }
 
@@ -45,8 +49,9 @@ export class Upload implements WriterOwner {
     this.#messages?.stop()
   }
 
-  run<Result>(action: () => Result): Result {
-    return this.#context.resume(action)
+  /** Closes a source that was never read, after the call has ended. */
+  release(): void {
+    if (!this.#isBorrowed) this.#source.release()
   }
 
   /** An upload has no stall timeout; the call's deadline bounds it. */
@@ -61,4 +66,19 @@ export class Upload implements WriterOwner {
   }
 
   finished(): void {}
+}
+
+/** Returns the last argument if it is an async iterable. */
+export function uploadOf(args: readonly unknown[]): AsyncIterable<unknown> | undefined {
+  const last = args[args.length - 1]
+  return typeof last === 'object' && last !== null && Symbol.asyncIterator in last
+    ? (last as AsyncIterable<unknown>)
+    : undefined
+}
+
+/** Closes the streams among the arguments of a call that was refused before it started. */
+export function releaseArguments(args: unknown): void {
+  destroyStreamsIn(args)
+  const upload = Array.isArray(args) ? uploadOf(args) : undefined
+  if (upload !== undefined && !(upload instanceof OwnedStream)) new OwnedStream(upload).release()
 }

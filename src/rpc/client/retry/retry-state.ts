@@ -22,15 +22,18 @@ const NO_PUSH_BACK: ReadonlyMap<Instance, number> = new Map()
 export class RetryState {
   readonly #request: Request
   readonly #attempts: Attempts
+  /** True if the response is a stream, which providers do not deduplicate. */
+  readonly #isStream: () => boolean
   #mayHaveRun = false
   #safety = UNTRIED
   /** End of the retry-after period of each instance that rejected the call, in monotonic ms. */
   #notBefore: ReadonlyMap<Instance, number> = NO_PUSH_BACK
   #lastError: FenbuError | undefined
 
-  constructor(request: Request, attempts: Attempts) {
+  constructor(request: Request, attempts: Attempts, isStream: () => boolean) {
     this.#request = request
     this.#attempts = attempts
+    this.#isStream = isStream
   }
 
   get mayHaveRun(): boolean {
@@ -166,6 +169,6 @@ export class RetryState {
 
   #recordsAt(instance: Instance): string | undefined {
     const { keyed, timeoutMs } = this.#request
-    return keyed ? instance.recordsOfKeys(timeoutMs) : undefined
+    return keyed && !this.#isStream() ? instance.recordsOfKeys(timeoutMs) : undefined
   }
 }

@@ -1,8 +1,10 @@
 import { type Clock, isFenbuError } from '../../../base/index.ts'
 import { runInCall } from '../../call-context.ts'
-import { type RemoteFailure, rpcError } from '../../core/index.ts'
+import { OK_CODE, type RemoteFailure, rpcError } from '../../core/index.ts'
 import { DeadlineTimer } from '../../deadline-timer.ts'
 import { type ProviderSpans, providerSpans } from '../../telemetry/index.ts'
+import { OwnedStream } from '../../transport/owned-stream.ts'
+import { destroyStreamsIn } from '../../transport/stream-kinds.ts'
 import type { RpcWorld } from '../../world.ts'
 import { type Authorize, checkAuthorized } from '../auth/authorization.ts'
 import type { ResolvedServerLimits } from '../limits.ts'
@@ -46,7 +48,7 @@ export class Invoker {
     this.#deadlines = new DeadlineTimer(world, (call) => this.#due(call))
   }
 
-  /** Number of calls whose handlers have not ended. */
+  /** Number of calls whose handlers have not ended, without aborted streams. */
   get inFlight(): number {
     return this.#inFlight
   }
@@ -161,6 +163,16 @@ export class Invoker {
    * may change the code that the metrics record.
    */
   end(call: ServerCall, answer?: (micros: number) => void): void {
+    call.ended = true
+    this.release(call, answer)
+  }
+
+  /**
+   * Frees the resources of a call. An aborted stream does this without waiting for its handler, because a generator that
+   * is suspended in an `await` cannot be stopped. Until `end`, the handler's outgoing calls are still aborted.
+   */
+  release(call: ServerCall, answer?: (micros: number) => void): void {
+    if (call.released) return
     const nowMs = this.#clock.monotonicMs()
     const micros = call.elapsedMicros(nowMs)
     if (this.#free(call, nowMs)) answer?.(micros)
@@ -169,11 +181,15 @@ export class Invoker {
 
   /** Releases the call's resources. Returns true if the response is still wanted. */
   #free(call: ServerCall, nowMs: number): boolean {
-    call.ended = true
+    call.released = true
     if (--this.#inFlight === 0) this.#onIdle?.()
-    if (call.streaming) this.#streams--
+    if (call.source !== undefined) {
+      this.#streams--
+      void call.source.close()
+    }
     this.#argumentBytes -= call.argumentBytes
     this.#deadlines.remove(call)
+    call.admission?.end()
     this.#governance.end(call, nowMs)
     return call.owner.ended(call)
   }
@@ -186,7 +202,7 @@ export class Invoker {
   /** The call's timer has fired, for admission or for its deadline. */
   #due(call: ServerCall): void {
     // Another call that was due in the same tick may have ended it.
-    if (call.ended) return
+    if (call.released) return
     const nowMs = this.#clock.monotonicMs()
     if (call.waits && nowMs < call.deadline) this.#checkAdmission(call, nowMs)
     else call.owner.expire(call)
@@ -228,18 +244,20 @@ export class Invoker {
       return
     }
     // `end`, inlined to avoid a closure for each call.
+    call.ended = true
     const nowMs = this.#clock.monotonicMs()
     const micros = call.elapsedMicros(nowMs)
     if (this.#free(call, nowMs)) call.owner.result(call, micros, value)
+    if (call.code !== OK_CODE) destroyStreamsIn(value)
     record(call, micros)
   }
 
   #answerStream(call: ServerCall, source: AsyncIterable<unknown>): void {
-    // A stream's lifetime does not measure the method's latency.
+    // A stream's lifetime does not measure the method's latency. It keeps its bulkhead permit.
     this.#governance.end(call, this.#clock.monotonicMs())
-    call.streaming = true
+    call.source = new OwnedStream(source, (action) => runInCall(call, action))
     this.#streams++
-    call.owner.stream(call, source)
+    call.owner.stream(call, call.source)
   }
 
   #failed(call: ServerCall, error: unknown): void {

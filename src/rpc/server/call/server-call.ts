@@ -16,6 +16,7 @@ import {
 } from '../../core/index.ts'
 import type { Admission } from '../../policy/admission.ts'
 import type { ProviderSpan } from '../../telemetry/index.ts'
+import type { OwnedStream } from '../../transport/owned-stream.ts'
 import { codeOf } from './failure.ts'
 import { guardListeners } from './guarded-signal.ts'
 
@@ -28,7 +29,7 @@ export interface CallOwner {
   expire(call: ServerCall): void
   /** The call is admitted and its handler runs next. */
   starting(call: ServerCall): void
-  /** The handler has ended. Returns true if the response is still wanted. */
+  /** The handler has ended, or its stream was aborted. Returns true if the response is still wanted. */
   ended(call: ServerCall): boolean
   /** Sends the result. If it cannot be encoded, calls `ServerCall.failed` and sends the error. */
   result(call: ServerCall, handlerMicros: number, value: unknown): void
@@ -36,7 +37,7 @@ export interface CallOwner {
   /** Admission failed after waiting. The handler did not run, so another instance may take the call. */
   refused(call: ServerCall, refusal: FenbuError): void
   /** The handler returned a stream. The owner ends the call with `Invoker.end`. */
-  stream(call: ServerCall, source: AsyncIterable<unknown>): void
+  stream(call: ServerCall, source: OwnedStream): void
 }
 
 /** The server-side state of one call, on either transport. The handler sees it as `currentCall()`. */
@@ -60,8 +61,10 @@ export class ServerCall implements AmbientCall, Deadline {
   /** Arrival time of the request, in monotonic ms. */
   readonly arrivedMs: number
   ended = false
-  /** True if the response is a stream. */
-  streaming = false
+  /** True once the call's resources are free. The handler of an aborted stream may still be running then. */
+  released = false
+  /** The handler's stream, if the response is one. */
+  source: OwnedStream | undefined
   span: ProviderSpan | undefined
   /** True once the handler has produced a result, error or stream. Later ones are ignored. */
   answered = false

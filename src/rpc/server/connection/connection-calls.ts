@@ -19,6 +19,7 @@ import {
   TIMEOUT_MS_MAX,
 } from '../../core/index.ts'
 import type { Multiplexer } from '../../transport/multiplexer.ts'
+import type { OwnedStream } from '../../transport/owned-stream.ts'
 import { StreamReader } from '../../transport/stream-reader.ts'
 import { StreamWriter } from '../../transport/stream-writer.ts'
 import { type CallbackCount, CallerFunctions, checkFunctions } from '../call/caller-function.ts'
@@ -215,9 +216,8 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
         )
       : rpcError('RPC_DEADLINE_EXCEEDED', `${name}: the caller's deadline has passed`)
     const wanted = this.#calls.cancel(call.callId) !== undefined
-    this.#abort(call, error)
     // The client's stream deadline may differ from ours, so send it the error.
-    if (wanted && call.stream !== undefined) this.#responses.error(call, 0, failureOf(error))
+    this.#abort(call, error, wanted)
   }
 
   /** The handler is about to run, so grant the upload its initial credit. */
@@ -254,7 +254,7 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
   }
 
   /** Starts the response stream, unless the call was cancelled or the client does not support streams. */
-  stream(call: ConnectionCall, source: AsyncIterable<unknown>): void {
+  stream(call: ConnectionCall, source: OwnedStream): void {
     if (this.#calls.get(call.callId) !== call) {
       this.#invoker.end(call)
       return
@@ -451,10 +451,15 @@ export class ConnectionCalls implements CallOwner, AnsweringConnection {
     this.#invoker.due(call, Math.min(call.deadline, call.stalledUntilMs ?? Number.POSITIVE_INFINITY))
   }
 
-  #abort(call: ConnectionCall, reason: FenbuError): void {
+  /** With `tellReader`, the reader of a response stream receives the reason. */
+  #abort(call: ConnectionCall, reason: FenbuError, tellReader = false): void {
     call.abort(reason)
     call.upload?.abort(reason)
-    call.stream?.stop()
+    if (call.stream !== undefined) {
+      call.stream.stop()
+      if (tellReader) this.#responses.error(call, 0, failureOf(reason))
+      this.#invoker.release(call)
+    }
     if (call.running) return
     // No handler is running to end the call: its arguments are incomplete, or it is not yet admitted.
     this.#multiplexer.drop(call.callId)

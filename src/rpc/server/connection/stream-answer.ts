@@ -1,4 +1,3 @@
-import { runInCall } from '../../call-context.ts'
 import type { WriterOwner } from '../../transport/stream-writer.ts'
 import type { ConnectionCall } from './connection-call.ts'
 
@@ -13,7 +12,7 @@ export interface AnsweringConnection {
   streamFinished(call: ConnectionCall): void
 }
 
-/** Connects a response stream's writer to its call, so that the handler's iterator runs as that call. */
+/** Connects a response stream's writer to its call. */
 export class StreamAnswer implements WriterOwner {
   readonly #call: ConnectionCall
   readonly #connection: AnsweringConnection
@@ -21,10 +20,6 @@ export class StreamAnswer implements WriterOwner {
   constructor(call: ConnectionCall, connection: AnsweringConnection) {
     this.#call = call
     this.#connection = connection
-  }
-
-  run<Result>(action: () => Result): Result {
-    return runInCall(this.#call, action)
   }
 
   stalled(waiting: boolean): void {

@@ -22,6 +22,6 @@ export interface DedupeStore {
   begin(key: string, digest: string): Promise<KeyEntry | undefined>
   /** Stores the result. Resolves once it is as durable as the store guarantees. */
   answer(key: string, answer: Uint8Array): Promise<void>
-  /** Removes the key of a call whose method did not run. */
+  /** Removes the key of a call that had no effect or returned a stream. */
   forget(key: string): Promise<void>
 }

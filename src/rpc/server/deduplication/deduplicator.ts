@@ -9,6 +9,8 @@ import {
   rpcError,
 } from '../../core/index.ts'
 import { DeadlineTimer } from '../../deadline-timer.ts'
+import { OwnedStream } from '../../transport/owned-stream.ts'
+import { destroyStreamsIn } from '../../transport/stream-kinds.ts'
 import type { RpcWorld } from '../../world.ts'
 import { failureForCaller, type HandlerFailure } from '../call/failure.ts'
 import type { CallOwner, ServerCall } from '../call/server-call.ts'
@@ -24,11 +26,11 @@ import {
 } from './stored-answer.ts'
 
 /**
- * The end of a run: a stream, which is not stored, or a stored result. `fresh` is the original value, which saves
- * decoding it.
+ * The end of a run. A stream, or a failure that did not execute, frees the key. Anything else is stored; `fresh` is the
+ * original value, which saves decoding it.
  */
 type RunEnd =
-  | { readonly type: 'stream'; readonly source: AsyncIterable<unknown> }
+  | Exclude<Ended, { type: 'value' }>
   | {
       readonly type: 'kept'
       readonly bytes: Uint8Array
@@ -36,13 +38,13 @@ type RunEnd =
     }
 
 type Ended =
-  | { readonly type: 'stream'; readonly source: AsyncIterable<unknown> }
+  | { readonly type: 'stream'; readonly source: OwnedStream }
   | { readonly type: 'value'; readonly value: unknown }
   | { readonly type: 'failure'; readonly failure: RemoteFailure }
 
 /**
  * Runs a method at most once for each (service, group, method, principal, key). A duplicate waits for the running call,
- * or receives the stored result. Calls without a key, or with an upload or callbacks, are not deduplicated.
+ * or receives the stored result. Calls without a key, or with a stream or callbacks, are not deduplicated.
  */
 class Deduplicator {
   readonly #world: RpcWorld
@@ -60,6 +62,7 @@ class Deduplicator {
 
   /** Wraps a method with deduplication. */
   method(method: ProvidedMethod): ProvidedMethod {
+    if (method.streams || method.definition?.stream !== undefined) return method
     const run = (...args: unknown[]): unknown => {
       const caller = ambientCall()
       if (caller?.idempotencyKey === undefined || args.some(isLiveArgument)) return method.run(...args)
@@ -72,10 +75,12 @@ class Deduplicator {
     const { service, group } = method.service
     const key = JSON.stringify([service, group, method.name, caller.principal ?? null, caller.idempotencyKey])
     const digest = createHash('sha256').update(encodeArguments(args)).digest('hex')
-    const running = this.#running.get(key)
-    if (running !== undefined) {
+    for (let running = this.#running.get(key); running !== undefined; running = this.#running.get(key)) {
       checkSame(caller, running.digest, digest)
-      return asDuplicate(caller, await running.join(caller))
+      const end = await running.join(caller)
+      if (end.type === 'kept') return replayAnswer(end.bytes)
+      // The key is free again, so this call runs the method itself.
+      caller.signal.throwIfAborted()
     }
     const { clock } = this.#world
     const run = new KeyedRun(clock, digest, caller, method, args, this.#deadlines, OWNER, (call) =>
@@ -83,7 +88,9 @@ class Deduplicator {
     )
     this.#running.set(key, run)
     try {
-      return asFirst(await run.end)
+      const end = await run.end
+      if (end.type === 'stream') run.handOver(caller)
+      return asFirst(end)
     } finally {
       this.#running.delete(key)
     }
@@ -121,7 +128,7 @@ class Deduplicator {
     } catch (error) {
       // The handler returned another service's call, which turned out to be a stream.
       if (isAsyncIterable(result) && isFenbuError(error, 'RPC_IS_A_STREAM'))
-        return { type: 'stream', source: iterableOf(result) }
+        return { type: 'stream', source: new OwnedStream(result) }
       return {
         type: 'failure',
         failure: failureForCaller(error, call.service, call.method, this.#report),
@@ -130,14 +137,14 @@ class Deduplicator {
   }
 
   async #keep(call: ServerCall, key: string, ended: Ended): Promise<RunEnd> {
-    if (ended.type === 'stream') {
-      // A stream also runs at most once: a duplicate receives `RPC_KEY_UNANSWERED`.
-      await this.#answer(call, key, placeholderAnswer(named(call), 'is a stream, which is not stored'))
+    if (ended.type === 'stream' || (ended.type === 'failure' && ended.failure.outcome === 'not-executed')) {
+      try {
+        await this.#store.forget(key)
+      } catch (error) {
+        if (ended.type === 'stream') void ended.source.close()
+        throw error
+      }
       return ended
-    }
-    if (ended.type === 'failure' && neverRan(ended.failure)) {
-      await this.#store.forget(key)
-      throw failureError(ended.failure)
     }
     const bytes = this.#encode(call, ended)
     await this.#answer(call, key, bytes)
@@ -163,6 +170,7 @@ class Deduplicator {
         `is too large to store: ${bytes.length} bytes, at most ${maxAnswerBytes}`,
       )
     } catch {
+      destroyStreamsIn(ended)
       return placeholderAnswer(named(call), 'cannot be serialized')
     }
   }
@@ -211,27 +219,15 @@ function isLiveArgument(argument: unknown): boolean {
 }
 
 function endedWith(value: unknown): Ended {
-  return isAsyncIterable(value) ? { type: 'stream', source: value } : { type: 'value', value }
-}
-
-/** Hides `then`: another service's call is also a promise, and must not be awaited. */
-function iterableOf(source: AsyncIterable<unknown>): AsyncIterable<unknown> {
-  return { [Symbol.asyncIterator]: () => source[Symbol.asyncIterator]() }
+  return isAsyncIterable(value)
+    ? { type: 'stream', source: new OwnedStream(value) }
+    : { type: 'value', value }
 }
 
 function asFirst(end: RunEnd): unknown {
   if (end.type === 'stream') return end.source
+  if (end.type === 'failure') throw failureError(end.failure)
   return end.fresh === undefined ? replayAnswer(end.bytes) : end.fresh[0]
-}
-
-function asDuplicate(caller: AmbientCall, end: RunEnd): unknown {
-  if (end.type === 'kept') return replayAnswer(end.bytes)
-  throw unanswered(caller, 'returned a stream, which is not stored')
-}
-
-/** True if argument validation rejected the call before the method ran. */
-function neverRan({ code, outcome }: RemoteFailure): boolean {
-  return code === 'RPC_INPUT_INVALID' && outcome === 'not-executed'
 }
 
 function checkSame(call: AmbientCall, known: string, digest: string): void {

@@ -1,4 +1,4 @@
-import type { Clock } from '../../../base/index.ts'
+import type { Clock, FenbuError } from '../../../base/index.ts'
 import type { AmbientCall } from '../../call-context.ts'
 import type { ProvidedMethod } from '../../core/index.ts'
 import type { DeadlineTimer } from '../../deadline-timer.ts'
@@ -12,6 +12,7 @@ export class KeyedRun<End> {
   readonly digest: string
   readonly call: ServerCall
   readonly end: Promise<End>
+  readonly #clock: Clock
   readonly #deadlines: DeadlineTimer<ServerCall>
 
   constructor(
@@ -26,6 +27,7 @@ export class KeyedRun<End> {
   ) {
     const { idempotent, attempt, metadata, deadline, peer, principal } = caller
     const nowMs = clock.monotonicMs()
+    this.#clock = clock
     this.digest = digest
     this.call = new ServerCall(
       clock,
@@ -46,6 +48,12 @@ export class KeyedRun<End> {
       this.call.ended = true
       deadlines.remove(this.call)
     })
+  }
+
+  /** Passes the run to the caller that reads its stream, so that the handler's signal aborts when that caller leaves. */
+  handOver(caller: AmbientCall): void {
+    this.call.opened(this.#clock.monotonicMs())
+    caller.attach({ abort: (reason) => this.call.abort(reason as FenbuError) })
   }
 
   /** Adds a waiting caller and extends the deadline to that caller's. */

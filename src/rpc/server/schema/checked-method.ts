@@ -9,6 +9,7 @@ import {
   type ProvidedMethod,
   type StandardSchema,
 } from '../../core/index.ts'
+import { destroyStreamsIn } from '../../transport/stream-kinds.ts'
 import { andThen, validate, validateArguments } from '../../validation.ts'
 import { isAsyncIterable, isThenable } from '../call/thenable.ts'
 import { type CallerFunction, checkedFunction } from './checked-function.ts'
@@ -64,13 +65,16 @@ function settle(run: () => unknown, definition: MethodDefinition): unknown {
 
 function checkAnswer(value: unknown, { output, stream }: MethodDefinition): unknown {
   if (stream !== undefined) return checkedStream(streamOf(value), stream, checkValue, refuse)
-  return output === undefined ? undefined : checkValue(output, value)
+  if (output !== undefined) return checkValue(output, value)
+  destroyStreamsIn(value)
+  return undefined
 }
 
 function checkValue(schema: StandardSchema, value: unknown): unknown {
   return andThen(validateAnswer(schema, value), (validation) => {
-    if (validation.issues !== undefined) throw new InvalidAnswer(validation.issues)
-    return validation.value
+    if (validation.issues === undefined) return validation.value
+    destroyStreamsIn(value)
+    throw new InvalidAnswer(validation.issues)
   })
 }
 

@@ -1,6 +1,5 @@
-import { shownError } from '../../../base/index.ts'
-import { warn } from '../../../telemetry/index.ts'
 import type { StandardSchema } from '../../core/index.ts'
+import { OwnedStream } from '../../transport/owned-stream.ts'
 
 /** Validates a message. Returns the value to send, or throws. */
 export type CheckMessage = (schema: StandardSchema, message: unknown) => unknown
@@ -18,30 +17,27 @@ export function checkedStream(
   checkError: CheckError,
 ): AsyncIterable<unknown> {
   const check = (message: unknown): unknown => checkMessage(schema, message)
-  return {
-    [Symbol.asyncIterator]: () => new CheckedMessages(source[Symbol.asyncIterator](), check, checkError),
-  }
+  return new CheckedMessages(new OwnedStream(source), check, checkError)
 }
 
-class CheckedMessages implements AsyncIterator<unknown, undefined> {
-  readonly #source: AsyncIterator<unknown>
+class CheckedMessages implements AsyncIterableIterator<unknown> {
+  readonly #source: OwnedStream
   readonly #check: (message: unknown) => unknown
   readonly #checkError: CheckError
-  /**
-   * Defined only if the source has `return`, because the writer otherwise waits for the pending `next`. Never queued
-   * behind `next`.
-   */
-  readonly return?: () => Promise<IteratorResult<unknown, undefined>>
 
-  constructor(source: AsyncIterator<unknown>, check: (message: unknown) => unknown, checkError: CheckError) {
+  constructor(source: OwnedStream, check: (message: unknown) => unknown, checkError: CheckError) {
     this.#source = source
     this.#check = check
     this.#checkError = checkError
-    if (typeof source.return === 'function')
-      this.return = async () => {
-        await source.return?.()
-        return { done: true, value: undefined }
-      }
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this
+  }
+
+  /** Never queued behind `next`. */
+  return(): Promise<IteratorResult<unknown>> {
+    return this.#source.return()
   }
 
   async next(): Promise<IteratorResult<unknown, undefined>> {
@@ -62,19 +58,8 @@ class CheckedMessages implements AsyncIterator<unknown, undefined> {
     try {
       return await this.#check(message)
     } catch (error) {
-      await this.#end()
+      await this.#source.close()
       throw error
-    }
-  }
-
-  /** Closes the source. An error here is only logged, so that the caller receives the validation error. */
-  async #end(): Promise<void> {
-    try {
-      await this.#source.return?.()
-    } catch (error) {
-      warn(`a stream could not be ended: ${shownError(error)}`, {
-        type: 'FenbuHandlerFailure',
-      })
     }
   }
 }
