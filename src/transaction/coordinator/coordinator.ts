@@ -64,6 +64,8 @@ export class TransactionCoordinator {
   readonly #lease: CoordinatorLease
   readonly #databases: ReadonlyMap<string, ResourceManager>
   readonly #world: TransactionWorld
+  /** Time limit of one prepare, commit or rollback: as long as `run` waits for the outcome. */
+  readonly #branchTimeoutMs: number
   readonly #machine: Coordinator<TwoPhaseMessage>
   readonly #writer: DecisionWriter
   readonly #agentWriter: LastAgentWriter
@@ -88,6 +90,7 @@ export class TransactionCoordinator {
     this.#lease = lease
     this.#databases = databases
     this.#world = world
+    this.#branchTimeoutMs = 2 * commitTimeoutMs
     const withMarkers = [...databases.values()].filter(({ markers }) => markers)
     this.markerTrackers = new Map(
       withMarkers.map((each) => [
@@ -201,7 +204,10 @@ export class TransactionCoordinator {
   }
 
   tick(): void {
-    this.#machine.step({ type: 'tick', nowMs: this.#nowMs }, this.#out)
+    const nowMs = this.#nowMs
+    this.#machine.step({ type: 'tick', nowMs }, this.#out)
+    for (const branch of [...this.#branches(), ...this.#recovered.values()])
+      branch.enforceDeadline(nowMs, this.#branchTimeoutMs)
   }
 
   /** Checks with the log that the lease is still owned, so that no other process has recovered its transactions. */

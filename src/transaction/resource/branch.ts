@@ -11,6 +11,8 @@ import type { Session } from './session.ts'
 /** The application's function, which uses the connections of a transaction. */
 export interface Work {
   readonly hasReturned: boolean
+  /** Calls `listener`, at once or later, if the transaction is rolled back while the function is still running. */
+  onRevoked?(listener: () => void): void
 }
 
 /**
@@ -49,6 +51,8 @@ export class Branch {
   #inspected: { readonly changes: BranchChanges | undefined; readonly sent: number } | undefined
   #last: Promise<unknown> | undefined
   #pendingCalls = 0
+  /** Time at which `enforceDeadline` first saw the call that is running. */
+  #seenAtMs: number | undefined
 
   private constructor(
     database: ResourceManager,
@@ -78,15 +82,23 @@ export class Branch {
   ): Promise<Branch> {
     const session = await database.open()
     const branch = new Branch(database, { transaction, database: database.name }, { session, work })
+    let stage: 'unused' | 'beginning' | 'begun' = 'unused'
+    // The coordinator does not know the branch yet, so nothing else would end a wait for a silent connection.
+    if (database.dialect.queuesStatements)
+      work.onRevoked?.(() => stage === 'begun' || branch.#release(stage === 'beginning'))
+    if (!branch.#session) throw branch.#over()
+    stage = 'beginning'
     try {
       // Only real promises are awaited, here and below: each one costs a call of the AsyncLocalStorage hooks.
       const lent = session.lend(() => branch.#revocation())
       branch.handle = lent instanceof Promise ? await lent : lent
       const begun = database.dialect.begin(session, branch.#id, limits, mayDefer)
       if (begun) await begun
+      if (!branch.#session) throw branch.#over()
+      stage = 'begun'
       return branch
     } catch (error) {
-      session.release(true)
+      branch.#release(true)
       throw error
     }
   }
@@ -256,19 +268,35 @@ export class Branch {
     })
   }
 
+  /**
+   * Destroys the connection if a prepare, commit or rollback has been running for `limitMs`. That call then fails as after a
+   * lost connection, and the calls behind it take a new one. Called periodically.
+   */
+  enforceDeadline(nowMs: number, limitMs: number): void {
+    if (this.#pendingCalls === 0 || !this.#session || !this.#dialect.queuesStatements) return
+    this.#seenAtMs ??= nowMs
+    if (nowMs - this.#seenAtMs >= limitMs) this.#release(true)
+  }
+
   get #knownChanges(): BranchChanges | undefined {
     return this.#inspected?.sent === this.#session!.guard?.sent ? this.#inspected?.changes : undefined
   }
 
   #revocation(): Error | undefined {
-    if (!this.#isRevoked) return undefined
+    return this.#isRevoked ? this.#over() : undefined
+  }
+
+  #over(): Error {
     return txError('TX_OVER', `${this.database} was used after the end of ${this.#id.transaction}`)
   }
 
   #serialized<Result>(action: () => Promise<Result>): Promise<Result> {
     this.#isRevoked = true
     const done = this.#pendingCalls++ === 0 ? action() : this.#last!.then(action)
-    const ended = (): void => void this.#pendingCalls--
+    const ended = (): void => {
+      this.#pendingCalls--
+      this.#seenAtMs = undefined
+    }
     this.#last = done.then(ended, ended)
     return done
   }
@@ -353,6 +381,7 @@ export class Branch {
   #release(isLost: boolean): void {
     this.#session?.release(isLost)
     this.#session = undefined
+    this.#seenAtMs = undefined
   }
 
   #finish(isLost = false, state: State = 'ended'): void {

@@ -165,6 +165,11 @@ export class OpenTransaction implements Transaction, AmbientTransaction, Work {
     for (const refuse of this.#waiting) refuse()
   }
 
+  onRevoked(listener: () => void): void {
+    if (this.#isRevoked) listener()
+    else this.#waiting.push(listener)
+  }
+
   get isWorking(): boolean {
     return !this.hasReturned && !this.#isRevoked
   }

@@ -4,7 +4,7 @@ import { isSqlRefusal, POSTGRES_ON_DISK, type PostgresEngine } from '../../../en
 import type { BranchId } from '../../resource/branch-id.ts'
 import { withSession } from '../../resource/operations.ts'
 import { endedWithin, IDENTITY } from '../../resource/postgres/dialect.ts'
-import { IS_BEGUN } from '../../resource/postgres/limits.ts'
+import { FAILS_IF_ENDED, IS_BEGUN } from '../../resource/postgres/limits.ts'
 import { selectJson } from '../../resource/postgres/queries.ts'
 import type { BranchChanges, ResourceManager } from '../../resource/resource-manager.ts'
 import type { Session } from '../../resource/session.ts'
@@ -68,7 +68,7 @@ export class PostgresLastAgent implements LastAgent {
     // The decision itself proves that this branch committed, so the branch is not listed in it.
     const others = participants.filter((name) => name !== this.database)
     const decision = insertDecisionSql(this.#schema, this.#name, this.#epoch, transaction, others)
-    await session.query(`${decision}; commit`)
+    await session.query(`${decision}, ${FAILS_IF_ENDED}; commit`)
   }
 
   async outcome(transaction: TransactionId): Promise<AgentOutcome | undefined> {

@@ -33,7 +33,7 @@ export async function mysqlSession(pool: MysqlPool): Promise<Session> {
   const unanswered = new Set<() => void>()
   const watch: Watch = (answer) =>
     new Promise((resolve, reject) => {
-      const refuse = (): void => reject(guard.revocation())
+      const refuse = (): void => reject(guard.revocation() ?? new Error('the connection was destroyed'))
       unanswered.add(refuse)
       void answer.then(resolve, reject).then(() => unanswered.delete(refuse))
     })

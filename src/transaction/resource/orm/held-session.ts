@@ -22,6 +22,7 @@ import { type BoundKysely, kyselyProxy } from '../proxy/kysely.ts'
 import { splitStatements } from '../proxy/split-statements.ts'
 import type { StatementGuard } from '../proxy/statement-guard.ts'
 import type { Session } from '../session.ts'
+import { ConnectionQueue } from './connection-queue.ts'
 
 /** Errors after which MySQL may have rolled back everything. */
 const MAY_ROLL_BACK: readonly SqlErrorKind[] = [
@@ -30,6 +31,9 @@ const MAY_ROLL_BACK: readonly SqlErrorKind[] = [
   'deadlock',
   'serialization',
 ]
+
+/** Not one of fenbu's errors, which some dialects take for a refusal: a statement in flight may still succeed. */
+const RELEASED = new Error('the connection was released before the statement had ended')
 
 /** Kysely lends a connection for as long as a callback runs. */
 export function kyselySession(dialect: SqlDialect, kysely: KyselyInstance): Promise<Session> {
@@ -40,7 +44,15 @@ export function kyselySession(dialect: SqlDialect, kysely: KyselyInstance): Prom
       const send: Query = async (text, values) =>
         (await connection.executeQuery(compiledQuery(text, values))).rows as readonly object[]
       await new Promise<void>((release) =>
-        resolve(sessionOn(dialect, send, (guard) => kyselyProxy(bound, connection, guard), release)),
+        resolve(
+          sessionOn(
+            dialect,
+            new ConnectionQueue(),
+            send,
+            (guard) => kyselyProxy(bound, connection, guard),
+            release,
+          ),
+        ),
       )
     }
     kysely.connection().execute(hold).catch(reject)
@@ -50,22 +62,28 @@ export function kyselySession(dialect: SqlDialect, kysely: KyselyInstance): Prom
 /** Prisma lends a connection only with a transaction. That one is committed at once, and the branch takes its place. */
 export async function prismaSession(orm: Orm): Promise<Session> {
   const { dialect } = orm
+  const queue = new ConnectionQueue()
   const held = await orm.hold!((text, proceed) =>
     // A translated text is transaction control, for which Prisma expects a row count.
-    session.guard!.send(text, (sent) => (sent === text ? proceed() : send(sent!, []).then(() => 0))),
+    session.guard!.send(text, (sent) =>
+      sent === text ? queue.run(proceed) : session.query(sent!).then(() => 0),
+    ),
   )
   // Prisma takes one statement at a time.
   const send: Query = async (text, values) => {
     if (dialect !== 'postgres' || values.length > 0) return held.query(text, values)
     let rows: readonly object[] = []
-    for (const { start, end } of splitStatements(text, 'postgres', ''))
+    for (const [at, { start, end }] of [...splitStatements(text, 'postgres', '')].entries()) {
+      // After a timeout, the rest of a commit is not sent.
+      if (at > 0) queue.checkOpen()
       rows = await held.query(text.slice(start, end), [])
+    }
     return rows
   }
   // PostgreSQL logs a warning for Prisma's ROLLBACK unless there is a transaction.
   const release =
     dialect === 'postgres' ? () => void send('begin', []).then(held.release, held.release) : held.release
-  const session: Session = sessionOn(dialect, send, () => held.client, release)
+  const session: Session = sessionOn(dialect, queue, send, () => held.client, release)
   try {
     await session.query(dialect === 'postgres' ? 'commit' : COMMIT)
     return session
@@ -95,12 +113,13 @@ function mayHaveRolledBack(error: unknown): boolean {
 
 function sessionOn(
   dialect: SqlDialect,
+  queue: ConnectionQueue,
   send: Query,
   clientOf: (guard: StatementGuard) => unknown,
   release: () => void,
 ): Session {
   const isPostgres = dialect === 'postgres'
-  const query = async <Row>(text: string, values: readonly unknown[] = []): Promise<readonly Row[]> => {
+  const execute = async <Row>(text: string, values: readonly unknown[] = []): Promise<readonly Row[]> => {
     try {
       const rows = await (isPostgres ? send(text, values) : send(mysqlStatement(text, values), []))
       return plainRows<Row>(rows, text)
@@ -108,13 +127,14 @@ function sessionOn(
       throw driverErrorOf(error)
     }
   }
+  const query: Session['query'] = (text, values) => queue.run(() => execute(text, values))
   const guard = isPostgres
     ? postgresGuard({ query })
     : mysqlGuard({ query }, async (error) => mayHaveRolledBack(driverErrorOf(error)))
   // The ORM reuses the connection as it is. MySQL keeps a prepared branch on it until it is closed; the second statement
   // makes the pool notice the close.
   const reset = (): Promise<unknown> =>
-    isPostgres ? query('rollback') : query('kill connection_id()').finally(() => query('do 0'))
+    isPostgres ? execute('rollback') : execute('kill connection_id()').finally(() => execute('do 0'))
   return {
     handle: send,
     guard,
@@ -123,6 +143,9 @@ function sessionOn(
       return clientOf(guard)
     },
     query,
-    release: (isLost) => (isLost ? void reset().then(release, release) : release()),
+    release(isLost) {
+      const drained = queue.close(RELEASED)
+      void (isLost ? drained.then(reset) : drained).then(release, release)
+    },
   }
 }

@@ -11,7 +11,7 @@ import type { MarkerInsert } from '../commit-markers.ts'
 import type { BranchChanges, BranchLimits, Dialect, HeldLocks, PreparedBranch } from '../resource-manager.ts'
 import type { Session } from '../session.ts'
 import { gidOf, parseGid } from './gid.ts'
-import { IS_BEGUN, limitsSql } from './limits.ts'
+import { ENDED, FAILS_IF_ENDED, IS_BEGUN, limitsSql } from './limits.ts'
 import { selectJson } from './queries.ts'
 import { postgresTables } from './tables.ts'
 
@@ -64,9 +64,8 @@ where gid = $1 and held.mode <> 'AccessShareLock' having not bool_or(pg_table_is
 /** An expression for the JSON text that `changesOf` reads. */
 const INSPECT = `json_build_array(${IS_BEGUN}, txid_current_if_assigned()::text, ${SERVER}, ${ROLE})::text as inspected`
 
-const ENDED = 'fenbu.ended_within'
-/** Like `UNLESS_FAILED`. It also fails, naming the unknown setting `ENDED`, if the application has ended the transaction. */
-const UNLESS_ENDED = `select where current_setting(case when ${IS_BEGUN} then 'fenbu.begun' else '${ENDED}' end) is null; `
+/** Like `UNLESS_FAILED`. It also fails if the application has ended the transaction. */
+const UNLESS_ENDED = `select where ${FAILS_IF_ENDED} is null; `
 
 /** Branches whose transaction id was assigned at their start. Their one-phase commit needs no `inspect`. */
 const identified = new WeakMap<Session, PostgresChanges>()
@@ -104,7 +103,7 @@ export const postgresDialect: Dialect = {
     throw endedWithin(branchId)
   },
 
-  inspection: { sql: INSPECT, changesOf },
+  inspection: { sql: `${INSPECT}, ${FAILS_IF_ENDED}`, changesOf },
 
   changesAtStart: (session) => identified.get(session),
 
@@ -129,7 +128,7 @@ export const postgresDialect: Dialect = {
   commitOnePhase: (session, branchId) => commit(session, branchId, ''),
 
   commitAfter: (session, branchId, insert) =>
-    commit(session, branchId, `${insert} returning ${POSTGRES_ON_DISK}; `),
+    commit(session, branchId, `${insert} returning ${POSTGRES_ON_DISK}, ${FAILS_IF_ENDED}; `),
 
   async hasCommitted(session: Session, look: BranchChanges): Promise<boolean | undefined> {
     const { xid, server } = look as PostgresChanges
@@ -216,5 +215,7 @@ ${inlined(marker)}prepare transaction '${gid}'`)
 
 /** The marker's insert with its values inlined: a multi-statement message takes no parameters. */
 function inlined(marker: MarkerInsert | undefined): string {
-  return marker ? marker.text.replace(/\([^(]*\)$/, `('${marker.values.join(`', '`)}'); `) : ''
+  if (!marker) return ''
+  const insert = marker.text.replace(/\([^(]*\)$/, `('${marker.values.join(`', '`)}')`)
+  return `${insert} returning ${FAILS_IF_ENDED}; `
 }

@@ -6,6 +6,15 @@ const INT_MAX = 2 ** 31 - 1
 /** SQL condition that is true while the transaction in which `limitsSql` ran is open. */
 export const IS_BEGUN = `coalesce(current_setting('fenbu.begun', true) = 'yes', false)`
 
+/** The unknown setting that the error of `FAILS_IF_ENDED` names. */
+export const ENDED = 'fenbu.ended_within'
+
+/**
+ * An expression that fails outside of that transaction. In the RETURNING clause of an insert, it keeps the row from
+ * committing by itself, also where the statements of a commit are sent one by one.
+ */
+export const FAILS_IF_ENDED: string = `current_setting(case when ${IS_BEGUN} then 'fenbu.begun' else '${ENDED}' end)`
+
 const statements = new WeakMap<BranchLimits, string>()
 
 /**
