@@ -7,6 +7,11 @@ export interface EngineCallOptions {
   readonly signal?: AbortSignal
   /** Time limit, ms. Default 5 000. */
   readonly timeoutMs?: number
+  /**
+   * Marks the renewal of a lease, which must not wait behind other requests or fail with them. Redis, etcd and Consul send
+   * it on a separate connection; a PostgreSQL connection runs it ahead of its queued statements.
+   */
+  readonly isRenewal?: boolean
 }
 
 export interface EngineHealth {
@@ -30,7 +35,7 @@ export interface Engine extends AsyncClosable {
   version(options?: EngineCallOptions): Promise<string>
   /** Never fails: an engine that does not answer is `down`. */
   health(options?: EngineCallOptions): Promise<EngineHealth>
-  /** Releases this handle. A shared connection closes with its last handle. */
+  /** Releases this handle, whose calls then fail with `ENGINE_CLOSED`. A shared connection closes with its last handle. */
   close(): Promise<void>
 }
 

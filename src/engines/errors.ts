@@ -55,8 +55,7 @@ export const ENGINE_ERRORS: ErrorTable<EngineErrorCode> = {
   },
   ENGINE_CLOSED: {
     outcome: 'not-executed',
-    meaning:
-      'A handle of a shared connection was used after it was closed; others may still use the connection.',
+    meaning: 'A connection, or a handle of a shared one, was used after it was closed.',
     remedy: 'Close the handle later, or connect again.',
   },
 }
@@ -66,3 +65,7 @@ export const engineError: (
   message: string,
   details?: ErrorDetails,
 ) => FenbuError<EngineErrorCode> = errorFactory(ENGINE_ERRORS)
+
+export function closedError(url: string): Error {
+  return engineError('ENGINE_CLOSED', `the connection to ${url} was closed`)
+}

@@ -19,7 +19,10 @@ export interface Lease extends AsyncClosable {
   isHeld(): boolean
   /** Remaining validity without a further renewal, in ms; 0 once the lease has ended. */
   remainingMs(): number
-  /** Releases the lock to the next waiter. Safe to call twice, and after the lease was lost. */
+  /**
+   * Releases the lock to the next waiter. It waits for an unreachable engine only until the lease would have been lost,
+   * and not at all if it was. Safe to call twice.
+   */
   close(): Promise<void>
 }
 

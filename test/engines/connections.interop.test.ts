@@ -2,11 +2,26 @@ import { randomUUID } from 'node:crypto'
 import { Redis } from 'ioredis'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished, vi } from 'vitest'
-import { examine, openEtcd, openPostgres, openRedis, redisScript } from '../../src/engines/index.ts'
+import {
+  examine,
+  openConsul,
+  openCoordinationEngine,
+  openEtcd,
+  openPostgres,
+  openRedis,
+  redisScript,
+} from '../../src/engines/index.ts'
 import { connect as connectIds } from '../../src/id/index.ts'
 import { connect } from '../../src/lock/index.ts'
 import { startRealRedis } from '../interop/real-redis.ts'
-import { sharedEtcd, sharedMariaDb, sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
+import {
+  sharedConsul,
+  sharedEtcd,
+  sharedMariaDb,
+  sharedPostgres,
+  sharedRedis,
+  sharedZooKeeper,
+} from '../interop/shared-engines.ts'
 import { startRelay } from './relay.ts'
 
 const SHORT = { timeoutMs: 300 }
@@ -21,6 +36,20 @@ function listening() {
   let wake = () => {}
   return { listener: () => wake(), next: () => new Promise((resolve) => (wake = resolve)) }
 }
+
+it.each([
+  ['Redis', sharedRedis, openRedis],
+  ['PostgreSQL', sharedPostgres, openPostgres],
+  ['etcd', sharedEtcd, openEtcd],
+  ['Consul', sharedConsul, openConsul],
+  ['ZooKeeper', sharedZooKeeper, openCoordinationEngine],
+])('a closed connection to %s refuses calls and does not reconnect', async (_, start, open) => {
+  const engine = await open((await start()).url)
+  await engine.ready()
+  await engine.close()
+  for (const isRenewal of [false, true])
+    await expect(engine.ready({ isRenewal })).rejects.toMatchObject({ code: 'ENGINE_CLOSED' })
+})
 
 describe('Redis', () => {
   const PUBLISH = redisScript(`return redis.call('PUBLISH', KEYS[1], '')`)

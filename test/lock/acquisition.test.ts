@@ -17,7 +17,7 @@ function entering(entries: readonly QueueEntry[]): { acquired: Promise<unknown>;
   const confirmed: string[] = []
   const session = {
     engine: { enqueue: async () => ({ entries }) },
-    onEnd: () => () => {},
+    keep: () => ({ alive: true, onEnd: () => () => {} }),
     markGranted: async () => void confirmed.push('pass'),
     dequeue: async () => void confirmed.push(await settle('leave')),
   } as unknown as KeepAliveSession

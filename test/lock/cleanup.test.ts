@@ -39,8 +39,8 @@ it.each([
     'PostgreSQL',
     (engine: unknown) =>
       new PostgresLockSession(
-        engine as PostgresEngine,
-        lockStatements('public'),
+        { commands: engine as PostgresEngine },
+        lockStatements('public', 1),
         undefined as never,
         1_000,
         '',

@@ -1,5 +1,6 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
+import { setImmediate as nextTick } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import type { FenbuError } from '../../src/base/index.ts'
 import { examine } from '../../src/engines/index.ts'
@@ -7,6 +8,8 @@ import { openEngine } from '../../src/lock/connect.ts'
 import { connect, type FencedLease, type Lease, type Locks, type LocksOptions } from '../../src/lock/index.ts'
 import { LOCK_DEFAULTS } from '../../src/lock/options.ts'
 import { QueueLocks } from '../../src/lock/recipes/queue-locks.ts'
+import { SessionPool } from '../../src/lock/session/session-pool.ts'
+import { NODE_WORLD } from '../../src/lock/world.ts'
 import { startRelay } from '../engines/relay.ts'
 import { redisClientOf } from './redis-client.mjs'
 
@@ -332,6 +335,60 @@ export function describeLocks(
         await held.close()
         expect(await leading).toBe('elected')
       })
+
+    it('renews an entry ahead of a backlog of other requests', async () => {
+      const engine = openEngine(target(), undefined)
+      const sessions = new SessionPool(engine, NODE_WORLD)
+      onTestFinished(() => sessions.close().then(() => engine.close()))
+      const session = (await sessions.get(30_000)).engine
+      const own = { queue: name(), entry: { id: '0123456789abcdef', kind: 'exclusive' } } as const
+      await session.enqueue(own.queue, own.entry)
+      const renew = () => session.renewEntries?.([own])[0] ?? session.renew().then(() => true)
+      await renew()
+      let answered = 0
+      const backlog = Array.from({ length: 600 }, () => session.list(own.queue).then(() => answered++))
+      expect(await renew()).toBe(true)
+      // Redis answers the whole backlog within one round trip; renewals.interop.test.ts blocks its connection instead.
+      if (server.fences) expect(answered).toBeLessThan(backlog.length)
+      await Promise.all(backlog)
+    })
+
+    if (oneAddress)
+      it('releases lost leases of every kind without waiting for an unreachable engine', async () => {
+        const relay = await startRelay(server.url)
+        let suspendedMs = 0
+        const clock = { monotonicMs: () => performance.now(), wallMs: () => Date.now() + suspendedMs }
+        const locks = new QueueLocks(openEngine(relay.url, undefined), LOCK_DEFAULTS, {
+          ...NODE_WORLD,
+          clock,
+        })
+        onTestFinished(() => locks.close())
+        const leases = [
+          await locks.lock(name()),
+          await locks.lockShared(name()),
+          await locks.permit(name(), 2),
+          await locks.lockAll([name(), name()]),
+          ...(server.fences ? [await locks.workerNumber(name())] : []),
+        ]
+        await relay.close()
+        suspendedMs = 60_000
+        expect(leases.filter((lease) => lease.isHeld())).toEqual([])
+        const released = Promise.all(leases.map((lease) => lease.close())).then(() => 'released')
+        expect(await Promise.race([released, nextTick('waiting')])).toBe('released')
+      })
+
+    it('lets a process exit by itself once it has closed its locks, whatever was in flight', async () => {
+      const sku = name()
+      await open().lock(sku)
+      const standby = fork('test/lock/closing-process.mjs', [
+        JSON.stringify(server.client ?? server.url),
+        sku,
+      ])
+      onTestFinished(() => standby.kill())
+      const [[codes], exit] = await Promise.all([once(standby, 'message'), once(standby, 'exit')])
+      expect(new Set(codes)).toEqual(new Set(['LOCK_CLOSED']))
+      expect(exit).toEqual([0, null])
+    })
 
     it('frees what it held when it is closed', async () => {
       const sku = name()

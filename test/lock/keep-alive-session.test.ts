@@ -33,7 +33,7 @@ function keep(): Kept {
   const world = { clock: time, timers: time, randomInt: () => 0, keepAlive: () => () => {} }
   const session = new KeepAliveSession(engine, momentOf(world), world)
   const ends: Error[] = []
-  session.onEnd((reason) => ends.push(reason))
+  session.expiry.onEnd((reason) => ends.push(reason))
   return { time, session, renewals, ends, move, grant: (ttlMs) => Object.assign(engine, { ttlMs }) }
 }
 
@@ -48,7 +48,7 @@ describe('a session that is kept', () => {
       await settled()
     }
     expect([session.alive, ends]).toEqual([true, []])
-    expect(session.remainingMs()).toBeGreaterThan(5_000)
+    expect(session.expiry.remainingMs()).toBeGreaterThan(5_000)
   })
 
   it('ends at its deadline, and says so then', () => {
@@ -57,7 +57,7 @@ describe('a session that is kept', () => {
     expect([session.alive, ends.length]).toEqual([true, 0])
     time.advance(2)
     expect(ends).toEqual([expect.objectContaining({ code: 'LOCK_LOST' })])
-    expect([session.alive, session.remainingMs()]).toEqual([false, 0])
+    expect([session.alive, session.expiry.remainingMs()]).toEqual([false, 0])
   })
 
   it('counts from when a renewal was sent, not from when its answer came', async () => {
@@ -65,7 +65,7 @@ describe('a session that is kept', () => {
     time.advance(9_000)
     for (const answer of renewals) answer()
     await settled()
-    expect(session.remainingMs()).toBeCloseTo(10_000 / 3 + 9_900 - 9_000)
+    expect(session.expiry.remainingMs()).toBeCloseTo(10_000 / 3 + 9_900 - 9_000)
   })
 
   it('expires by the clocks, however late the timers are, and notifies all listeners', () => {
@@ -112,7 +112,7 @@ describe('a session that is kept', () => {
     const { session, move, grant } = keep()
     move()
     grant(2_000)
-    expect(session.remainingMs()).toBeCloseTo(1_980)
+    expect(session.expiry.remainingMs()).toBeCloseTo(1_980)
   })
 
   it.each([1_000, 4_000])('is renewed as often as that server needs, after a move at %i ms', async (atMs) => {

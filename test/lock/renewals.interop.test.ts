@@ -1,91 +1,87 @@
+import { Redis } from 'ioredis'
+import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
-import { openPostgres, openRedis, redisScript } from '../../src/engines/index.ts'
-import { lockSchemaOf } from '../../src/lock/engines/postgres/lock-tables.ts'
-import { PostgresLockSession } from '../../src/lock/engines/postgres/postgres-session.ts'
-import { lockStatements } from '../../src/lock/engines/postgres/statements.ts'
-import { Sweeper } from '../../src/lock/engines/postgres/sweeper.ts'
-import { RedisLockSession } from '../../src/lock/engines/redis/redis-session.ts'
-import type { LockSession } from '../../src/lock/session/lock-session.ts'
-import { startRealPostgres } from '../interop/real-postgres.ts'
-import { startRealRedis } from '../interop/real-redis.ts'
+import { openEngine } from '../../src/lock/connect.ts'
+import { sharedPostgres, sharedRedis } from '../interop/shared-engines.ts'
 
 const TTL_MS = 3_600_000
-const PLACE = { id: 'a', kind: 'exclusive' } as const
+const own = (queue, id = queue) => ({ queue, entry: { id, kind: 'exclusive' } })
 
-interface Stage {
-  readonly session: LockSession
-  /** As if so much time had passed for the only place. */
-  age(ms: number): Promise<unknown>
-  /** Stands between the session and the engine's answer to its next statement. */
-  next: ((ask: () => Promise<unknown>) => Promise<unknown>) | undefined
-}
-
-function staged<Engine extends object>(
-  engine: Engine,
-  asking: keyof Engine,
-  sessionOn: (engine: Engine) => LockSession,
-  age: Stage['age'],
-): Stage {
-  const get = (_: Engine, name: string | symbol): unknown => {
-    const member: unknown = Reflect.get(engine, name)
-    if (typeof member !== 'function') return member
-    return (...values: unknown[]) => {
-      const [ask, next] = [() => member.apply(engine, values), name === asking ? stage.next : undefined]
-      if (next) stage.next = undefined
-      return next ? next(ask) : ask()
-    }
-  }
-  const stage: Stage = { session: sessionOn(new Proxy(engine, { get })), age, next: undefined }
-  return stage
-}
-
-async function onRedis(): Promise<Stage> {
-  const server = await startRealRedis()
-  onTestFinished(() => server.stop())
-  const engine = await openRedis(server.url)
+async function sessionWith(to, entries) {
+  const engine = openEngine(to, undefined)
   onTestFinished(() => engine.close())
-  const age = redisScript(`redis.call('ZINCRBY', KEYS[1], -ARGV[1], 'a:exclusive')`)
-  return staged(
-    engine,
-    'run',
-    (each) => new RedisLockSession(each, TTL_MS),
-    (ms) => engine.run(age, ['fenbu:{sku}:ends'], [String(ms)]),
-  )
+  const session = await engine.open(TTL_MS)
+  onTestFinished(() => session.close())
+  for (const { queue, entry } of entries) await session.enqueue(queue, entry)
+  return session
 }
 
-async function onPostgres(): Promise<Stage> {
-  const server = await startRealPostgres()
-  onTestFinished(() => server.stop())
-  const engine = await openPostgres(server.url)
-  onTestFinished(() => engine.close())
-  const statements = lockStatements(await lockSchemaOf(engine))
-  const age = `update fenbu_lock set places = jsonb_set(places, '{0,ends}', to_jsonb((places->0->>'ends')::bigint - $1))`
-  return staged(
-    engine,
-    'query',
-    (each) => new PostgresLockSession(each, statements, new Sweeper(engine, statements), TTL_MS, 'domain'),
-    (ms) => engine.query(age, [ms]),
-  )
+async function clientOf(url) {
+  const client = new pg.Client(url)
+  await client.connect()
+  onTestFinished(() => client.end())
+  return client
 }
 
-describe.each([
-  ['Redis', onRedis],
-  ['PostgreSQL', onPostgres],
-])('a renewal on %s', (_, open) => {
-  it('prolongs a place whose reply is on its way, and does not miss one that is not there yet', async () => {
-    const stage = await open()
-    const { session, age } = stage
-    stage.next = async (ask) => {
-      await session.renew()
-      const reply = await ask()
-      await age(0.7 * TTL_MS)
-      await session.renew()
-      return reply
-    }
-    await session.enqueue('sku', PLACE)
-    await age(0.7 * TTL_MS)
-    expect(await session.list('sku')).toMatchObject([PLACE])
-    await age(TTL_MS)
-    await expect(session.renew()).rejects.toMatchObject({ code: 'LOCK_LOST' })
+it.each([
+  ['Redis', sharedRedis],
+  ['PostgreSQL', sharedPostgres],
+])('a renewal on %s reports each entry that is gone, and only those', async (_, start) => {
+  const entries = [own('a'), own('a', 'removed'), own('b'), own('never')]
+  const session = await sessionWith((await start()).url, entries.slice(0, 3))
+  await session.dequeue('a', entries[1].entry)
+  expect(await Promise.all(session.renewEntries(entries))).toEqual([true, false, true, false])
+})
+
+it('a renewal on Redis does not wait for a blocking command on the client of the application', async () => {
+  const redis = new Redis((await sharedRedis()).url)
+  const session = await sessionWith({ redis }, [own('a')])
+  const other = redis.duplicate()
+  onTestFinished(() => other.disconnect())
+  const popped = redis.blpop('jobs', 0)
+  expect(await session.renewEntries([own('a')])[0]).toBe(true)
+  await other.lpush('jobs', 'job')
+  await popped
+  await session.close()
+  redis.disconnect()
+})
+
+describe.each(['a URL', 'the client of the application'])('a renewal on PostgreSQL by %s', (by) => {
+  it('waits neither for a locked row nor for the requests to it, and extends that row once it is free', async () => {
+    const { url } = await sharedPostgres()
+    const [admin, entries] = [await clientOf(url), [own('blocked'), own('free')]]
+    const session = await sessionWith(by === 'a URL' ? url : { postgres: await clientOf(url) }, entries)
+    const ends = async () =>
+      (
+        await admin.query(`select (places->0->>'ends')::float8 as ends from fenbu_lock order by queue`)
+      ).rows.map((row) => row.ends)
+    await admin.query(
+      `update fenbu_lock set places = jsonb_set(places, '{0,ends}', to_jsonb((places->0->>'ends')::bigint - 1))`,
+    )
+    const before = await ends()
+    await admin.query(`begin; select from fenbu_lock where queue = 'blocked' for update`)
+    const waiters = ['x', 'y', 'z'].map((id) => session.enqueue('blocked', own('blocked', id).entry))
+    const [blocked, free] = session.renewEntries(entries)
+    const settled = Promise.allSettled([blocked, ...waiters])
+    expect(await free).toBe(true)
+    expect(await session.renewEntries([entries[1]])[0]).toBe(true)
+    await admin.query('commit')
+    expect((await settled).slice(1).map(({ status }) => status)).toEqual([
+      'fulfilled',
+      'fulfilled',
+      'fulfilled',
+    ])
+    expect(await session.renewEntries([entries[0]])[0]).toBe(true)
+    expect((await ends()).map((each, at) => each > before[at])).toEqual([true, true])
   })
+})
+
+it('a renewal on PostgreSQL waits for a row that is locked briefly', async () => {
+  const { url } = await sharedPostgres()
+  const [admin, session] = [await clientOf(url), await sessionWith(url, [own('busy'), own('free')])]
+  await admin.query(`begin; select from fenbu_lock where queue = 'busy' for update`)
+  const [busy, free] = session.renewEntries([own('busy'), own('free')])
+  await free
+  await admin.query('commit')
+  expect(await busy).toBe(true)
 })

@@ -75,6 +75,29 @@ describe.each([
   )
 })
 
+it.each(['SIGKILL', 'SIGSTOP'])(
+  'a Redis Cluster shard that got %s ends only its own leases',
+  { timeout: 120_000 },
+  async (signal) => {
+    const cluster = await startRealRedisCluster()
+    onTestFinished(() => cluster.stop())
+    const ports = cluster.client.nodes.map(({ port }) => port)
+    for (const port of ports) await command(port, 'config', 'set', 'cluster-require-full-coverage', 'no')
+    const redis = redisClientOf(cluster.client)
+    const locks = connect({ redis }, { ttlMs: 4_000 })
+    onTestFinished(() => locks.close().then(() => redis.disconnect()))
+    const names = [...'abcdefghijkl']
+    const leases = await Promise.all(names.map((name) => locks.lock(name)))
+    const isStopped = await Promise.all(
+      names.map(async (name) => (await cluster.primaryOf(`{lock:${name}}`)).port === ports[0]),
+    )
+    process.kill(Number(/process_id:(\d+)/.exec(await command(ports[0], 'info', 'server'))[1]), signal)
+    // Each request outlasts the TTL.
+    for (const _ of [1, 2, 3]) await failure(locks.lock(names[isStopped.indexOf(true)], { timeoutMs: 5_000 }))
+    expect(leases.map((lease) => !lease.isHeld())).toEqual(isStopped)
+  },
+)
+
 it('a URL of a Redis Cluster node is refused with the remedy, and a Cluster gives no ids', async () => {
   const cluster = await startRealRedisCluster()
   onTestFinished(() => cluster.stop())

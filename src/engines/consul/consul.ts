@@ -3,7 +3,7 @@ import { formatAddress, nodeTimers, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { engineUrl, invalidEngineUrl } from '../engine-url.ts'
-import { engineError } from '../errors.ts'
+import { closedError, engineError } from '../errors.ts'
 import { parseHosts } from '../hosts.ts'
 import { HttpClient, readText } from '../http-client.ts'
 import { namespaceOf } from '../namespace.ts'
@@ -64,6 +64,7 @@ class Consul implements ConsulEngine {
   readonly #calls: HttpClient
   /** Blocking queries hold their connections for long, so they have a pool of their own. */
   readonly #queries: HttpClient
+  readonly #renewals: HttpClient
   readonly #watches = new Set<BackgroundTask>()
   /** The requests in flight, all of which lead to the current agent. */
   readonly #inFlight = new Set<AbortController>()
@@ -77,6 +78,7 @@ class Consul implements ConsulEngine {
     this.#hosts = hosts
     this.#headers = token === '' ? {} : { 'x-consul-token': token }
     this.#calls = new HttpClient(tls, CONNECTIONS_MAX)
+    this.#renewals = new HttpClient(tls, CONNECTIONS_MAX)
     this.#queries = new HttpClient(tls)
   }
 
@@ -85,10 +87,11 @@ class Consul implements ConsulEngine {
   }
 
   put<Body>(path: string, body: object | undefined, options?: EngineCallOptions): Promise<ConsulReply<Body>> {
-    return this.#request(this.#calls, 'PUT', path, body, options)
+    return this.#request(options?.isRenewal ? this.#renewals : this.#calls, 'PUT', path, body, options)
   }
 
   watch(path: string, listener: (index: bigint | undefined) => void): () => void {
+    if (this.#isClosed) throw closedError(this.url)
     const query = async (parameters: string, options: EngineCallOptions): Promise<bigint> =>
       (await this.#request(this.#queries, 'GET', `${path}&${parameters}`, undefined, options)).index
     const watch = keepQuerying(query, listener, new TaskLog(`watch on ${this.url}`))
@@ -122,6 +125,7 @@ class Consul implements ConsulEngine {
     for (const request of this.#inFlight) request.abort()
     this.#calls.close()
     this.#queries.close()
+    this.#renewals.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -135,7 +139,7 @@ class Consul implements ConsulEngine {
     body: object | undefined,
     { timeoutMs = CALL_TIMEOUT_MS, signal }: EngineCallOptions = {},
   ): Promise<ConsulReply<Body>> {
-    if (this.#isClosed) throw engineError('ENGINE_CLOSED', `the connection to ${this.url} was closed`)
+    if (this.#isClosed) throw closedError(this.url)
     signal?.throwIfAborted()
     const [limit, at] = [new AbortController(), this.#at]
     const host = this.#hosts[at % this.#hosts.length]!
@@ -177,6 +181,7 @@ class Consul implements ConsulEngine {
     this.#at++
     this.#calls.closeIdle()
     this.#queries.closeIdle()
+    this.#renewals.closeIdle()
     for (const request of this.#inFlight) request.abort(new Error('another request to the agent has failed'))
   }
 }

@@ -4,7 +4,7 @@ import { formatAddress, nodeTimers, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { engineUrl } from '../engine-url.ts'
-import { engineError } from '../errors.ts'
+import { closedError, engineError } from '../errors.ts'
 import { parseHosts } from '../hosts.ts'
 import { HttpClient, readJson } from '../http-client.ts'
 import { namespaceOf } from '../namespace.ts'
@@ -54,7 +54,7 @@ export function openEtcd(url: string, tls?: TlsOptions): EtcdEngine {
       ? undefined
       : { name: decodeURIComponent(name), password: decodeURIComponent(password ?? '') },
     namespaceOf(url, path),
-    new HttpClient(tls),
+    tls,
   )
 }
 
@@ -71,6 +71,8 @@ class Etcd implements EtcdEngine {
   /** The namespace with a slash behind it; undefined if there is none. */
   readonly #prefix: Buffer | undefined
   readonly #gateway: HttpClient
+  /** Renewals keep their own connections, so that they need no new one while other requests occupy the rest. */
+  readonly #renewals: HttpClient
   readonly #watches = new Set<BackgroundTask>()
   /** The open watch streams, all of which lead to the current server. */
   readonly #streams = new Set<AbortController>()
@@ -78,24 +80,27 @@ class Etcd implements EtcdEngine {
   #at = 0
   /** The cached auth token. */
   #token: string | undefined
+  #isClosed = false
 
   constructor(
     url: string,
     hosts: readonly string[],
     user: User | undefined,
     namespace: string,
-    gateway: HttpClient,
+    tls: TlsOptions | undefined,
   ) {
     this.#prefix = namespace === '' ? undefined : Buffer.from(`${namespace}/`)
     this.url = url
     this.#hosts = hosts
     this.#user = user
-    this.#gateway = gateway
+    this.#gateway = new HttpClient(tls)
+    this.#renewals = new HttpClient(tls)
   }
 
   call<Reply>(path: string, request: object, options: EngineCallOptions = {}): Promise<Reply> {
+    const client = options.isRenewal ? this.#renewals : this.#gateway
     return this.#withinTime(options, async (signal) => {
-      const reply = await this.#orUnreachable(readJson(await this.#send(path, request, signal)))
+      const reply = await this.#orUnreachable(readJson(await this.#send(path, request, signal, client)))
       // A streaming method, such as the renewal of a lease, reports its failure in the body.
       const { error } = reply as { readonly error?: GatewayError }
       if (error !== undefined) throw this.#unreachable(String(error.message))
@@ -104,6 +109,7 @@ class Etcd implements EtcdEngine {
   }
 
   watch(keys: EtcdKeys, fromRevision: bigint, listener: EtcdListener): () => void {
+    if (this.#isClosed) throw closedError(this.url)
     const log = new TaskLog(`watch on ${this.url}`)
     const watch = keepWatching(
       (request, signal) => this.#stream(request, signal),
@@ -133,8 +139,10 @@ class Etcd implements EtcdEngine {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true
     for (const watch of this.#watches) void watch.stop()
     this.#gateway.close()
+    this.#renewals.close()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -187,16 +195,22 @@ class Etcd implements EtcdEngine {
     if (at !== this.#at) return
     this.#at++
     this.#gateway.closeIdle()
+    this.#renewals.closeIdle()
     for (const stream of this.#streams) stream.abort()
   }
 
   /** Sends a request, and retries once with a new auth token if the current one is stale. */
-  async #send(path: string, request: object, signal: AbortSignal): Promise<IncomingMessage> {
+  async #send(
+    path: string,
+    request: object,
+    signal: AbortSignal,
+    client = this.#gateway,
+  ): Promise<IncomingMessage> {
     const sent = await this.#tokenOf(this.#user, signal)
-    const answer = await this.#post(path, request, sent, signal)
+    const answer = await this.#post(path, request, sent, signal, client)
     if (answer !== 'stale-token') return answer
     if (this.#token === sent) this.#token = undefined
-    const again = await this.#post(path, request, await this.#tokenOf(this.#user, signal), signal)
+    const again = await this.#post(path, request, await this.#tokenOf(this.#user, signal), signal, client)
     if (again !== 'stale-token') return again
     throw engineError(
       'ENGINE_REFUSED',
@@ -217,7 +231,9 @@ class Etcd implements EtcdEngine {
     request: object,
     token: string | undefined,
     signal: AbortSignal,
+    client = this.#gateway,
   ): Promise<IncomingMessage | 'stale-token'> {
+    if (this.#isClosed) throw closedError(this.url)
     const host = this.#hosts[this.#at % this.#hosts.length]!
     const headers = {
       ...(token && { authorization: token }),
@@ -226,7 +242,7 @@ class Etcd implements EtcdEngine {
     }
     const body = this.#prefix ? prefixKeys(request, this.#prefix) : request
     const answer = await this.#orUnreachable(
-      this.#gateway.send({ method: 'POST', host, path: `/v3/${path}`, headers, body, signal }),
+      client.send({ method: 'POST', host, path: `/v3/${path}`, headers, body, signal }),
     )
     if (answer.statusCode === 200) return answer
     const refusal = (await this.#orUnreachable(readJson(answer))) as GatewayError

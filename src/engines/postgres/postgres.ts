@@ -3,7 +3,7 @@ import { abortable, shownError, sleep, withoutCredentials } from '../../base/ind
 import { nodeTimers } from '../../host/index.ts'
 import { loadPg } from '../driver.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
-import { engineError } from '../errors.ts'
+import { closedError, engineError } from '../errors.ts'
 import { classifySqlError, isSqlRefusal, type SqlErrorKind } from '../sql-errors.ts'
 import { Subscriptions } from '../subscriptions.ts'
 import { withinTime } from '../time-limit.ts'
@@ -136,8 +136,11 @@ class Postgres implements PostgresEngine {
   #client: Promise<PostgresClient & Partial<OwnClient>> | undefined
   /** False for the application's client, which may accept only strings, and behind a pooler. */
   #usesNamedStatements: boolean
-  /** Settles after the last queued statement. */
+  /** Settles after the last queued statement other than a renewal. */
   #last: Promise<unknown> = Promise.resolve()
+  /** Settles when the connection is free. Only renewals and the first of the queued statements wait here. */
+  #free: Promise<unknown> = Promise.resolve()
+  #isClosed = false
   readonly #subscriptions = new Subscriptions({
     subscribe: (channel) => this.query(`listen "${channel}"`),
     unsubscribe: async (channel) => this.#client && this.query(`unlisten "${channel}"`),
@@ -169,8 +172,8 @@ class Postgres implements PostgresEngine {
     options: EngineCallOptions = {},
   ): Promise<readonly Row[]> {
     const ask = () => this.#queryWithRetries<Row>(text, values, options)
-    const asked = this.#last.then(ask, ask)
-    this.#last = asked
+    const asked = options.isRenewal ? ask() : this.#last.then(ask, ask)
+    if (!options.isRenewal) this.#last = asked
     return abortable(asked, options.signal)
   }
 
@@ -182,7 +185,10 @@ class Postgres implements PostgresEngine {
     const deadlineMs = performance.now() + (options.timeoutMs ?? CALL_TIMEOUT_MS)
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.#query<Row>(text, values, options)
+        const send = () => this.#query<Row>(text, values, options)
+        const sent = this.#free.then(send, send)
+        this.#free = sent
+        return await sent
       } catch (error) {
         const kind = kindOfCause(error)
         // After a failover the address leads to the new primary.
@@ -241,6 +247,7 @@ class Postgres implements PostgresEngine {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true
     this.#subscriptions.close()
     const client = await this.#client?.catch(() => undefined)
     this.#client = undefined
@@ -252,6 +259,7 @@ class Postgres implements PostgresEngine {
   }
 
   async #connected(): Promise<PostgresClient & Partial<OwnClient>> {
+    if (this.#isClosed) throw closedError(this.url)
     this.#client ??= this.#connect()
     try {
       return await this.#client

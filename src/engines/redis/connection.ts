@@ -4,6 +4,7 @@ import { loadIoredis } from '../driver.ts'
 import { invalidEngineUrl } from '../engine-url.ts'
 import { engineError } from '../errors.ts'
 import { nodeTlsOptions } from '../tls.ts'
+import { renewalOptions } from './cluster.ts'
 import { parseRedisUrl } from './url.ts'
 
 /** The part of an `ioredis` client that fenbu uses: a `Redis`, with or without sentinels, or a `Cluster`. */
@@ -25,8 +26,8 @@ export interface RedisClient {
   disconnect(): void
 }
 
-/** Creates a client that fenbu owns. It connects on its first command. */
-export type RedisClientFactory = () => RedisClient
+/** Creates a client that fenbu owns. It connects on its first command. `forRenewals` matters only to a `Cluster`. */
+export type RedisClientFactory = (forRenewals?: boolean) => RedisClient
 
 /** The driver neither resends nor resubscribes: the caller decides what is repeated. */
 const OWN_OPTIONS = {
@@ -59,7 +60,8 @@ export async function clientsOfUrl(url: string, tls: TlsOptions | undefined): Pr
   const { hosts, sentinel, server } = topology
   if (sentinel === undefined) {
     const options = { lazyConnect: true, keyPrefix, redisOptions: { ...server, ...secure } }
-    return () => new Cluster([...hosts], options) as RedisClient
+    return (forRenewals) =>
+      new Cluster([...hosts], { ...options, ...(forRenewals && renewalOptions(options)) }) as RedisClient
   }
   const sentinelTls = secure && { enableTLSForSentinelMode: true, sentinelTLS: secure.tls }
   return () =>
@@ -80,8 +82,13 @@ export function duplicatesOf(client: RedisClient): RedisClientFactory {
     readonly condition?: { readonly select?: number } | null
     duplicate(...overrides: object[]): RedisClient
   }
-  return () => {
-    if (client.isCluster) return source.duplicate([], { lazyConnect: true, enableOfflineQueue: true })
+  return (forRenewals) => {
+    if (client.isCluster)
+      return source.duplicate([], {
+        lazyConnect: true,
+        enableOfflineQueue: true,
+        ...(forRenewals && renewalOptions(client.options)),
+      })
     // `duplicate` copies only the options, and would miss a later `select`: the locks would be in another database.
     const db = source.condition?.select
     return source.duplicate({ ...OWN_OPTIONS, ...(db !== undefined && { db }) })

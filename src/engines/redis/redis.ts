@@ -2,9 +2,10 @@ import { createHash } from 'node:crypto'
 import { withoutCredentials } from '../../base/index.ts'
 import { keepAlive, type TlsOptions } from '../../host/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
-import { engineError } from '../errors.ts'
+import { closedError, engineError } from '../errors.ts'
 import { Subscriptions } from '../subscriptions.ts'
 import { TimeLimitError, withinTime } from '../time-limit.ts'
+import { disconnectSilent, primariesOf } from './cluster.ts'
 import {
   clientsOfUrl,
   duplicatesOf,
@@ -18,6 +19,8 @@ import { SocketCorker } from './socket-corker.ts'
 import { checkRedisDatabase } from './url.ts'
 
 const CALL_TIMEOUT_MS = 5_000
+/** After a renewal on a Cluster has timed out, each node gets this share of the timeout to answer a ping. */
+const NODE_CHECK_SHARE = 0.25
 
 /** Replies of a server that is not the primary, or not any more. The command did not run. */
 const NOT_PRIMARY = /\b(READONLY|MASTERDOWN)\b/
@@ -55,7 +58,7 @@ export interface RedisEngine extends Engine {
 }
 
 /**
- * One connection to Redis or Valkey, and a second one for subscriptions. A connection that does not answer, or that leads to a
+ * One connection to Redis or Valkey, and one each for subscriptions and renewals, opened on first use. A connection that does not answer, or that leads to a
  * replica, is replaced. The application's client is used until that happens to it, and is never closed.
  */
 export async function openRedis(to: string | RedisClient, tls?: TlsOptions): Promise<RedisEngine> {
@@ -84,6 +87,7 @@ class Redis implements RedisEngine {
   /** The latest connection error of each client. The driver does not pass it to the commands that it fails. */
   readonly #socketErrors = new WeakMap<RedisClient, unknown>()
   readonly #commands: RedisConnection
+  readonly #renewals: RedisConnection
   readonly #subscriber: RedisConnection
   readonly #subscriptions = new Subscriptions({
     subscribe: (channel) => this.#send(this.#subscriber, (client) => client.subscribe(channel)),
@@ -94,6 +98,7 @@ class Redis implements RedisEngine {
   /** Number of commands that await their reply. */
   #inFlight = 0
   #isClosed = false
+  #nodeCheck: Promise<void> | undefined
   /** An open engine keeps the process alive, also while it has no connection. */
   #stopKeepAlive: (() => void) | undefined
 
@@ -105,8 +110,8 @@ class Redis implements RedisEngine {
     this.url = url
     this.#borrowed = borrowed
     this.#requiresDatabase = requiresDatabase
-    const create = (): RedisClient => {
-      const client = factory()
+    const create = (forRenewals?: boolean): RedisClient => {
+      const client = factory(forRenewals)
       // Without a listener, the driver prints the error.
       client.on('error', (error) => {
         this.#socketErrors.set(client, error)
@@ -121,6 +126,10 @@ class Redis implements RedisEngine {
       this.#subscriber.discard()
     }
     this.#commands = new RedisConnection(create, onDiscard, borrowed)
+    this.#renewals = new RedisConnection(
+      () => create(true),
+      () => {},
+    )
     this.#keyPrefix = this.#commands.client().options?.keyPrefix ?? ''
     const createSubscriber = (): RedisClient => {
       const client = create()
@@ -142,12 +151,13 @@ class Redis implements RedisEngine {
         if (!String(error).includes('NOSCRIPT')) throw error
         return client.eval(text, keys.length, ...keys, ...args)
       })
+    const connection = this.#connectionFor(options)
     try {
-      return await this.#send(this.#commands, evaluate, options)
+      return await this.#send(connection, evaluate, options)
     } catch (error) {
       if (!isNotPrimary((error as Error | undefined)?.cause)) throw error
       // After a failover the address leads to the new primary.
-      return await this.#send(this.#commands, evaluate, options)
+      return await this.#send(connection, evaluate, options)
     }
   }
 
@@ -156,7 +166,7 @@ class Redis implements RedisEngine {
   }
 
   async ready(options?: EngineCallOptions): Promise<void> {
-    await this.#send(this.#commands, (client) => client.ping(), options)
+    await this.#send(this.#connectionFor(options), pingAny, options)
   }
 
   async version(options?: EngineCallOptions): Promise<string> {
@@ -184,13 +194,14 @@ class Redis implements RedisEngine {
   }
 
   health(options?: EngineCallOptions): Promise<EngineHealth> {
-    return healthOf(() => this.ready(options))
+    return healthOf(() => this.#send(this.#commands, (client) => client.ping(), options))
   }
 
   async close(): Promise<void> {
     this.#isClosed = true
     this.#subscriptions.close()
     this.#subscriber.discard()
+    this.#renewals.discard()
     this.#commands.discard()
     this.#stopKeepAlive?.()
     this.#stopKeepAlive = undefined
@@ -200,12 +211,26 @@ class Redis implements RedisEngine {
     return this.close()
   }
 
+  #connectionFor(options: EngineCallOptions | undefined): RedisConnection {
+    return options?.isRenewal ? this.#renewals : this.#commands
+  }
+
+  /** Renewals on a Cluster keep their client, which also carries those of healthy shards. A resent renewal is harmless. */
+  #replaceSilent(connection: RedisConnection, client: RedisClient, timeoutMs: number): void {
+    const nodes = connection === this.#renewals ? primariesOf(client) : []
+    if (nodes.length === 0) connection.discard(client)
+    else
+      this.#nodeCheck ??= disconnectSilent(nodes, timeoutMs * NODE_CHECK_SHARE).then(() => {
+        this.#nodeCheck = undefined
+      })
+  }
+
   async #send<Reply>(
     connection: RedisConnection,
     command: (client: RedisClient) => Promise<Reply>,
     { timeoutMs = CALL_TIMEOUT_MS, signal }: EngineCallOptions = {},
   ): Promise<Reply> {
-    if (this.#isClosed) throw engineError('ENGINE_CLOSED', `the connection to ${this.url} was closed`)
+    if (this.#isClosed) throw closedError(this.url)
     const client = connection.client()
     // A lone command is written at once.
     if (this.#inFlight++ > 0) this.#corker.hold(client)
@@ -219,8 +244,9 @@ class Redis implements RedisEngine {
         return await this.#send(connection, command, { timeoutMs, ...(signal && { signal }) })
       }
       // The second kind of timeout is the `commandTimeout` of the application's client.
-      if (cause instanceof TimeLimitError || message === 'Command timed out' || isNotPrimary(cause))
-        connection.discard(client)
+      if (cause instanceof TimeLimitError || message === 'Command timed out')
+        this.#replaceSilent(connection, client, timeoutMs)
+      if (isNotPrimary(cause)) connection.discard(client)
       if (name === 'ReplyError') {
         const remedy = REDIRECTED.test(message)
           ? '; for Redis Cluster pass { redis: new Cluster(nodes) }'
@@ -246,6 +272,15 @@ class Redis implements RedisEngine {
       return command(client)
     })
   }
+}
+
+/** A `Cluster` is usable if any shard answers. Its own `ping` asks a random one. */
+function pingAny(client: RedisClient): Promise<unknown> {
+  const nodes = primariesOf(client)
+  if (nodes.length === 0) return client.ping()
+  return Promise.any(nodes.map((node) => node.ping())).catch(({ errors }: AggregateError) => {
+    throw errors[0]
+  })
 }
 
 function isNotPrimary(error: unknown): boolean {

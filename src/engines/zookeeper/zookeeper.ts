@@ -1,4 +1,4 @@
-import { withoutCredentials } from '../../base/index.ts'
+import { isFenbuError, withoutCredentials } from '../../base/index.ts'
 import {
   type CoordinationClient,
   type CoordinationClientOptions,
@@ -67,6 +67,7 @@ class SharedZooKeeper implements ZooKeeperEngine {
       await this.client.ready({ timeoutMs, ...(signal && { signal }) })
     } catch (cause) {
       signal?.throwIfAborted()
+      if (isFenbuError(cause, 'ENGINE_CLOSED')) throw cause
       throw engineError('ENGINE_UNREACHABLE', `${this.url} did not answer within ${timeoutMs} ms`, { cause })
     }
   }

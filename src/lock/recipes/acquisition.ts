@@ -1,8 +1,9 @@
-import { isFenbuError, sleep } from '../../base/index.ts'
+import { abortable, isFenbuError, sleep } from '../../base/index.ts'
 import { lockError, type QueueEntry, statusOf } from '../core/index.ts'
+import type { Expiry } from '../session/expiry.ts'
 import type { KeepAliveSession } from '../session/keep-alive-session.ts'
 import type { Enqueued } from '../session/lock-session.ts'
-import type { LockWorld } from '../world.ts'
+import { type LockWorld, momentOf } from '../world.ts'
 import { Recheck } from './recheck.ts'
 import type { WaitLimit } from './wait-limit.ts'
 
@@ -18,8 +19,13 @@ export interface AcquireRequest {
   readonly onQueued: (() => void) | undefined
 }
 
+/** An entry in its queue. */
+interface Queued extends Enqueued {
+  readonly expiry: Expiry
+}
+
 /**
- * Enqueues the entry, waits until it is granted, and returns its fencing token. On any failure the entry is removed,
+ * Enqueues the entry and waits until it is granted. Returns undefined if its lease ends first. On any failure the entry is removed,
  * even if the outcome of the enqueue is unknown, so that a caller that gave up never blocks others.
  */
 export async function acquire(
@@ -27,43 +33,51 @@ export async function acquire(
   request: AcquireRequest,
   waitLimit: WaitLimit,
   world: LockWorld,
-): Promise<bigint | undefined> {
+): Promise<Pick<Queued, 'token' | 'expiry'> | undefined> {
   const { queue, entry } = request
-  const enqueueing = enqueue(session, request, world)
+  const enqueueing = enqueue(session, request, waitLimit, world)
+  let queued: Queued | undefined
   try {
-    const { entries, token } = await waitLimit.await(enqueueing)
+    queued = await waitLimit.await(enqueueing)
+    const { entries } = queued
     if (statusOf(entries, entry.id).state !== 'held') {
       waitLimit.queued = true
       request.onQueued?.()
-      await wait(session, request, entries, waitLimit, world)
-    } else if (entries.at(-1)!.id === entry.id) return token
+      await wait(session, request, queued, waitLimit, world)
+    } else if (entries.at(-1)!.id === entry.id) return queued
     // Also if it never waited: the waiter behind it may have read the queue before it did.
     if (entry.kind === 'permit') void session.markGranted(queue, entry)
-    return token
+    return queued
   } catch (error) {
     const dequeue = (): Promise<void> => session.dequeue(queue, entry)
     void enqueueing.then(dequeue, dequeue)
-    throw error
+    if ((queued?.expiry ?? session).alive || waitLimit.cancellation.isCancelled) throw error
+    return undefined
   }
 }
 
 /**
  * Retries with the same entry id. A request whose reply was lost may have run, and a second entry would wait behind the
- * first one forever.
+ * first one forever. A try-lock, which has no timeout, retries for one TTL.
  */
 async function enqueue(
   session: KeepAliveSession,
   { what, queue, entry }: AcquireRequest,
+  waitLimit: WaitLimit,
   world: LockWorld,
-): Promise<Enqueued> {
+): Promise<Queued> {
+  const sentAt = momentOf(world)
   for (;;) {
     try {
-      return await session.engine.enqueue(queue, entry)
+      const { entries, token } = await session.engine.enqueue(queue, entry)
+      return { entries, token, expiry: await session.keep(queue, entry, sentAt) }
     } catch (cause) {
-      if (!session.alive) throw session.end
-      if (!isFenbuError(cause) || cause.outcome !== 'unknown')
+      if (!session.alive) throw session.expiry.end
+      const isOverdue =
+        waitLimit.timeoutMs === 0 && world.clock.monotonicMs() > sentAt.monotonicMs + session.engine.ttlMs
+      if (!isFenbuError(cause) || cause.outcome !== 'unknown' || isOverdue)
         throw lockError('LOCK_UNREACHABLE', `${what}: the engine did not take the request`, { cause })
-      await sleep(world.timers, RETRY_MS)
+      await waitLimit.await(sleep(world.timers, RETRY_MS))
     }
   }
 }
@@ -71,12 +85,12 @@ async function enqueue(
 async function wait(
   session: KeepAliveSession,
   { what, queue, entry }: AcquireRequest,
-  initial: readonly QueueEntry[],
+  { entries: initial, expiry }: Queued,
   waitLimit: WaitLimit,
   world: LockWorld,
 ): Promise<void> {
   const ended = new AbortController()
-  const unsubscribe = session.onEnd((reason) => ended.abort(reason))
+  const unsubscribe = expiry.onEnd((reason) => ended.abort(reason))
   const signal = AbortSignal.any([waitLimit.cancellation.signal, ended.signal])
   const recheck = new Recheck(session.engine, queue, world)
   // While the engine reconnects, no socket keeps the process alive.
@@ -100,7 +114,7 @@ async function wait(
       if (waitLimit.timeoutMs === 0) throw lockError('LOCK_TIMEOUT', `${what} is already held`)
       const entriesAhead = entries.findIndex(({ id }) => id === entry.id)
       await recheck.due(status, entriesAhead, signal)
-      entries = await retryRead(signal, world, () => waitLimit.await(session.engine.list(queue)))
+      entries = await retryRead(signal, world, () => abortable(session.engine.list(queue), signal))
     }
   } finally {
     stopKeepAlive()
@@ -109,7 +123,7 @@ async function wait(
   }
 }
 
-/** Retries a read until it succeeds, the caller stops waiting or the session expires. */
+/** Retries a read until it succeeds, the caller stops waiting or the entry expires. */
 async function retryRead<Answer>(
   signal: AbortSignal,
   world: LockWorld,

@@ -1,6 +1,7 @@
 import { log } from '../../telemetry/index.ts'
 import { type FencingToken, lockError, type QueueEntry } from '../core/index.ts'
 import type { FencedLease } from '../lease.ts'
+import type { Expiry } from '../session/expiry.ts'
 import type { KeepAliveSession } from '../session/keep-alive-session.ts'
 import { CancellationToken } from './cancellation-token.ts'
 
@@ -10,11 +11,12 @@ export interface GrantedEntry {
   readonly queue: string
   readonly entry: QueueEntry
   readonly token: bigint | undefined
+  readonly expiry: Expiry
 }
 
 /** A granted entry and its leases: one, or several of the same owner if the lock is re-entrant. */
 export class Hold {
-  readonly session: KeepAliveSession
+  readonly expiry: Expiry
   readonly token: FencingToken | undefined
   readonly #held: GrantedEntry
   readonly #leases = new Set<HeldLease>()
@@ -22,23 +24,23 @@ export class Hold {
   readonly #releaseListeners: (() => void)[] = []
   #dequeueing: Promise<void> | undefined
 
-  /** The session must be alive. */
+  /** The entry must not have expired. */
   constructor(held: GrantedEntry) {
-    const { session, token } = held
+    const { session, token, expiry } = held
     const domain = session.engine.tokenDomain
-    this.session = session
+    this.expiry = expiry
     this.token = token === undefined || domain === undefined ? undefined : { domain, value: token }
     this.#held = held
-    this.#unsubscribe = session.onEnd((reason) => {
+    this.#unsubscribe = expiry.onEnd((reason) => {
       for (const lease of [...this.#leases]) lease.end(reason)
-      // The session may have expired only by this client's clock, and still be alive in the engine.
+      // The entry may have expired only by this client's clock, and still be alive in the engine.
       void this.#dequeue()
     })
   }
 
   /** True while further leases can be added. */
   get alive(): boolean {
-    return this.#dequeueing === undefined && this.session.alive
+    return this.#dequeueing === undefined && this.expiry.alive
   }
 
   /** Calls the listener when the removal of the entry starts. */
@@ -49,7 +51,7 @@ export class Hold {
   lease(name: string): FencedLease {
     const lease = new HeldLease(name, this)
     this.#leases.add(lease)
-    if (this.session.end !== undefined) lease.end(this.session.end)
+    if (this.expiry.end !== undefined) lease.end(this.expiry.end)
     return lease
   }
 
@@ -67,7 +69,7 @@ export class Hold {
   #dequeue(): Promise<void> {
     if (this.#dequeueing === undefined) {
       this.#unsubscribe()
-      this.#dequeueing = this.session.dequeue(this.#held.queue, this.#held.entry)
+      this.#dequeueing = this.#held.session.dequeue(this.#held.queue, this.#held.entry)
       for (const listener of this.#releaseListeners) listener()
     }
     return this.#dequeueing
@@ -97,7 +99,7 @@ class HeldLease implements FencedLease {
   }
 
   remainingMs(): number {
-    return this.isHeld() ? this.#hold.session.remainingMs() : 0
+    return this.isHeld() ? this.#hold.expiry.remainingMs() : 0
   }
 
   /** Reports that the lock was lost. */

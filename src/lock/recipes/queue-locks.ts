@@ -244,7 +244,7 @@ export class QueueLocks implements Locks<FencedLease> {
     return this.#reentrant.lease(spec, owner, acquire, waitLimit)
   }
 
-  /** Acquires the lock, and retries in a new session if the current one expires meanwhile. */
+  /** Acquires the lock, and retries with a new entry if the current one expires meanwhile. */
   async #hold(
     { what, queue, kind, permits }: LockSpec,
     ttlMs: number,
@@ -255,20 +255,18 @@ export class QueueLocks implements Locks<FencedLease> {
       waitLimit.cancellation.throwIfCancelled()
       const session = this.#sessions.current(ttlMs) ?? (await waitLimit.await(this.#sessions.get(ttlMs)))
       const entry = { id: newEntryId(), kind, permits }
-      try {
-        const issued = await acquire(session, { what, queue, entry, onQueued }, waitLimit, this.#world)
-        if (!session.alive || waitLimit.cancellation.isCancelled) {
-          void session.dequeue(queue, entry)
-          continue
-        }
-        const token = kind === 'exclusive' ? issued : undefined
-        const hold = new Hold({ session, queue, entry, token })
-        const node = this.#holds.add(hold)
-        hold.onReleased(() => this.#holds.remove(node))
-        return hold
-      } catch (error) {
-        if (session.alive || waitLimit.cancellation.isCancelled) throw error
+      const granted = await acquire(session, { what, queue, entry, onQueued }, waitLimit, this.#world)
+      if (granted === undefined) continue
+      const { expiry } = granted
+      if (!expiry.alive || waitLimit.cancellation.isCancelled) {
+        void session.dequeue(queue, entry)
+        continue
       }
+      const token = kind === 'exclusive' ? granted.token : undefined
+      const hold = new Hold({ session, queue, entry, token, expiry })
+      const node = this.#holds.add(hold)
+      hold.onReleased(() => this.#holds.remove(node))
+      return hold
     }
   }
 }

@@ -19,6 +19,18 @@ export interface Enqueued {
   readonly token: bigint | undefined
 }
 
+/** An entry of this process, whose enqueue is confirmed. */
+export interface OwnEntry {
+  readonly queue: string
+  readonly entry: QueueEntry
+}
+
+/**
+ * Extends entries by `ttlMs`. Returns one promise for each, which resolves with false if the engine no longer has that entry.
+ * It must not wait for, or fail with, other requests or the entries of other queues. Calls may overlap.
+ */
+export type RenewEntries = (entries: readonly OwnEntry[]) => readonly Promise<boolean>[]
+
 /**
  * A session with an engine. Its queue entries are ephemeral: the engine removes them when the session expires. Every
  * call has a timeout, and may fail with any error that has a correct `outcome`.
@@ -51,11 +63,13 @@ export interface LockSession {
   dequeue(queue: string, entry: QueueEntry): Promise<void>
   /**
    * Extends the session by `ttlMs`, with all its entries, including those whose `enqueue` is in flight. Rejects if the
-   * session has expired.
+   * session has expired. With `renewEntries`, it only checks the connections.
    */
   renew(): Promise<void>
+  /** Present if the engine has no sessions, and each entry expires `ttlMs` after its enqueue or its last renewal. */
+  renewEntries?(entries: readonly OwnEntry[]): ReturnType<RenewEntries>
   /** Calls the listener once, when the engine reports that the session has expired. */
-  onEnd(listener: (reason: Error) => void): void
+  onEnd?(listener: (reason: Error) => void): void
   /**
    * Calls the listener when the session loses its server, before another one is contacted, and again once it has
    * reconnected. Absent if `ttlMs` never changes.

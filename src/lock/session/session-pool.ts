@@ -3,6 +3,7 @@ import { lockError } from '../core/index.ts'
 import { type LockWorld, momentOf } from '../world.ts'
 import { KeepAliveSession } from './keep-alive-session.ts'
 import type { LockEngine, LockSession } from './lock-session.ts'
+import { withRequestLimit } from './request-limit.ts'
 
 /** Each session costs renewals, and on some engines a connection. */
 const TTLS_MAX = 16
@@ -29,9 +30,9 @@ export class SessionPool {
 
   /** Returns a live session. Fails with `LOCK_UNREACHABLE`, `LOCK_TABLE_UNUSABLE` or `ENGINE_TABLE_MISSING`. */
   async get(ttlMs: number): Promise<KeepAliveSession> {
-    if (this.#closed) throw lockError('LOCK_CLOSED', 'the locks were closed')
     const known = this.#byTtl.get(ttlMs)
     const session = await known
+    if (this.#closed) throw lockError('LOCK_CLOSED', 'the locks were closed')
     if (session?.alive) return session
     // A concurrent caller may already have opened the replacement.
     const next = this.#byTtl.get(ttlMs)
@@ -65,7 +66,7 @@ export class SessionPool {
       // Validity starts at a renewal: opening takes several round trips, which can use up most of a short TTL.
       const sentAt = momentOf(this.#world)
       await session.renew()
-      const opened = new KeepAliveSession(session, sentAt, this.#world)
+      const opened = new KeepAliveSession(withRequestLimit(session, this.#world), sentAt, this.#world)
       this.#opened.set(ttlMs, opened)
       return opened
     } catch (cause) {

@@ -86,7 +86,7 @@ export class EtcdLockSession implements LockSession {
 
   async renew(): Promise<void> {
     const request = { ID: this.#lease }
-    const options = { timeoutMs: this.#timeoutMs }
+    const options = { timeoutMs: this.#timeoutMs, isRenewal: true }
     const { result } = await this.#engine.call<{ result: Partial<GrantedLease> }>(
       'lease/keepalive',
       request,

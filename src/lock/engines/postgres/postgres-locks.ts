@@ -1,18 +1,19 @@
 import { invalidOption, withoutCredentials } from '../../../base/index.ts'
-import { openPostgres, type PostgresClient, type PostgresEngine } from '../../../engines/index.ts'
+import type { PostgresClient } from '../../../engines/index.ts'
 import type { LockEngine, LockSession } from '../../session/lock-session.ts'
+import { type LockConnections, openLockConnections } from './lock-connections.ts'
 import { lockSchemaOf, SCHEMA_NAME } from './lock-tables.ts'
 import { PostgresLockSession } from './postgres-session.ts'
 import { lockStatements } from './statements.ts'
 import { Sweeper } from './sweeper.ts'
 
-/** Lock engine for one PostgreSQL database, over one connection. */
+/** Lock engine for one PostgreSQL database. */
 export class PostgresLocks implements LockEngine {
   readonly url: string
   readonly #to: string | PostgresClient
   readonly #schema: string | undefined
   readonly #createsTables: boolean
-  #engine: Promise<PostgresEngine> | undefined
+  #connections: Promise<LockConnections> | undefined
 
   /** `schema` is for a database with several deployments; a URL names it with the parameter `fenbu_schema`. */
   constructor(
@@ -29,14 +30,18 @@ export class PostgresLocks implements LockEngine {
   }
 
   async open(ttlMs: number): Promise<LockSession> {
-    this.#engine ??= openPostgres(this.#to)
-    const engine = await this.#engine
-    const statements = lockStatements(await lockSchemaOf(engine, this.#schema, this.#createsTables))
+    this.#connections ??= openLockConnections(this.#to)
+    const connections = await this.#connections
+    const engine = connections.commands
+    const statements = lockStatements(
+      await lockSchemaOf(engine, this.#schema, this.#createsTables),
+      connections.rowWaitMs,
+    )
     const sweeper = new Sweeper(engine, statements)
     sweeper.start()
     try {
       const [row] = await engine.query<{ readonly domain: string }>(statements.domain)
-      return new PostgresLockSession(engine, statements, sweeper, ttlMs, `postgres:${row!.domain}`)
+      return new PostgresLockSession(connections, statements, sweeper, ttlMs, `postgres:${row!.domain}`)
     } catch (error) {
       await sweeper.close()
       throw error
@@ -45,8 +50,8 @@ export class PostgresLocks implements LockEngine {
 
   async close(): Promise<void> {
     // A failure to open has already been reported to the caller of the lock.
-    const engine = await this.#engine?.catch(() => undefined)
-    await engine?.close()
+    const connections = await this.#connections?.catch(() => undefined)
+    await Promise.all([connections?.commands.close(), connections?.renewals.close()])
   }
 }
 

@@ -1,5 +1,6 @@
 import type { PostgresEngine } from '../../../engines/index.ts'
 import type { RecordStore, VersionedRecord } from '../../core/index.ts'
+import { writeRow } from './lock-connections.ts'
 import type { LockStatements } from './statements.ts'
 
 /** One row of `fenbu_lock_record` per record. */
@@ -20,8 +21,8 @@ export class PostgresRecords implements RecordStore {
   async store(key: string, text: string, version: string | undefined): Promise<string | undefined> {
     const asked =
       version === undefined
-        ? this.#engine.query<VersionedRecord>(this.#statements.makeRecord, [key, text])
-        : this.#engine.query<VersionedRecord>(this.#statements.storeRecord, [key, text, version])
+        ? writeRow<VersionedRecord>(this.#engine, this.#statements.makeRecord, [key, text])
+        : writeRow<VersionedRecord>(this.#engine, this.#statements.storeRecord, [key, text, version])
     return (await asked)[0]?.version
   }
 }

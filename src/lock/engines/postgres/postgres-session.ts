@@ -1,11 +1,16 @@
+import { withTimeout } from '../../../base/index.ts'
 import { nodeTimers, type PostgresEngine } from '../../../engines/index.ts'
-import { type EntryEvent, lockError, type QueueEntry, type RecordStore } from '../../core/index.ts'
-import type { Enqueued, LockSession } from '../../session/lock-session.ts'
+import type { EntryEvent, QueueEntry, RecordStore } from '../../core/index.ts'
+import type { Enqueued, LockSession, OwnEntry } from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'
-import { renewalLimit } from '../renewal-limit.ts'
+import { renewalLimit, renewByQueue } from '../renewals.ts'
+import { type LockConnections, writeRow } from './lock-connections.ts'
 import { PostgresRecords } from './postgres-records.ts'
 import type { LockStatements } from './statements.ts'
 import type { Sweeper } from './sweeper.ts'
+
+/** Time for which `close` waits for its statements, which run one after the other, in ms. */
+const CLOSE_TIMEOUT_MS = 5_000
 
 /** An entry as it is stored in the JSON column. `passed` is true once it was marked as granted. */
 interface StoredEntry extends QueueEntry {
@@ -21,6 +26,12 @@ interface Row {
   readonly now?: string
 }
 
+interface RenewedRow {
+  readonly queue: string
+  /** Null if another transaction has locked the row. */
+  readonly places: string | null
+}
+
 /**
  * The database has no sessions for locks: each entry has an expiry time, which renewals extend. Tokens are only as
  * durable as the database. The fenced rows must therefore be in the same database, so that a failover loses both or
@@ -31,38 +42,32 @@ export class PostgresLockSession implements LockSession {
   readonly tokenDomain: string
   readonly records: RecordStore
   readonly #engine: PostgresEngine
+  readonly #renewals: PostgresEngine
   readonly #statements: LockStatements
   readonly #sweeper: Sweeper
-  /**
-   * Queue of each own entry. An entry is renewed from the moment it is sent, since its TTL runs before the reply
-   * arrives.
-   */
+  /** Queue of each entry that may be in the engine, by id. */
   readonly #own = new Map<string, string>()
-  /** Ids of the entries whose enqueue is not confirmed yet. */
-  readonly #enqueueing = new Set<string>()
-  #ended: (reason: Error) => void = () => {}
 
   constructor(
-    engine: PostgresEngine,
+    { commands, renewals }: LockConnections,
     statements: LockStatements,
     sweeper: Sweeper,
     ttlMs: number,
     tokenDomain: string,
   ) {
-    this.#engine = engine
+    this.#engine = commands
+    this.#renewals = renewals
     this.#statements = statements
     this.#sweeper = sweeper
-    this.records = new PostgresRecords(engine, statements)
+    this.records = new PostgresRecords(commands, statements)
     this.ttlMs = ttlMs
     this.tokenDomain = tokenDomain
   }
 
   async enqueue(queue: string, { id, kind, permits }: QueueEntry): Promise<Enqueued> {
     this.#own.set(id, queue)
-    this.#enqueueing.add(id)
     const values = [queue, id, kind, this.ttlMs, permits ?? null]
-    const [row] = await this.#engine.query<Row>(this.#statements.enqueue, values)
-    this.#enqueueing.delete(id)
+    const [row] = await writeRow<Row>(this.#engine, this.#statements.enqueue, values)
     this.#sweeper.countEntry()
     const entries = entriesOf(row)
     return { entries, token: BigInt(entries.find((entry) => entry.id === id)!.token) }
@@ -100,36 +105,54 @@ export class PostgresLockSession implements LockSession {
   }
 
   async markGranted(queue: string, { id }: QueueEntry): Promise<void> {
-    await this.#engine.query(this.#statements.markGranted, [queue, id])
+    await writeRow(this.#engine, this.#statements.markGranted, [queue, id])
   }
 
   async dequeue(queue: string, { id }: QueueEntry): Promise<void> {
-    this.#own.delete(id)
-    this.#enqueueing.delete(id)
-    await this.#engine.query(this.#statements.dequeue, [queue, id])
+    try {
+      await writeRow(this.#engine, this.#statements.dequeue, [queue, id])
+    } finally {
+      this.#own.delete(id)
+    }
   }
 
   async renew(): Promise<void> {
-    const ids = [...this.#own.keys()]
     const limit = renewalLimit(this.ttlMs)
-    if (ids.length === 0) return await this.#engine.ready(limit)
-    const values = [[...new Set(this.#own.values())], ids, this.ttlMs]
-    const rows = await this.#engine.query<Row>(this.#statements.renew, values, limit)
-    const kept = new Set(rows.flatMap(entriesOf).map(({ id }) => id))
-    const lost = ids.find((id) => !kept.has(id) && this.#own.has(id) && !this.#enqueueing.has(id))
-    if (lost === undefined) return
-    const reason = lockError('LOCK_LOST', `${this.#engine.url}: the lock entry ${lost} has expired`)
-    this.#ended(reason)
-    throw reason
+    await Promise.all([...new Set([this.#renewals, this.#engine])].map((engine) => engine.ready(limit)))
   }
 
-  onEnd(listener: (reason: Error) => void): void {
-    this.#ended = listener
+  /**
+   * One statement renews all rows that are not locked. A contended row may be locked at every attempt, so each locked row is
+   * then awaited as an ordinary statement, which delays no renewal.
+   */
+  renewEntries(entries: readonly OwnEntry[]): readonly Promise<boolean>[] {
+    const values = [
+      [...new Set(entries.map(({ queue }) => queue))],
+      entries.map(({ entry }) => entry.id),
+      this.ttlMs,
+    ]
+    const renewing = this.#renewals
+      .query<RenewedRow>(this.#statements.renew, values, renewalLimit(this.ttlMs))
+      .then((rows) => new Map(rows.map(({ queue, places }) => [queue, places])))
+    return renewByQueue(entries, async (queue, own) => {
+      const places = (await renewing).get(queue)
+      const [row] =
+        places === null
+          ? await this.#engine.query<Row>(this.#statements.renewLocked, [
+              queue,
+              own.map(({ id }) => id),
+              this.ttlMs,
+            ])
+          : [{ places: places ?? '[]' }]
+      const kept = new Set(entriesOf(row).map(({ id }) => id))
+      return ({ id }) => kept.has(id)
+    })
   }
 
   async close(): Promise<void> {
     const leaving = [...this.#own].map(([id, queue]) => this.dequeue(queue, { id, kind: 'exclusive' }))
-    await Promise.allSettled([...leaving, this.#sweeper.close()])
+    const closing = Promise.allSettled([...leaving, this.#sweeper.close()])
+    await withTimeout<unknown>(nodeTimers, CLOSE_TIMEOUT_MS, closing, () => {})
   }
 }
 

@@ -18,8 +18,10 @@ export interface LockStatements {
   readonly dequeue: string
   /** Queue, id. */
   readonly markGranted: string
-  /** Queues, ids, TTL in ms. Rows are locked in one order, so that two renewals cannot deadlock. */
+  /** Queues, ids, TTL in ms. Returns each existing queue with its entries, which are null if its row is locked. */
   readonly renew: string
+  /** Like `renew`, for one queue, and waits for its row. */
+  readonly renewLocked: string
   /** Number of rows. Deletes up to that many unused rows, wherever they are. */
   readonly sweep: string
   /** Queue, number of rows. Deletes the unused ones of the rows after that queue; returns the last queue that it examined. */
@@ -59,13 +61,19 @@ const IS_KNOWN = `${entriesWith('place', "place->>'id' = $2")} <> '[]'`
 /** No enqueue or dequeue for a day, and no live entry. A holder that crashed leaves an expired one behind. */
 const IS_UNUSED = `used_at < now() - interval '1 day' and ${entriesWith('place', 'true')} = '[]'`
 
-/** `schema` is a quoted identifier. */
-export function lockStatements(schema: string): LockStatements {
+/** `schema` is a quoted identifier. A statement fails if it waits longer than `rowWaitMs` for a locked row. */
+export function lockStatements(schema: string, rowWaitMs: number): LockStatements {
   const [locks, records] = [`${schema}.fenbu_lock`, `${schema}.fenbu_lock_record`]
+  // As an uncorrelated subquery, it is evaluated before any row is locked.
+  const limitWait = `(select set_config('lock_timeout', '${rowWaitMs}', true)) is not null`
+  const renewedEntries = entriesWith(
+    `case when place->>'id' = any($2) then place || jsonb_build_object('ends', ${CLOCK_MS} + $3::bigint) else place end`,
+    'true',
+  )
   return {
     domain: `select domain from ${schema}.fenbu_lock_domain`,
     enqueue: `insert into ${locks} as queues (queue, token, places, used_at)
-values ($1, ${NOW_US}, ${newEntry(NOW_US)}, now())
+select $1::text, ${NOW_US}, ${newEntry(NOW_US)}, now() where ${limitWait}
 on conflict (queue) do update set
   token = case when ${IS_KNOWN} then queues.token else ${NEXT_TOKEN} end,
   places = ${entriesWith('place', 'true')} || case when ${IS_KNOWN} then '[]' else ${newEntry(NEXT_TOKEN)} end,
@@ -75,22 +83,23 @@ returning places::text`,
 from ${locks} as queues where queue = $1`,
     dequeue: `with changed as (
   update ${locks} as queues set places = ${entriesWith('place', `place->>'id' <> $2`)}, used_at = now()
-  where queue = $1 returning places
+  where queue = $1 and ${limitWait} returning places
 )
 select pg_notify('fenbu_lock_' || $2, '') from changed where places <> '[]'`,
     markGranted: `with changed as (
   update ${locks} as queues
   set places = ${entriesWith(`case when place->>'id' = $2 then place || '{"passed":true}' else place end`, 'true')}
-  where queue = $1 returning places
+  where queue = $1 and ${limitWait} returning places
 )
 select pg_notify('fenbu_lock_' || $2, '') from changed`,
-    renew: `update ${locks} as queues
-set places = ${entriesWith(
-      `case when place->>'id' = any($2) then place || jsonb_build_object('ends', ${CLOCK_MS} + $3::bigint) else place end`,
-      'true',
-    )}
-where queue in (select queue from ${locks} where queue = any($1) order by queue for update)
-returning places::text`,
+    renew: `with renewed as (
+  update ${locks} as queues set places = ${renewedEntries}
+  where queue = any(array(select queue from ${locks} where queue = any($1) for update skip locked))
+  returning queue, places
+)
+select queue, renewed.places::text from ${locks} as stored left join renewed using (queue) where queue = any($1)`,
+    renewLocked: `update ${locks} as queues set places = ${renewedEntries}
+where queue = $1 and ${limitWait} returning places::text`,
     sweep: `delete from ${locks} where queue = any(array(
   select queue from ${locks} as queues where ${IS_UNUSED} limit $1 for update skip locked))`,
     sweepAfter: `with batch as (select queue from ${locks} where queue > $1 order by queue limit $2),
@@ -100,10 +109,10 @@ swept as (
 )
 select max(queue) as last, count(*)::text as examined from batch`,
     loadRecord: `select text, version::text from ${records} where key = $1`,
-    makeRecord: `insert into ${records} values ($1, $2, 1) on conflict do nothing
+    makeRecord: `insert into ${records} select $1::text, $2::text, 1 where ${limitWait} on conflict do nothing
 returning version::text, ${POSTGRES_ON_DISK}`,
     storeRecord: `update ${records} set text = $2, version = version + 1
-where key = $1 and version = $3::bigint
+where key = $1 and version = $3::bigint and ${limitWait}
 returning version::text, ${POSTGRES_ON_DISK}`,
   }
 }

@@ -14,7 +14,7 @@ const BACKOFF_MS_MAX = 60_000
 
 /**
  * Deletes the rows of locks that have not been used for a day. It walks the primary key in batches, so that no statement holds
- * up the renewals on the same connection for long.
+ * up the others on the same connection for long.
  */
 export class Sweeper {
   readonly #engine: PostgresEngine

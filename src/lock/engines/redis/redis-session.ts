@@ -1,25 +1,9 @@
 import { nodeTimers, type RedisEngine, type RedisScript } from '../../../engines/index.ts'
-import { type EntryEvent, entryOf, labelOf, lockError, type QueueEntry } from '../../core/index.ts'
-import type { Enqueued, LockSession } from '../../session/lock-session.ts'
+import { type EntryEvent, entryOf, labelOf, type QueueEntry } from '../../core/index.ts'
+import type { Enqueued, LockSession, OwnEntry } from '../../session/lock-session.ts'
 import { firstOf } from '../first-event.ts'
-import { renewalLimit } from '../renewal-limit.ts'
+import { renewalLimit, renewByQueue } from '../renewals.ts'
 import { DEQUEUE, ENQUEUE, LIST, MARK_GRANTED, RENEW, STATE } from './scripts.ts'
-
-const UNUSED_QUEUES_MIN = 1_000
-
-/** An entry of this session. */
-interface OwnEntry {
-  readonly id: string
-  readonly member: string
-  /** True until the enqueue is confirmed. */
-  isEnqueueing: boolean
-}
-
-/** A queue in which this session has entries, or had some since the last renewal. */
-interface OwnQueue {
-  readonly keys: readonly string[]
-  entries: readonly OwnEntry[]
-}
 
 /**
  * Redis has no sessions: each entry has an expiry time, which renewals extend. There are no fencing tokens, because a
@@ -30,13 +14,8 @@ export class RedisLockSession implements LockSession {
   readonly tokenDomain = undefined
   readonly records = undefined
   readonly #engine: RedisEngine
-  /**
-   * Own entries by queue. An entry is renewed from the moment it is sent, since its TTL runs before the reply arrives.
-   */
-  readonly #own = new Map<string, OwnQueue>()
-  /** Size of `#own` at which unused queues are forgotten without waiting for a renewal. */
-  #queuesMax = UNUSED_QUEUES_MIN
-  #ended: (reason: Error) => void = () => {}
+  /** The entries that may be in the engine, by id. */
+  readonly #own = new Map<string, OwnEntry>()
 
   constructor(engine: RedisEngine, ttlMs: number) {
     this.#engine = engine
@@ -44,14 +23,11 @@ export class RedisLockSession implements LockSession {
   }
 
   async enqueue(queue: string, entry: QueueEntry): Promise<Enqueued> {
-    const ownQueue = this.#ownQueue(queue)
-    const own = { id: entry.id, member: memberOf(entry), isEnqueueing: true }
-    ownQueue.entries = [...ownQueue.entries.filter(({ id }) => id !== own.id), own]
-    const members = (await this.#engine.run(ENQUEUE, ownQueue.keys, [
-      own.member,
+    this.#own.set(entry.id, { queue, entry })
+    const members = (await this.#run(ENQUEUE, queue, [
+      memberOf(entry),
       String(this.ttlMs),
     ])) as readonly string[]
-    own.isEnqueueing = false
     return { entries: members.length === 1 ? [entry] : entriesOf(members), token: undefined }
   }
 
@@ -88,56 +64,31 @@ export class RedisLockSession implements LockSession {
   }
 
   async dequeue(queue: string, entry: QueueEntry): Promise<void> {
-    const own = this.#ownQueue(queue)
-    own.entries = own.entries.filter(({ id }) => id !== entry.id)
-    await this.#engine.run(DEQUEUE, own.keys, [memberOf(entry)])
+    try {
+      await this.#run(DEQUEUE, queue, [memberOf(entry)])
+    } finally {
+      this.#own.delete(entry.id)
+    }
   }
 
   async renew(): Promise<void> {
-    this.#forgetUnused()
-    const queues = [...this.#own].map(([queue, own]) => this.#renew(queue, own))
-    await Promise.all(queues.length > 0 ? queues : [this.#engine.ready(renewalLimit(this.ttlMs))])
+    const limit = renewalLimit(this.ttlMs)
+    await Promise.all([this.#engine.ready(limit), this.#engine.ready({ ...limit, isRenewal: false })])
   }
 
-  onEnd(listener: (reason: Error) => void): void {
-    this.#ended = listener
+  /** One script for each queue, since the queues may be on different shards. */
+  renewEntries(entries: readonly OwnEntry[]): readonly Promise<boolean>[] {
+    return renewByQueue(entries, async (queue, own) => {
+      const args = [String(this.ttlMs), ...own.map(memberOf)]
+      const gone = new Set(
+        (await this.#engine.run(RENEW, keysOf(queue), args, renewalLimit(this.ttlMs))) as string[],
+      )
+      return (entry) => !gone.has(memberOf(entry))
+    })
   }
 
   async close(): Promise<void> {
-    const entries = [...this.#own].flatMap(([queue, own]) =>
-      entriesOf(own.entries.map(({ member }) => member)).map((entry) => this.dequeue(queue, entry)),
-    )
-    await Promise.allSettled(entries)
-  }
-
-  /** A queue is kept after its last entry, since most locks are taken again soon. */
-  #ownQueue(queue: string): OwnQueue {
-    const known = this.#own.get(queue)
-    if (known) return known
-    if (this.#own.size >= this.#queuesMax) this.#forgetUnused()
-    const own = { keys: keysOf(queue), entries: [] }
-    this.#own.set(queue, own)
-    return own
-  }
-
-  #forgetUnused(): void {
-    for (const [queue, { entries }] of this.#own) if (entries.length === 0) this.#own.delete(queue)
-    this.#queuesMax = 2 * this.#own.size + UNUSED_QUEUES_MIN
-  }
-
-  async #renew(queue: string, { keys, entries }: OwnQueue): Promise<void> {
-    const args = [String(this.ttlMs), ...entries.map(({ member }) => member)]
-    const gone = new Set((await this.#engine.run(RENEW, keys, args, renewalLimit(this.ttlMs))) as string[])
-    const lost = this.#own
-      .get(queue)
-      ?.entries.find(({ member, isEnqueueing }) => !isEnqueueing && gone.has(member))?.member
-    if (lost === undefined) return
-    const reason = lockError(
-      'LOCK_LOST',
-      `${this.#engine.url}: the entry ${lost} in the queue ${queue} has expired`,
-    )
-    this.#ended(reason)
-    throw reason
+    await Promise.allSettled([...this.#own.values()].map(({ queue, entry }) => this.dequeue(queue, entry)))
   }
 
   #run(script: RedisScript, queue: string, args: readonly string[]): Promise<unknown> {

@@ -13,8 +13,6 @@ const EMPTY: Uint8Array = new Uint8Array(0)
  * deletes them.
  */
 const FOLDERS_MAX = 5
-/** A renewal times out after a third of the TTL, which leaves time to retry it. */
-const RENEWALS_PER_TTL = 3
 
 /**
  * The standard ZooKeeper lock recipe: entries are ephemeral sequential znodes under the container znode of their queue.
@@ -103,7 +101,8 @@ export class ZooKeeperLockSession implements LockSession {
   }
 
   async renew(): Promise<void> {
-    await this.#client().exists(this.#root, { timeoutMs: Math.ceil(this.ttlMs / RENEWALS_PER_TTL) })
+    // Replies arrive in order, so a second attempt could not overtake this one. The client replaces a silent connection.
+    await this.#client().exists(this.#root, { timeoutMs: this.ttlMs })
     // Throws if the reply belongs to a later session.
     this.#client()
   }
@@ -125,7 +124,8 @@ export class ZooKeeperLockSession implements LockSession {
     const paths = [...this.#own.values()].filter((path) => path !== undefined)
     this.#own.clear()
     // The session may be shared and stay open, so its znodes are deleted explicitly.
-    if (this.#isAlive) await Promise.allSettled(paths.map((path) => this.#client().delete(path)))
+    const deleting = Promise.allSettled(this.#isAlive ? paths.map((path) => this.#client().delete(path)) : [])
+    if (this.#engine.client.state === 'connected') await deleting
     await this.#engine.close()
   }
 
