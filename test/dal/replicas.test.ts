@@ -18,7 +18,7 @@ function database(url) {
       if (this.isLost) state.destroyed++
     },
   })
-  const pool = new LazyPool({ openPool: async () => ({ acquire, close: async () => {} }) }, url, {})
+  const pool = new LazyPool({ openPool: async () => ({ acquire, close: async () => {} }) }, url, {}, () => {})
   return Object.assign(state, { pool, control: pool })
 }
 

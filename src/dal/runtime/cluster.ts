@@ -1,5 +1,6 @@
 import { withoutCredentials } from '../../base/index.ts'
 import type { DatabaseHandle, Transactions } from '../../transaction/index.ts'
+import { dalError } from '../core/index.ts'
 import type { Engine } from '../engines/engine.ts'
 import type { Decode } from '../engines/raw-result.ts'
 import type { ResolvedOptions } from '../options.ts'
@@ -17,6 +18,10 @@ export class Cluster {
   readonly isBestEffort: boolean
   /** Kysely has started the driver, and so will destroy it. */
   isStarted = false
+  /** Number of Kysely instances that have begun to use the dialect and are not destroyed. */
+  drivers = 0
+  /** The last of them was destroyed. Nothing reconnects until another one starts. */
+  isDestroyed = false
   /** The coordinator for writes to several sources. */
   transactions: Transactions | undefined
   /** The sources as that coordinator knows them, if the application opened them itself. */
@@ -31,13 +36,21 @@ export class Cluster {
     this.lockTimeoutMs = lockTimeoutMs
     this.isBestEffort = isBestEffort
     const poolOptions = { size, connectTimeoutMs, lockTimeoutMs }
+    const checkOpen = (): void => {
+      if (this.isDestroyed)
+        throw dalError(
+          'DAL_UNAVAILABLE',
+          'the database was closed by destroy(); create another Kysely instance',
+        )
+    }
     this.sources = options.sources.map(
-      ({ name, primary }) => new Source(engine, primary, { ...poolOptions, label: name }),
+      ({ name, primary }) => new Source(engine, primary, { ...poolOptions, label: name }, checkOpen),
     )
     this.replicas = options.sources.map(({ replicas, maxLagMs }, index) => {
       const pools = replicas.map((url) => {
         const label = withoutCredentials(url)
-        const open = (size: number): LazyPool => new LazyPool(engine, url, { ...poolOptions, size, label })
+        const open = (size: number): LazyPool =>
+          new LazyPool(engine, url, { ...poolOptions, size, label }, checkOpen)
         return { url: label, pool: open(size), control: open(1) }
       })
       return pools.length > 0

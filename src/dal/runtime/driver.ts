@@ -16,11 +16,13 @@ export class DalDriver implements Driver {
   }
 
   async init(): Promise<void> {
+    this.#cluster.drivers++
+    this.#cluster.isDestroyed = false
     try {
       await this.#router.open()
     } catch (error) {
       // Kysely does not destroy a driver that has failed to start.
-      await this.destroy()
+      await this.#stop(false)
       throw error
     }
     this.#cluster.isStarted = true
@@ -74,9 +76,15 @@ export class DalDriver implements Driver {
     return connection.release()
   }
 
-  async destroy(): Promise<void> {
+  destroy(): Promise<void> {
+    return this.#stop(true)
+  }
+
+  /** `isFinal` is false after a failed start, which Kysely repeats with the next query. */
+  async #stop(isFinal: boolean): Promise<void> {
     this.#cluster.isStarted = false
     await this.#router.close()
+    this.#cluster.isDestroyed = --this.#cluster.drivers === 0 && isFinal
     await this.#cluster.close()
   }
 

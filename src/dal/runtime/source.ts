@@ -9,16 +9,20 @@ export class LazyPool {
   readonly #engine: Engine
   readonly #url: string
   readonly #options: PoolOptions
+  readonly #checkOpen: () => void
   #opening: Promise<Pool> | undefined
   #pool: Pool | undefined
 
-  constructor(engine: Engine, url: string, options: PoolOptions) {
+  /** `checkOpen` throws if no pool may be opened any more. */
+  constructor(engine: Engine, url: string, options: PoolOptions, checkOpen: () => void) {
+    this.#checkOpen = checkOpen
     this.#engine = engine
     this.#url = url
     this.#options = options
   }
 
-  open(): Promise<Pool> {
+  async open(): Promise<Pool> {
+    this.#checkOpen()
     this.#opening ??= this.#engine.openPool(this.#url, this.#options).then(
       (pool) => (this.#pool = pool),
       (error) => {
@@ -69,11 +73,14 @@ export class Source {
   readonly #openParticipant: () => Promise<Participant>
   #participant: Promise<Participant> | undefined
 
-  constructor(engine: Engine, url: string, options: PoolOptions) {
+  constructor(engine: Engine, url: string, options: PoolOptions, checkOpen: () => void) {
     this.name = options.label
-    this.pool = new LazyPool(engine, url, options)
-    this.control = new LazyPool(engine, url, { ...options, size: 2 })
-    this.#openParticipant = () => engine.sharding!.openParticipant(url, options)
+    this.pool = new LazyPool(engine, url, options, checkOpen)
+    this.control = new LazyPool(engine, url, { ...options, size: 2 }, checkOpen)
+    this.#openParticipant = async () => {
+      checkOpen()
+      return await engine.sharding!.openParticipant(url, options)
+    }
   }
 
   /** The database for `fenbu/transaction`, with connections of its own. */
