@@ -90,11 +90,14 @@ export class LeaseDriver implements RegistryDriver {
     return {
       name,
       repair: async (wanted, signal) => {
-        // Without a session nothing is written, so that a registration that is withdrawn leaves no record.
-        if (this.state === 'down') await this.ready({ signal, timeoutMs })
-        const [session, connection, atMs] = [this.#sessions, this.#connections, performance.now()]
         const [call, before] = [{ signal, timeoutMs }, stored]
-        const isRenewed = before?.instance === wanted && (await store.renew(wanted, call))
+        // Also without a session: the probe may depend on another shard of a Redis Cluster than the record.
+        const isRenewed =
+          before?.instance === wanted && (await store.renew(wanted, { ...call, isRenewal: true }))
+        if (isRenewed && this.state === 'down') return this.#sessions
+        // Without a session nothing is created, so that a registration that is withdrawn leaves no record.
+        if (this.state === 'down') await this.ready(call)
+        const [session, connection, atMs] = [this.#sessions, this.#connections, performance.now()]
         if (isRenewed && before.connection === connection && atMs < before.atMs + this.#options.verifyMs)
           return session
         if (!isRenewed || !(await store.isStored(wanted, call))) {
