@@ -34,7 +34,7 @@ const REPEATING_TIMERS = {
   'a deadline or batching delay that is set again, and runs no asynchronous work': [
     'dubbo/provider/triple-call.ts',
     'governance/guard/loop-delay.ts',
-    'lock/session/keep-alive-session.ts',
+    'lock/session/expiry.ts',
     'mq/client/batcher.ts',
     'rpc/deadline-timer.ts',
     'storage/group-commit.ts',

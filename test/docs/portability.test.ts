@@ -38,7 +38,8 @@ describe('docs/reference/engines.md', () => {
   })
 
   it('names the errors with which Redis refuses', async () => {
-    const locks = connect({ redis: { ping: async () => 'PONG' } as unknown as RedisClient })
+    const redis = { ping: async () => 'PONG', duplicate: () => ({ ...redis }), on() {}, disconnect() {} }
+    const locks = connect({ redis: redis as unknown as RedisClient })
     onTestFinished(() => locks.close())
     const documented = (capability: string) => ({
       code: table('Locks')

@@ -1,3 +1,5 @@
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { Redis } from 'ioredis'
 import pg from 'pg'
 import { describe, expect, it, onTestFinished } from 'vitest'
@@ -44,6 +46,17 @@ it('a renewal on Redis does not wait for a blocking command on the client of the
   await popped
   await session.close()
   redis.disconnect()
+})
+
+it('the connection for renewals does not keep a process alive that has ended its own Redis client', async () => {
+  const program = `const [{ connect }, { Redis }] = [await import('fenbu/lock'), await import('ioredis')]
+    const redis = new Redis(process.argv[1])
+    await (await connect({ redis }).lock('job')).close()
+    await redis.quit()`
+  const { url } = await sharedRedis()
+  const child = spawn(process.execPath, ['--input-type=module', '-e', program, url], { stdio: 'inherit' })
+  onTestFinished(() => child.kill())
+  expect(await once(child, 'exit')).toEqual([0, null])
 })
 
 describe.each(['a URL', 'the client of the application'])('a renewal on PostgreSQL by %s', (by) => {

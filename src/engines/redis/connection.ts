@@ -10,6 +10,7 @@ import { parseRedisUrl } from './url.ts'
 /** The part of an `ioredis` client that fenbu uses: a `Redis`, with or without sentinels, or a `Cluster`. */
 export interface RedisClient {
   readonly isCluster?: boolean
+  readonly status?: string
   readonly options?: { readonly keyPrefix?: string | undefined; readonly db?: number | undefined }
   eval(script: string, keys: number, ...args: string[]): Promise<unknown>
   evalsha(sha1: string, keys: number, ...args: string[]): Promise<unknown>
@@ -23,6 +24,7 @@ export interface RedisClient {
   unsubscribe(channel: string): Promise<unknown>
   on(event: 'message', listener: (channel: string, message: string) => void): unknown
   on(event: 'error' | 'ready' | 'close' | 'end', listener: (error?: unknown) => void): unknown
+  off?(event: 'end', listener: () => void): unknown
   disconnect(): void
 }
 

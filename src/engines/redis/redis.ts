@@ -126,10 +126,13 @@ class Redis implements RedisEngine {
       this.#subscriber.discard()
     }
     this.#commands = new RedisConnection(create, onDiscard, borrowed)
-    this.#renewals = new RedisConnection(
-      () => create(true),
-      () => {},
-    )
+    // An application that ends its own client, without closing this engine, expects its process to exit.
+    const discardRenewals = (): void => this.#renewals.discard()
+    const createRenewals = (): RedisClient => {
+      borrowed?.on('end', discardRenewals)
+      return create(true)
+    }
+    this.#renewals = new RedisConnection(createRenewals, () => borrowed?.off?.('end', discardRenewals))
     this.#keyPrefix = this.#commands.client().options?.keyPrefix ?? ''
     const createSubscriber = (): RedisClient => {
       const client = create()
@@ -212,7 +215,7 @@ class Redis implements RedisEngine {
   }
 
   #connectionFor(options: EngineCallOptions | undefined): RedisConnection {
-    return options?.isRenewal ? this.#renewals : this.#commands
+    return options?.isRenewal && this.#borrowed?.status !== 'end' ? this.#renewals : this.#commands
   }
 
   /** Renewals on a Cluster keep their client, which also carries those of healthy shards. A resent renewal is harmless. */
