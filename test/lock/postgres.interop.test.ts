@@ -123,6 +123,19 @@ describe('the lock tables of a database', () => {
     expect((await admin.query('select from fenbu_lock')).rowCount).toBe(1202)
     expect(held.isHeld()).toBe(true)
   })
+
+  it('are swept at the start through a sample, so that the first lock does not wait for a scan', async () => {
+    const { url } = await sharedPostgres()
+    const admin = await clientOf(url)
+    await open(url).lock('held')
+    await admin.query(`insert into fenbu_lock
+      select repeat('q', 400) || n, 1, '[]', now() - n % 10 / 9 * interval '3 days' from generate_series(1, 30000) n`)
+    await open(url).lock('first')
+    const unused = async () =>
+      (await admin.query(`select from fenbu_lock where used_at < now() - interval '2 days'`)).rowCount
+    await expect.poll(unused).toBeLessThan(3_000)
+    expect(await unused()).toBeGreaterThan(1_500)
+  })
 })
 
 describe('the fence table of a database', () => {

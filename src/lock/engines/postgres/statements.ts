@@ -22,7 +22,7 @@ export interface LockStatements {
   readonly renew: string
   /** Like `renew`, for one queue, and waits for its row. */
   readonly renewLocked: string
-  /** Number of rows. Deletes up to that many unused rows, wherever they are. */
+  /** Number of rows. Deletes up to that many unused rows from a random sample of the table's pages. */
   readonly sweep: string
   /** Queue, number of rows. Deletes the unused ones of the rows after that queue; returns the last queue that it examined. */
   readonly sweepAfter: string
@@ -57,6 +57,9 @@ function newEntry(token: string): string {
 
 const NEXT_TOKEN = `greatest(queues.token + 1, ${NOW_US})`
 const IS_KNOWN = `${entriesWith('place', "place->>'id' = $2")} <> '[]'`
+
+/** Size of the sample that a sweep reads, since `used_at` has no index. A smaller table is read in full. */
+const SAMPLE_BYTES = 2 * 1024 * 1024
 
 /** No enqueue or dequeue for a day, and no live entry. A holder that crashed leaves an expired one behind. */
 const IS_UNUSED = `used_at < now() - interval '1 day' and ${entriesWith('place', 'true')} = '[]'`
@@ -101,7 +104,9 @@ select queue, renewed.places::text from ${locks} as stored left join renewed usi
     renewLocked: `update ${locks} as queues set places = ${renewedEntries}
 where queue = $1 and ${limitWait} returning places::text`,
     sweep: `delete from ${locks} where queue = any(array(
-  select queue from ${locks} as queues where ${IS_UNUSED} limit $1 for update skip locked))`,
+  select queue from ${locks} as queues
+  tablesample system (least(100, 100.0 * ${SAMPLE_BYTES} / (select pg_relation_size(tableoid) from ${locks} limit 1)))
+  where ${IS_UNUSED} limit $1 for update skip locked))`,
     sweepAfter: `with batch as (select queue from ${locks} where queue > $1 order by queue limit $2),
 swept as (
   delete from ${locks} where queue = any(array(

@@ -53,7 +53,6 @@ export class Sweeper {
 
   async #sweep(signal: AbortSignal): Promise<void> {
     if (this.#isStarting) {
-      // This statement may scan the whole table, so a failure is followed by ordinary batches.
       this.#isStarting = false
       await this.#engine.query(this.#statements.sweep, [ROWS_AT_START], { signal })
       return
