@@ -1,8 +1,10 @@
 import { connect as connectTcp, createServer, type Socket } from 'node:net'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { connect as connectCoordination } from '../../src/coordination/client/index.ts'
+import { openCoordinationEngine } from '../../src/engines/index.ts'
 import { fenceHeader, readFenceHeader } from '../../src/lock/core/index.ts'
 import { NodeWatches } from '../../src/lock/engines/zookeeper/node-watches.ts'
+import { ZooKeeperLocks } from '../../src/lock/engines/zookeeper/zookeeper-locks.ts'
 import { ZooKeeperRecords } from '../../src/lock/engines/zookeeper/zookeeper-records.ts'
 import { connect } from '../../src/lock/index.ts'
 import { startEmbedded } from '../coordination/embedded-engine.ts'
@@ -30,6 +32,18 @@ it('finds the place again whose creation was never confirmed, and holds it with 
   expect(lease.token.value).toBe(stat!.czxid)
   await lease.close()
   expect((await direct.children('/fenbu/locks/lock%3Asku')).children).toEqual([])
+})
+
+it('renews its session while another module has filled their shared client with calls', async () => {
+  const engine = await startEmbedded()
+  onTestFinished(() => engine.stop())
+  const other = await openCoordinationEngine(engine.url, { sessionTimeoutMs: 30_000 })
+  onTestFinished(() => other.close())
+  const session = await new ZooKeeperLocks(engine.url, undefined).open(30_000)
+  onTestFinished(() => session.close())
+  const calls = Promise.allSettled(Array.from({ length: 4_097 }, () => other.client.exists('/')))
+  await session.renew()
+  expect((await calls).at(-1).reason).toMatchObject({ code: 'COORDINATION_TOO_MANY_IN_FLIGHT' })
 })
 
 it.each([

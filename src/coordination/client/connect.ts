@@ -112,6 +112,7 @@ class Client implements Omit<CoordinationClient, keyof OperationMethods> {
     if (context === undefined) return options
     const ownMs = resolveCallTimeout(options.timeoutMs, this.#options.callTimeoutMs)
     return {
+      ...options,
       timeoutMs: Math.max(1, Math.min(ownMs, Math.ceil(context.remainingMs()))),
       signal: options.signal ? AbortSignal.any([options.signal, context.signal]) : context.signal,
     }

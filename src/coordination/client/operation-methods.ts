@@ -26,7 +26,7 @@ export function operationMethods(
       const { options = [] } = operation.client
       const call = operation.client.call(paths, ...args)
       if (call.options !== undefined)
-        checkKnownOptions(call.what, call.options, ['timeoutMs', 'signal', ...options])
+        checkKnownOptions(call.what, call.options, ['timeoutMs', 'signal', ...options, 'isRenewal'])
       return await make(operation, call)
     },
   ])

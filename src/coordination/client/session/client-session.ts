@@ -187,7 +187,7 @@ export class ClientSession {
       const { what } = request
       if (this.#isClosed) throw callErrors.closed(what)
       const timeoutMs = resolveCallTimeout(options.timeoutMs, this.#options.callTimeoutMs)
-      this.#calls.checkCapacity(what)
+      if (!options.isRenewal) this.#calls.checkCapacity(what)
       const xid = this.#takeXid()
       const link = this.#connectedLink
       const bytes = encodeRequest(link?.writer ?? this.#scratch, request, xid)

@@ -7,11 +7,6 @@ import { ZooKeeperLockSession } from './zookeeper-session.ts'
 
 /** Parent znode of all queues. */
 const ROOT = '/fenbu/locks'
-/**
- * The client must not refuse a renewal because of other calls, which the lock session limits itself. A connection is shared
- * only among users with equal options, so the calls of other modules never precede a renewal either.
- */
-const CALLS_MAX = 2 ** 20
 const UUID = /^[0-9a-f-]{36}$/
 
 /** Lock engine for ZooKeeper and fenbu servers. */
@@ -26,12 +21,15 @@ export class ZooKeeperLocks implements LockEngine {
     this.#tls = tls
   }
 
-  /** Uses the session of a coordination client with this timeout, which other locks in the process may share. */
+  /**
+   * Uses the session of a coordination client with this timeout, which other modules in the process may share. A holder's
+   * reads in that session are at least as new as the release by the previous holder.
+   */
   async open(ttlMs: number): Promise<LockSession> {
     const tls = this.#tls && { tls: this.#tls }
     const engine = await openCoordinationEngine(this.#fullUrl, {
       sessionTimeoutMs: ttlMs,
-      maxCalls: CALLS_MAX,
+
       ...tls,
     })
     try {

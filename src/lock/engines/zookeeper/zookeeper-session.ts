@@ -102,7 +102,7 @@ export class ZooKeeperLockSession implements LockSession {
 
   async renew(): Promise<void> {
     // Replies arrive in order, so a second attempt could not overtake this one. The client replaces a silent connection.
-    await this.#client().exists(this.#root, { timeoutMs: this.ttlMs })
+    await this.#client().exists(this.#root, { timeoutMs: this.ttlMs, isRenewal: true })
     // Throws if the reply belongs to a later session.
     this.#client()
   }
