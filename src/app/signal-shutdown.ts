@@ -1,4 +1,5 @@
 import { constants } from 'node:os'
+import { runDetached } from '../async-context/index.ts'
 import {
   checkFunction,
   checkKnownOptions,
@@ -84,7 +85,7 @@ export class SignalShutdown {
     const atMs = performance.now()
     if (this.#first === undefined) {
       this.#first = { signal, atMs }
-      void this.#shutDown()
+      void runDetached(() => this.#shutDown())
     } else if (signal !== this.#first.signal || atMs - this.#first.atMs >= FORWARDED_MS)
       process.exit(128 + constants.signals[signal])
   }

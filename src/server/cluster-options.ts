@@ -1,3 +1,4 @@
+import { runDetached } from '../async-context/index.ts'
 import { booleanOption, checkKnownOptions, invalidOption, stringOption } from '../base/index.ts'
 import { type Address, formatAddress, parseAddress } from '../host/index.ts'
 
@@ -67,7 +68,8 @@ export function resolveClusterOptions(
   requiresAuth: boolean,
 ): ResolvedClusterOptions {
   checkKnownOptions(WHERE, options, NAMES)
-  const { secret, certificateName, onProblem = warn } = options
+  const { secret, certificateName, onProblem: report = warn } = options
+  const onProblem = (problem: string): void => runDetached(() => report(problem))
   if (requiresAuth && secret === undefined && certificateName === undefined)
     throw invalidOption(
       WHERE,

@@ -1,4 +1,5 @@
 import type { Worker } from 'node:worker_threads'
+import { callListener } from '../async-context/index.ts'
 import { FenbuError, type Outcome } from '../base/index.ts'
 import { startThread } from '../installation/index.ts'
 import { serverError } from './errors.ts'
@@ -99,7 +100,7 @@ class EmbeddedThread implements EmbeddedServer {
   #die(error: FenbuError): void {
     if (this.#death) return
     this.#death = error
-    for (const listener of this.#listeners) listener(error)
+    for (const listener of this.#listeners) callListener(listener, error)
   }
 }
 

@@ -1,3 +1,4 @@
+import { runDetached } from '../async-context/index.ts'
 import {
   type AsyncClosable,
   assert,
@@ -78,7 +79,7 @@ export class WriteAheadLog implements AsyncClosable {
       refused: () => {
         for (const stream of this.#streams.values()) stream.resetWaiting()
       },
-      failed: (error) => this.onFailure(error),
+      failed: (error) => runDetached(() => this.onFailure(error)),
     })
     this.#copyForward = new CopyForward(this.#segments, options.maxBatchBytes / 2, {
       streams: () => this.#streams.values(),

@@ -1,5 +1,6 @@
 import { channel } from 'node:diagnostics_channel'
 import { isNativeError } from 'node:util/types'
+import { runDetached } from '../async-context/index.ts'
 import { shownError } from '../base/index.ts'
 import { LOG_EVENTS, type LogEvent, type LogLevel } from './log-events.ts'
 
@@ -46,11 +47,12 @@ function isWithinRate(event: LogEvent): boolean {
   if (open !== undefined) return ++open.count <= RECORDS_MAX
   const window = { count: 1 }
   windows.set(event, window)
-  setTimeout(() => {
+  const close = (): void => {
     windows.delete(event)
     if (window.count > RECORDS_MAX)
       publish('log.suppressed', { suppressed: event, count: window.count - RECORDS_MAX })
-  }, WINDOW_MS).unref()
+  }
+  runDetached(() => setTimeout(close, WINDOW_MS).unref())
   return true
 }
 

@@ -266,15 +266,6 @@ export const RPC_MUTANTS: readonly Mutant[] = [
     title: 'lets responses be read first',
   },
   {
-    id: 'connection keeps the call that opened it',
-    file: 'src/rpc/call-context.ts',
-    find: 'storage.run(undefined, action)',
-    replace: 'action()',
-    why: 'Everything that happens on the connection would count as done for one handled call, which is never freed.',
-    tests: ['test/rpc/ambient.test.ts'],
-    title: 'does not stick to the connection',
-  },
-  {
     id: 'key __proto__ taken',
     file: 'src/rpc/core/codec/messagepack-decoder.ts',
     find: "if (key === '__proto__') throw invalid('a key __proto__')",

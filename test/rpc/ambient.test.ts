@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { type CallTrace, currentCall, type InvokeOptions, type RpcClient } from '../../src/rpc/index.ts'
+import { currentCall, type InvokeOptions, type RpcClient } from '../../src/rpc/index.ts'
 import { block } from '../block.ts'
-import { callFrom, gate, MemoryRegistry, serve } from './fixture.ts'
+import { callFrom, MemoryRegistry, serve } from './fixture.ts'
 
 describe('the call that is being handled', () => {
   it('is not there outside a handler', () => {
@@ -63,24 +63,16 @@ describe('the call that is being handled', () => {
     for (const [asked, seen] of (await Promise.all(calls)) as [string, string][]) expect(seen).toBe(asked)
   })
 
-  it('does not stick to the connection that its handler happened to open', async () => {
+  it('is the current call again in the listener of a call that its handler made', async () => {
     const registry = new MemoryRegistry()
     const server = await serve(registry)
-    const seen = gate<string>()
-    const inner = callFrom(registry, {
-      onCallTrace: (_trace: CallTrace) => {
-        try {
-          seen.open(currentCall().method)
-        } catch (error) {
-          seen.open((error as Error).message)
-        }
-      },
-    })
+    const seen: string[] = []
+    const inner = callFrom(registry, { onCallTrace: () => void seen.push(currentCall().method) })
+    const call = () => inner.invoke('inner', 'a')
     await server.provide('inner', { a: () => 1 })
-    await server.provide('outer', { first: () => inner.invoke('inner', 'a') })
-    await callFrom(registry).invoke('outer', 'first')
-    // The end of a call is reported from its connection, which belongs to no handler.
-    expect(await seen.opened).toContain('outside')
+    await server.provide('outer', { first: call, second: call })
+    for (const method of ['first', 'second']) await callFrom(registry).invoke('outer', method)
+    expect(seen).toEqual(['first', 'second'])
   })
 })
 

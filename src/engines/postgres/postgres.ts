@@ -1,4 +1,5 @@
 import { Socket } from 'node:net'
+import { runDetached } from '../../async-context/index.ts'
 import { abortable, shownError, sleep, withoutCredentials } from '../../base/index.ts'
 import { nodeTimers } from '../../host/index.ts'
 import { loadPg } from '../driver.ts'
@@ -260,7 +261,7 @@ class Postgres implements PostgresEngine {
 
   async #connected(): Promise<PostgresClient & Partial<OwnClient>> {
     if (this.#isClosed) throw closedError(this.url)
-    this.#client ??= this.#connect()
+    this.#client ??= runDetached(() => this.#connect())
     try {
       return await this.#client
     } catch (cause) {

@@ -1,3 +1,4 @@
+import { runDetached } from '../../async-context/index.ts'
 import { withoutCredentials } from '../../base/index.ts'
 import { checkClientTls, type TlsOptions } from '../../host/index.ts'
 import { loadIoredis } from '../driver.ts'
@@ -120,7 +121,7 @@ export class RedisConnection {
 
   client(): RedisClient {
     if (this.#client !== undefined) return this.#client
-    const client = this.#create()
+    const client = runDetached(() => this.#create())
     // The `retryStrategy` of the application has given up.
     client.on('end', () => this.discard(client))
     this.#client = client

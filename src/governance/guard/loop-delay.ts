@@ -1,4 +1,5 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks'
+import { runDetached } from '../../async-context/index.ts'
 import { nodeUnrefTimers } from '../../host/internal.ts'
 
 const RESOLUTION_MS = 20
@@ -40,7 +41,7 @@ export class LoopDelay {
   #start(): void {
     this.#monitor.enable()
     this.#isRunning = true
-    this.#stopWhenIdle()
+    runDetached(() => this.#stopWhenIdle())
   }
 
   #stopWhenIdle(): void {

@@ -1,3 +1,4 @@
+import { AsyncContext } from '../../async-context/index.ts'
 import { log } from '../../telemetry/index.ts'
 import { type FencingToken, lockError, type QueueEntry } from '../core/index.ts'
 import type { FencedLease } from '../lease.ts'
@@ -82,6 +83,8 @@ class HeldLease implements FencedLease {
   readonly token!: FencingToken
   readonly #hold: Hold
   readonly #cancellation = new CancellationToken()
+  /** The holder's async context. A request for another lock may be the one that finds the session lost. */
+  readonly #context = AsyncContext.current()
   #closing: Promise<void> | undefined
 
   constructor(name: string, hold: Hold) {
@@ -104,8 +107,10 @@ class HeldLease implements FencedLease {
 
   /** Reports that the lock was lost. */
   end(reason: Error): void {
-    if (!this.#cancellation.isCancelled) log('lock.lost', { lock: this.name, error: reason })
-    this.#cancellation.cancel(() => reason)
+    this.#context.run(() => {
+      if (!this.#cancellation.isCancelled) log('lock.lost', { lock: this.name, error: reason })
+      this.#cancellation.cancel(() => reason)
+    })
   }
 
   close(): Promise<void> {

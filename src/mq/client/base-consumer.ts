@@ -222,7 +222,7 @@ export abstract class BaseConsumer implements ConnectionListener {
     await this.stop()
     await this.#drain(timeoutMs)
     this.processor.abandonAll()
-    if (this.running > 0) this.abortHandlers(closedError())
+    if (this.running > 0) runDetached(() => this.abortHandlers(closedError()))
     await this.#drain(SETTLE_TIMEOUT_MS)
     await this.closeChannels()
   }

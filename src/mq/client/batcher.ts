@@ -1,3 +1,4 @@
+import { runDetached } from '../../async-context/index.ts'
 import { checkFunction, checkOptions, type Timer, wholeNumberOption } from '../../base/index.ts'
 import type { MessageContext } from './delivery.ts'
 import type { ConsumeOptions } from './message-options.ts'
@@ -97,9 +98,12 @@ export class Batcher<Body> {
     if (batch.length === 0) return
     this.#running++
     try {
-      await this.#handler(
-        batch.map(({ body }) => body),
-        batch.map(({ context }) => context),
+      // The running context is that of one of the messages, or of the previous batch.
+      await runDetached(() =>
+        this.#handler(
+          batch.map(({ body }) => body),
+          batch.map(({ context }) => context),
+        ),
       )
       for (const { resolve } of batch) resolve()
     } catch (error) {

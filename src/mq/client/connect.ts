@@ -1,3 +1,4 @@
+import { runDetached } from '../../async-context/index.ts'
 import { checkKnownOptions, checkWaitOptions, optionError, urlOption } from '../../base/index.ts'
 import type { Channel, ChannelHandlers } from './channel.ts'
 import type { MqClient, MqClientStatus, WaitOptions } from './client.ts'
@@ -39,6 +40,16 @@ export function connectIn(world: MqClientWorld, url: string, options: MqClientOp
 }
 
 const CHANNEL_HANDLERS = ['message', 'returned', 'confirmed', 'cancelled', 'closed']
+
+function detached(handlers: ChannelHandlers): ChannelHandlers {
+  return {
+    message: (message) => runDetached(() => handlers.message?.(message)),
+    returned: (message) => runDetached(() => handlers.returned?.(message)),
+    confirmed: (...confirm) => runDetached(() => handlers.confirmed?.(...confirm)),
+    cancelled: (consumerTag) => runDetached(() => handlers.cancelled?.(consumerTag)),
+    closed: (reason) => runDetached(() => handlers.closed?.(reason)),
+  }
+}
 
 /** The public facade of a `ClientCore`. */
 class Client implements MqClient {
@@ -82,7 +93,7 @@ class Client implements MqClient {
   async channel(handlers: ChannelHandlers = {}, options: WaitOptions = {}): Promise<Channel> {
     checkKnownOptions('channel', handlers, CHANNEL_HANDLERS)
     const link = await this.#core.raw.whenOpen(this.#limits(options))
-    return await link.channel(handlers)
+    return await link.channel(detached(handlers))
   }
 
   async ready(options: WaitOptions = {}): Promise<void> {

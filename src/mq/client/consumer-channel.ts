@@ -1,4 +1,5 @@
 import { setMaxListeners } from 'node:events'
+import { runDetached } from '../../async-context/index.ts'
 import type { FenbuError } from '../../base/index.ts'
 import { Acknowledgements } from './acknowledgements.ts'
 import type { BrokerLink } from './broker-link.ts'
@@ -38,7 +39,8 @@ export async function openConsumerChannel(
     closed: (reason) => {
       processor.channelClosed(handlers.signal, reason)
       const what = `${queue}: the channel closed, and the broker redelivers the message: ${reason.message}`
-      for (const one of [handlers, closed]) one.abort(mqClientError('MQ_CONNECTION_LOST', what))
+      for (const one of [handlers, closed])
+        runDetached(() => one.abort(mqClientError('MQ_CONNECTION_LOST', what)))
       events.closed(reason)
     },
   })
