@@ -81,7 +81,8 @@ export class Expiry {
   #schedule(): Timer {
     const leftMs = this.#validity.leftMs(momentOf(this.#world))
     return this.#world.timers.after(Math.max(0, Math.ceil(leftMs)), () => {
-      if (this.alive) this.#reschedule()
+      this.#checkExpiry()
+      if (this.#endReason === undefined) this.#reschedule()
     })
   }
 
