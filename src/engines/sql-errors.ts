@@ -17,9 +17,12 @@ export type SqlErrorKind =
   | 'read-only'
   /** The connection is unusable. `isSqlRefusal` decides whether the statement may have run. */
   | 'connection-lost'
+  /** The statement needs an open transaction. On MySQL, its savepoint does not exist. */
+  | 'no-transaction'
+  /** The statement is not allowed while a transaction is open. */
+  | 'in-transaction'
   // PostgreSQL
   | 'transaction-aborted'
-  | 'no-transaction'
   /** No such setting, or no such prepared transaction. */
   | 'undefined-object'
   | 'invalid-parameter'
@@ -28,8 +31,8 @@ export type SqlErrorKind =
   | 'statement-name'
   // MySQL and MariaDB
   | 'lock-table-full'
-  /** The statement is not allowed while a transaction is open. */
-  | 'in-transaction'
+  /** Null for a column that is NOT NULL. */
+  | 'null-value'
   | 'no-database'
   /** The binary protocol does not support the statement. */
   | 'not-preparable'
@@ -138,6 +141,7 @@ const POSTGRES = kindsOf([
 const MYSQL = kindsOf([
   [1020, 'serialization'], // ER_CHECKREAD: MariaDB with innodb_snapshot_isolation
   [1046, 'no-database'], // ER_NO_DB_ERROR
+  [1048, 'null-value'], // ER_BAD_NULL_ERROR
   [1053, 'connection-lost'], // ER_SERVER_SHUTDOWN
   [1062, 'duplicate-key'], // ER_DUP_ENTRY
   [1146, 'missing-table'], // ER_NO_SUCH_TABLE
@@ -169,6 +173,8 @@ const MYSQL = kindsOf([
 ])
 /** ER_OPTION_PREVENTS_STATEMENT. Only its message names the option. */
 const MYSQL_OPTION_PREVENTS = 1290
+/** ER_SP_DOES_NOT_EXIST. Only its message tells a savepoint from a routine. */
+const MYSQL_DOES_NOT_EXIST = 1305
 /** A shutdown or KILL can interrupt a statement after it has committed. */
 const MYSQL_IN_DOUBT: readonly unknown[] = [1053, 1317, 1927, 3169]
 /** The `mariadb` driver gives its own errors, such as a closed socket, an SQLSTATE and a number from here on. */
@@ -219,6 +225,7 @@ const CLASSIFIERS: Record<SqlDialect | 'mssql', (error: DriverError) => SqlError
   mysql({ code, errno, fatal, message }) {
     if (fatal || NETWORK_ERROR.test(String(code)) || /connection is in closed state$/.test(String(message)))
       return 'connection-lost'
+    if (errno === MYSQL_DOES_NOT_EXIST && /SAVEPOINT/.test(String(message))) return 'no-transaction'
     return errno === MYSQL_OPTION_PREVENTS && /read[-_]only/.test(String(message))
       ? 'read-only'
       : MYSQL.get(errno)
@@ -230,6 +237,7 @@ const CLASSIFIERS: Record<SqlDialect | 'mssql', (error: DriverError) => SqlError
     if (/^(?:\w+: )*UNIQUE constraint failed/.test(message)) return 'duplicate-key'
     if (/^(?:\w+: )*FOREIGN KEY constraint failed/.test(message)) return 'foreign-key'
     if (/^(?:\w+: )*no such table: /.test(message)) return 'missing-table'
+    if (/cannot start a transaction within a transaction$/.test(message)) return 'in-transaction'
     return SQLITE.get(sqliteResultOf(error))
   },
 

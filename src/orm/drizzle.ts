@@ -1,20 +1,42 @@
 import type { SqlDialect } from '../engines/index.ts'
+import { interceptedConnection } from './intercepted-connection.ts'
 import { corePoolOf, isMysqlPool } from './mysql2.ts'
-import type { BorrowedConnection, Method, Orm, Query } from './orm.ts'
-import { isPgPool, type PgPool } from './pg.ts'
+import type {
+  BorrowedConnection,
+  Interceptor,
+  Method,
+  Orm,
+  PooledConnection,
+  Query,
+  TransactionOptions,
+} from './orm.ts'
+import { isPgPool, type PgPool, whileOpen, withLiterals } from './pg.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
 export interface Drizzle {
   readonly $client: object
   /** Set by `withReplicas`. */
   readonly $primary?: Drizzle
+  readonly session: {
+    readonly client: { unsafe(text: string): Promise<unknown> }
+    prepareQuery(
+      query: { readonly sql: string },
+      ...rest: unknown[]
+    ): { execute(...values: unknown[]): Promise<unknown> }
+  }
   execute(text: string): Promise<unknown>
   all(text: string): Promise<readonly object[]>
   transaction<Result>(work: (transaction: Drizzle) => Promise<Result>, config?: object): Promise<Result>
 }
 
+interface Connection {
+  on(event: 'error', listener: () => void): unknown
+  off(event: 'error', listener: () => void): unknown
+  release(): void
+}
+
 interface CorePool {
-  getConnection(callback: (error: unknown, connection: { release(): void }) => void): void
+  getConnection(callback: (error: unknown, connection: Connection) => void): void
 }
 
 /** Drizzle's exported `entityKind`. */
@@ -56,9 +78,22 @@ export function drizzleOrm(where: string, given: Drizzle): Orm {
       kindOf(transaction) !== undefined && hasMethods(transaction, 'rollback')
         ? queryOf(transaction as Drizzle, dialect)
         : undefined,
-    transaction: (work, isolationLevel) => db.transaction(work, isolationLevel && { isolationLevel }),
+    insertIn: async (transaction) => insertOf(transaction as Drizzle),
+    // The client of libsql closes a transaction that has ended, also if SQLite has rolled it back.
+    noticesRollback: dialect === 'sqlite',
+    transaction(work, options = {}) {
+      const { isolation, intercept } = options
+      const config = isolation && { isolationLevel: isolation }
+      if (checkout) return onOwnConnection(dialect, checkout, options, () => db.transaction(work, config))
+      if (dialect === 'sqlite' || !intercept) return db.transaction(work, config)
+      return db.transaction((own) => {
+        const interceptor = intercept((text) => own.session.client.unsafe(text))
+        return work(interceptSession(own, interceptor))
+      }, config)
+    },
     // A transaction of the relay would make a BEGIN of the application fail with SQLITE_BUSY.
     queryAlone: dialect === 'sqlite' ? queryOf(db, dialect) : undefined,
+    take: checkout && (() => take(dialect, checkout)),
     borrow: checkout && (() => borrow(db, dialect, checkout)),
   }
 }
@@ -66,61 +101,111 @@ export function drizzleOrm(where: string, given: Drizzle): Orm {
 function queryOf(db: Drizzle, dialect: SqlDialect): Query {
   if (dialect === 'sqlite') return async (text) => db.all(text)
   return async (text, values) => {
-    const result = await db.execute(values.length === 0 ? text : withLiterals(text, values))
+    // Parameters need Drizzle's `sql` tag.
+    const result = await db.execute(withLiterals(text, values))
     const rows =
       dialect === 'mysql' ? (result as unknown[])[0] : ((result as { rows?: unknown }).rows ?? result)
     return Array.isArray(rows) ? rows : []
   }
 }
 
-/** Parameters need Drizzle's `sql` tag. An escape string does not depend on `standard_conforming_strings`. */
-function withLiterals(text: string, values: readonly unknown[]): string {
-  return text.replace(/"[^"]*"|\$(\d+)/g, (name, position) => {
-    if (position === undefined) return name
-    const value = values[Number(position) - 1]
-    if (typeof value !== 'string') return String(value)
-    return `E'${value.replace(/['\\]/g, '$&$&').replaceAll('\0', '\\000')}'`
-  })
+/** The driver returns a list of results. The last has the rows, or is the list of rows; postgres-js omits an empty one. */
+function insertOf(transaction: Drizzle): Query {
+  return async (text, values) => {
+    const last = ((await transaction.execute(whileOpen(text, values))) as object[]).at(-1)
+    return ((last as { rows?: unknown } | undefined)?.rows ?? last ?? []) as object[]
+  }
 }
 
-async function borrow(db: Drizzle, dialect: SqlDialect, [pool, name]: Method): Promise<BorrowedConnection> {
+/**
+ * Runs Drizzle's transaction on a connection that fenbu takes and releases. Drizzle would keep it for ever if BEGIN fails, and
+ * does not listen to its `error` event.
+ */
+async function onOwnConnection<Result>(
+  dialect: SqlDialect,
+  checkout: Method,
+  options: TransactionOptions,
+  transact: () => Promise<Result>,
+): Promise<Result> {
+  const { connection, release } = await take(dialect, checkout)
+  const ignore = (): void => {}
+  connection.on('error', ignore)
+  try {
+    const style = dialect === 'postgres' ? 'promises' : 'callbacks'
+    return await lending(
+      checkout,
+      interceptedConnection(connection, style, options, { release: ignore }),
+      transact,
+    )
+  } finally {
+    release()
+    connection.off('error', ignore)
+  }
+}
+
+/** For postgres-js, which keeps its connections. Each transaction has a session of its own, and so has each nested one. */
+function interceptSession(transaction: Drizzle, interceptor: Interceptor): Drizzle {
+  const { session } = transaction
+  const [prepare, nest] = [session.prepareQuery.bind(session), transaction.transaction.bind(transaction)]
+  session.prepareQuery = (query, ...rest) => {
+    const prepared = prepare(query, ...rest)
+    const execute = prepared.execute.bind(prepared)
+    prepared.execute = (...values) => interceptor(query.sql, () => execute(...values))
+    return prepared
+  }
+  transaction.transaction = (work) => nest((nested) => work(interceptSession(nested, interceptor)))
+  return transaction
+}
+
+async function take(
+  dialect: SqlDialect,
+  [pool]: Method,
+): Promise<PooledConnection & { readonly connection: Connection }> {
   const connection =
     dialect === 'postgres'
       ? await (pool as PgPool).connect()
-      : await new Promise<{ release(): void }>((resolve, reject) =>
+      : await new Promise<Connection>((resolve, reject) =>
           (pool as CorePool).getConnection((error, taken) => (error ? reject(error) : resolve(taken))),
         )
+  return { connection, release: () => connection.release() }
+}
+
+async function borrow(db: Drizzle, dialect: SqlDialect, checkout: Method): Promise<BorrowedConnection> {
   return {
-    connection,
-    release: () => connection.release(),
-    // Drizzle cannot be given a connection, but `transaction` asks the pool for one before it returns.
+    ...(await take(dialect, checkout)),
     bind: (proxy) =>
       new Promise((resolve, reject) => {
-        let isTaken = false
-        const lend = (callback?: (error: null, connection: object) => void): unknown => {
-          isTaken = true
-          return callback ? callback(null, proxy) : Promise.resolve(proxy)
-        }
-        const keepOpen = (transaction: Drizzle): Promise<never> =>
-          new Promise((_, rollBack) =>
-            isTaken
-              ? resolve(transaction)
-              : rollBack(unsupported('tx.use: the database', 'this version of Drizzle', 'pass its pool')),
-          )
-        withMethod(pool, name, lend, () => db.transaction(keepOpen).catch(reject))
+        const keepOpen = (transaction: Drizzle): Promise<never> => new Promise(() => resolve(transaction))
+        lending(checkout, proxy, (checkTaken) =>
+          db.transaction(async (transaction) => keepOpen(checkTaken(transaction))),
+        ).catch(reject)
       }),
   }
 }
 
-/** Replaces a method for the duration of a synchronous call. */
-function withMethod(target: object, name: string, method: unknown, action: () => unknown): void {
-  const own = Object.getOwnPropertyDescriptor(target, name)
-  Reflect.set(target, name, method)
+/**
+ * Drizzle cannot be given a connection, but `transaction` asks the pool for one before it returns. The pool's method is
+ * replaced for the duration of that synchronous call. `checkTaken` throws if Drizzle has not called it.
+ */
+function lending<Result>(
+  [pool, name]: Method,
+  connection: object,
+  transact: (checkTaken: (transaction: Drizzle) => Drizzle) => Promise<Result>,
+): Promise<Result> {
+  let isTaken = false
+  const own = Object.getOwnPropertyDescriptor(pool, name)
+  Reflect.set(pool, name, (callback?: (error: null, lent: object) => void): unknown => {
+    isTaken = true
+    return callback ? callback(null, connection) : Promise.resolve(connection)
+  })
   try {
-    action()
+    return transact((transaction) => {
+      if (isTaken) return transaction
+      throw unsupported('tx.use: the database', 'this version of Drizzle', 'pass its pool')
+    })
   } finally {
-    if (own) Object.defineProperty(target, name, own)
-    else Reflect.deleteProperty(target, name)
+    if (own) Object.defineProperty(pool, name, own)
+    else Reflect.deleteProperty(pool, name)
   }
 }
 

@@ -1,21 +1,26 @@
 import type { SqlDialect } from '../engines/index.ts'
 import { mysqlQuery } from './mysql2.ts'
-import type { BorrowedConnection, Orm, Query } from './orm.ts'
+import type { BorrowedConnection, Interceptor, Orm, Query } from './orm.ts'
 import { pgQuery } from './pg.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
 export interface Knex {
-  readonly client: {
-    readonly driverName: string
-    readonly pool?: object
-    acquireConnection(): Promise<object>
-    releaseConnection(connection: object): unknown
-  }
+  readonly client: Client
   readonly isTransaction?: boolean
   isCompleted(): boolean
   raw(text: string): PromiseLike<unknown>
   transaction<Result>(work: (transaction: Knex) => Promise<Result>, config?: object): Promise<Result>
   transaction(config: object): Promise<Knex>
+}
+
+/** The members that every dialect of Knex implements. */
+interface Client {
+  readonly driverName: string
+  readonly pool?: object
+  acquireConnection(): Promise<object>
+  releaseConnection(connection: object): unknown
+  transaction(work: (transaction: Knex) => unknown, ...rest: unknown[]): unknown
+  _query(connection: object, query: { readonly sql: string }): Promise<unknown>
 }
 
 const DIALECTS: Readonly<Record<string, SqlDialect>> = {
@@ -55,10 +60,36 @@ export function knexOrm(where: string, knex: Knex): Orm {
       // Knex rejects a statement after the end of its transaction.
       return async (text, values) => (transaction.isCompleted() ? rawQuery(transaction) : query)(text, values)
     },
-    transaction: (work, isolationLevel) => knex.transaction(work, isolationLevel && { isolationLevel }),
+    transaction: (work, { isolation, intercept } = {}) =>
+      knex.transaction(async (transaction) => {
+        if (intercept) {
+          const [own, connection] = [transaction.client, await transaction.client.acquireConnection()]
+          const send = own._query.bind(own)
+          interceptClient(
+            own,
+            intercept((sql) => send(connection, { sql })),
+          )
+        }
+        return work(transaction)
+      }, isolation && { isolationLevel: isolation }),
+    take: () => borrow(knex),
     borrow: () => borrow(knex),
     checkout: [client, 'acquireConnection'],
   }
+}
+
+/** Each transaction has a client of its own, and so has each nested one. */
+function interceptClient(client: Client, interceptor: Interceptor): void {
+  const [send, nest] = [client._query.bind(client), client.transaction.bind(client)]
+  client._query = (connection, query) => interceptor(query.sql, () => send(connection, query))
+  client.transaction = (work, ...rest) =>
+    nest(
+      (nested) => {
+        interceptClient(nested.client, interceptor)
+        return work(nested)
+      },
+      ...rest,
+    )
 }
 
 function rawQuery(transaction: Knex): Query {

@@ -1,11 +1,12 @@
 import type { SqlDialect } from '../engines/index.ts'
-import type { Orm } from './orm.ts'
+import type { Orm, TransactionOptions } from './orm.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
 export interface Kysely {
   readonly isTransaction: boolean
   getExecutor(): {
     readonly adapter: { readonly supportsReturning: boolean; readonly supportsTransactionalDdl: boolean }
+    provideConnection(consumer: (connection: Connection) => Promise<Connection>): Promise<Connection>
   }
   withoutPlugins(): Kysely
   executeQuery(query: object): Promise<{ readonly rows: readonly object[] }>
@@ -14,7 +15,12 @@ export interface Kysely {
 
 interface TransactionBuilder {
   setIsolationLevel(level: string): TransactionBuilder
-  execute<Result>(work: (transaction: object) => Promise<Result>): Promise<Result>
+  execute<Result>(work: (transaction: Kysely) => Promise<Result>): Promise<Result>
+}
+
+/** Kysely's `DatabaseConnection`. */
+interface Connection {
+  executeQuery(query: { readonly sql: string }, ...rest: unknown[]): Promise<unknown>
 }
 
 export function isKysely(client: object): client is Kysely {
@@ -38,9 +44,35 @@ export function kyselyOrm(where: string, kysely: Kysely): Orm {
         return (await db.executeQuery(compiledQuery(text, values))).rows
       }
     },
-    transaction: (work, isolation) =>
-      (isolation ? kysely.transaction().setIsolationLevel(isolation) : kysely.transaction()).execute(work),
+    transaction(work, { isolation, intercept } = {}) {
+      const builder = isolation ? kysely.transaction().setIsolationLevel(isolation) : kysely.transaction()
+      return builder.execute(intercept ? (transaction) => intercepted(transaction, work, intercept) : work)
+    },
     checkout: [kysely.getExecutor(), 'provideConnection'],
+  }
+}
+
+/**
+ * Replaces `executeQuery` of the transaction's connection, which every derived Kysely uses, while `work` runs. Kysely refuses
+ * the statements that come after its COMMIT or ROLLBACK.
+ */
+async function intercepted<Result>(
+  transaction: Kysely,
+  work: (transaction: object) => Promise<Result>,
+  intercept: NonNullable<TransactionOptions['intercept']>,
+): Promise<Result> {
+  const executor = transaction.getExecutor()
+  const connection = await executor.provideConnection(async (provided) => provided)
+  const { executeQuery } = connection
+  const interceptor = intercept((text) => executeQuery.call(connection, compiledQuery(text)))
+  connection.executeQuery = (query, ...rest) =>
+    interceptor(query.sql, () => executeQuery.call(connection, query, ...rest))
+  try {
+    return await work(transaction)
+  } finally {
+    // Statements that wait for the connection in Kysely's own queue come first, so the interceptor still refuses them.
+    await executor.provideConnection(async (provided) => provided).catch(() => {})
+    connection.executeQuery = executeQuery
   }
 }
 

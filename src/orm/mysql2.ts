@@ -1,4 +1,5 @@
 import { abortable } from '../base/index.ts'
+import { interceptedConnection } from './intercepted-connection.ts'
 import type { Orm, Query } from './orm.ts'
 import { hasMethods } from './shape.ts'
 
@@ -14,10 +15,6 @@ interface Connection {
   release(): void
   destroy(): void
 }
-
-/** Flags of `serverStatus`. */
-const IN_TRANSACTION = 1
-const AUTOCOMMIT = 2
 
 /** Overrides every option of the pool that changes the shape of rows. Only a function overrides a `typeCast` function. */
 const PLAIN_ROWS = {
@@ -37,18 +34,11 @@ export function mysqlOrm(client: object): Orm {
     name: 'mysql2',
     dialect: 'mysql',
     checkout: [corePoolOf(client), 'getConnection'],
+    queryIn: async (connection) =>
+      hasMethods(connection, 'query', 'beginTransaction') ? mysqlQuery(connection) : undefined,
 
-    async queryIn(connection) {
-      if (!hasMethods(connection, 'query', 'beginTransaction')) return undefined
-      // The driver does not keep the status, and MySQL has no variable for it.
-      const [result] = await withPromises<Connection>(connection).query('do 0')
-      const { serverStatus } = result as { readonly serverStatus: number }
-      return (serverStatus & (IN_TRANSACTION | AUTOCOMMIT)) === AUTOCOMMIT
-        ? undefined
-        : mysqlQuery(connection)
-    },
-
-    async transaction(work, isolation, signal) {
+    async transaction(work, options = {}) {
+      const { isolation, signal } = options
       const connection = await pool.getConnection()
       if (signal?.aborted) connection.release()
       signal?.throwIfAborted()
@@ -59,7 +49,7 @@ export function mysqlOrm(client: object): Orm {
       try {
         if (isolation) await send(`set transaction isolation level ${isolation}`)
         await send('begin')
-        const result = await abortable(work(connection), signal)
+        const result = await abortable(work(interceptedConnection(connection, 'promises', options)), signal)
         await send('commit and no chain no release')
         connection.release()
         return result

@@ -16,14 +16,19 @@ export interface Orm {
    */
   queryIn(transaction: object): Promise<Query | undefined>
   /**
-   * Runs `work` in a new transaction, and commits unless it throws. When `signal` aborts, the adapter of a plain driver
-   * destroys the connection. An ORM keeps it until its driver gives up.
+   * PostgreSQL: like `queryIn`, for an insert that fails with SQLSTATE 25P01 if it arrives after the end of the transaction.
+   * Absent if the ORM itself refuses every statement once it has sent COMMIT or ROLLBACK.
    */
+  readonly insertIn?: ((transaction: object) => Promise<Query>) | undefined
+  /** SQLite: true if the result of `queryIn` refuses statements after SQLite has rolled the transaction back. */
+  readonly noticesRollback?: boolean
+  /** Runs `work` in a new transaction, and commits unless it throws. */
   transaction<Result>(
     work: (transaction: object) => Promise<Result>,
-    isolation?: IsolationLevel,
-    signal?: AbortSignal,
+    options?: TransactionOptions,
   ): Promise<Result>
+  /** The ORM's own time limit of a transaction, in ms. It is lifted for an intercepted one, whose caller enforces it. */
+  readonly timeoutMs?: number | undefined
   /**
    * Runs a statement outside of every transaction of the application. Absent if `transaction` serves for that. `signal` ends
    * a wait for such a transaction.
@@ -31,7 +36,9 @@ export interface Orm {
   readonly queryAlone?:
     | ((...given: [...Parameters<Query>, signal?: AbortSignal]) => ReturnType<Query>)
     | undefined
-  /** Takes a driver connection from the ORM's pool, for an XA branch. Absent if the ORM does not expose one. */
+  /** Takes a driver connection from the ORM's pool. Absent if the ORM does not expose one. */
+  readonly take?: (() => Promise<PooledConnection>) | undefined
+  /** Like `take`, for an XA branch. */
   readonly borrow?: (() => Promise<BorrowedConnection>) | undefined
   /** Reserves a connection that the ORM does not expose, for an XA branch. */
   hold?(intercept: Interceptor): Promise<HeldConnection>
@@ -41,16 +48,34 @@ export interface Orm {
 
 export type Method = readonly [target: object, name: string]
 
-export interface BorrowedConnection {
+export interface TransactionOptions {
+  readonly isolation?: IsolationLevel | undefined
+  /** When it aborts, the adapter of a plain driver destroys the connection. An ORM keeps it until its driver gives up. */
+  readonly signal?: AbortSignal | undefined
+  /**
+   * Creates the interceptor of the transaction's statements, which may include the ORM's own BEGIN, COMMIT and ROLLBACK.
+   * `direct` bypasses it. Not called by an adapter that cannot intercept.
+   */
+  readonly intercept?: (direct: Send) => Interceptor
+}
+
+/** Runs a statement that has neither values nor rows. */
+export type Send = (text: string) => Promise<unknown>
+
+export interface PooledConnection {
   /** A client of `pg`, or a callback connection of `mysql2`. */
   readonly connection: object
-  /** Begins a transaction of the ORM on a proxy of the connection, and returns it. The ORM never ends it. */
-  bind(proxy: object): Promise<object>
+  /** The pool discards a connection that has been closed. */
   release(): void
 }
 
+export interface BorrowedConnection extends PooledConnection {
+  /** Begins a transaction of the ORM on a proxy of the connection, and returns it. The ORM never ends it. */
+  bind(proxy: object): Promise<object>
+}
+
 /**
- * Receives each operation of the application on a held connection. `text` is the SQL of a raw query; `proceed` runs the
+ * Receives each operation of the application on a connection. `text` is the SQL of a raw query; `proceed` runs the
  * operation unchanged.
  */
 export type Interceptor = (text: string | undefined, proceed: () => Promise<unknown>) => Promise<unknown>

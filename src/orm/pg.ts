@@ -1,5 +1,5 @@
 import { abortable } from '../base/index.ts'
-import { classifySqlError } from '../engines/index.ts'
+import { interceptedConnection } from './intercepted-connection.ts'
 import type { Orm, Query } from './orm.ts'
 import { hasMethods } from './shape.ts'
 
@@ -7,10 +7,9 @@ export interface PgPool {
   connect(): Promise<PgClient>
 }
 
-interface PgClient {
+export interface PgClient {
   query(statement: string | object): Promise<{ readonly rows: readonly object[]; readonly command: string }>
-  /** `I` outside of a transaction. Older versions of `pg` lack it. */
-  getTransactionStatus?(): string | null
+  escapeLiteral(text: string): string
   on(event: 'error', listener: () => void): unknown
   off(event: 'error', listener: () => void): unknown
   release(isLost?: boolean): void
@@ -29,12 +28,11 @@ export function pgOrm(pool: PgPool): Orm {
     name: 'pg',
     dialect: 'postgres',
     checkout: [pool, 'connect'],
-    queryIn: async (client) =>
-      hasMethods(client, 'query', 'escapeLiteral') && (await isInTransaction(client as PgClient))
-        ? pgQuery(client)
-        : undefined,
+    queryIn: async (client) => (hasMethods(client, 'query', 'escapeLiteral') ? pgQuery(client) : undefined),
+    insertIn: async (client) => pgInsert(client),
 
-    async transaction(work, isolation, signal) {
+    async transaction(work, options = {}) {
+      const { isolation, signal } = options
       const client = await pool.connect()
       if (signal?.aborted) client.release(false)
       signal?.throwIfAborted()
@@ -48,7 +46,7 @@ export function pgOrm(pool: PgPool): Orm {
       let isLost = false
       try {
         await send(isolation ? `begin isolation level ${isolation}` : 'begin')
-        const result = await abortable(work(client), signal)
+        const result = await abortable(work(interceptedConnection(client, 'promises', options)), signal)
         // After a failed statement COMMIT would roll back and still report success; the SELECT fails instead.
         await send('select; commit')
         return result
@@ -67,13 +65,26 @@ export function pgQuery(client: object): Query {
   return async (text, values) => (await (client as PgClient).query({ text, values, types: AS_TEXT })).rows
 }
 
-async function isInTransaction(client: PgClient): Promise<boolean> {
-  if (client.getTransactionStatus) return ['T', 'E'].includes(client.getTransactionStatus() ?? '')
-  try {
-    await client.query('savepoint fenbu_probe; release savepoint fenbu_probe')
-    return true
-  } catch (error) {
-    if (classifySqlError('postgres', error) === 'no-transaction') return false
-    throw error
+/** See `Orm.insertIn`. */
+export function pgInsert(client: object): Query {
+  return async (text, values) => {
+    const results = await (client as PgClient).query({ text: whileOpen(text, values), types: AS_TEXT })
+    return (results as unknown as (typeof results)[]).at(-1)!.rows
   }
+}
+
+/** One message of three statements. Outside of a transaction the first fails, and the server skips the others. */
+export function whileOpen(text: string, values: readonly unknown[]): string {
+  return `savepoint fenbu_open; release savepoint fenbu_open; ${withLiterals(text, values)}`
+}
+
+/** An escape string does not depend on `standard_conforming_strings`. */
+export function withLiterals(text: string, values: readonly unknown[]): string {
+  if (values.length === 0) return text
+  return text.replace(/"[^"]*"|\$(\d+)/g, (name, position) => {
+    if (position === undefined) return name
+    const value = values[Number(position) - 1]
+    if (typeof value !== 'string') return String(value)
+    return `E'${value.replace(/['\\]/g, '$&$&').replaceAll('\0', '\\000')}'`
+  })
 }

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { shownError, TIMER_MS_MAX } from '../base/index.ts'
 import type { SqlDialect } from '../engines/index.ts'
 import { driverErrorOf } from './driver-error.ts'
-import type { HeldConnection, Interceptor, Orm } from './orm.ts'
+import type { HeldConnection, Interceptor, Orm, Query } from './orm.ts'
 import { hasMethods } from './shape.ts'
 
 interface Queryable {
@@ -12,6 +12,8 @@ interface Queryable {
 export interface PrismaClient extends Queryable {
   $transaction<Result>(work: (transaction: Queryable) => Promise<Result>, options?: object): Promise<Result>
   $extends(extension: object): PrismaClient
+  /** Not public. If it is missing, Prisma enforces its timeout itself. */
+  readonly _engineConfig?: { readonly transactionOptions?: { readonly timeout?: number } }
 }
 
 interface Operation {
@@ -37,37 +39,56 @@ export function isPrisma(client: object): client is PrismaClient {
 
 export async function prismaOrm(prisma: PrismaClient): Promise<Orm> {
   const [row] = await prisma.$queryRawUnsafe(PROBE)
+  const dialect = DIALECTS[String(Object.values(row!)[0])]!
+  const timeoutMs = prisma._engineConfig?.transactionOptions?.timeout
   return {
     name: 'Prisma',
-    dialect: DIALECTS[String(Object.values(row!)[0])]!,
+    dialect,
     queryIn: async (transaction) =>
       hasMethods(transaction, '$queryRawUnsafe') && !hasMethods(transaction, '$connect')
         ? async (text, values) => (transaction as Queryable).$queryRawUnsafe(text, ...values)
         : undefined,
-    transaction: (work, isolation) =>
-      prisma.$transaction(work, isolation && { isolationLevel: LEVELS[isolation] }),
+    // The client of libsql closes a transaction that SQLite has rolled back.
+    noticesRollback: dialect === 'sqlite',
+    timeoutMs,
+    transaction(work, { isolation, intercept } = {}) {
+      const options = isolation && { isolationLevel: LEVELS[isolation] }
+      if (!intercept) return prisma.$transaction(work, options)
+      let interceptor: Interceptor
+      const begun = (client: Queryable): ReturnType<typeof work> => {
+        interceptor = intercept((text) => ownQuery(client)(text, []))
+        return work(client)
+      }
+      // At its timeout Prisma would roll back between the statements of a nested write, and the rest would commit.
+      const lifted = timeoutMs === undefined ? options : { ...options, timeout: TIMER_MS_MAX }
+      return intercepted(prisma, (text, proceed) => interceptor(text, proceed)).$transaction(begun, lifted)
+    },
     hold: (intercept) => hold(prisma, intercept),
   }
 }
 
-/** Keeps an interactive transaction open. A client extension passes its operations to the interceptor. */
+/** Keeps an interactive transaction open. */
 function hold(prisma: PrismaClient, intercept: Interceptor): Promise<HeldConnection> {
+  return new Promise((resolve, reject) => {
+    const keepOpen = (client: Queryable): Promise<never> =>
+      new Promise((_, rollBack) =>
+        resolve({ client, query: ownQuery(client), release: () => rollBack(RELEASED) }),
+      )
+    intercepted(prisma, intercept).$transaction(keepOpen, UNLIMITED).catch(reject)
+  })
+}
+
+/** The client with an extension that passes its operations to the interceptor, except those of `ownQuery`. */
+function intercepted(prisma: PrismaClient, intercept: Interceptor): PrismaClient {
   const $allOperations = ({ model, args, query }: Operation): Promise<unknown> => {
     const text = model === undefined ? textOf(args) : undefined
     return text?.includes(OWN) ? query(args) : intercept(text, async () => query(args))
   }
-  return new Promise((resolve, reject) => {
-    const keepOpen = (client: Queryable): Promise<never> =>
-      new Promise((_, rollBack) =>
-        resolve({
-          client,
-          query: async (text, values) =>
-            client.$queryRawUnsafe(`${text} ${OWN}`, ...values).catch(withoutPrismaCode),
-          release: () => rollBack(RELEASED),
-        }),
-      )
-    prisma.$extends({ query: { $allOperations } }).$transaction(keepOpen, UNLIMITED).catch(reject)
-  })
+  return prisma.$extends({ query: { $allOperations } })
+}
+
+function ownQuery(client: Queryable): Query {
+  return async (text, values) => client.$queryRawUnsafe(`${text} ${OWN}`, ...values).catch(withoutPrismaCode)
 }
 
 /** A code such as P1017 (connection closed) has the form of an SQLSTATE, which would mean that the statement had no effect. */

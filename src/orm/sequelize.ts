@@ -1,9 +1,13 @@
 import type { SqlDialect } from '../engines/index.ts'
-import type { Orm, Query } from './orm.ts'
+import type { Orm, PooledConnection, Query } from './orm.ts'
 import { hasMethods, unsupported } from './shape.ts'
 
 export interface Sequelize {
-  readonly connectionManager: object
+  readonly options: { readonly dialectOptions?: { readonly prependSearchPath?: boolean } }
+  readonly connectionManager: {
+    getConnection(options: { readonly type: 'write' }): Promise<object>
+    releaseConnection(connection: object): unknown
+  }
   getDialect(): string
   query(text: string, options: object): Promise<readonly [rows: unknown, metadata: unknown]>
   transaction<Result>(options: object, work: (transaction: object) => Promise<Result>): Promise<Result>
@@ -50,9 +54,16 @@ export async function sequelizeOrm(where: string, sequelize: Sequelize): Promise
       hasMethods(transaction, 'afterCommit', 'rollback') ? queryOf(sequelize, transaction) : undefined,
     // On SQLite, each transaction would open a connection of its own.
     queryAlone,
-    transaction: (work, isolation) =>
+    // With `prependSearchPath`, only the statements of Sequelize find fenbu's tables.
+    take: sequelize.options.dialectOptions?.prependSearchPath ? undefined : () => take(sequelize),
+    transaction: (work, { isolation } = {}) =>
       sequelize.transaction(isolation ? { isolationLevel: isolation.toUpperCase() } : {}, work),
   }
+}
+
+async function take({ connectionManager: pool }: Sequelize): Promise<PooledConnection> {
+  const connection = await pool.getConnection({ type: 'write' })
+  return { connection, release: () => void pool.releaseConnection(connection) }
 }
 
 /** A null transaction also overrides the one in Sequelize's CLS namespace. */

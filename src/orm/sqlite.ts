@@ -1,5 +1,6 @@
 import { sleep } from '../base/index.ts'
 import { engineError, nodeTimers } from '../engines/index.ts'
+import { TransactionEnded } from './open-check.ts'
 import type { Orm, Query } from './orm.ts'
 import { hasMethods } from './shape.ts'
 
@@ -34,10 +35,13 @@ export function sqliteOrm(database: SqliteHandle): Orm {
     statement.run()
     return []
   }
+  const queryIfOpen: Query = (text, values) =>
+    isBusy() ? query(text, values) : Promise.reject(new TransactionEnded())
   return {
     name: 'SQLite',
     dialect: 'sqlite',
-    queryIn: async (transaction) => (transaction === database && isBusy() ? query : undefined),
+    noticesRollback: true,
+    queryIn: async (transaction) => (transaction === database && isBusy() ? queryIfOpen : undefined),
     queryAlone: (text, values, signal) => whenIdle(isBusy, () => query(text, values), signal),
     transaction: (work) =>
       whenIdle(isBusy, async () => {

@@ -55,8 +55,9 @@ export const TX_ERRORS: ErrorTable<TransactionErrorCode> = {
   TX_ENDED_WITHIN: {
     outcome: 'unknown',
     meaning:
-      'A COMMIT or ROLLBACK bypassed the connection that tx.use returned, so the transaction may be partially committed.',
-    remedy: 'Check its changes, and send all statements through the result of tx.use.',
+      'A COMMIT or ROLLBACK bypassed the connection that tx.use returned, or an inbox handler went on after the server had rolled back, so the transaction may be partially committed.',
+    remedy:
+      'Check its changes, send all statements through the result of tx.use, and do not catch a deadlock.',
   },
   TX_STATEMENT_REFUSED: {
     outcome: 'not-executed',

@@ -10,14 +10,25 @@ const MODULES = join(import.meta.dirname, '../interop/node_modules')
 
 /**
  * Opens a client. The result has the `client` for fenbu, `transaction(work)`, `nested(tx, work)`, `insert(tx, id)` through
- * the ORM's model, `raw(tx, sql)` and `close()`.
+ * the ORM's model, `raw(tx, sql)` and `close()`. Prisma also has `insertIfAbsent(tx, id)`, one operation of several statements.
  */
 export function openClient(name, url) {
   const dialect = /^\w+/.exec(url)[0].replace('mariadb', 'mysql')
   return CLIENTS[name](dialect, dialect === 'sqlite' ? url.slice('sqlite:'.length) : url)
 }
 
-const CLIENTS = { prisma, prismaBinary, drizzle, drizzlePostgresJs, typeorm, kysely, knex, sequelize, driver }
+const CLIENTS = {
+  prisma,
+  prismaBinary,
+  prismaShortTimeout,
+  drizzle,
+  drizzlePostgresJs,
+  typeorm,
+  kysely,
+  knex,
+  sequelize,
+  driver,
+}
 
 /** Parses numbers and booleans differently from the driver's defaults. */
 function pgTypes() {
@@ -27,6 +38,7 @@ function pgTypes() {
 
 function pgPool(connectionString) {
   const pool = new (load('pg').Pool)({ connectionString, types: pgTypes() })
+  pool.on('error', () => {})
   return pool.on('connect', (client) => client.on('error', () => {}))
 }
 
@@ -57,7 +69,7 @@ model Item {\n itemId Int @id @map("item_id")\n @@map("item")\n}\n`,
   return join(target, 'client')
 }
 
-function prisma(dialect, url, useTextProtocol = true) {
+function prisma(dialect, url, useTextProtocol = true, timeout = 60_000) {
   const adapter = {
     postgres: () => new (load('@prisma/adapter-pg').PrismaPg)({ connectionString: url }),
     mysql() {
@@ -69,7 +81,7 @@ function prisma(dialect, url, useTextProtocol = true) {
     sqlite: () => new (load('@prisma/adapter-libsql').PrismaLibSql)({ url: `file:${url}` }),
   }[dialect]()
   const { PrismaClient } = load(generatePrisma(dialect))
-  const transactionOptions = { maxWait: 60_000, timeout: 60_000 }
+  const transactionOptions = { maxWait: 60_000, timeout }
   const client = new PrismaClient({ adapter, transactionOptions }).$extends({
     model: {
       item: {
@@ -85,9 +97,15 @@ function prisma(dialect, url, useTextProtocol = true) {
     transaction: (work) => client.$transaction(work),
     nested: (tx, work) => tx.$transaction(work),
     insert: async (tx, id) => tx.item.add(id),
+    insertIfAbsent: async (tx, itemId) =>
+      tx.item.upsert({ where: { itemId }, create: { itemId }, update: {} }),
     raw: async (tx, sql) => tx.$executeRawUnsafe(sql),
     close: () => client.$disconnect(),
   }
+}
+
+function prismaShortTimeout(dialect, url) {
+  return prisma(dialect, url, true, 1_000)
 }
 
 function prismaBinary(dialect, url) {
@@ -218,6 +236,7 @@ function sequelize(dialect, url) {
     client: db,
     transaction: (work) => db.transaction(work),
     insert: (transaction, itemId) => Item.create({ itemId }, { transaction }),
+    raw: (transaction, sql) => db.query(sql, { transaction }),
     close: () => db.close(),
   }
 }
@@ -242,6 +261,7 @@ function plain(client, take, close) {
     client,
     close,
     insert: async (tx, id) => (tx.exec ?? tx.query).call(tx, `insert into item values (${id})`),
+    raw: (tx, sql) => tx.query(sql),
     async transaction(work) {
       const [tx, connection] = await take()
       await connection.query('begin')

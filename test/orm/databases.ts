@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import Libsql from 'libsql'
 import mysql from 'mysql2/promise'
 import pg from 'pg'
@@ -62,4 +63,24 @@ export function recordingTopic(ordered = false) {
   const sent = []
   const publish = async (event, options) => void sent.push({ event, ...options })
   return { name: '订单.placed', ordered, publish, sent, events: () => sent.map(({ event }) => event) }
+}
+
+/**
+ * Inserts ten rows from `firstId` on, and fails while one of them is in flight, as in a `Promise.all` with a check that
+ * fails. `writers` gets a promise of the end of the inserts.
+ */
+export async function failWhileWriting(
+  shop,
+  tx,
+  firstId: number,
+  writers: Promise<unknown>[],
+): Promise<never> {
+  const insert = shop.insertIfAbsent ?? shop.insert
+  await insert(tx, firstId)
+  const write = async () => {
+    for (let id = firstId + 1; id < firstId + 10; id++) await insert(tx, id)
+  }
+  writers.push(write().catch(() => {}))
+  await setImmediate()
+  throw new Error('declined')
 }

@@ -1,9 +1,11 @@
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
+import { setImmediate } from 'node:timers/promises'
+import mysql from 'mysql2/promise'
 import { expect, it } from 'vitest'
 import { openInbox, openOutbox } from '../../src/transaction/index.ts'
 import { runStep } from '../../src/transaction/saga/running-step.ts'
-import { closing, openShop, recordingTopic } from './databases.ts'
+import { closing, failWhileWriting, openShop, recordingTopic } from './databases.ts'
 
 const DECLINED = new Error('declined')
 /** Texts that some quoting, placeholder syntax or collation gets wrong. */
@@ -122,6 +124,43 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
     for (const isNew of [true, false]) for (const text of TEXTS) expect(await record(text)).toBe(isNew)
   })
 
+  if (!hasOneConnection(name, dialect))
+    it('commits nothing of a write that is in flight when the handler fails', async () => {
+      const shop = await open()
+      const inbox = await closing(openInbox(shop.client))
+      const writers = []
+      const handle = inbox.idempotent('shop', (id, tx) => failWhileWriting(shop, tx, id, writers))
+      for (const id of [0, 10, 20, 30, 40])
+        await expect(handle(id, { messageId: 'm' })).rejects.toThrow('declined')
+      await Promise.all(writers)
+      expect([await shop.ids(), await shop.query('select * from fenbu_barrier')]).toEqual([[], []])
+    })
+
+  it('stores no event and no inbox row that is in flight when the transaction fails', async () => {
+    const { client, transaction, query } = await open()
+    const topic = recordingTopic()
+    const outbox = await closing(openOutbox(client, { topics: [topic] }))
+    const inbox = await closing(openInbox(client))
+    for (let ticks = 0; ticks < 30; ticks++) {
+      let writing: Promise<unknown>
+      const failing = transaction(async (tx) => {
+        const write = async () => {
+          if (ticks % 2) await inbox.once(tx, { consumer: 'c', messageId: 'm' }, async () => {})
+          for (const event of [1, 2]) await outbox.publish(tx, topic, event)
+        }
+        writing = write().catch(() => {})
+        for (let tick = 0; tick < Math.floor(ticks / 2) ** 2; tick++) await setImmediate()
+        throw DECLINED
+      })
+      await expect(failing).rejects.toBe(DECLINED)
+      await writing
+    }
+    await outbox.flush()
+    expect([topic.sent, await query('select * from fenbu_barrier')]).toEqual([[], []])
+  })
+
+  itFailsAfterServerRollback(name, dialect)
+
   it('runs a step once, skips an empty compensation and rejects a late action', async () => {
     const { client, transaction, insert, ids } = await open()
     const inbox = await closing(openInbox(client))
@@ -136,4 +175,76 @@ export function itWorksInLocalTransactions(name: string, dialect: string): void 
     await expect(guarded(6)).rejects.toMatchObject({ code: 'TX_NO_STEP' })
     expect(await ids()).toEqual([1, 2])
   })
+}
+
+/** The part of the contract that concerns an error with which the server rolls the transaction back. */
+export function itFailsAfterServerRollback(name: string, dialect: string): void {
+  const sharesConnection = hasOneConnection(name, dialect)
+
+  it('fails a handler, a step and a publish that go on after the server has rolled back', async () => {
+    const shop = await openShop(name, dialect)
+    const { client, transaction, insert, ids, query } = shop
+    const topic = recordingTopic()
+    const outbox = await closing(openOutbox(client, { topics: [topic] }))
+    const inbox = await closing(openInbox(client))
+    const loseTransaction = await transactionLoser(shop, dialect)
+    // Sequelize does not let fenbu see its statements, and notices only a deadlock.
+    const stopsHandler = !sharesConnection && !(name === 'sequelize' && dialect === 'sqlite')
+    const goOn = async (tx) => {
+      await loseTransaction(tx)
+      if (stopsHandler) await expect(insert(tx, 3)).rejects.toThrow()
+    }
+    const action = (work) => runStep({ gid: 'g', number: 1, operation: 'action' }, work)
+    const attempts = [
+      () => inbox.idempotent('c', (_, tx) => goOn(tx))(1, { messageId: 'm' }),
+      () => action(inbox.guarded(goOn)),
+      () => transaction((tx) => inbox.once(tx, { consumer: 'c', messageId: 'm' }, () => loseTransaction(tx))),
+      () => action(() => transaction((tx) => inbox.guard(tx, () => loseTransaction(tx)))),
+      () =>
+        inbox.idempotent('c', (_, tx) => goOn(tx).then(() => outbox.publish(tx, topic, 1)))(1, {
+          messageId: 'm',
+        }),
+      () => transaction((tx) => loseTransaction(tx).then(() => outbox.publish(tx, topic, 1))),
+    ]
+    // The application's own ROLLBACK fails on SQLite then, after which TypeORM is unusable.
+    for (const attempt of name === 'typeorm' && sharesConnection ? attempts.slice(0, 3) : attempts) {
+      const error = await attempt().then(undefined, (thrown) => thrown)
+      expect([error, error?.name === 'AssertionError']).toEqual([expect.any(Error), false])
+    }
+    if (dialect !== 'sqlite' || !sharesConnection) await outbox.flush()
+    const rows = [
+      await ids(),
+      await query('select * from fenbu_barrier'),
+      await query('select * from fenbu_outbox'),
+    ]
+    expect([topic.sent, ...rows]).toEqual([[], [], [], []])
+  })
+}
+
+/** On such a connection fenbu cannot tell the statements of a handler from others. */
+function hasOneConnection(name: string, dialect: string): boolean {
+  return dialect === 'sqlite' && ['typeorm', 'driver'].includes(name)
+}
+
+/** Returns a function that inserts a row, and then catches an error with which the server rolls the transaction back. */
+async function transactionLoser({ url, insert, query }, dialect: string) {
+  if (dialect === 'sqlite')
+    await query(
+      `create trigger refuse before insert on item when new.item_id = 2 begin select raise(rollback, 'no'); end`,
+    )
+  const ballast = Array.from({ length: 100 }, (_, at) => `(${at + 2})`)
+  return async (tx) => {
+    await insert(tx, 1)
+    if (dialect !== 'mysql')
+      return void (await expect(insert(tx, dialect === 'sqlite' ? 2 : 1)).rejects.toThrow())
+    // InnoDB ends a deadlock by rolling back the smaller transaction.
+    const rival = await mysql.createConnection(url)
+    await rival.query('begin')
+    await rival.query(`insert into item values ${ballast}`)
+    const waiting = rival.query('insert into item values (1)')
+    await expect(insert(tx, 2)).rejects.toThrow()
+    await waiting
+    await rival.query('rollback')
+    await rival.end()
+  }
 }

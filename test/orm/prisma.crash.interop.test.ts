@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { connect, openInbox, openOutbox } from '../../src/transaction/index.ts'
 import { closing, openShop, recordingTopic } from './databases.ts'
-import { itWorksInLocalTransactions } from './local-contract.ts'
+import { itFailsAfterServerRollback, itWorksInLocalTransactions } from './local-contract.ts'
 import { bypassWarnings, itJoinsDistributedTransactions } from './xa-contract.ts'
 
 describe('Prisma on PostgreSQL', () => {
@@ -42,11 +42,13 @@ describe('Prisma on PostgreSQL', () => {
   })
 })
 
-it('recognises the transaction of a pg client that has no getTransactionStatus', async () => {
+describe('Drizzle on MySQL', () => itFailsAfterServerRollback('drizzle', 'mysql'))
+
+it('recognises the transaction of a pg client', async () => {
   const { client: pool } = await openShop('driver', 'postgres')
   const topic = recordingTopic()
   const outbox = await closing(openOutbox(pool, { topics: [topic] }))
-  const client = Object.assign(await pool.connect(), { getTransactionStatus: undefined })
+  const client = await pool.connect()
   await expect(outbox.publish(client, topic, 1)).rejects.toMatchObject({ code: 'TX_NOT_IN_TRANSACTION' })
   await client.query('begin')
   await outbox.publish(client, topic, 2)

@@ -2,7 +2,7 @@ import { fork } from 'node:child_process'
 import { once } from 'node:events'
 import { expect, it, onTestFinished } from 'vitest'
 import { connect, listInDoubt } from '../../src/transaction/index.ts'
-import { closing, openDatabase, openShop, recordingTopic } from './databases.ts'
+import { closing, failWhileWriting, openDatabase, openShop, recordingTopic } from './databases.ts'
 
 const DECLINED = new Error('declined')
 
@@ -110,6 +110,21 @@ export function itJoinsDistributedTransactions(name: string, dialect: string): v
     await expect(left.insert(timedOut, 3)).rejects.toThrow()
     await transactions.run((tx) => insertInBoth(tx, 2))
     expect(await ids()).toEqual([[2], [2]])
+  })
+
+  it('commits nothing of a write that is in flight when the function fails', async () => {
+    const { start, left } = await open()
+    const transactions = await start()
+    const writers = []
+    for (const id of [0, 10, 20, 30, 40]) {
+      const failing = transactions.run(async (tx) =>
+        failWhileWriting(left, await tx.use(left.client), id, writers),
+      )
+      await expect(failing).rejects.toThrow('declined')
+    }
+    await Promise.all(writers)
+    await transactions.close()
+    expect(await left.ids()).toEqual([])
   })
 
   it('rolls back both databases if a connection is lost, and does not reuse that connection', async () => {

@@ -99,17 +99,22 @@ class LocalInbox<Client> implements Inbox<Client> {
     checkFunction('inbox.idempotent', 'handler', handler)
     return async (message, context) => {
       const delivery = { consumer, messageId: context.messageId, message }
-      await this.#transaction((tx) => this.once(tx, delivery, () => handler(message, tx, context)))
+      await this.#transaction((tx) => this.#once(tx, delivery, () => handler(message, tx, context), true))
     }
   }
 
-  async once(
+  once(tx: TransactionOf<Client>, delivery: InboxDelivery, work: () => Promise<unknown>): Promise<boolean> {
+    return this.#once(tx, delivery, work, false)
+  }
+
+  async #once(
     tx: TransactionOf<Client>,
     delivery: InboxDelivery,
     work: () => Promise<unknown>,
+    isOwn: boolean,
   ): Promise<boolean> {
     const where = 'inbox.once'
-    const session = await this.#database.within(where, tx)
+    const session = await this.#database.within(where, tx, isOwn)
     checkKnownOptions(where, delivery, ['consumer', 'messageId', 'message'])
     checkFunction(where, 'work', work)
     const { consumer, messageId, message } = delivery
@@ -137,7 +142,7 @@ class LocalInbox<Client> implements Inbox<Client> {
       const step = currentStep()
       const result = await oncePerDatabase(step, this.#database, () =>
         this.#transaction(async (tx) =>
-          this.#barrier.step(await this.#database.within('inbox.guarded', tx), step, () =>
+          this.#barrier.step(await this.#database.within('inbox.guarded', tx, true), step, () =>
             this.#bypass.watch(() => work(tx, ...values)),
           ),
         ),
@@ -167,9 +172,8 @@ class LocalInbox<Client> implements Inbox<Client> {
   }
 
   #transaction<Result>(work: (tx: TransactionOf<Client>) => Promise<Result>): Promise<Result> {
-    const { orm } = this.#database
-    const begin = (): Promise<Result> => orm.transaction((tx) => work(tx as TransactionOf<Client>))
-    if (orm.dialect !== 'sqlite') return begin()
+    const begin = (): Promise<Result> => this.#database.transaction((tx) => work(tx as TransactionOf<Client>))
+    if (this.#database.orm.dialect !== 'sqlite') return begin()
     // SQLite has one writer, and some drivers fail with SQLITE_BUSY instead of waiting for it.
     const done = this.#lastTransaction.then(begin, begin)
     this.#lastTransaction = done

@@ -1,11 +1,29 @@
-import { booleanOption, invalidOption, isFenbuError, optionError, shownError } from '../../base/index.ts'
-import { classifySqlError, mysqlStatement, type SqlDialect } from '../../engines/index.ts'
-import { driverErrorOf, driverOf, type Orm, ormOf, plainRows, type Query } from '../../orm/internal.ts'
+import {
+  booleanOption,
+  invalidOption,
+  isFenbuError,
+  optionError,
+  shownError,
+  withTimeout,
+} from '../../base/index.ts'
+import { classifySqlError, mysqlStatement, nodeTimers, type SqlDialect } from '../../engines/index.ts'
+import {
+  driverBeneath,
+  driverErrorOf,
+  driverOf,
+  insertWhileOpen,
+  type Orm,
+  ormOf,
+  plainRows,
+  type Query,
+  TransactionEnded,
+} from '../../orm/internal.ts'
 import { txError } from '../errors.ts'
 import { TABLE_SQL } from '../resource/definitions.ts'
 import type { TableDatabase } from '../resource/resource-manager.ts'
 import type { Session } from '../resource/session.ts'
 import { locateTables } from '../resource/table-names.ts'
+import { StatementGate } from './statement-gate.ts'
 
 /** Options of `openInbox` and `openOutbox`. */
 export interface LocalOptions {
@@ -18,6 +36,7 @@ export interface LocalOptions {
 export const LOCAL_OPTIONS: readonly string[] = ['createTables', 'schema']
 
 const SCHEMA_NAME = /^[\p{L}\p{N}_-]{1,63}$/u
+const INSERT = /\binsert into\b/
 const CLIENTS =
   'a client of Prisma, Drizzle, TypeORM (its DataSource), Kysely, Knex or Sequelize, a pool of pg or mysql2, or a database of better-sqlite3, libsql or node:sqlite'
 /** The levels that `readCommitted` and `inOwnTransaction` use on a driver's connection. */
@@ -29,10 +48,13 @@ export class LocalDatabase implements TableDatabase {
   readonly dialect: TableDatabase['dialect']
   readonly createsTables: boolean
   readonly orm: Orm
+  /** The adapter for statements outside of the application's transactions. */
+  readonly #own: Orm
   #isClosed = false
 
-  private constructor(orm: Orm, createsTables: boolean) {
+  private constructor(orm: Orm, own: Orm, createsTables: boolean) {
     this.orm = orm
+    this.#own = own
     this.createsTables = createsTables
     // The ORM has already rolled back the transaction of a failed statement.
     this.dialect = { tables: TABLE_SQL[orm.dialect], isRefusal: () => false }
@@ -54,7 +76,8 @@ export class LocalDatabase implements TableDatabase {
       !(orm.dialect === 'postgres' && typeof schema === 'string' && SCHEMA_NAME.test(schema))
     )
       throw invalidOption(where, 'schema', schema, 'up to 63 letters, digits, _ and -, on PostgreSQL only')
-    const database = new LocalDatabase(orm, createTables)
+    const own = (await reaching(where, () => driverBeneath(orm))) ?? orm
+    const database = new LocalDatabase(orm, own, createTables)
     await reaching(where, async () => {
       if (schema !== undefined && createTables) await database.#createSchema(schema)
       await locateTables(database, schema && `"${schema}"`)
@@ -74,13 +97,40 @@ export class LocalDatabase implements TableDatabase {
     }
   }
 
-  /** Sends statements in a transaction of the application. Fails with `TX_NOT_IN_TRANSACTION` if it is none. */
-  async within(where: string, transaction: unknown): Promise<Pick<Session, 'query'>> {
+  /**
+   * Sends statements in a transaction of the application. Fails with `TX_NOT_IN_TRANSACTION` if it is none, and so does an
+   * insert that would arrive after its end. `isOwn`: it is one of `transaction`, and the inserts precede the handler.
+   */
+  async within(where: string, transaction: unknown, isOwn = false): Promise<Pick<Session, 'query'>> {
     const { orm } = this
     const query = Object(transaction) === transaction ? await orm.queryIn(transaction as object) : undefined
-    if (query) return { query: queryOf(orm.dialect, query, false) }
-    const text = `${where}: the first argument is not an open transaction of ${orm.name}, so its statement would commit by itself: pass the transaction, not the client`
-    throw txError('TX_NOT_IN_TRANSACTION', text)
+    const refusal = (): Error => {
+      const text = `${where}: the first argument is not an open transaction of ${orm.name}, so its statement would commit by itself: pass the transaction, not the client, and let it fail after an error that makes the server roll back, such as a deadlock`
+      return txError('TX_NOT_IN_TRANSACTION', text)
+    }
+    if (!query) throw refusal()
+    const checked: Query = (text, values) =>
+      (isOwn || !INSERT.test(text)
+        ? query(text, values)
+        : insertWhileOpen(orm, transaction as object, query, [text, values])
+      ).catch((error) => Promise.reject(error instanceof TransactionEnded ? refusal() : error))
+    return { query: queryOf(orm.dialect, checked, false) }
+  }
+
+  /** Runs a handler in a new transaction of the ORM, behind a `StatementGate`. */
+  transaction<Result>(handler: (transaction: object) => Promise<Result>): Promise<Result> {
+    const { orm } = this
+    const gate = new StatementGate(orm.dialect)
+    const limited = (running: Promise<Result>): Promise<Result> =>
+      orm.timeoutMs === undefined
+        ? running
+        : withTimeout(nodeTimers, orm.timeoutMs, running, () => {
+            const text = `the handler has passed the transaction timeout of ${orm.name}, ${orm.timeoutMs} ms, and was rolled back: raise transactionOptions.timeout`
+            throw txError('TX_ABORTED', text)
+          })
+    return orm.transaction((transaction) => gate.enclose(limited(handler(transaction))), {
+      intercept: (direct) => (text, proceed) => gate.send(text, proceed, direct),
+    })
   }
 
   /** Refuses later statements of fenbu's own, for which some ORMs would reconnect. `within` keeps working. */
@@ -94,7 +144,7 @@ export class LocalDatabase implements TableDatabase {
     signal: AbortSignal | undefined,
   ): Promise<readonly object[]> {
     if (this.#isClosed) throw txError('TX_UNAVAILABLE', 'the outbox or inbox was used after its close()')
-    const { orm } = this
+    const orm = this.#own
     if (orm.queryAlone) return orm.queryAlone(text, values, signal)
     // An ORM may resume long after the abort. The transaction then rolls back, before or after its statement.
     const work = async (own: object): Promise<readonly object[]> => {
@@ -104,7 +154,7 @@ export class LocalDatabase implements TableDatabase {
       signal?.throwIfAborted()
       return rows
     }
-    return orm.transaction(work, ISOLATION[orm.dialect], signal)
+    return orm.transaction(work, { isolation: ISOLATION[orm.dialect], signal })
   }
 
   /** Looks first, because `if not exists` needs the privilege to create schemas even if the schema exists. */

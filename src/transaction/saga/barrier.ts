@@ -127,7 +127,23 @@ export class Barrier<Database extends TableDatabase = TableDatabase> {
 
   #markFinished(branch: Queryable, gid: string, branchKey: string): Promise<unknown> | undefined {
     const text = `delete ${this.#unfinishedRow} and ${this.database.dialect.isBegunSql ?? 'true'}`
-    return branch.defer ? branch.defer(text, [gid, branchKey]) : branch.query(text, [gid, branchKey])
+    return branch.defer
+      ? branch.defer(text, [gid, branchKey])
+      : this.#finishLocal(branch, text, [gid, branchKey])
+  }
+
+  /** An ORM does not notice that the server has rolled its transaction back, but the row of the handler is gone then. */
+  async #finishLocal(branch: Queryable, remove: string, key: readonly [string, string]): Promise<void> {
+    const canReturn = this.database.dialect.tables!.insertsAtOnce
+    const rows = await branch.query(
+      canReturn ? `${remove} returning op` : `select op ${this.#unfinishedRow}`,
+      key,
+    )
+    if (rows.length === 0) {
+      const text = `the transaction was rolled back while the handler of ${key[0]} (${key[1]}) ran, and its later statements may have committed by themselves: do not catch errors such as a deadlock in the handler`
+      throw txError('TX_ENDED_WITHIN', text)
+    }
+    if (!canReturn) await branch.query(remove, key)
   }
 
   async #checkFinished(branch: Queryable, gid: string, branchKey: string): Promise<void> {

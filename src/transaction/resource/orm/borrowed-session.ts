@@ -1,5 +1,11 @@
 import type { SqlDialect } from '../../../engines/index.ts'
-import { type BorrowedConnection, hasMethods, unsupported } from '../../../orm/internal.ts'
+import {
+  type BorrowedConnection,
+  hasMethods,
+  mysqlConnectionOf,
+  releasePgClient,
+  unsupported,
+} from '../../../orm/internal.ts'
 import { inContext, NO_CONTEXT } from '../../run/context.ts'
 import { mysqlSession } from '../mysql/session.ts'
 import { type PoolClient, postgresSession } from '../postgres/session.ts'
@@ -21,25 +27,18 @@ export async function borrowedSession(dialect: SqlDialect, borrowed: BorrowedCon
   }
 }
 
-/** The pools of these ORMs discard a connection that has been closed. */
-function onPostgres({ connection, release }: BorrowedConnection): Session {
-  const client = connection as PoolClient & { end(): Promise<void> }
-  return postgresSession(client, (isLost) => (isLost ? void client.end().then(release, release) : release()))
+function onPostgres(borrowed: BorrowedConnection): Session {
+  return postgresSession(borrowed.connection as PoolClient, (isLost) => releasePgClient(borrowed, isLost))
 }
 
-async function onMysql({ connection, release }: BorrowedConnection): Promise<Session> {
-  if (!hasMethods(connection, 'promise')) {
-    release()
+async function onMysql(borrowed: BorrowedConnection): Promise<Session> {
+  if (!hasMethods(borrowed.connection, 'promise')) {
+    borrowed.release()
     throw unsupported(
       'transaction connect: a database',
       'an ORM on the driver mysql',
       'configure it with mysql2',
     )
   }
-  const core = connection as { promise(): object; destroy(): void }
-  const destroy = (): void => {
-    core.destroy()
-    release()
-  }
-  return mysqlSession({ getConnection: async () => Object.assign(core.promise(), { release, destroy }) })
+  return mysqlSession({ getConnection: async () => mysqlConnectionOf(borrowed) })
 }

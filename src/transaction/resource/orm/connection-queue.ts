@@ -1,5 +1,5 @@
 /**
- * Orders the work on a connection that an ORM keeps to itself. Such a connection cannot be destroyed, and one operation
+ * Orders the work on a connection that belongs to an ORM. fenbu cannot destroy such a connection, and one operation
  * may be several statements, such as a nested write of Prisma. A ROLLBACK between two of them would let the rest commit
  * by themselves. So operations run one at a time, and the queue is closed and drained before the connection is reset.
  */
