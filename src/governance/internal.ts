@@ -10,6 +10,7 @@ export {
   Bulkhead,
   CALL_MODE_DEFAULT,
   type CallOutcome,
+  causedByCaller,
   checkRoutingRules,
   EJECT_AFTER_FAILURES,
   EJECT_MS,
@@ -33,6 +34,7 @@ export {
   hedgeDelayMs,
   inCheckOrder,
   isShared,
+  isShortened,
   KeyedLimiter,
   LAST_GOOD_ENTRIES_MAX,
   LATENCY_FORGET_MS,
@@ -49,6 +51,7 @@ export {
   mayHedge,
   mayRetry,
   type NextStep,
+  OWN_PAUSE_MS,
   pushBackMs,
   Race,
   RETRIES_DEFAULT,
@@ -73,6 +76,7 @@ export {
   resolveSheddingOptions,
   retryAfterMsOf,
   ServiceGovernance,
+  ShortTimeouts,
 } from './core/index.ts'
 export { LoopDelay } from './guard/loop-delay.ts'
 export { parseRuleFile } from './rules/rule-file.ts'

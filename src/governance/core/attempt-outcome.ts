@@ -6,6 +6,6 @@
  * - `late`: it responds to heartbeats, but the call timed out.
  * - `failed`: the connection could not be made, was lost, or is unresponsive.
  * - `refused`: it is overloaded or draining, and the method did not run.
- * - `withdrawn`: the caller cancelled, or another attempt of the same call won.
+ * - `withdrawn`: the caller cancelled or shortened the timeout, or another attempt of the same call won.
  */
 export type AttemptOutcome = 'ok' | 'error' | 'late' | 'failed' | 'refused' | 'withdrawn'

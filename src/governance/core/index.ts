@@ -159,4 +159,11 @@ export { RuleBook } from './rules/rule-book.ts'
 export { diffRules } from './rules/rule-diff.ts'
 export { RULES_CHARACTERS_MAX, type RuleProblem, RulesError } from './rules/rule-document.ts'
 export { type GovernanceOptions, ServiceGovernance, type UnhealthyReason } from './service-governance.ts'
+export {
+  causedByCaller,
+  isCausedByCaller,
+  isShortened,
+  OWN_PAUSE_MS,
+  ShortTimeouts,
+} from './short-timeouts.ts'
 export { INSTANCE_WARM_UP_MS, WARM_UP_SHARE_MIN } from './warm-up.ts'

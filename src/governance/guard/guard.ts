@@ -4,7 +4,10 @@ import {
   GovernanceRefusal,
   governanceError,
   inCheckOrder,
+  isCausedByCaller,
+  isShortened,
   mayHedge,
+  OWN_PAUSE_MS,
   PRIORITIES,
   type Priority,
   RETRY_BUDGET_DEFAULTS,
@@ -57,6 +60,8 @@ export interface Guard<Answer = never> {
 }
 
 const RUN_DEFAULTS: RunOptions = {}
+/** In a guard without `timeoutMs`, the timeout with which a caller's deadline is compared, in ms. */
+const REFERENCE_TIMEOUT_MS = 1_000
 
 /**
  * Creates a guard for any async function: rate limits, circuit breaker, bulkhead, adaptive concurrency, load shedding,
@@ -257,7 +262,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
       this.#counters.succeeded++
       return result
     } catch (error) {
-      if (call.began) this.#failed(call, error, signal)
+      if (call.began) this.#failed(call, error, signal, endMs)
       else this.#notStarted(call, error, signal)
       throw error
     } finally {
@@ -287,15 +292,22 @@ class HookedGuard<Answer> implements Guard<Answer> {
     for (const hook of this.#hooks) hook.onEnd?.(call, nowMs, outcome, timedOut)
   }
 
-  #failed(call: GuardedCall, error: unknown, signal: AbortSignal | undefined): void {
+  #failed(call: GuardedCall, error: unknown, signal: AbortSignal | undefined, endMs: number): void {
     if (call.superseded) {
       this.#ended(call, 'ignored', false)
       return
     }
     const timedOut = this.#abortedOrTimedOut(call, error, signal)
     if (!timedOut && !signal?.aborted) this.#counters.failed++
-    if (signal?.aborted) this.#ended(call, 'ignored', false)
+    const isExcused = timedOut ? this.#now() - endMs > OWN_PAUSE_MS : this.#wasCutShort(call, error)
+    if (signal?.aborted || isExcused) this.#ended(call, 'ignored', false)
     else this.#ended(call, timedOut || this.#isFailure(error) ? 'failure' : 'success', timedOut)
+  }
+
+  /** True if the function failed early because of its caller's deadline, such as that of an RPC handler. */
+  #wasCutShort(call: GuardedCall, error: unknown): boolean {
+    const { timeoutMs = REFERENCE_TIMEOUT_MS } = this.#options.policy
+    return isCausedByCaller(error) && isShortened(this.#now() - call.startMs, timeoutMs)
   }
 
   /** Releases the permits of a call that never started. */

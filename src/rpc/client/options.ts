@@ -389,6 +389,8 @@ export interface ResolvedCallOptions {
   readonly timeoutMs: number
   /** True if the call options set the timeout, which then overrides rules. */
   readonly timeoutGiven: boolean
+  /** The timeout of the service or the client, whatever the call options set. */
+  readonly serviceTimeoutMs: number
   readonly timeoutSource: string
   readonly streamTimeoutMs: number
   readonly signal: AbortSignal | undefined
@@ -409,6 +411,7 @@ export function resolveCallOptions(
     readonly timeoutMs: number
     readonly streamTimeoutMs: number
     readonly timeoutGiven?: boolean
+    readonly serviceTimeoutMs?: number
     readonly timeoutSource: string
     readonly signal?: AbortSignal | undefined
     readonly metadata: Metadata
@@ -435,6 +438,7 @@ export function resolveCallOptions(
   return {
     timeoutMs: timeoutOption(where, options.timeoutMs, defaults.timeoutMs),
     streamTimeoutMs: streamMs,
+    serviceTimeoutMs: defaults.serviceTimeoutMs ?? defaults.timeoutMs,
     timeoutGiven: options.timeoutMs !== undefined || defaults.timeoutGiven === true,
     timeoutSource: options.timeoutMs === undefined ? defaults.timeoutSource : 'timeoutMs of the call',
     signal: options.signal ?? defaults.signal,

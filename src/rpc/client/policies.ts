@@ -34,6 +34,13 @@ export interface MethodPolicy {
   /** Call latencies. Kept only for hedging. */
   readonly latencies: LatencyHistogram | undefined
   readonly counters: MethodCounters
+  /** The longest timeout among the proxies that have called the method, in ms. They share its breakers. */
+  serviceTimeoutMs: number
+}
+
+/** The timeout that a method is expected to meet, in ms. */
+export function configuredTimeoutMs({ choices, serviceTimeoutMs }: MethodPolicy): number {
+  return choices.timeoutMs ?? serviceTimeoutMs
 }
 
 /**
@@ -152,6 +159,7 @@ export class Policies {
       fallback: fallback && this.#fallbacks.of(fallback),
       latencies: hedge && (before?.latencies ?? new LatencyHistogram()),
       counters: before?.counters ?? new MethodCounters(),
+      serviceTimeoutMs: before?.serviceTimeoutMs ?? 0,
     }
   }
 

@@ -10,6 +10,7 @@ import {
 import { ByteWriter } from '../../bytes/index.ts'
 import type { RuleBook, RuleSource } from '../../governance/index.ts'
 import type { RoutedCall } from '../../governance/internal.ts'
+import { isShortened } from '../../governance/internal.ts'
 import { MemoryBudget } from '../../host/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import type { MetricSource } from '../../telemetry/index.ts'
@@ -69,6 +70,7 @@ import {
   type ServiceOptions,
   splitInvokeOptions,
 } from './options.ts'
+import { configuredTimeoutMs } from './policies.ts'
 import { type Client, makeProxy, type ProxyTarget } from './proxy.ts'
 import { broadcast, type InstanceAnswer } from './retry/broadcast.ts'
 
@@ -304,6 +306,8 @@ class CallingClient implements RpcClient {
     const policy = target.policies.of(method)
     const { choices } = policy
     const timeoutMs = options.timeoutGiven ? options.timeoutMs : (choices.timeoutMs ?? options.timeoutMs)
+    const deadlineMs = Math.min(nowMs + timeoutMs, parent?.deadline ?? Number.POSITIVE_INFINITY)
+    policy.serviceTimeoutMs = Math.max(policy.serviceTimeoutMs, options.serviceTimeoutMs)
     const encoded = this.#encode(target, method, callbacks?.wireArgs ?? values)
     // Validate the metadata before starting a span, which would otherwise never be ended.
     const own = encodeSent(callMetadata(options, inherited, choices.priority))
@@ -322,7 +326,8 @@ class CallingClient implements RpcClient {
         upload === undefined && callbacks === undefined && options.metadata[IDEMPOTENCY_KEY] !== undefined,
       timeoutMs,
       timeoutSource: (!options.timeoutGiven && choices.timeoutRule) || options.timeoutSource,
-      deadlineMs: Math.min(nowMs + timeoutMs, parent?.deadline ?? Number.POSITIVE_INFINITY),
+      deadlineMs,
+      shortened: isShortened(deadlineMs - nowMs, configuredTimeoutMs(policy)),
       streamTimeoutMs: options.streamTimeoutMs,
       upload,
       callbacks,

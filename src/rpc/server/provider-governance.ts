@@ -211,7 +211,7 @@ export class ProviderGovernance {
     const durationMs = nowMs - call.arrivedMs
     const late = call.aborted && nowMs >= call.deadline
     if (!call.aborted) call.shedder?.onEnd(nowMs, durationMs)
-    call.adaptive?.onEnd(nowMs, durationMs, late ? 'dropped' : call.aborted ? 'ignored' : 'success')
+    call.adaptive?.onEnd(nowMs, durationMs, late ? 'expired' : call.aborted ? 'ignored' : 'success')
   }
 
   #release(call: ServerCall): void {

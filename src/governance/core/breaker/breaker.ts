@@ -39,6 +39,8 @@ export class Breaker {
   /** End of the open state; in half-open, the time at which unfinished probes are abandoned. */
   #untilMs = 0
   #probesStarted = 0
+  /** Probes in flight whose caller shortened the timeout. They may never give a result, so they exclude no other call. */
+  #shortenedProbes = 0
   #probesEnded = 0
   #probesFailed = 0
   #probesSlow = 0
@@ -77,24 +79,32 @@ export class Breaker {
   }
 
   /** True if `acquire` would succeed now. Has no side effect, so a balancer can call it for every candidate. */
-  wouldPermit(nowMs: number): boolean {
+  wouldPermit(nowMs: number, shortened = false): boolean {
     if (this.#state === 'closed' || nowMs >= this.#untilMs) return true
-    return this.#state === 'half-open' && this.#probesStarted < this.#options.probes
+    return this.#state === 'half-open' && this.#hasFreeProbe(shortened)
   }
 
   /** Returns a ticket for one call, to be passed to `onEnd`; 0 if the call is rejected. */
-  acquire(nowMs: number): BreakerTicket {
+  acquire(nowMs: number, shortened = false): BreakerTicket {
     if (this.#state === 'closed') return this.#phase
-    if (!this.wouldPermit(nowMs)) return 0
+    if (!this.wouldPermit(nowMs, shortened)) return 0
     // Starts a new round of probes, also if some of the previous round never ended.
-    if (this.#state === 'open' || this.#probesStarted === this.#options.probes) this.#startProbing()
+    if (this.#state === 'open' || !this.#hasFreeProbe(shortened)) this.#startProbing()
     this.#probesStarted++
+    if (shortened) this.#shortenedProbes++
     this.#untilMs = nowMs + this.#options.probeTimeoutMs
     return this.#phase
   }
 
-  onEnd(nowMs: number, ticket: BreakerTicket, outcome: CallOutcome, durationMs: number): void {
+  onEnd(
+    nowMs: number,
+    ticket: BreakerTicket,
+    outcome: CallOutcome,
+    durationMs: number,
+    shortened = false,
+  ): void {
     if (ticket !== this.#phase) return
+    if (shortened && this.#state === 'half-open') this.#shortenedProbes--
     const failed = outcome === 'failure'
     const slow = outcome !== 'ignored' && durationMs > this.#options.slowCallMs
     if (this.#state === 'half-open') this.#probeEnded(nowMs, outcome, slow)
@@ -102,9 +112,13 @@ export class Breaker {
   }
 
   /** Time until a retry can succeed, in ms; 0 if a call is permitted now. */
-  retryAfterMs(nowMs: number): number {
-    if (this.wouldPermit(nowMs)) return 0
+  retryAfterMs(nowMs: number, shortened = false): number {
+    if (this.wouldPermit(nowMs, shortened)) return 0
     return Math.max(1, Math.ceil(Math.min(this.#untilMs - nowMs, this.#options.openMsMax)))
+  }
+
+  #hasFreeProbe(shortened: boolean): boolean {
+    return this.#probesStarted - (shortened ? 0 : this.#shortenedProbes) < this.#options.probes
   }
 
   #recorded(nowMs: number, failed: boolean, slow: boolean): void {
@@ -145,6 +159,7 @@ export class Breaker {
     this.#state = 'half-open'
     this.#phase++
     this.#probesStarted = 0
+    this.#shortenedProbes = 0
     this.#probesEnded = 0
     this.#probesFailed = 0
     this.#probesSlow = 0

@@ -56,6 +56,8 @@ const BASELINE_WEIGHT = 0.01
 const SMOOTHING = 0.2
 /** Multiplicative decrease after a dropped call. Drops come in bursts, so it applies once per `sampleMs`. */
 const DROP_FACTOR = 0.9
+/** Time after which an expired call counts as dropped while no baseline is known, in ms. */
+const UNMEASURED_DROP_MS = 1_000
 /** One sample can at most halve the target. */
 const GRADIENT_MIN = 0.5
 /** After this many saturated samples, one is taken at half the limit. */
@@ -78,6 +80,7 @@ export class AdaptiveConcurrency {
   #sampleInFlightMax = 0
   #filledSamples = 0
   #droppedMs = Number.NEGATIVE_INFINITY
+  #succeededMs = Number.NEGATIVE_INFINITY
   #probing = false
   /** Calls that began before this time still ran under the full limit. */
   #probeFromMs = Number.POSITIVE_INFINITY
@@ -103,12 +106,21 @@ export class AdaptiveConcurrency {
     return true
   }
 
-  /** `dropped`: the call timed out or was rejected for overload. `ignored`: it failed for another reason. */
-  onEnd(nowMs: number, durationMs: number, ended: 'success' | 'dropped' | 'ignored'): void {
+  /**
+   * `dropped`: the call timed out or was rejected for overload. `expired`: it passed a deadline that its caller chose,
+   * which may be too short for a healthy callee. `ignored`: it failed for another reason.
+   */
+  onEnd(nowMs: number, durationMs: number, ended: 'success' | 'dropped' | 'expired' | 'ignored'): void {
     this.#inFlight--
     if (this.#probing && this.#inFlight <= this.limit) this.#probeFromMs = Math.min(this.#probeFromMs, nowMs)
-    if (ended === 'dropped') this.#dropped(nowMs)
+    if (ended === 'dropped' || (ended === 'expired' && this.#hangs(nowMs, durationMs))) this.#dropped(nowMs)
     else if (ended === 'success') this.#measured(nowMs, durationMs)
+  }
+
+  /** True if a call ran longer than the tolerated latency, and no other call succeeded meanwhile. */
+  #hangs(nowMs: number, durationMs: number): boolean {
+    const toleratedMs = this.#options.tolerance * this.#baselineMs || UNMEASURED_DROP_MS
+    return durationMs >= toleratedMs && this.#succeededMs < nowMs - durationMs
   }
 
   #dropped(nowMs: number): void {
@@ -118,6 +130,7 @@ export class AdaptiveConcurrency {
   }
 
   #measured(nowMs: number, durationMs: number): void {
+    this.#succeededMs = nowMs
     if (this.#probing && nowMs - durationMs < this.#probeFromMs) return
     if (this.#sampleStartMs === Number.NEGATIVE_INFINITY) this.#sampleStartMs = nowMs
     this.#sampleSumMs += durationMs

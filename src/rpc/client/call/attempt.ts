@@ -1,6 +1,6 @@
 import { type FenbuError, isFenbuError } from '../../../base/index.ts'
 import type { AttemptOutcome } from '../../../governance/index.ts'
-import type { BreakerTicket, CallOutcome } from '../../../governance/internal.ts'
+import { type BreakerTicket, type CallOutcome, OWN_PAUSE_MS } from '../../../governance/internal.ts'
 import { log } from '../../../telemetry/index.ts'
 import { rpcError } from '../../core/index.ts'
 import type { Multiplexer } from '../../transport/multiplexer.ts'
@@ -8,6 +8,7 @@ import type { StreamReader } from '../../transport/stream-reader.ts'
 import type { CallConnection, ChannelCall } from '../connection/channel-call.ts'
 import type { Instance, InstanceMethod } from '../discovery/instance.ts'
 import type { AttemptRecord } from '../monitoring/call-trace-recorder.ts'
+import { configuredTimeoutMs } from '../policies.ts'
 import type { CallerCallbacks } from './callbacks.ts'
 import { nameOf, type Request } from './request.ts'
 
@@ -33,6 +34,9 @@ export interface AttemptedCall {
  * not keep the client in a loop.
  */
 const RESENDS_MAX = 3
+
+/** Shortest silence for which a call with a shortened timeout marks an instance unhealthy, in ms. */
+const SILENCE_MS_MIN = 250
 
 export type WithdrawReason = 'aborted' | 'deadline' | 'silent' | 'producerFailed'
 
@@ -69,6 +73,10 @@ export class Attempt implements ChannelCall {
   /** Start of the period in which nothing was received from the instance, in monotonic ms. */
   #idleSinceMs: number
   #probed = false
+  /** Time from the start of the attempt to the call's deadline, in ms. */
+  readonly #allowedMs: number
+  /** True if this process paused during the attempt, so that the request or the PING may have left late. */
+  #paused = false
 
   constructor(
     call: AttemptedCall,
@@ -90,6 +98,7 @@ export class Attempt implements ChannelCall {
     this.#startMs = nowMs
     this.#idleSinceMs = nowMs
     this.#timeoutMs = timeoutMs
+    this.#allowedMs = call.request.deadlineMs - nowMs
     this.checkAtMs = nowMs + timeoutMs / 2
     this.record = record
   }
@@ -229,6 +238,7 @@ export class Attempt implements ChannelCall {
    * instance unhealthy, so that other calls avoid it, and returns true.
    */
   checkUnresponsive(nowMs: number): boolean {
+    this.#noticePause(nowMs)
     this.checkAtMs = nowMs + this.#timeoutMs / 2
     if (this.isResponsive()) {
       this.#idleSinceMs = nowMs
@@ -236,12 +246,35 @@ export class Attempt implements ChannelCall {
       return false
     }
     if (this.#probed) {
-      this.instance.health.failed(nowMs)
+      if (this.#isSilenceConclusive(nowMs)) this.instance.health.failed(nowMs)
       return true
     }
     this.instance.channel.probe()
     this.#probed = true
     return false
+  }
+
+  /**
+   * Classifies the attempt when its time is up. A shortened timeout does not count against the instance, except in its
+   * `shortTimeouts`. Nor does a timeout after a pause of this process.
+   */
+  timedOut(nowMs: number): AttemptOutcome {
+    const { shortened, policy } = this.#call.request
+    this.#noticePause(nowMs)
+    const isSilent = !this.isResponsive() && (this.#probed || !this.written)
+    if (isSilent && !this.#paused && this.#isSilenceConclusive(nowMs)) return 'failed'
+    if (this.#paused) return 'withdrawn'
+    if (!shortened) return 'late'
+    this.#method.shortTimeouts.onTimeout(nowMs, this.#allowedMs, configuredTimeoutMs(policy))
+    return 'withdrawn'
+  }
+
+  #noticePause(nowMs: number): void {
+    if (nowMs - this.checkAtMs > OWN_PAUSE_MS) this.#paused = true
+  }
+
+  #isSilenceConclusive(nowMs: number): boolean {
+    return !this.#call.request.shortened || nowMs - this.#idleSinceMs >= SILENCE_MS_MIN
   }
 
   unresponsiveError(nowMs: number): FenbuError {
@@ -260,7 +293,8 @@ export class Attempt implements ChannelCall {
     const durationMs = (this.openedMs ?? nowMs) - this.#startMs
     const { breaker, service, method } = this.#method
     const openings = breaker?.openings
-    breaker?.onEnd(nowMs, this.#ticket, breakerOutcome(outcome), durationMs)
+    breaker?.onEnd(nowMs, this.#ticket, breakerOutcome(outcome), durationMs, this.#call.request.shortened)
+    if (outcome === 'ok' || outcome === 'error') this.#method.shortTimeouts.onResponse()
     if (breaker?.openings !== openings)
       log('breaker.opened', {
         service,

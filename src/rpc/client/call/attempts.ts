@@ -3,7 +3,7 @@ import { forkingWidth, hedgeDelayMs, mayHedge } from '../../../governance/intern
 import type { Instance, InstanceMethod } from '../discovery/instance.ts'
 import type { CallTraceRecorder } from '../monitoring/call-trace-recorder.ts'
 import { Attempt, type AttemptedCall, type WithdrawReason } from './attempt.ts'
-import { isIdempotentAt } from './request.ts'
+import { isIdempotentAt, shortenedToMs } from './request.ts'
 
 const NOTHING_TRIED: readonly Instance[] = []
 const NONE: readonly Attempt[] = []
@@ -166,10 +166,13 @@ export class Attempts {
     const { breaker: guard } = policy.choices
     let instance = only ?? target.choose(policy, method, nowMs, random, tried, fits, routed)
     let named = instance?.methodNamed(method, guard)
-    if (only === undefined && named?.breaker?.wouldPermit(nowMs) === false) {
+    const leftMs = shortenedToMs(this.#call.request, nowMs)
+    if (only === undefined && named !== undefined && named.retryAfterMs(nowMs, leftMs) > 0) {
       const permitted = (member: Instance): boolean =>
-        member.permits(method, nowMs) && (fits === undefined || fits(member))
-      instance = target.choose(policy, method, nowMs, random, tried, permitted, routed)
+        member.retryAfterMs(method, nowMs, leftMs) === 0 && (fits === undefined || fits(member))
+      const other = target.choose(policy, method, nowMs, random, tried, permitted, routed)
+      // Without breakers, no call is rejected.
+      if (other !== undefined || guard !== undefined) instance = other
       named = instance?.methodNamed(method, guard)
     }
     if (instance === undefined || named === undefined) return undefined
@@ -184,16 +187,17 @@ export class Attempts {
     nowMs: number,
   ): Attempt {
     const { request } = this.#call
-    const { target, method, policy, deadlineMs, earlier } = request
+    const { target, method, policy, deadlineMs, earlier, shortened } = request
     if (parallel) policy.counters.parallel++
     else if (this.#count > earlier) policy.counters.retries++
+    if (shortened) named.shortTimeouts.onStart(nowMs, deadlineMs - nowMs)
     const attempt = new Attempt(
       this.#call,
       ++this.#count,
       instance,
       named,
       isIdempotentAt(request, instance),
-      named.breaker === undefined ? 0 : named.breaker.acquire(nowMs),
+      named.breaker === undefined ? 0 : named.breaker.acquire(nowMs, shortened),
       nowMs,
       attemptTimeoutMs(deadlineMs - nowMs, this.#count - earlier, policy.choices.retries),
       this.#recorder?.attempt(

@@ -1,6 +1,6 @@
 import { type FenbuError, isFenbuError, type Outcome } from '../../../base/index.ts'
 import type { AttemptOutcome } from '../../../governance/index.ts'
-import type { NextStep } from '../../../governance/internal.ts'
+import { causedByCaller, type NextStep } from '../../../governance/internal.ts'
 import type { DependentCall } from '../../call-context.ts'
 import { type Deadline, OK_CODE, rpcError } from '../../core/index.ts'
 import type { DeadlineTimer } from '../../deadline-timer.ts'
@@ -27,8 +27,11 @@ import {
   streamUnread,
 } from './call-errors.ts'
 import { OpenStream } from './open-stream.ts'
-import { hasLiveArguments, nameOf, type Request } from './request.ts'
+import { hasLiveArguments, nameOf, type Request, shortenedToMs } from './request.ts'
 import { Upload, type UploadingCall } from './upload.ts'
+
+/** Time by which the timers of two processes may differ on one deadline, in ms. */
+const DEADLINE_SLACK_MS = 3
 
 /** State shared by all invocations of a client. */
 export interface InvocationWorld extends Pick<RpcWorld, 'clock' | 'random'> {
@@ -197,7 +200,16 @@ export class Invocation
   answeredError(attempt: Attempt, error: FenbuError, handlerMicros: number | undefined): void {
     const outcome = outcomeOf(error, handlerMicros)
     const nowMs = this.#now()
-    this.#attempts.ended(attempt, error.code, outcome, handlerMicros, nowMs)
+    // The provider got the same deadline, and its error for it can arrive before the timer here fires.
+    const isCutShort = this.request.shortened && outcome !== 'withdrawn' && this.#isExpiring(nowMs)
+    if (isCutShort) causedByCaller(error)
+    this.#attempts.ended(
+      attempt,
+      error.code,
+      isCutShort ? attempt.timedOut(nowMs) : outcome,
+      handlerMicros,
+      nowMs,
+    )
     if (outcome === 'error') this.#retry().ran()
     if (outcome === 'ok') {
       if (this.#attempts.running.some(({ written }) => written)) this.#retry().ran()
@@ -226,7 +238,19 @@ export class Invocation
   /** The caller cancelled, or the parent call was aborted. */
   abort(reason: unknown): void {
     if (this.#settled) return
-    this.#attempts.withdrawAll('aborted', 'aborted', 'withdrawn', this.#now())
+    const nowMs = this.#now()
+    // An inherited deadline usually aborts the parent call before the timer of this one fires.
+    const isTimeout = this.#isExpiring(nowMs)
+    for (const attempt of this.#attempts.running) {
+      attempt.withdraw('aborted')
+      this.#attempts.ended(
+        attempt,
+        'aborted',
+        isTimeout ? attempt.timedOut(nowMs) : 'withdrawn',
+        undefined,
+        nowMs,
+      )
+    }
     this.messages?.abort(reason)
     this.#fail(reason)
   }
@@ -245,6 +269,11 @@ export class Invocation
 
   #now(): number {
     return this.#world.clock.monotonicMs()
+  }
+
+  /** True if the deadline for the response has passed or is about to. */
+  #isExpiring(nowMs: number): boolean {
+    return this.#stream?.open !== true && nowMs >= this.request.deadlineMs - DEADLINE_SLACK_MS
   }
 
   #proceed(nowMs: number): void {
@@ -314,7 +343,10 @@ export class Invocation
       return
     }
     const { target, method, policy } = this.request
-    this.#giveUp(this.#retryState?.lastError ?? target.noInstance(policy, method, nowMs))
+    this.#giveUp(
+      this.#retryState?.lastError ??
+        target.noInstance(policy, method, nowMs, shortenedToMs(this.request, nowMs)),
+    )
   }
 
   #beginParallel(nowMs: number): void {
@@ -397,7 +429,7 @@ export class Invocation
     const { written } = attempt
     if (this.#irrevocable || !this.#retry().mayAbandon(attempt, nowMs)) return
     attempt.withdraw('silent')
-    this.failed(attempt, attempt.unresponsiveError(nowMs), !written, 'failed')
+    this.failed(attempt, attempt.unresponsiveError(nowMs), !written, attempt.timedOut(nowMs))
   }
 
   #timeOut(): void {
@@ -408,12 +440,13 @@ export class Invocation
     for (const attempt of running) {
       if (attempt.written) retryState.ran()
       attempt.withdraw('deadline')
-      const outcome = open ? 'withdrawn' : attempt.isResponsive() ? 'late' : 'failed'
+      const outcome = open ? 'withdrawn' : attempt.timedOut(nowMs)
       this.#attempts.ended(attempt, 'RPC_DEADLINE_EXCEEDED', outcome, undefined, nowMs)
     }
     const error = open
       ? streamTimedOut(this.request, retryState.mayHaveRun)
       : callTimedOut(this.request, running[0], retryState.mayHaveRun)
+    if (this.request.shortened) causedByCaller(error)
     this.messages?.abort(error)
     this.#giveUp(error)
   }

@@ -42,6 +42,8 @@ export interface Request {
   readonly timeoutSource: string
   /** Deadline for the response or the opening of a stream, in monotonic ms. */
   readonly deadlineMs: number
+  /** True if the caller's timeout or an inherited deadline leaves much less time than the configured timeout. */
+  readonly shortened: boolean
   /** Maximum lifetime of an open stream. */
   readonly streamTimeoutMs: number
   /** The stream passed as the last argument. */
@@ -80,4 +82,9 @@ export function hasLiveArguments({ upload, callbacks }: Request): boolean {
 /** True if the caller or the instance declares the method idempotent. */
 export function isIdempotentAt({ idempotent, method }: Request, instance: Instance): boolean {
   return idempotent || instance.declaresIdempotent(method)
+}
+
+/** The time that a shortened call has left, in ms. Undefined for any other call. */
+export function shortenedToMs({ shortened, deadlineMs }: Request, nowMs: number): number | undefined {
+  return shortened ? deadlineMs - nowMs : undefined
 }

@@ -6,6 +6,7 @@ import {
   Load,
   type Member,
   type ResolvedBreakerOptions,
+  ShortTimeouts,
 } from '../../../governance/internal.ts'
 import type { Instance as ListedInstance } from '../../../registry/index.ts'
 import { DEDUPLICATED_METADATA, IDEMPOTENT_METADATA } from '../../core/index.ts'
@@ -23,6 +24,7 @@ export class InstanceMethod implements DefinedMethod {
   readonly group: string
   readonly version: string
   readonly method: string
+  readonly shortTimeouts: ShortTimeouts = new ShortTimeouts()
   #options: ResolvedBreakerOptions | undefined
   #breaker: Breaker | undefined
 
@@ -37,6 +39,13 @@ export class InstanceMethod implements DefinedMethod {
   /** Undefined if breakers are off. */
   get breaker(): Breaker | undefined {
     return this.#breaker
+  }
+
+  /** See `Instance.retryAfterMs`. */
+  retryAfterMs(nowMs: number, shortenedToMs: number | undefined): number {
+    const openMs = this.#breaker?.retryAfterMs(nowMs, shortenedToMs !== undefined) ?? 0
+    if (shortenedToMs === undefined) return openMs
+    return Math.max(openMs, this.shortTimeouts.retryAfterMs(nowMs, shortenedToMs))
   }
 
   /** Sets the breaker options. Changed options start a new breaker. */
@@ -106,9 +115,9 @@ export class Instance implements Member {
     return this.#methods.get(method)?.breaker?.stats(nowMs)
   }
 
-  /** Returns the time until the method's breaker allows a call, in ms. */
-  retryAfterMs(method: string, nowMs: number): number {
-    return this.#methods.get(method)?.breaker?.retryAfterMs(nowMs) ?? 0
+  /** Returns the time until a call may be sent, in ms. `shortenedToMs` is its timeout, if the caller shortened it. */
+  retryAfterMs(method: string, nowMs: number, shortenedToMs: number | undefined): number {
+    return this.#methods.get(method)?.retryAfterMs(nowMs, shortenedToMs) ?? 0
   }
 
   /** Returns the state of a method. `breaker` is undefined for no breaker. */

@@ -1,6 +1,6 @@
 import type { FenbuError } from '../../../base/index.ts'
 import { GovernanceRefusal, type LimitStore, type RuleBook } from '../../../governance/index.ts'
-import type { RoutedCall } from '../../../governance/internal.ts'
+import { causedByCaller, type RoutedCall } from '../../../governance/internal.ts'
 import type {
   InstanceList,
   Instance as ListedInstance,
@@ -130,19 +130,31 @@ export class ServiceTarget {
   /**
    * Returns the error for a call without an eligible instance: all breakers are open, or no listed instance matches.
    */
-  noInstance({ governance }: MethodPolicy, method: string, nowMs: number): FenbuError {
+  noInstance(
+    { governance }: MethodPolicy,
+    method: string,
+    nowMs: number,
+    shortenedToMs?: number,
+  ): FenbuError {
     if (this.#closed !== undefined) return this.#closed
     const { members } = governance
-    if (members.length === 0 || members.some((member) => member.permits(method, nowMs)))
-      return this.#noneListed()
     const afterMs = members.reduce(
-      (least, member) => Math.min(least, member.retryAfterMs(method, nowMs)),
+      (least, member) => Math.min(least, member.retryAfterMs(method, nowMs, shortenedToMs)),
       Number.POSITIVE_INFINITY,
     )
-    return new GovernanceRefusal(
-      'GOVERNANCE_BREAKER_OPEN',
-      `${this.service}.${method}: the breakers of all ${members.length} instances are open; try again in ${afterMs} ms`,
-      afterMs,
+    if (members.length === 0 || afterMs === 0) return this.#noneListed()
+    const refusal = (reason: string): GovernanceRefusal =>
+      new GovernanceRefusal(
+        'GOVERNANCE_BREAKER_OPEN',
+        `${this.service}.${method}: ${reason}; try again in ${afterMs} ms`,
+        afterMs,
+      )
+    if (shortenedToMs === undefined || !members.some((member) => member.permits(method, nowMs)))
+      return refusal(`the breakers of all ${members.length} instances are open`)
+    return causedByCaller(
+      refusal(
+        `no instance has recently answered within this call's timeout of ${Math.round(shortenedToMs)} ms`,
+      ),
     )
   }
 

@@ -1,7 +1,7 @@
 import { setMaxListeners } from 'node:events'
 import { AsyncContext } from '../../../async-context/index.ts'
 import type { Clock, FenbuError } from '../../../base/index.ts'
-import type { AdaptiveConcurrency, LoadShedder } from '../../../governance/internal.ts'
+import { type AdaptiveConcurrency, causedByCaller, type LoadShedder } from '../../../governance/internal.ts'
 import { inspected, warn } from '../../../telemetry/index.ts'
 import type { AmbientCall, DependentCall } from '../../call-context.ts'
 import {
@@ -190,7 +190,7 @@ export class ServerCall implements AmbientCall, Deadline {
       this.code = reason.code
       this.span?.failed(reason)
     }
-    this.#abortReason = reason
+    this.#abortReason = causedByCaller(reason)
     const dependents = [...(this.#dependents ?? [])]
     this.#dependents = undefined
     for (const dependent of dependents) dependent.abort(reason)
