@@ -1,5 +1,6 @@
 export {
   type App,
+  type AppCertificates,
   type AppHealth,
   type AppStatus,
   type CloseOnSignalOptions,

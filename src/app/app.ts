@@ -6,7 +6,7 @@ import type { DataSets } from '../kv/internal.ts'
 import type { FencedLease, Lease, Locks } from '../lock/index.ts'
 import type { MqClient } from '../mq/client/index.ts'
 import type { Registry } from '../registry/index.ts'
-import type { RpcClient, RpcServer } from '../rpc/index.ts'
+import type { Certificates, ProviderCertificates, RpcClient, RpcServer } from '../rpc/index.ts'
 import type { SessionData, Sessions, SessionsOptions } from '../session/index.ts'
 import type { Transactions } from '../transaction/index.ts'
 import type { AppHealth, HealthOptions } from './health.ts'
@@ -88,6 +88,11 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
   /** Returns liveness and readiness for the probes of an orchestrator. Does no I/O. */
   health(options?: HealthOptions): AppHealth
   /**
+   * Replaces the certificates of `provide.tls`, `provide.http.tls` and `consume.tls` for new connections. Rejects with
+   * `HOST_TLS_INVALID`, and changes nothing, if one is unusable or expired.
+   */
+  reloadTls(certificates: AppCertificates): Promise<void>
+  /**
    * Makes SIGTERM and SIGINT close the application and then end the process, with exit code 0, or 1 after a failure or
    * the timeout. A second signal ends the process at once, unless it repeats the first within 1 s.
    */
@@ -103,4 +108,10 @@ export interface App<Exclusive extends Lease = FencedLease> extends AsyncClosabl
    * sessions and connections close. Idempotent.
    */
   close(): Promise<void>
+}
+
+/** The argument of `App.reloadTls`. */
+export interface AppCertificates {
+  readonly provide?: ProviderCertificates
+  readonly consume?: Certificates
 }

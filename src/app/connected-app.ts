@@ -1,3 +1,4 @@
+import { checkKnownOptions } from '../base/index.ts'
 import type { CoordinationClient } from '../coordination/client/index.ts'
 import type { BrokerEngine, TlsOptions, ZooKeeperEngine } from '../engines/index.ts'
 import { type LimitStore, type RuleSource, rulesFromTree } from '../governance/index.ts'
@@ -14,9 +15,9 @@ import {
   type RpcClient,
   type RpcServer,
 } from '../rpc/index.ts'
-import { runningCall } from '../rpc/internal.ts'
+import { runningCall, withCertificates } from '../rpc/internal.ts'
 import type { Transactions } from '../transaction/index.ts'
-import type { App } from './app.ts'
+import type { App, AppCertificates } from './app.ts'
 import { closeAll } from './close-all.ts'
 import type { EmbeddedServers } from './embedded-servers.ts'
 import { appError } from './errors.ts'
@@ -77,6 +78,8 @@ export class ConnectedApp implements App {
   readonly #rules: RuleSource | undefined
   /** Names of the services for which this application has a proxy. */
   readonly #proxied = new Set<string>()
+  /** The option `provide`, with the latest certificates. */
+  #provideOptions: ResolvedConnectOptions['provide']
   #idSources: IdSources | undefined
   #server: Promise<RpcServer> | undefined
   #openServer: RpcServer | undefined
@@ -86,6 +89,7 @@ export class ConnectedApp implements App {
 
   constructor(parts: AppParts) {
     this.#parts = parts
+    this.#provideOptions = parts.options.provide
     this.#coordination = parts.coordination?.client.within(runningCall)
     this.registry = parts.registry
     this.#rules = ruleSource(parts)
@@ -268,6 +272,17 @@ export class ConnectedApp implements App {
     return this.#closing
   }
 
+  async reloadTls(certificates: AppCertificates): Promise<void> {
+    checkKnownOptions('reloadTls', certificates, ['provide', 'consume'])
+    const { provide, consume } = certificates
+    // Checked before the client changes, and kept for a server that opens later.
+    const renewed = provide && withCertificates(this.#provideOptions ?? {}, provide)
+    if (consume) await this.#client.reloadTls(consume)
+    if (!renewed) return
+    this.#provideOptions = renewed
+    await (await this.#server?.catch(() => undefined))?.reloadTls(provide)
+  }
+
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
   }
@@ -294,7 +309,7 @@ export class ConnectedApp implements App {
       this.#openServer = await createRpcServer({
         ...(this.#rules && { rules: this.#rules }),
         ...(this.#parts.limitStore && { limitStore: this.#parts.limitStore }),
-        ...this.#parts.options.provide,
+        ...this.#provideOptions,
         metrics: [...this.#metricSources, ...(this.#parts.options.provide?.metrics ?? [])],
         registry: this.registry,
       })

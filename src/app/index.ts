@@ -1,4 +1,4 @@
-export type { App } from './app.ts'
+export type { App, AppCertificates } from './app.ts'
 export { connect } from './connect.ts'
 export { APP_ERRORS, type AppErrorCode, appError } from './errors.ts'
 export type { AppHealth, HealthOptions } from './health.ts'

@@ -1,4 +1,5 @@
 export { FenbuError, isFenbuError, type Outcome } from '../base/index.ts'
+export type { Certificates } from '../host/index.ts'
 export {
   type HistogramSample,
   type MetricFamily,
@@ -75,6 +76,7 @@ export {
 export * from './deprecated.ts'
 export type { CorsOptions, HttpOptions } from './http/index.ts'
 export type { ConnectInProcess, LocalServer } from './in-process.ts'
+export type { ProviderCertificates } from './provider-tls.ts'
 export {
   type Authenticate,
   type Authorize,

@@ -1,11 +1,13 @@
 import type { FenbuError } from '../base/index.ts'
 import type { DiskSpace } from '../coordination/server/index.ts'
 import {
+  type Certificates,
   formatAddress,
   type HttpListener,
   Listener,
   type ListenerOptions,
   nodeTaskWorld,
+  renewedTls,
   type Service,
   type TlsOptions,
 } from '../host/index.ts'
@@ -17,7 +19,6 @@ import type { FenbuServer } from './fenbu-server.ts'
 import type { ServerIdentity } from './identity.ts'
 import { LOG_FOLDER } from './open-log.ts'
 import type { ResolvedServerOptions } from './options.ts'
-import type { ServerCertificates } from './renewed-tls.ts'
 import type { FeatureState, ServerState } from './server-state.ts'
 import { ServerWatch } from './server-watch.ts'
 
@@ -95,8 +96,7 @@ export abstract class BaseServer implements FenbuServer {
     }
   }
 
-  async reloadTls(certificates: ServerCertificates): Promise<void> {
-    const { renewedTls } = await import('./renewed-tls.ts')
+  async reloadTls(certificates: Certificates): Promise<void> {
     const tls = renewedTls(this.#tls, certificates)
     this.useTls(tls)
     this.#tls = tls

@@ -1,6 +1,6 @@
 import type { FenbuError } from '../base/index.ts'
+import type { Certificates } from '../host/index.ts'
 import type { ServerIdentity } from './identity.ts'
-import type { ServerCertificates } from './renewed-tls.ts'
 
 /** A running server. */
 export interface FenbuServer {
@@ -33,3 +33,6 @@ export interface FenbuServer {
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }
+
+/** The PEM files that a running server can replace. */
+export type ServerCertificates = Certificates

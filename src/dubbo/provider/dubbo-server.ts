@@ -1,4 +1,10 @@
-import { booleanOption, checkKnownOptions, stringOption, wholeNumberOption } from '../../base/index.ts'
+import {
+  booleanOption,
+  checkKnownOptions,
+  stringOption,
+  TIMER_MS_MAX,
+  wholeNumberOption,
+} from '../../base/index.ts'
 import { LISTENER_DEFAULTS } from '../../host/index.ts'
 import { BodyBudget } from '../../rpc/http/index.ts'
 import { createForeignServer, type RpcServer, type RpcServerOptions } from '../../rpc/server/index.ts'
@@ -31,7 +37,12 @@ const SHARED_OPTIONS = [
 /** Options of `createDubboServer`. `registry` comes from `openDubboRegistry`. */
 export interface DubboServerOptions
   extends Pick<RpcServerOptions, (typeof SHARED_OPTIONS)[number]>,
-    JavaTypeOptions {}
+    JavaTypeOptions {
+  /** Time after which a silent connection is closed, in ms. Default 180 000; Dubbo's consumers ping every minute. */
+  readonly keepAliveMs?: number
+}
+
+const KEEP_ALIVE_MS_DEFAULT = 180_000
 
 /**
  * Starts a Triple provider for Dubbo consumers, with the registration, governance and telemetry of `createRpcServer`.
@@ -40,8 +51,8 @@ export interface DubboServerOptions
  */
 export async function createDubboServer(options: DubboServerOptions = {}): Promise<RpcServer> {
   const where = 'createDubboServer'
-  checkKnownOptions(where, options, [...SHARED_OPTIONS, 'interfaces', 'classes'])
-  const { interfaces: _interfaces, classes: _classes, ...serverOptions } = options
+  checkKnownOptions(where, options, [...SHARED_OPTIONS, 'interfaces', 'classes', 'keepAliveMs'])
+  const { interfaces: _interfaces, classes: _classes, keepAliveMs, ...serverOptions } = options
   const types = new JavaTypes(where, options)
   const { maxConnections } = LISTENER_DEFAULTS
   const listening = {
@@ -49,6 +60,7 @@ export async function createDubboServer(options: DubboServerOptions = {}): Promi
     port: wholeNumberOption(where, 'port', options.port, 0, 0, 65_535),
     insecure: booleanOption(where, 'insecure', options.insecure, false),
     maxConnections: wholeNumberOption(where, 'maxConnections', options.maxConnections, maxConnections, 1),
+    keepAliveMs: wholeNumberOption(where, 'keepAliveMs', keepAliveMs, KEEP_ALIVE_MS_DEFAULT, 1, TIMER_MS_MAX),
   }
   return await createForeignServer(
     where,

@@ -7,14 +7,13 @@ import { type Serving, TripleCall } from './triple-call.ts'
 
 /** Time in which a client must send its HTTP/2 settings, in ms. */
 const HANDSHAKE_MS = 10_000
-/** Time after which a silent connection is closed, in ms. Dubbo's consumers ping every minute. */
-const IDLE_MS = 180_000
 
 export interface TripleEndpointOptions {
   readonly host: string
   readonly port: number
   readonly insecure: boolean
   readonly maxConnections: number
+  readonly keepAliveMs: number
   /** Streams that one connection may have open. */
   readonly maxInFlight: number
 }
@@ -38,7 +37,7 @@ export async function openTripleEndpoint(
     const peer = `${remoteAddress}:${remotePort}`
     const handshake = nodeTimers.after(HANDSHAKE_MS, () => session.destroy())
     session.once('remoteSettings', () => handshake.cancel())
-    session.setTimeout(IDLE_MS, () => session.close())
+    session.setTimeout(options.keepAliveMs, () => session.close())
     session.on('stream', (stream, headers) => new TripleCall(stream, headers, peer, serving).receive())
     // `close` follows, and cancels the calls.
     session.on('error', () => {})

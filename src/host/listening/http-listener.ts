@@ -23,6 +23,8 @@ export interface HttpListenerOptions {
   readonly insecure?: boolean
   /** Sockets above this are closed at once. Default 10 000. */
   readonly maxConnections?: number
+  /** Time after which an idle connection is closed, in ms. Default 5 000. */
+  readonly keepAliveMs?: number
 }
 
 /** Limits that apply to a request before the handler gets it. Times are in ms. */
@@ -57,12 +59,18 @@ export class HttpListener {
   readonly address: Address
   readonly #server: ReturnType<typeof createServer>
   readonly #admission: Admission
+  /** Sockets that have completed their TLS handshake. Their `bytesRead` excludes it. */
+  readonly #secured = new Set<Socket>()
   #closing: Promise<void> | undefined
 
   private constructor(address: Address, server: ReturnType<typeof createServer>, admission: Admission) {
     this.address = address
     this.#server = server
     this.#admission = admission
+    server.on('secureConnection', (socket: Socket) => {
+      this.#secured.add(socket)
+      socket.once('close', () => this.#secured.delete(socket))
+    })
   }
 
   /** Throws OPTION_*, HOST_EXPOSED, HOST_TLS_INVALID, HOST_ADDRESS_IN_USE and HOST_LISTEN_FAILED. @internal */
@@ -76,7 +84,7 @@ export class HttpListener {
       1,
     )
     const admission = new Admission(maxConnections, peerShareOf(maxConnections))
-    const server = makeServer(options.tls, (request, response) => {
+    const server = makeServer(options, (request, response) => {
       // Node silently drops headers above its limit, and one of them may be a precondition.
       if (request.rawHeaders.length > 2 * HTTP_LIMITS.headers)
         response.writeHead(431, { connection: 'close' }).end()
@@ -113,18 +121,29 @@ export class HttpListener {
       for (const socket of this.#admission.sockets) socket.destroy()
     })
     // Connections become idle one after the other.
-    while (!(await withTimeout(nodeTimers, 50, closed, () => false))) this.#server.closeIdleConnections()
+    while (!(await withTimeout(nodeTimers, 50, closed, () => false))) this.#closeIdle()
     cut.cancel()
+  }
+
+  #closeIdle(): void {
+    this.#server.closeIdleConnections()
+    // Node counts a connection as busy before its first request. Load balancers and browsers open some in advance.
+    for (const socket of [...this.#admission.sockets, ...this.#secured])
+      if (socket.bytesRead === 0) socket.destroy()
   }
 }
 
-function makeServer(tls: TlsOptions | undefined, handle: RequestListener): ReturnType<typeof createServer> {
+function makeServer(
+  { tls, keepAliveMs = HTTP_LIMITS.keepAliveMs }: HttpListenerOptions,
+  handle: RequestListener,
+): ReturnType<typeof createServer> {
   const limits = {
     noDelay: true,
     maxHeaderSize: HTTP_LIMITS.headerBytes,
     headersTimeout: HTTP_LIMITS.headersMs,
     requestTimeout: HTTP_LIMITS.requestMs,
-    keepAliveTimeout: HTTP_LIMITS.keepAliveMs,
+    // It may exceed `headersTimeout`, which does not run between two requests.
+    keepAliveTimeout: keepAliveMs,
     connectionsCheckingInterval: HTTP_LIMITS.checkEveryMs,
   }
   const server = tls === undefined ? createServer(limits, handle) : makeTlsServer(tls, limits, handle)

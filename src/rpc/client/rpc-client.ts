@@ -11,7 +11,7 @@ import { ByteWriter } from '../../bytes/index.ts'
 import type { RuleBook, RuleSource } from '../../governance/index.ts'
 import type { RoutedCall } from '../../governance/internal.ts'
 import { isShortened } from '../../governance/internal.ts'
-import { MemoryBudget } from '../../host/index.ts'
+import { type Certificates, MemoryBudget, renewedTls } from '../../host/index.ts'
 import type { Registry } from '../../registry/index.ts'
 import type { MetricSource } from '../../telemetry/index.ts'
 import { ambientCall } from '../call-context.ts'
@@ -112,6 +112,11 @@ export interface RpcClient {
    * The client's metrics. Pass them to `prometheusText`, or to the `metrics` option of a server in the same process.
    */
   readonly metrics: MetricSource
+  /**
+   * Uses a new client certificate or new authorities for new connections. Rejects with `HOST_TLS_INVALID`, and changes
+   * nothing, if one is unusable or expired.
+   */
+  reloadTls(certificates: Certificates): Promise<void>
   /** Fails queued calls, lets calls in flight finish, and closes the connections. Idempotent. */
   close(options?: CloseOptions): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
@@ -138,7 +143,7 @@ class CallingClient implements RpcClient {
   readonly #codec: Codec
   readonly #channels: Channels
   readonly #targets: Targets
-  readonly #world: InvocationWorld & ChannelWorld
+  readonly #world: InvocationWorld & ChannelWorld & { options: ResolvedClientOptions }
   readonly #spans: ConsumerSpans | undefined = consumerSpans()
   readonly #listener: CallTraceListener | undefined
   readonly #scratch = new ByteWriter(1024)
@@ -347,6 +352,11 @@ class CallingClient implements RpcClient {
     const invocation = new Invocation(this.#world, request, resolve, reject, recorder)
     invocation.start(nowMs)
     return invocation
+  }
+
+  async reloadTls(certificates: Certificates): Promise<void> {
+    const { options } = this.#world
+    this.#world.options = { ...options, tls: renewedTls(options.tls, certificates) }
   }
 
   close(options: CloseOptions = {}): Promise<void> {

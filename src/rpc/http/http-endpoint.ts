@@ -1,5 +1,5 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { type Address, HttpListener, type PeerCertificate } from '../../host/index.ts'
+import { type Address, HttpListener, type PeerCertificate, type TlsOptions } from '../../host/index.ts'
 import type { Backend } from './backend.ts'
 import { checkContentType } from './body.ts'
 import { BodyBudget } from './body-budget.ts'
@@ -43,7 +43,7 @@ export class HttpEndpoint {
   /** Throws OPTION_*, HOST_EXPOSED, HOST_TLS_INVALID, HOST_ADDRESS_IN_USE and HOST_LISTEN_FAILED. */
   static async open(given: HttpOptions, backend: Backend, shared: SharedLimits): Promise<HttpEndpoint> {
     const options = resolveHttpOptions(given)
-    const { host, port, tls, insecure, maxConnections } = options
+    const { host, port, tls, insecure, maxConnections, keepAliveMs } = options
     const endpoint = new HttpEndpoint(options, backend, shared)
     endpoint.#listener = await HttpListener.open(
       {
@@ -51,6 +51,7 @@ export class HttpEndpoint {
         port,
         insecure,
         maxConnections,
+        keepAliveMs,
         authenticated: backend.requiresAuthentication,
         ...(tls !== undefined && { tls }),
       },
@@ -66,6 +67,10 @@ export class HttpEndpoint {
   /** Number of open sockets. */
   get connections(): number {
     return this.#listener!.open
+  }
+
+  setTls(tls: TlsOptions): void {
+    this.#listener!.setTls(tls)
   }
 
   close(drainTimeoutMs: number): Promise<void> {

@@ -42,6 +42,11 @@ export interface HttpOptions {
   readonly maxBodyBytesTotal?: number
   /** Maximum number of sockets; further ones are closed at once. One peer may use a quarter. Default 1 000. */
   readonly maxConnections?: number
+  /**
+   * Time after which an idle connection is closed, in ms. Default 75 000. Too small: a load balancer with a longer idle
+   * timeout sends requests on connections that are being closed, and answers 502.
+   */
+  readonly keepAliveMs?: number
 }
 
 export interface ResolvedHttpOptions {
@@ -55,6 +60,7 @@ export interface ResolvedHttpOptions {
   readonly maxBodyBytes: number
   readonly maxBodyBytesTotal: number
   readonly maxConnections: number
+  readonly keepAliveMs: number
 }
 
 const HTTP_DEFAULTS: ResolvedHttpOptions = {
@@ -68,6 +74,7 @@ const HTTP_DEFAULTS: ResolvedHttpOptions = {
   maxBodyBytes: 1024 * 1024,
   maxBodyBytesTotal: 64 * 1024 * 1024,
   maxConnections: 1_000,
+  keepAliveMs: 75_000,
 }
 
 const GIB = 1024 * 1024 * 1024
@@ -80,7 +87,7 @@ export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {
   const d = HTTP_DEFAULTS
   checkKnownOptions(where, options, Object.keys(d))
   const number = (
-    name: 'port' | 'timeoutMs' | 'maxBodyBytes' | 'maxBodyBytesTotal' | 'maxConnections',
+    name: 'port' | 'timeoutMs' | 'maxBodyBytes' | 'maxBodyBytesTotal' | 'maxConnections' | 'keepAliveMs',
     min: number,
     max: number,
   ): number => wholeNumberOption(where, name, options[name], d[name], min, max)
@@ -99,6 +106,7 @@ export function resolveHttpOptions(options: HttpOptions): ResolvedHttpOptions {
     maxBodyBytes: number('maxBodyBytes', 1, GIB),
     maxBodyBytesTotal: number('maxBodyBytesTotal', 1, GIB),
     maxConnections: number('maxConnections', 1, 1_000_000),
+    keepAliveMs: number('keepAliveMs', 1, TIMEOUT_MS_MAX),
   }
 }
 

@@ -9,7 +9,7 @@ import {
 } from '../../base/index.ts'
 import { type Address, IN_PROCESS, Listener, nodeTimers } from '../../host/index.ts'
 import type { Instance, WaitOptions } from '../../registry/index.ts'
-import type { MetricSource } from '../../telemetry/index.ts'
+import { log, type MetricSource } from '../../telemetry/index.ts'
 import {
   type AnyServiceDefinition,
   type ImplementationOf,
@@ -19,6 +19,7 @@ import {
 } from '../core/index.ts'
 import type { Backend, HttpEndpoint } from '../http/index.ts'
 import type { ConnectInProcess, LocalServer } from '../in-process.ts'
+import { type ProviderCertificates, withCertificates } from '../provider-tls.ts'
 import { rpcProtocol } from '../transport/protocol.ts'
 import { nodeRpcWorld } from '../world.ts'
 import { Announcer } from './announcer.ts'
@@ -84,6 +85,11 @@ export interface RpcServer extends LocalServer {
     options?: DefinedProvideOptions,
   ): Promise<ServiceRegistration>
   /**
+   * Uses new certificates for new connections. Rejects with `HOST_TLS_INVALID`, and changes nothing, if one is unusable
+   * or expired.
+   */
+  reloadTls(certificates: ProviderCertificates): Promise<void>
+  /**
    * Shuts down gracefully: marks the services as draining, sends consumers to other instances, finishes the calls in
    * flight, deregisters and closes.
    */
@@ -119,8 +125,9 @@ export async function createRpcServer(options: RpcServerOptions = {}): Promise<R
   }
 }
 
-/** The listener of a server. Only that of fenbu's own protocol has in-process connections. */
-export type Endpoint = Pick<Listener, 'address' | 'close'> & Partial<Pick<Listener, 'connectInProcess'>>
+/** The listener of a server. Only that of fenbu's own protocol has in-process connections and TLS. */
+export type Endpoint = Pick<Listener, 'address' | 'close'> &
+  Partial<Pick<Listener, 'connectInProcess' | 'setTls'>>
 
 /** The server side of another protocol. */
 export interface ForeignEndpoint {
@@ -146,7 +153,7 @@ class ListeningServer implements RpcServer {
   readonly #listener: Endpoint
   readonly #foreign: ForeignEndpoint | undefined
   readonly #http: HttpEndpoint | undefined
-  readonly #options: RpcServerOptions
+  #options: RpcServerOptions
   readonly #services = new Set<ProvidedServiceRegistration>()
   /** Aborts once the server stops. */
   readonly #stop = new AbortController()
@@ -231,6 +238,14 @@ class ListeningServer implements RpcServer {
       this.#provider.withdraw(provided)
       throw error
     }
+  }
+
+  async reloadTls(certificates: ProviderCertificates): Promise<void> {
+    this.#options = withCertificates(this.#options, certificates)
+    const { tls, http } = this.#options
+    if (tls !== undefined) this.#listener.setTls!(tls)
+    if (http?.tls !== undefined) this.#http!.setTls(http.tls)
+    log('tls.reloaded', {})
   }
 
   drain(options: DrainOptions = {}): Promise<void> {
