@@ -13,6 +13,7 @@ export {
 export { BackgroundTask, type TaskOptions, type TaskReporter, type TaskWorld } from './background-task.ts'
 export { backoffMs } from './backoff.ts'
 export type { Brand } from './brand.ts'
+export { copyOf, copyUnlessFrozen, foreignClassNames } from './copy.ts'
 export {
   type ErrorDetails,
   type ErrorSpec,

@@ -12,6 +12,7 @@ export {
   nodeTaskWorld,
   nodeTimers,
   nodeUnrefTimers,
+  peerTimers,
   type TlsOptions,
 } from '../host/index.ts'
 export type { BrokerEngine } from './broker.ts'

@@ -1,5 +1,5 @@
 import { withTimeout } from '../base/index.ts'
-import { nodeTimers } from '../host/index.ts'
+import { peerTimers } from '../host/index.ts'
 
 /** Applies a timeout and a signal to a driver call. The call itself is not cancelled. */
 export function withinTime<Value>(
@@ -9,7 +9,7 @@ export function withinTime<Value>(
   const onTimeout = (): never => {
     throw new TimeLimitError(`no answer within ${timeoutMs} ms`)
   }
-  return withTimeout(nodeTimers, timeoutMs, promise, onTimeout, signal)
+  return withTimeout(peerTimers, timeoutMs, promise, onTimeout, signal)
 }
 
 /** The timeout error of `withinTime`. */

@@ -35,6 +35,7 @@ export {
   nodeTaskWorld,
   nodeTimers,
   nodeUnrefTimers,
+  peerTimers,
 } from './world.ts'
 
 // Separate, because the published declarations leave it out.

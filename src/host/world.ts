@@ -40,6 +40,25 @@ export const nodeUnrefTimers: Timers = {
   detach: runDetached,
 }
 
+/** Number of parts of a delay of `peerTimers`. */
+const PARTS = 4
+
+/**
+ * Timers for the timeout of a request to a peer. They wait in four parts, so a pause of this process uses up at most one.
+ * Reading pending input is not enough: the request may not have left yet, or may need another round trip.
+ */
+export const peerTimers: Timers = {
+  after(delayMs, action) {
+    const wait = (parts: number): Timer =>
+      nodeTimers.after(delayMs / PARTS, () => {
+        if (parts === 1) action()
+        else timer = wait(parts - 1)
+      })
+    let timer = wait(PARTS)
+    return { cancel: () => timer.cancel() }
+  },
+}
+
 /** Keeps the process alive until the returned function is called. */
 export function keepAlive(): () => void {
   const timer = setInterval(() => undefined, 3_600_000)

@@ -2,6 +2,23 @@ import type { Mutant } from './mutant.ts'
 
 export const GOVERNANCE_MUTANTS: readonly Mutant[] = [
   {
+    id: 'governance blames an instance for a shortened timeout',
+    file: 'src/rpc/client/call/attempt.ts',
+    find: "if (!shortened) return 'late'",
+    replace: "return 'late'",
+    why: 'One impatient client would open the breakers for every caller.',
+    tests: ['test/rpc/shortened-timeouts.test.ts'],
+    title: 'does not count against healthy instances',
+  },
+  {
+    id: 'governance caches the result that it returned',
+    file: 'src/governance/core/degradation/last-good-answers.ts',
+    find: 'answer: copyOf(answer)',
+    replace: 'answer',
+    why: "One caller's change would reach the next caller.",
+    tests: ['test/governance/copies.test.ts'],
+  },
+  {
     id: 'governance window forgets a bucket too early',
     file: 'src/governance/core/windows/time-window.ts',
     find: 'Math.ceil(windowMs / this.bucketMs) + 1',

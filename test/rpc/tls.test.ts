@@ -61,7 +61,7 @@ it('a provider reloads its certificates, and keeps them when new ones are bad', 
   expect(await names()).toEqual(['server', 'server'])
   await server.reloadTls({ http: CLIENT })
   await server.reloadTls(OLD)
-  expect(await names()).toEqual(['untrusted', 'client'])
+  expect(await names()).toEqual(['stranger', 'client'])
   await expect((await serve(undefined)).reloadTls(TLS)).rejects.toMatchObject({ code: 'OPTION_INVALID' })
 })
 

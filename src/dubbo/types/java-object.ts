@@ -1,8 +1,5 @@
-import { checkRecord, invalidOption } from '../../base/index.ts'
+import { checkRecord, foreignClassNames, invalidOption } from '../../base/index.ts'
 import { JAVA_NAME } from '../errors.ts'
-
-/** Kept beside the objects, so that they compare and print as plain data. */
-const classNames = new WeakMap<object, string>()
 
 /** Returns a copy of `fields` that is sent as an instance of `javaClass`, whatever type is declared for its place. */
 export function javaObject<Fields extends object>(javaClass: string, fields: Fields): Fields {
@@ -14,10 +11,10 @@ export function javaObject<Fields extends object>(javaClass: string, fields: Fie
 
 /** The class of an object that came from Java or from `javaObject`. */
 export function javaClassOf(value: object): string | undefined {
-  return classNames.get(value)
+  return foreignClassNames.get(value)
 }
 
 export function withJavaClass<Fields extends object>(javaClass: string, fields: Fields): Fields {
-  classNames.set(fields, javaClass)
+  foreignClassNames.set(fields, javaClass)
   return fields
 }

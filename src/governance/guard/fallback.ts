@@ -1,3 +1,4 @@
+import { copyUnlessFrozen } from '../../base/index.ts'
 import { LAST_GOOD_DEFAULTS, LastGoodAnswers } from '../core/index.ts'
 import type { FallbackOptions } from './guard-options.ts'
 
@@ -24,7 +25,7 @@ export class Fallback<Answer> {
   async answer(nowMs: number, key: string, error: unknown): Promise<Answer> {
     switch (this.#options.type) {
       case 'value':
-        return this.#options.value
+        return copyUnlessFrozen(this.#options.value)
       case 'call':
         return await this.#options.call(error, key)
       case 'last-good': {

@@ -1,4 +1,11 @@
-import { checkFunction, checkKnownOptions, invalidOption, sleep, throwLater } from '../../base/index.ts'
+import {
+  checkFunction,
+  checkKnownOptions,
+  copyUnlessFrozen,
+  invalidOption,
+  sleep,
+  throwLater,
+} from '../../base/index.ts'
 import {
   type CallOutcome,
   GovernanceRefusal,
@@ -351,7 +358,7 @@ class HookedGuard<Answer> implements Guard<Answer> {
   async #mock(key: string): Promise<Answer> {
     const mock = this.#options.mock!
     this.#counters.mocked++
-    return mock.type === 'value' ? mock.value : await mock.call(key)
+    return mock.type === 'value' ? copyUnlessFrozen(mock.value) : await mock.call(key)
   }
 
   #isFailure(error: unknown): boolean {

@@ -1,5 +1,5 @@
 import { isFenbuError, runWithTimeout, sleep, unlessCode } from '../../base/index.ts'
-import { engineError, nodeTimers, type ZooKeeperEngine } from '../../engines/index.ts'
+import { engineError, nodeTimers, peerTimers, type ZooKeeperEngine } from '../../engines/index.ts'
 import type { Grant } from '../core/index.ts'
 import type { BucketStore, PermitRequest } from './bucket-store.ts'
 
@@ -44,7 +44,7 @@ export class TreeBuckets implements BucketStore {
       engineError('ENGINE_UNREACHABLE', `${this.#engine.url} did not answer within ${timeoutMs} ms`, {
         outcome: 'unknown',
       })
-    return runWithTimeout(nodeTimers, { timeoutMs, timedOut }, (signal) =>
+    return runWithTimeout(peerTimers, { timeoutMs, timedOut }, (signal) =>
       this.#take(request, endMs, { signal }),
     )
   }

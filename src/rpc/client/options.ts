@@ -343,7 +343,7 @@ export interface CallOptions {
   readonly idempotencyKey?: string
   /** Added to the metadata of the service. */
   readonly metadata?: Metadata
-  /** The key for per-key rate limits, such as a user id. */
+  /** The key for per-key rate limits, such as a user id. The provider gets it as the metadata `limit-key`. */
   readonly key?: string
   /** With `loadBalance: 'consistent-hash'`, calls with the same hash key go to the same instance. */
   readonly hashKey?: string

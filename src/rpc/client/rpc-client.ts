@@ -23,6 +23,7 @@ import {
   featuresWithout,
   IDEMPOTENCY_KEY,
   inheritedMetadata,
+  LIMIT_KEY,
   type Metadata,
   type MethodDefinitions,
   type MethodName,
@@ -36,6 +37,7 @@ import {
   unencodableIn,
 } from '../core/index.ts'
 import { DeadlineTimer } from '../deadline-timer.ts'
+import { boundedKey } from '../policy/limit-key.ts'
 import { type ConsumerSpan, type ConsumerSpans, consumerSpans } from '../telemetry/index.ts'
 import { codecIds, codecNamed } from '../transport/codecs.ts'
 import { nodeRpcWorld, type RpcWorld } from '../world.ts'
@@ -317,7 +319,10 @@ class CallingClient implements RpcClient {
     // Validate the metadata before starting a span, which would otherwise never be ended.
     const own = encodeSent(callMetadata(options, inherited, choices.priority))
     const span = this.#startSpan(target, method, own.metadata)
-    const { metadata, metadataBytes } = encodeSent(own, span?.carried)
+    // Providers of other protocols have no use for the key, which may identify a user.
+    const sendsKey = options.key !== '' && this.#world.foreign === undefined
+    const carried = sendsKey ? { ...span?.carried, [LIMIT_KEY]: boundedKey(options.key) } : span?.carried
+    const { metadata, metadataBytes } = encodeSent(own, carried)
     const request: Request = {
       target,
       policy,

@@ -182,6 +182,7 @@ export {
   IDEMPOTENCY_KEY,
   INHERITED_KEYS,
   inheritedMetadata,
+  LIMIT_KEY,
   METADATA_BYTES_MAX,
   METADATA_ENTRIES_MAX,
   type Metadata,

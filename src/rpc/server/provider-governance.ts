@@ -1,4 +1,4 @@
-import { type Clock, invalidOption, isFenbuError } from '../../base/index.ts'
+import { type Clock, invalidOption, isFenbuError, oneOfOption } from '../../base/index.ts'
 import {
   type AdaptiveOptions,
   type BulkheadOptions,
@@ -25,8 +25,9 @@ import {
   resolveLimitOptions,
   resolveSheddingOptions,
 } from '../../governance/internal.ts'
-import { PRIORITY_KEY, type ProvidedMethod, type ProvidedService } from '../core/index.ts'
+import { LIMIT_KEY, PRIORITY_KEY, type ProvidedMethod, type ProvidedService } from '../core/index.ts'
 import { Admission, Permits, RateLimits } from '../policy/admission.ts'
+import { boundedKey } from '../policy/limit-key.ts'
 import { OVERLOAD_RETRY_AFTER_MS } from '../policy/push-back.ts'
 import { StateCache } from '../policy/state-cache.ts'
 import type { ServerCall } from './call/server-call.ts'
@@ -53,6 +54,12 @@ export interface ServerGovernanceOptions {
 export interface ServiceGovernanceOptions {
   /** One or more rate limits, shared by all calls of the service. Default none. */
   readonly limit?: LimitOptions | readonly LimitOptions[]
+  /**
+   * The key of a limit with `keysMax`, also one from a rule. `principal` (default): an authenticated caller's principal,
+   * and the call's `key` for other callers. `key`: the call's `key` within its principal; for trusted callers, such as
+   * a gateway, since each new key gets a new limit.
+   */
+  readonly limitBy?: 'principal' | 'key'
   /** Limit on concurrent calls of the service. By default only the server's limits apply. */
   readonly bulkhead?: BulkheadOptions
 }
@@ -103,6 +110,7 @@ interface AdmissionCounters {
 }
 
 interface Settings {
+  readonly limitBy: ServiceGovernanceOptions['limitBy']
   readonly limits: readonly ResolvedLimitOptions[] | undefined
   readonly bulkhead: ResolvedBulkheadOptions | undefined
   readonly adaptive: ResolvedAdaptiveOptions | undefined
@@ -142,7 +150,7 @@ export class ProviderGovernance {
   readonly #shedder: LoadShedder | undefined
   #loop: LoopDelay | undefined
   #inFlight = 0
-  readonly #services = new Map<ProvidedService, Pick<Settings, 'limits' | 'bulkhead'>>()
+  readonly #services = new Map<ProvidedService, Pick<Settings, 'limits' | 'limitBy' | 'bulkhead'>>()
   readonly #policies = new Map<ProvidedMethod, ProviderPolicy>()
   readonly #limits = new StateCache(
     (options: readonly ResolvedLimitOptions[]) => new RateLimits(options, this.#limitStore),
@@ -170,11 +178,12 @@ export class ProviderGovernance {
   }
 
   /** Throws `OPTION_INVALID`. */
-  provided(service: ProvidedService, { limit, bulkhead }: ServiceGovernanceOptions): void {
+  provided(service: ProvidedService, { limit, limitBy, bulkhead }: ServiceGovernanceOptions): void {
     const where = `provide(${service.service})`
     const limits = limit === undefined ? undefined : Array.isArray(limit) ? limit : [limit]
     this.#services.set(service, {
       limits: limits?.map((one) => resolveLimitOptions(`${where}: limit`, one)),
+      limitBy: oneOfOption(where, 'limitBy', limitBy, 'principal', ['principal', 'key'] as const),
       bulkhead: bulkhead === undefined ? undefined : resolveBulkheadOptions(`${where}: bulkhead`, bulkhead),
     })
   }
@@ -264,7 +273,7 @@ export class ProviderGovernance {
 
   #requestAdmission(
     call: ServerCall,
-    { limits, permits, counters }: ProviderPolicy,
+    { limits, permits, counters, settings }: ProviderPolicy,
     waiter: ServerCallWaiter,
   ): void {
     counters.checked++
@@ -275,7 +284,7 @@ export class ProviderGovernance {
       `${call.service}.${call.method}`,
     )
     try {
-      call.waits = !admission.take(this.#clock.monotonicMs(), call.principal ?? '')
+      call.waits = !admission.take(this.#clock.monotonicMs(), keyOf(call, settings))
       call.admission = admission
     } catch (refusal) {
       call.adaptive?.onEnd(this.#clock.monotonicMs(), 0, 'ignored')
@@ -323,6 +332,7 @@ export class ProviderGovernance {
     const chosen = this.#services.get(method.service)
     return {
       limits: rules?.limits ?? chosen?.limits,
+      limitBy: chosen?.limitBy,
       bulkhead: rules?.bulkhead ?? chosen?.bulkhead,
       adaptive: rules?.adaptive ?? this.#adaptive,
       shedding: rules?.shedding,
@@ -334,6 +344,12 @@ export class ProviderGovernance {
 function count(counters: AdmissionCounters, refusal: unknown): void {
   if (isFenbuError(refusal, 'GOVERNANCE_LIMITED')) counters.limited++
   else counters.bulkheadFull++
+}
+
+function keyOf({ principal, metadata }: ServerCall, { limitBy }: Settings): string {
+  if (principal !== undefined && limitBy !== 'key') return principal
+  const key = boundedKey(metadata[LIMIT_KEY] ?? '')
+  return principal === undefined ? key : JSON.stringify([principal, key])
 }
 
 function priorityOf({ metadata }: ServerCall): Priority | undefined {

@@ -4,8 +4,8 @@ import {
   mysqlQuery,
   mysqlRows,
   mysqlStatement,
-  nodeTimers,
   openMysqlPool,
+  peerTimers,
   type SqlErrorKind,
 } from '../../engines/index.ts'
 import type { Backend, BackendOptions } from './backend.ts'
@@ -24,7 +24,7 @@ export async function openMysqlBackend(
   const pool = await openMysqlPool(url, { connectTimeout: timeoutMs }, 'set autocommit = 1')
   const connect = (): ReturnType<typeof pool.getConnection> => {
     const waiting = pool.getConnection()
-    return withTimeout(nodeTimers, timeoutMs, waiting, () => {
+    return withTimeout(peerTimers, timeoutMs, waiting, () => {
       waiting.then((late) => late.release()).catch(() => {})
       throw new Error(`no connection within ${timeoutMs} ms`)
     })

@@ -1,7 +1,9 @@
+import { copyOf } from '../../../base/index.ts'
+
 export const LAST_GOOD_DEFAULTS = { entriesMax: 1_000, maxAgeMs: 60_000 } as const
 export const LAST_GOOD_ENTRIES_MAX = 1_000_000
 
-/** An LRU cache of the last successful result of each key. */
+/** An LRU cache of the last successful result of each key. It stores and returns copies, which callers may change. */
 export class LastGoodAnswers<Answer> {
   readonly #entriesMax: number
   readonly #maxAgeMs: number
@@ -19,7 +21,7 @@ export class LastGoodAnswers<Answer> {
 
   put(nowMs: number, key: string, answer: Answer): void {
     this.#answers.delete(key)
-    this.#answers.set(key, { answer, atMs: nowMs })
+    this.#answers.set(key, { answer: copyOf(answer), atMs: nowMs })
     if (this.#answers.size <= this.#entriesMax) return
     for (const oldest of this.#answers.keys()) {
       this.#answers.delete(oldest)
@@ -34,6 +36,6 @@ export class LastGoodAnswers<Answer> {
     this.#answers.delete(key)
     if (nowMs - found.atMs > this.#maxAgeMs) return undefined
     this.#answers.set(key, found)
-    return found
+    return { answer: copyOf(found.answer) }
   }
 }

@@ -21,7 +21,10 @@ export const COLD_FACTOR_DEFAULT = 3
 export const LIMIT_KEYS_MAX = 1_000_000
 
 interface Keyed {
-  /** Limits each key separately, for up to this many keys. Further keys share one limit. */
+  /**
+   * Limits each `key` of the calls separately, for up to this many keys. Further keys share one limit. A provider counts
+   * an authenticated caller by its principal, unless the service has `limitBy: 'key'`.
+   */
   readonly keysMax?: number
 }
 

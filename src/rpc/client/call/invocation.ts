@@ -1,4 +1,4 @@
-import { type FenbuError, isFenbuError, type Outcome } from '../../../base/index.ts'
+import { copyOf, type FenbuError, isFenbuError, type Outcome } from '../../../base/index.ts'
 import type { AttemptOutcome } from '../../../governance/index.ts'
 import { causedByCaller, type NextStep } from '../../../governance/internal.ts'
 import type { DependentCall } from '../../call-context.ts'
@@ -114,7 +114,7 @@ export class Invocation
     if (this.#settled) return
     const { choices, limits, permits } = this.request.policy
     if (nowMs >= this.#deadlineMs) this.#timeOut()
-    else if (choices.mock !== undefined) this.#resolveDegraded(choices.mock.value, 'mock', undefined)
+    else if (choices.mock !== undefined) this.#resolveDegraded(copyOf(choices.mock.value), 'mock', undefined)
     else if (limits === undefined && permits === undefined) this.#lookUp(nowMs)
     else {
       this.#admission = new Admission(limits, permits, this, nameOf(this.request))

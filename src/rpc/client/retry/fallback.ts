@@ -1,3 +1,4 @@
+import { copyUnlessFrozen } from '../../../base/index.ts'
 import { LAST_GOOD_DEFAULTS } from '../../../governance/index.ts'
 import { LastGoodAnswers } from '../../../governance/internal.ts'
 import { IDEMPOTENCY_KEY, PRIORITY_KEY, STREAM_TIMEOUT_KEY } from '../../core/index.ts'
@@ -38,7 +39,7 @@ export class Fallback {
 
   /** Resolves with the substitute. Rejects with the original error if there is none. */
   async answer(nowMs: number, request: FallbackRequest, error: unknown): Promise<unknown> {
-    if (this.#answer.type === 'value') return this.#answer.value
+    if (this.#answer.type === 'value') return copyUnlessFrozen(this.#answer.value)
     if (this.#answer.type === 'call') return await this.#answer.call(error, request.originalArgs)
     const found = this.#lastGood?.get(nowMs, keyOf(request))
     if (found === undefined) throw error

@@ -20,6 +20,9 @@ export const IDEMPOTENCY_KEY = 'idempotency-key'
 /** Metadata key of the priority for load shedding: `high`, `normal` or `low`. */
 export const PRIORITY_KEY = 'priority'
 
+/** Metadata key of the call option `key`, by which a provider's per-key rate limits count. */
+export const LIMIT_KEY = 'limit-key'
+
 /** Metadata key of a non-default stream timeout, in ms. */
 export const STREAM_TIMEOUT_KEY = 'stream-timeout-ms'
 

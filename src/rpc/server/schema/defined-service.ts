@@ -24,6 +24,7 @@ const KNOWN: readonly (keyof DefinedProvideOptions)[] = [
   'timeoutMs',
   'signal',
   'limit',
+  'limitBy',
   'bulkhead',
 ]
 

@@ -60,6 +60,7 @@ const KNOWN = [
   'timeoutMs',
   'signal',
   'limit',
+  'limitBy',
   'bulkhead',
 ]
 
