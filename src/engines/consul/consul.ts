@@ -1,5 +1,5 @@
 import { type BackgroundTask, onAbort, withoutCredentials } from '../../base/index.ts'
-import { formatAddress, nodeTimers, type TlsOptions } from '../../host/index.ts'
+import { formatAddress, peerTimers, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { engineUrl, invalidEngineUrl } from '../engine-url.ts'
@@ -143,7 +143,7 @@ class Consul implements ConsulEngine {
     signal?.throwIfAborted()
     const [limit, at] = [new AbortController(), this.#at]
     const host = this.#hosts[at % this.#hosts.length]!
-    const timer = nodeTimers.after(timeoutMs, () =>
+    const timer = peerTimers.after(timeoutMs, () =>
       limit.abort(new Error(`no answer within ${timeoutMs} ms`)),
     )
     const removeListener = onAbort(signal, () => limit.abort())

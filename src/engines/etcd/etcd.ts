@@ -1,6 +1,6 @@
 import type { IncomingMessage } from 'node:http'
 import { type BackgroundTask, isFenbuError, withoutCredentials } from '../../base/index.ts'
-import { formatAddress, nodeTimers, type TlsOptions } from '../../host/index.ts'
+import { formatAddress, peerTimers, type TlsOptions } from '../../host/index.ts'
 import { TaskLog } from '../../telemetry/index.ts'
 import { type Engine, type EngineCallOptions, type EngineHealth, healthOf } from '../engine.ts'
 import { engineUrl } from '../engine-url.ts'
@@ -176,7 +176,7 @@ class Etcd implements EtcdEngine {
     exchange: (signal: AbortSignal) => Promise<Result>,
   ): Promise<Result> {
     const [limit, at] = [new AbortController(), this.#at]
-    const timer = nodeTimers.after(timeoutMs, () =>
+    const timer = peerTimers.after(timeoutMs, () =>
       limit.abort(new Error(`no answer within ${timeoutMs} ms`)),
     )
     try {

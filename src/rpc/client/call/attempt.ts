@@ -246,7 +246,8 @@ export class Attempt implements ChannelCall {
       return false
     }
     if (this.#probed) {
-      if (this.#isSilenceConclusive(nowMs)) this.instance.health.failed(nowMs)
+      if (!this.#isSilenceConclusive(nowMs)) return true
+      this.instance.health.failed(nowMs)
       return true
     }
     this.instance.channel.probe()
