@@ -131,6 +131,24 @@ export function onAbort(signal: AbortSignal | undefined, listener: (reason: unkn
   return () => signal?.removeEventListener('abort', notify)
 }
 
+/**
+ * Starts a generator whose controller aborts when its reader leaves. A plain generator queues `return` and `throw` behind
+ * a pending `next`, so one that waits for an event would never end.
+ */
+export function abortingOnReturn<Item>(
+  generate: (left: AbortController) => AsyncGenerator<Item, void, undefined>,
+): AsyncGenerator<Item, void, undefined> {
+  const left = new AbortController()
+  const generator = generate(left)
+  const aborting =
+    <Value, Result>(leave: (value: Value) => Result) =>
+    (value: Value): Result => {
+      left.abort()
+      return leave.call(generator, value)
+    }
+  return Object.assign(generator, { return: aborting(generator.return), throw: aborting(generator.throw) })
+}
+
 function following<Value>(promise: Promise<Value>, signal: AbortSignal | undefined): BeginWait<Value> {
   return (resolve, reject) => {
     promise.then(resolve, reject)

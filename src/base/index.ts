@@ -3,6 +3,7 @@ export { AssertionError, assert, assertCounter, unreachable } from './assert.ts'
 export {
   abortable,
   abortableWait,
+  abortingOnReturn,
   boundedWait,
   onAbort,
   runWithTimeout,

@@ -1,5 +1,5 @@
 import { callListener } from '../async-context/index.ts'
-import { boundedWait, checkFunction, checkWaitOptions } from '../base/index.ts'
+import { abortingOnReturn, boundedWait, checkFunction, checkWaitOptions, onAbort } from '../base/index.ts'
 import { nodeTimers } from '../engines/index.ts'
 import type { Instance, InstanceList, ListSource } from './core/index.ts'
 import { registryError } from './errors.ts'
@@ -98,9 +98,14 @@ class Watch implements ServiceWatch {
     return () => this.#listeners.delete(listener)
   }
 
-  async *[Symbol.asyncIterator](): AsyncGenerator<InstanceList, void, undefined> {
+  [Symbol.asyncIterator](): AsyncGenerator<InstanceList, void, undefined> {
+    return abortingOnReturn(({ signal }) => this.#lists(signal))
+  }
+
+  async *#lists(left: AbortSignal): AsyncGenerator<InstanceList, void, undefined> {
     let seen = 0
-    while (!this.#closed) {
+    onAbort(left, () => this.#wake())
+    while (!this.#closed && !left.aborted) {
       const list = this.current
       if (list !== undefined && list.revision !== seen) {
         seen = list.revision

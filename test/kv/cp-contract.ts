@@ -107,6 +107,13 @@ export function cpContract(clients: () => readonly [DataSets, DataSets]): void {
     expect(await take(await set.watch({ prefix: 'u/', afterVersion: listed }), 3)).toEqual(expected)
   })
 
+  it('ends a watch whose reader leaves while it waits for a change', async () => {
+    const changes = (await open()[0].watch())[Symbol.asyncIterator]()
+    const pending = changes.next()
+    await changes.return!()
+    expect((await pending).done).toBe(true)
+  })
+
   it('ends a watch when its signal aborts', async () => {
     const stop = new AbortController()
     const taken = take(await open()[0].watch({ signal: stop.signal }), 1)

@@ -11,6 +11,14 @@ import { startServer as startWith } from '../../src/server/index.ts'
 import { startServer } from '../../src/testing/index.ts'
 
 describe('a subscription', () => {
+  it('ends an iteration whose reader leaves while it waits for a change', async () => {
+    const lists = (await open('static:order=127.0.0.1:7001')).watch('order')[Symbol.asyncIterator]()
+    await lists.next()
+    const pending = lists.next()
+    await lists.return!()
+    expect((await pending).done).toBe(true)
+  })
+
   it.each(['COORDINATION_REQUEST_TIMEOUT', 'COORDINATION_TOO_MANY_IN_FLIGHT'] as const)(
     'reads a changed record again after %s on a connection that lives',
     async (code) => {

@@ -1,7 +1,9 @@
 import {
+  abortingOnReturn,
   checkKnownOptions,
   invalidOption,
   isFenbuError,
+  onAbort,
   oneOfOption,
   type StandardSchema,
   shown,
@@ -179,7 +181,22 @@ export class CpDataSet<Value = unknown> {
     const range = { prefix: keyOf(options.prefix ?? '', 'prefix', 0), after: '', limit: 1 }
     const afterVersion = wholeNumberOption('kv', 'afterVersion', options.afterVersion, -1, 0)
     const { version } = await (await this.#link.backend()).list(this.name, range, 'linearizable', call)
-    return this.#changes(range.prefix, afterVersion === -1 ? version : afterVersion, call)
+    const from = afterVersion === -1 ? version : afterVersion
+    return abortingOnReturn((left) => this.#changesUntil(left, range.prefix, from, call))
+  }
+
+  async *#changesUntil(
+    left: AbortController,
+    prefix: string,
+    afterVersion: number,
+    call: Call,
+  ): AsyncGenerator<CpChange<Value>, void, undefined> {
+    const removeListener = onAbort(call.signal, (reason) => left.abort(reason))
+    try {
+      yield* this.#changes(prefix, afterVersion, { ...call, signal: left.signal })
+    } finally {
+      removeListener()
+    }
   }
 
   async *#changes(prefix: string, afterVersion: number, call: Call): AsyncGenerator<CpChange<Value>> {
